@@ -102,7 +102,7 @@ func TestTheStatusWaitsForNoLock(t *testing.T) {
 func TestAFrozenClusterIsNoticed(t *testing.T) {
 	// Not parallel: the daemon dumps the stacks of the whole process, and so of all running tests.
 	r, locks := startWithLocks(t, 2*time.Second)
-	l, found := locks["base.current.clusters[0].roster.mu"]
+	l, found := locks["base.current.clusters[0].members.mu"]
 	if !found {
 		t.Fatal("the cluster's lock has another name")
 	}

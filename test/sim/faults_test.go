@@ -142,7 +142,7 @@ var mutants = []mutant{
 	},
 	{
 		"a probe of a server that is gone panics",
-		"internal/daemon/cluster/transition.go", "\tc.probed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.probed(id)\n",
+		"internal/daemon/cluster/transition.go", "\tc.markProbed(id)\n", "\tif r.Kind == health.Refused && planted(@) {\n\t\tvar none map[string]int\n\t\tnone[id]++\n\t}\n\tc.markProbed(id)\n",
 		"panic",
 	},
 

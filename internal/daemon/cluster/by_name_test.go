@@ -13,13 +13,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
-// leadsTo is a connection with another remote address.
-type leadsTo struct {
+// redirectedConn is a connection that reports another remote address.
+type redirectedConn struct {
 	net.Conn
 	address netip.AddrPort
 }
 
-func (c leadsTo) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.address) }
+func (c redirectedConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.address) }
 
 func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 	t.Parallel()
@@ -28,7 +28,7 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 	n := &network{servers: map[string]*fakeapi.Server{"192.0.2.1": all[0], "192.0.2.2": all[1]}}
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: "https://localhost", TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}, nil
-	}, often, func(o *Options) {
+	}, frequentProbes, func(o *Options) {
 		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if address == "localhost:443" {
 				address = changing
@@ -37,13 +37,15 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return leadsTo{conn, netip.MustParseAddrPort(address)}, nil
+			return redirectedConn{conn, netip.MustParseAddrPort(address)}, nil
 		}
 	})
 	c.Start(t.Context())
 	c.names.lookup = n.lookup
 	write := func() error {
-		resp, err := c.roster.byName.load().upstream.Own().Do(t.Context(), &h1.Request{Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: "localhost", Shareable: true})
+		resp, err := c.members.byName.load().upstream.Own().Do(t.Context(), &h1.Request{
+			Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: "localhost", Shareable: true,
+		})
 		if err == nil {
 			resp.Body.Close()
 		}
@@ -55,7 +57,7 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.list("192.0.2.1", "192.0.2.2")
-	c.resolved(0, "192.0.2.1 192.0.2.2")
+	c.awaitResolved(0, "192.0.2.1 192.0.2.2")
 	c.awaitState(changing, "READY")
 	c.awaitState("192.0.2.2:443", "READY")
 

@@ -24,8 +24,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Options are what a [Cluster] is built from. All fields are required, except
-// Drained, Dial, Relay, Lookup, Directory, Rest, InUse, Key, RarelyProbed, Personal and Random.
+// Options configures a [Cluster]. All fields are required, except Drained, Dial, Relay, Lookup, Directory,
+// Rest, InUse, Key, RarelyProbed, Personal and Random.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
@@ -44,19 +44,18 @@ type Options struct {
 	// Lookup resolves the servers' names. The default is [net.DefaultResolver]. If Dial is set,
 	// there is no default, because Dial may resolve names in its own way.
 	Lookup LookupFunc
-	// Directory is where discovered servers are remembered. If it is empty, they are not
-	// remembered.
+	// Directory is where discovered servers are cached. If it is empty, nothing is cached.
 	Directory string
-	// Rest, unless it is nil, is told while no client uses the cluster. The next three fields go
-	// with it.
+	// Rest enables idle mode, and pauses periodic work while no client uses the cluster. If it is nil, the
+	// cluster never enters idle mode. The next three fields belong with it.
 	Rest *resting.Gate
 	// InUse reports whether the cluster has requests or streams.
 	InUse func() bool
-	// Key is the clients' [balancer.Request.Key], whose connection stays open during a rest.
+	// Key is the clients' [balancer.Request.Key]. It selects the server that gets keep-alive requests in idle mode.
 	Key string
 	// RarelyProbed lets servers that no client uses get fewer probes than configured.
 	RarelyProbed bool
-	// Personal says that the cluster serves one person's command, and not a service.
+	// Personal is true for a single user's command, such as kuberelay proxy, and false for kuberelay serve.
 	Personal bool
 	// Random is passed to [balancer.Options] and [health.Options].
 	Random func() float64
@@ -66,17 +65,17 @@ type Options struct {
 	Hooks       Hooks
 }
 
-// follows reports whether the cluster stands in for kubectl: each request goes where the kubeconfig
-// leads at that moment, or fails.
-func (o *Options) follows() bool {
+// followsKubeconfig reports whether each request must go to the kubeconfig's current context, as it would
+// with kubectl. Otherwise the cluster keeps the context that it started with.
+func (o *Options) followsKubeconfig() bool {
 	c := &o.Config
 	return o.Personal && !c.Connection.Pinned && c.Kubeconfig.Path == "" && c.Connection.Files != nil
 }
 
-// Hooks are the calls from a cluster to the other parts. They are called without a lock held,
-// from several goroutines.
+// Hooks are a cluster's callbacks into the rest of the daemon. They are called concurrently, and without a
+// lock held.
 type Hooks struct {
-	// Event receives what operators should see.
+	// Event receives events for operators.
 	Event func(admin.Event)
 	// Changed is called after upstreams were added, removed or replaced.
 	Changed func()
@@ -88,7 +87,7 @@ type Hooks struct {
 	Observed func(key string)
 
 	// Stalled returns the upstreams, of any cluster, at which a request has been waiting for response
-	// headers for longer than a time.
+	// headers for longer than the given duration.
 	Stalled func(longer time.Duration) []*upstream.Upstream
 	// Abandon sends the requests that wait for an upstream's response headers to other upstreams,
 	// and returns their number.
@@ -96,7 +95,7 @@ type Hooks struct {
 	// MoveWatches moves the resumable watches of an upstream to other upstreams, and returns their
 	// number.
 	MoveWatches func(ctx context.Context, upstream string) (watches int)
-	// Cut ends all requests at an upstream.
+	// Cut aborts all requests to an upstream.
 	Cut func(ctx context.Context, upstream string)
 	// Drain ends the watches and followed logs at an upstream at their next frame
 	// boundary.
@@ -116,25 +115,27 @@ type Cluster struct {
 	dial     h1.DialFunc // nil for the default dialer
 	personal bool        // see [Options.Personal]
 
-	// The sources of upstreams, and the roster that is made from them.
+	// The sources of upstreams, and the member set that is built from them.
 	kubeconfig *auth.Kubeconfig
 	names      resolver
 	discovery  discovery
-	hosts      hostFollower
+	hosts      hostDiscovery
 	router     router
-	roster     roster
+	members    memberSet
 	cache      discoveryCache
 
 	// What is known about the upstreams.
 	prober    prober
-	identity  atomic.Pointer[identity] // written under roster.mu
+	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
 	groups    *apigroups.Table
 	everReady atomic.Bool // some server has been READY since the start
 	outage    outage
 	failover  failoverLog
-	silences  logthrottle.Throttle // limits the log lines about each silent server
+
+	unresponsiveLog logthrottle.Throttle // rate-limits logUnresponsive
+	mismatchLog     logthrottle.Throttle // rate-limits onMismatch
 
 	route  *proxy.Cluster
 	usage  usage
@@ -155,42 +156,44 @@ func New(o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
-	c.names = resolver{cluster: c, lookup: o.Lookup, early: newSignal()}
+	c.names = resolver{cluster: c, lookup: o.Lookup, wake: newSignal()}
 	if o.Lookup == nil && o.Dial == nil {
 		c.names.lookup = net.DefaultResolver.LookupNetIP
 	}
 	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
 	c.discovery.found.store(c.cache.load())
 	c.discovery.endpoint = c.kubeconfig.Endpoint()
-	c.hosts = hostFollower{cluster: c, heard: newSignal(), answered: make(chan struct{})}
+	c.hosts = hostDiscovery{cluster: c, wake: newSignal(), responded: make(chan struct{})}
 	c.hosts.open()
-	c.router = router{cluster: c, relay: o.Relay, early: newSignal(), cut: make(map[string]time.Time)}
-	c.roster = roster{cluster: c, removed: make(map[string]context.CancelFunc), drained: o.Drained}
-	c.usage = usage{cluster: c, gate: o.Rest, inUse: o.InUse, key: o.Key, rarelyProbed: o.RarelyProbed, follows: o.follows()}
+	c.router = router{cluster: c, relay: o.Relay, wake: newSignal(), aborted: make(map[string]time.Time)}
+	c.members = memberSet{cluster: c, removed: make(map[string]context.CancelFunc), drained: o.Drained}
+	c.usage = usage{
+		cluster: c, gate: o.Rest, inUse: o.InUse, key: o.Key, rarelyProbed: o.RarelyProbed,
+		followsKubeconfig: o.followsKubeconfig(),
+	}
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
 		OnBreaker: c.onBreaker,
-		// Requests should not have to wait out a DOWN server's back-off.
+		// A waiting request should not have to wait for the probe backoff of a DOWN server.
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,
 	})
 	c.route = newRoute(c)
-	credential := probeCredential{c.kubeconfig, c.member}
 	c.prober = prober{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
-		TLS:         credential.tls,
+		TLS:         c.probeTLS,
 		Dial:        dialForProbe,
-		Authorize:   credential.authorize,
-		Reauthorize: credential.reauthorize,
+		Authorize:   c.authorizeProbe,
+		Reauthorize: c.reauthorizeProbe,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 		Via:         c.route.Mark.String(),
 	})}
 	c.group = health.NewGroup(o.Config.HealthCheck, &c.prober, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
-		OnSilence:    c.onSilence,
+		OnSilence:    c.onUnresponsive,
 		OnReplaced:   c.onReplaced,
-		Waiting:      c.usage.waiting,
+		Waiting:      c.usage.stalledUpstreams,
 		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
-		Unused:       c.usage.spares,
+		Unused:       c.usage.isUnused,
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,
 		Rest:         o.Rest,
@@ -198,16 +201,16 @@ func New(o Options) (*Cluster, error) {
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.kubeconfig.OnChange(func(e *auth.Endpoint) {
 		c.log.Info("connection parameters changed; new connections use them")
-		if c.discovery.follow(e) {
+		if c.discovery.setEndpoint(e) {
 			c.outage.end()
 		}
 		c.hosts.open()
-		if err := c.roster.update(); err != nil {
+		if err := c.members.update(); err != nil {
 			c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))
 		}
 		c.hooks.Reconnected()
 	})
-	if err := c.roster.refresh(); err != nil {
+	if err := c.members.refresh(); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -222,7 +225,7 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 		Name:      o.Credential,
 		UserAgent: auth.UserAgent(o.Version),
 		Trusted:   o.Config.Kubeconfig.Path != "", // a kubeconfig from a flag belongs to the user
-		Follow:    o.follows(),
+		Follow:    o.followsKubeconfig(),
 		Rest:      o.Rest,
 		Login:     o.Config.Connection.Login,
 		OnRefresh: o.Metrics.CredentialRefresh,
@@ -230,7 +233,7 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 	})
 }
 
-// Config is the configuration in force.
+// Config returns the current configuration.
 func (c *Cluster) Config() config.Cluster { return *c.config.Load() }
 
 // Route returns the data path's view of the cluster. The value stays the same for the cluster's
@@ -249,26 +252,23 @@ var (
 // [Cluster.Close] ends it.
 func (c *Cluster) Start(ctx context.Context) {
 	ctx = c.tasks.start(ctx)
-	run := func(what *guard.Place, f func(context.Context) error) {
-		what.Loop(ctx, &c.tasks.all, func() {
+	run := func(what *guard.Place, f func(context.Context)) { what.Loop(ctx, &c.tasks.all, func() { f(ctx) }) }
+	runLogged := func(what *guard.Place, f func(context.Context) error) {
+		run(what, func(ctx context.Context) {
 			if err := f(ctx); err != nil && ctx.Err() == nil {
 				c.log.Error(what.Name()+" ended", zap.Error(err))
 			}
 		})
 	}
-	poll := func(what *guard.Place, f func(context.Context) error) { // begins anew after each rest
-		run(what, func(ctx context.Context) (err error) {
-			c.usage.gate.Run(ctx, func(ctx context.Context) { err = f(ctx) })
-			return err
-		})
-	}
-	run(watchingKubeconfig, c.kubeconfig.Run)
-	run(checkingHealth, c.group.Run)
-	run(reportingBreakers, c.pool.Run)
-	run(discoveringGroups, func(ctx context.Context) error {
-		return c.groups.Run(ctx, c.hosts.get, 0, func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) })
+	runLogged(watchingKubeconfig, c.kubeconfig.Run)
+	runLogged(checkingHealth, c.group.Run)
+	runLogged(reportingBreakers, c.pool.Run)
+	runLogged(discoveringGroups, func(ctx context.Context) error {
+		logError := func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) }
+		return c.groups.Run(ctx, c.hosts.get, 0, logError)
 	})
-	poll(discoveringServers, c.discovery.run)
+	// The gate stops a loop in idle mode, and restarts it afterwards.
+	run(discoveringServers, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.run) })
 	run(discoveringServers, c.hosts.run)
 	if c.usage.gate != nil {
 		run(checkingHealth, c.usage.run)
@@ -277,32 +277,42 @@ func (c *Cluster) Start(ctx context.Context) {
 		run(routing, c.router.run)
 	}
 	if c.names.lookup != nil {
-		poll(discoveringServers, c.names.run)
+		run(discoveringServers, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.run) })
 	}
 }
 
-// Close ends the background work and retires the connections. Requests in flight may finish.
+// Close stops the background work and closes the connections. Requests in flight may finish.
 func (c *Cluster) Close() {
 	c.tasks.stop()
-	c.kubeconfig.Close() // a plugin's last result may still refresh the roster
-	c.roster.close()
+	c.kubeconfig.Close() // first, because a running exec plugin may still refresh the members
+	c.members.close()
 	c.status.Beat.End()
 }
 
-func (c *Cluster) member(id string) *member { return c.roster.all()[id] }
+func (c *Cluster) member(id string) *member { return c.members.all()[id] }
 
 // busy reports whether an upstream has requests.
 func (c *Cluster) busy(id string) bool {
-	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.InFlight+m.Streams > 0 })
+	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
+		return m.ID == id && m.InFlight+m.Streams > 0
+	})
 }
 
 // ProbeNow probes an upstream without waiting for its next turn. An empty id probes all upstreams.
 func (c *Cluster) ProbeNow(id string) { c.group.ProbeNow(id) }
 
+// probeIfStale probes an upstream if its last probe is at least maxAge old and none is in flight.
+func (c *Cluster) probeIfStale(s health.Status, maxAge time.Duration, now time.Time) {
+	if probing, _ := c.group.Contact(s.ID); probing.IsZero() && now.Sub(s.LastProbe) >= maxAge {
+		c.group.ProbeNow(s.ID)
+	}
+}
+
 // Probed reports whether an upstream was ever probed. Before that, its state is
 // only assumed.
 func (c *Cluster) Probed(id string) bool {
-	return slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool { return s.ID == id && !s.LastProbe.IsZero() })
+	s, _ := c.group.Status(id)
+	return !s.LastProbe.IsZero()
 }
 
 // Find returns the cluster with the given name, or nil if there is none.

@@ -42,18 +42,19 @@ func TestAServerThatFailsAndComesBack(t *testing.T) {
 	if err := c.Ready(); err == nil || !strings.Contains(err.Error(), first+" is DOWN") {
 		t.Errorf("ready: %v, want the reason of each server", err)
 	}
-	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlookAt(outage); !strings.HasPrefix(why, first) || !wait || !retry {
-		t.Errorf("outlook %q, wait %t, retry %t, want both", why, wait, retry)
+	if why, wait, retry := c.explainOutage(outage); !strings.HasPrefix(why, first) || !wait || !retry {
+		t.Errorf("reason %q, wait %t, retry %t, want both", why, wait, retry)
 	}
-	if why, wait, retry := (&passiveHealth{cluster: c.Cluster}).outlookAt(time.Now().Add(holdWithin + time.Second)); !strings.HasPrefix(why, first) || wait || !retry {
-		t.Errorf("later in the outage: outlook %q, wait %t, retry %t, want only to retry", why, wait, retry)
+	if why, wait, retry := c.explainOutage(time.Now().Add(holdWindow + time.Second)); !strings.HasPrefix(why, first) ||
+		wait || !retry {
+		t.Errorf("later in the outage: reason %q, wait %t, retry %t, want only to retry", why, wait, retry)
 	}
 	all[0].Up()
 	c.ProbeNow(first)
 	c.awaitState(first, "READY")
 }
 
-func TestAnOutageLastsOnceNoServerWasUsableForLong(t *testing.T) {
+func TestAnOutageIsLongOnlyIfNoServerWasUsableRecently(t *testing.T) {
 	now := time.Now()
 	was := func(s health.State, ago time.Duration) health.Status {
 		return health.Status{State: s, Since: now.Add(-ago)}
@@ -62,9 +63,15 @@ func TestAnOutageLastsOnceNoServerWasUsableForLong(t *testing.T) {
 		servers []health.Status
 		want    bool
 	}{
-		"all have been down for long":       {[]health.Status{was(health.Down, time.Minute), was(health.Misconfigured, time.Minute)}, true},
-		"one went down a moment ago":        {[]health.Status{was(health.Down, time.Minute), was(health.Down, time.Second)}, false},
-		"one is READY, its breaker is open": {[]health.Status{was(health.Down, time.Minute), was(health.Ready, time.Minute)}, false},
+		"all have been down for long": {
+			[]health.Status{was(health.Down, time.Minute), was(health.Misconfigured, time.Minute)}, true,
+		},
+		"one went down a moment ago": {
+			[]health.Status{was(health.Down, time.Minute), was(health.Down, time.Second)}, false,
+		},
+		"one is READY, its breaker is open": {
+			[]health.Status{was(health.Down, time.Minute), was(health.Ready, time.Minute)}, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := isLongOutage(test.servers, now); got != test.want {
@@ -89,7 +96,9 @@ func TestDiscoveredServersAreAdded(t *testing.T) {
 
 func TestServersOfDifferentClusters(t *testing.T) {
 	ca := fakeapi.NewCA(t)
-	all := []*fakeapi.Server{fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}), fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"})}
+	all := []*fakeapi.Server{
+		fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}), fakeapi.New(t, fakeapi.Options{CA: ca, UID: "other"}),
+	}
 	c := run(t, all)
 	if err := c.CheckIdentity(t.Context()); err == nil || !strings.Contains(err.Error(), "different clusters") {
 		t.Errorf("error %v at start", err)
@@ -102,11 +111,13 @@ func TestServersOfDifferentClusters(t *testing.T) {
 func TestNothingStaysOpenAfterAnError(t *testing.T) { // TestMain looks for goroutines
 	broken := errors.New("no kubeconfig")
 	for name, edit := range map[string]func(*Options){
-		"a kubeconfig that cannot be read": func(o *Options) { o.Config.Connection.Load = func() (*rest.Config, error) { return nil, broken } },
-		"a server that is not a URL":       func(o *Options) { o.Config.Servers = []string{"://"} },
+		"a kubeconfig that cannot be read": func(o *Options) {
+			o.Config.Connection.Load = func() (*rest.Config, error) { return nil, broken }
+		},
+		"a server that is not a URL": func(o *Options) { o.Config.Servers = []string{"://"} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			o := optionsOf(t)
+			o := validOptions(t)
 			edit(&o)
 			if c, err := New(o); err == nil {
 				c.Close()
@@ -116,30 +127,35 @@ func TestNothingStaysOpenAfterAnError(t *testing.T) { // TestMain looks for goro
 	}
 }
 
-// optionsOf are those of a cluster that can be built.
-func optionsOf(t testing.TB) (o Options) {
+// validOptions returns options with which New succeeds.
+func validOptions(t testing.TB) (o Options) {
 	t.Helper()
-	build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://192.0.2.1:6443"}, nil }, func(built *Options) { o = *built })
+	build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://192.0.2.1:6443"}, nil
+	}, func(built *Options) { o = *built })
 	return o
 }
 
 func TestAResponseToAnotherRequestIsReportedOnce(t *testing.T) {
-	c, id := idle(t)
+	c, id := unstarted(t)
 	for range 3 {
 		c.route.Hooks.Mismatched(id)
 	}
-	if len(c.events) != 1 || c.events[0].Kind != admin.EventMismatch || c.logs.FilterMessageSnippet("response to another").Len() != 1 {
+	if len(c.events) != 1 || c.events[0].Kind != admin.EventMismatch ||
+		c.logs.FilterMessageSnippet("response to another").Len() != 1 {
 		t.Errorf("events %v, log %v, want one of each", c.events, c.logs.All())
 	}
 }
 
-func TestWhatRequestsShowCounts(t *testing.T) {
+func TestPassiveHealthChecksChangeTheState(t *testing.T) {
 	all := servers(t, 1)
 	c := run(t, all)
 	id := all[0].Addr
 	c.awaitState(id, "READY")
 	hooks := c.route.Hooks
-	for _, o := range []proxy.Observation{proxy.ObservePass, proxy.ObserveNothing, proxy.ObserveReset, proxy.ObserveTimeout} {
+	for _, o := range []proxy.Observation{
+		proxy.ObservePass, proxy.ObserveNothing, proxy.ObserveReset, proxy.ObserveTimeout,
+	} {
 		hooks.Observe(id, o, nil)
 	}
 	hooks.NoUpstream()
@@ -147,7 +163,9 @@ func TestWhatRequestsShowCounts(t *testing.T) {
 	hooks.Retry(admin.OutcomeReset)
 	hooks.Retry("refused")
 	hooks.BudgetExhausted()
-	c.await("a timeout makes the server SUSPECT", func() bool { return c.logs.FilterMessage("API server is SUSPECT").Len() > 0 })
+	c.await("a timeout makes the server SUSPECT", func() bool {
+		return c.logs.FilterMessage("API server is SUSPECT").Len() > 0
+	})
 	all[0].Down()
 	hooks.Observe(id, proxy.ObserveRefused, errors.New("connection refused"))
 	c.awaitState(id, "DOWN")
@@ -158,12 +176,13 @@ func TestWhatRequestsShowCounts(t *testing.T) {
 }
 
 func TestAFailureThatAllServersShareIsLogged(t *testing.T) {
-	c, _ := idle(t)
+	c, _ := unstarted(t)
 	logTrouble(c.log, "etcd")
 	logTrouble(c.log, health.AllSlow)
 	logTrouble(c.log, "")
 	if c.logs.FilterMessage("all API servers report the same failure; still sending traffic").Len() != 1 ||
-		c.logs.FilterMessage("all API servers are slow; still sending traffic").Len() != 1 || c.logs.FilterMessage("API servers no longer share a failure").Len() != 1 {
+		c.logs.FilterMessage("all API servers are slow; still sending traffic").Len() != 1 ||
+		c.logs.FilterMessage("API servers no longer share a failure").Len() != 1 {
 		t.Errorf("log %v", c.logs.All())
 	}
 }

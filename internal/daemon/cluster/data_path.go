@@ -11,27 +11,26 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// holdWithin is how long after the start of an outage requests are still held. kubectl tries eleven
-// times within 32 seconds. If each try were held, kubectl would time out before it had an error
-// message to show.
-const holdWithin = 10 * time.Second
+// holdWindow is how long after the start of an outage a request may still wait for a server to return.
+// kubectl makes eleven attempts within 32 seconds. If each one waited, kubectl would time out before it had
+// an error message to show.
+const holdWindow = 10 * time.Second
 
 // newRoute makes the data path's view of a cluster.
 func newRoute(c *Cluster) *proxy.Cluster {
-	name, seen := c.name, &passiveHealth{cluster: c}
+	name := c.name
 	return &proxy.Cluster{
 		Name:        name,
 		Pool:        c.pool,
 		Credentials: c.kubeconfig,
 		Groups:      c.groups,
-		Hosts:       &c.hosts.known,
+		Hosts:       &c.hosts.upstreams,
 		Resume:      func() bool { return c.config.Load().Streams.Resume },
 		Share:       func() stream.Sharing { return c.config.Load().Streams.Share },
 		Watches:     share.Hub{Count: func(watches, clients int) { c.metrics.SharedWatches(name, watches, clients) }},
@@ -44,13 +43,13 @@ func newRoute(c *Cluster) *proxy.Cluster {
 
 		ReadyServers: c.readyServers,
 		Hooks: proxy.Hooks{
-			Observe:    seen.observe,
-			Arrive:     c.usage.arrive,
-			Use:        c.usage.attempt,
-			LastTry:    c.lastTry,
-			Examine:    c.examine,
-			NoUpstream: func() { c.usage.note(); c.ProbeNow(""); c.names.early.send() },
-			Outlook:    seen.outlook,
+			Observe:    c.observe,
+			Arrive:     c.usage.onRequest,
+			Use:        c.usage.onAttempt,
+			LastTry:    c.fallback,
+			Examine:    c.checkAlive,
+			NoUpstream: func() { c.usage.markUsed(); c.ProbeNow(""); c.names.wake.send() },
+			Outlook:    func() (why string, wait, retry bool) { return c.explainOutage(time.Now()) },
 			Attempt: func(id, outcome string, firstByte time.Duration) {
 				m := c.metrics.Upstream(name, id)
 				m.Request(outcome)
@@ -59,9 +58,9 @@ func newRoute(c *Cluster) *proxy.Cluster {
 				}
 			},
 			Retry:           func(reason string) { c.metrics.Retry(name, retryReason(reason)) },
-			Resumed:         (&losses{cluster: c}).note,
+			Resumed:         (&lostStreams{cluster: c}).record,
 			Hedged:          func(result string) { c.metrics.Hedge(name, result) },
-			Mismatched:      seen.mismatched,
+			Mismatched:      c.onMismatch,
 			BudgetExhausted: func() { c.metrics.RetryBudgetExhausted(name) },
 		},
 	}
@@ -77,31 +76,24 @@ func (c *Cluster) readyServers() (ready []proxy.ReadyServer) {
 	return ready
 }
 
-// passiveHealth passes on what requests reveal about the servers' health.
-type passiveHealth struct {
-	cluster    *Cluster
-	mismatches logthrottle.Throttle // limits the log lines about each upstream
-}
-
-// observe passes on to the health checks what an attempt has shown.
-func (e *passiveHealth) observe(id string, o proxy.Observation, err error) {
-	group := e.cluster.group
+// observe is the passive health check: it reports the outcome of a request to the health group.
+func (c *Cluster) observe(id string, o proxy.Observation, err error) {
 	switch o {
 	case proxy.ObservePass:
-		group.ObservePass(id, time.Now().UnixNano())
-		e.cluster.outage.end()
+		c.group.ObservePass(id, time.Now().UnixNano())
+		c.outage.end()
 	case proxy.ObserveShuttingDown:
-		group.Observe(id, health.ShuttingDown)
+		c.group.Observe(id, health.ShuttingDown)
 	case proxy.ObserveRefused, proxy.ObserveCertificate:
-		group.ObserveError(id, err)
-		e.cluster.outage.begin()
+		c.group.ObserveError(id, err)
+		c.outage.begin()
 	case proxy.ObserveTimeout:
-		group.Observe(id, health.Timeout)
+		c.group.Observe(id, health.Timeout)
 	case proxy.ObserveReset:
-		group.Observe(id, health.Reset)
+		c.group.Observe(id, health.Reset)
 	case proxy.ObserveDoubt:
-		e.cluster.usage.note()
-		group.ProbeNow(id)
+		c.usage.markUsed()
+		c.group.ProbeNow(id)
 	case proxy.ObserveNothing:
 	}
 }
@@ -115,13 +107,11 @@ func retryReason(outcome string) string {
 	return outcome
 }
 
-// mismatched reports that an API server, or something in front of it, answered a
-// request with the response to another one. No client got that response, and the
-// connection is closed.
-func (e *passiveHealth) mismatched(id string) {
-	c := e.cluster
+// onMismatch reports that an API server, or a proxy in front of it, sent a response that belongs to another
+// request. The data path has already discarded the response and closed the connection.
+func (c *Cluster) onMismatch(id string) {
 	c.metrics.Upstream(c.name, id).Mismatched()
-	skipped, due := e.mismatches.Due(id, time.Now())
+	skipped, due := c.mismatchLog.Due(id, time.Now())
 	if !due {
 		return
 	}
@@ -131,48 +121,48 @@ func (e *passiveHealth) mismatched(id string) {
 		Text: "answered a request with the response to another, which was discarded"})
 }
 
-// outlook says why no server can be used. Holding a request helps if a server was usable until
-// recently, or if a remembered server has not been probed yet. A retry by the client helps unless
-// all servers are misconfigured, or the outage is longer than a restart.
-func (e *passiveHealth) outlook() (why string, wait, retry bool) { return e.outlookAt(time.Now()) }
-
-func (e *passiveHealth) outlookAt(now time.Time) (why string, wait, retry bool) {
-	servers := e.cluster.group.Snapshot()
+// explainOutage implements [proxy.Hooks.Outlook]. It returns why no server is usable, whether the request
+// should wait for one, and whether the client should retry. Neither helps if all servers are misconfigured,
+// or if the outage has lasted too long.
+func (c *Cluster) explainOutage(now time.Time) (why string, wait, retry bool) {
+	servers := c.group.Snapshot()
 	misconfigured, unprobed := true, false
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
 		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
-		if m := e.cluster.member(s.ID); m != nil && !s.LastProbe.IsZero() && !m.probed.Load() {
-			unprobed = true // its probe came before the verdict on the kubeconfig's server, and is repeated
+		if m := c.member(s.ID); m != nil && !s.LastProbe.IsZero() && !m.probed.Load() {
+			unprobed = true // it was probed before the primary responded, and will be probed again
 		}
 	}
-	// With a relay, waiting helps even at the start: a host that is cut off has a route as soon as
-	// it has heard from its peers.
-	wait = (e.cluster.everReady.Load() || unprobed || e.cluster.router.relay != nil) && !misconfigured && !isLongOutage(servers, now)
-	return strings.TrimPrefix(reasons(servers), "; ") + e.cluster.failoverHint(), wait, !misconfigured && !e.cluster.outage.outlasts(restartWithin, now)
+	// With a relay, waiting helps even at startup, because a route appears as soon as a peer offers one.
+	mayRecover := c.everReady.Load() || unprobed || c.router.relay != nil
+	wait = !misconfigured && mayRecover && !isLongOutage(servers, now)
+	retry = !misconfigured && !c.outage.outlasts(restartWindow, now)
+	return strings.TrimPrefix(reasons(servers), "; ") + c.failoverHint(), wait, retry
 }
 
-// isLongOutage reports whether all servers have been unusable for longer than [holdWithin]. An open
+// isLongOutage reports whether all servers have been unusable for longer than [holdWindow]. An open
 // breaker does not make a server unusable, because the breaker closes by itself.
 func isLongOutage(servers []health.Status, now time.Time) bool {
 	for _, s := range servers {
-		if class(s.State, s.Cause) < balancer.Down || now.Sub(s.Since) <= holdWithin {
+		if class(s.State, s.Cause) < balancer.Down || now.Sub(s.Since) <= holdWindow {
 			return false
 		}
 	}
 	return true
 }
 
-// examineFor is how long a request waits for a probe that may explain its failure.
-const examineFor = 500 * time.Millisecond
+// checkAliveTimeout is how long a request waits for a probe that may explain its failure.
+const checkAliveTimeout = 500 * time.Millisecond
 
-// examine implements [proxy.Hooks.Examine].
-func (c *Cluster) examine(ctx context.Context, id string) (alive, starting bool) {
+// checkAlive implements [proxy.Hooks.Examine]. After a failed request, it waits for a new probe of the
+// server, and reports whether the process is still running and whether it is starting up.
+func (c *Cluster) checkAlive(ctx context.Context, id string) (alive, starting bool) {
 	m := c.member(id)
 	if m == nil {
 		return false, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, examineFor)
+	ctx, cancel := context.WithTimeout(ctx, checkAliveTimeout)
 	defer cancel()
 	before, _ := c.group.Status(id)
 	restarts := m.restarts.Load()

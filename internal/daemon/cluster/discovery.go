@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -23,18 +24,19 @@ import (
 // discoveryTimeout bounds one lookup.
 const discoveryTimeout = 10 * time.Second
 
-// firstDiscovery is the delay before the first retry of a failed lookup.
-const firstDiscovery = 2 * time.Second
+// discoveryRetryDelay is the delay before the first retry of a failed lookup.
+const discoveryRetryDelay = 2 * time.Second
 
-var errUnverified = errors.New("the kubeconfig does not verify server certificates, so discovered addresses are not trusted with the credential")
+var errInsecure = errors.New(
+	"the kubeconfig does not verify server certificates, so discovered addresses are not trusted with the credential")
 
-// discovery finds the API servers' addresses in the cluster.
+// discovery finds the API servers' addresses in the cluster's EndpointSlices.
 type discovery struct {
 	cluster      *Cluster
 	reconfigured signal
-	result       published[endpoints.Discovery]
-	found        published[serverList] // from the last successful lookup
-	forbidden    atomic.Bool           // the latest lookup got 403
+	result       atomicValue[endpoints.Discovery]
+	found        atomicValue[serverList] // from the last successful lookup
+	forbidden    atomic.Bool             // the latest lookup got 403
 
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
@@ -43,23 +45,24 @@ type discovery struct {
 // serverList is what discovery has found.
 type serverList struct {
 	addresses []string // IP:port
-	// hadOwn is true if the kubeconfig's server is among the addresses, or once was. It stays true
-	// because the cluster stops listing a dead server, just when the others are needed.
-	hadOwn bool
+	// primaryListed is true if the kubeconfig's server is among the addresses, or once was. It is never
+	// reset, because the cluster stops listing a dead server just when the other servers are needed.
+	primaryListed bool
 }
 
-// follow drops the previous cluster's addresses if a followed kubeconfig now leads elsewhere, and
-// reports whether it does. A pinned kubeconfig always leads to the same cluster.
-func (d *discovery) follow(e *auth.Endpoint) (elsewhere bool) {
+// setEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
+// the previous cluster's addresses are dropped. A pinned kubeconfig always points to the same cluster.
+func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := d.endpoint
 	if d.endpoint = e; before.Origin == e.Origin {
 		return false
 	}
-	if !d.cluster.usage.follows {
-		if own, addresses := upstream.HostPort(e.URL), d.found.load().addresses; own != upstream.HostPort(before.URL) {
-			d.found.store(serverList{addresses, slices.Contains(addresses, own)})
+	if !d.cluster.usage.followsKubeconfig {
+		primary, addresses := upstream.HostPort(e.URL), d.found.load().addresses
+		if primary != upstream.HostPort(before.URL) {
+			d.found.store(serverList{addresses, slices.Contains(addresses, primary)})
 		}
 		return false
 	}
@@ -69,42 +72,39 @@ func (d *discovery) follow(e *auth.Endpoint) (elsewhere bool) {
 	return true
 }
 
-// run looks up the API servers' addresses in the cluster at intervals, while
-// that is configured, until ctx ends. A lookup that is forbidden or fails removes no server.
-func (d *discovery) run(ctx context.Context) error {
-	c, retry := d.cluster, firstDiscovery
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
+// run looks up the API servers periodically while discovery is enabled, until ctx ends. A failed lookup
+// removes no server, and is retried with exponential backoff.
+func (d *discovery) run(ctx context.Context) {
+	c, failures := d.cluster, 0
+	for next := time.After(0); ; {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-d.reconfigured:
-			retry = firstDiscovery
-		case <-timer.C:
+			failures, next = 0, nil
+		case <-next:
 		}
-		now := c.config.Load().Discovery
-		if now.Mode != config.DiscoverEndpoints {
+		settings := c.config.Load().Discovery
+		if settings.Mode != config.DiscoverEndpoints {
 			d.setResult(endpoints.Disabled)
-			timer.Stop()
 			continue
 		}
-		c.hosts.areHosts(ctx) // wait to learn whether the upstreams are hosts, which would refuse and audit the lookup
-		interval := now.Interval
-		wait := interval
+		c.hosts.areHosts(ctx) // wait for the first probe, because a host would deny and audit the lookup
+		delay := settings.Interval
 		if err := d.lookup(ctx); err != nil {
 			c.log.Debug("cannot discover API servers", zap.Error(err))
 			if !c.usage.gate.Resting() {
-				wait, retry = min(retry, interval), min(2*retry, interval)
+				delay = backoff.Exponential(discoveryRetryDelay, settings.Interval, failures)
+				failures++
 			}
 		} else {
-			retry = firstDiscovery
+			failures = 0
 		}
-		timer.Reset(wait)
+		next = time.After(delay)
 	}
 }
 
-// setResult records the result of a lookup, for the line about failover.
+// setResult records the result of a lookup for the failover summary.
 func (d *discovery) setResult(result endpoints.Discovery) {
 	if d.result.load() != result {
 		d.result.store(result)
@@ -113,22 +113,27 @@ func (d *discovery) setResult(result endpoints.Discovery) {
 	d.cluster.logFailover()
 }
 
-// allowed reports whether a lookup is configured, and is not known to be useless.
-func (d *discovery) allowed() bool {
-	c, result := d.cluster, d.result.load()
-	wanted := result == endpoints.Listed || result == endpoints.Pending
-	return wanted && c.config.Load().Discovery.Mode == config.DiscoverEndpoints && verifies(c.kubeconfig.Endpoint()) && !c.hosts.known.Any()
+// enabled reports whether discovery is configured, and safe to use with the current kubeconfig.
+func (d *discovery) enabled() bool {
+	return d.cluster.config.Load().Discovery.Mode == config.DiscoverEndpoints &&
+		verifiesCerts(d.cluster.kubeconfig.Endpoint())
+}
+
+// useful reports whether discovery is enabled, and a lookup may find servers.
+func (d *discovery) useful() bool {
+	result := d.result.load()
+	return (result == endpoints.Listed || result == endpoints.Pending) && d.enabled() && !d.cluster.hosts.upstreams.Any()
 }
 
 func (d *discovery) lookup(ctx context.Context) error {
 	c := d.cluster
 	e := c.kubeconfig.Endpoint()
-	if !verifies(e) {
+	if !verifiesCerts(e) {
 		d.setResult(endpoints.Insecure)
-		return errUnverified
+		return errInsecure
 	}
 	if c.hosts.serverIsHost.Load() {
-		return nil // the hosts are learned from their answers to the probes
+		return nil // hosts are discovered from their probe responses instead
 	}
 	bounded, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
@@ -149,7 +154,8 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 	switch {
 	case len(addresses) > 0:
 		return d.update(ctx, e, addresses)
-	case status == http.StatusForbidden && (wasForbidden || d.result.load() != endpoints.Listed): // a starting server forbids everything
+	case status == http.StatusForbidden && (wasForbidden || d.result.load() != endpoints.Listed):
+		// A single 403 after a successful lookup is ignored, because a starting server forbids everything.
 		d.setResult(endpoints.Forbidden)
 	case d.result.load() == endpoints.Pending && status != http.StatusUnauthorized && !forward.Transient(status):
 		d.setResult(endpoints.Failed)
@@ -157,31 +163,32 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 	return err
 }
 
-// update finds out how the kubeconfig's server relates to the listed addresses, and adopts them.
+// update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
 func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c, before := d.cluster, d.found.load()
-	next, behind := serverList{addresses, before.hadOwn}, false
+	next, behind := serverList{addresses, before.primaryListed}, false
 	same := slices.Equal(addresses, before.addresses)
 	misconfigured := func(id string) bool { return c.group.State(id) == health.Misconfigured }
-	// If these checks timed out last time, servers have become MISCONFIGURED since.
-	if !next.hadOwn && (!same || slices.ContainsFunc(addresses, misconfigured)) {
+	// Check an unchanged list again if it has a MISCONFIGURED server: the last check may have timed out.
+	if !next.primaryListed && (!same || slices.ContainsFunc(addresses, misconfigured)) {
 		server := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: c.dial}
 		if direct(e, e.URL) {
 			server.Lookup = c.names.lookup
 		}
-		next.hadOwn = server.IsListed(ctx, addresses)
-		behind = !next.hadOwn && server.Foreign(ctx, addresses)
+		next.primaryListed = server.IsListed(ctx, addresses)
+		behind = !next.primaryListed && server.Foreign(ctx, addresses)
 	}
 	result := endpoints.Listed
 	switch {
 	case behind: // the proxy must not be bypassed
 		if d.result.load() != endpoints.BehindProxy {
-			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it", zap.Strings("behind", addresses))
+			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it",
+				zap.Strings("behind", addresses))
 		}
 		if result = endpoints.BehindProxy; len(before.addresses) > 0 {
 			err = d.adopt(e, serverList{})
 		}
-	case !same || next.hadOwn != before.hadOwn:
+	case !same || next.primaryListed != before.primaryListed:
 		c.log.Info("API servers discovered", zap.Strings("addresses", addresses))
 		err = d.adopt(e, next)
 	}
@@ -191,7 +198,7 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 	return err
 }
 
-// adopt uses the listed addresses as API servers, and remembers them for the next start.
+// adopt makes the listed addresses upstreams, and caches them for the next start.
 func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 	d.mu.Lock()
 	current := d.endpoint.Origin == e.Origin
@@ -200,8 +207,8 @@ func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 	}
 	d.mu.Unlock()
 	if !current {
-		return errOtherCluster
+		return errKubeconfigChanged
 	}
 	d.cluster.cache.save(e, list)
-	return d.cluster.roster.update()
+	return d.cluster.members.update()
 }

@@ -20,22 +20,22 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// discoveryCache keeps the discovered servers in a file, with one IP:port on each line, so that the
-// next process finds the cluster while the kubeconfig's server is down. The file is only a hint:
-// each address has to prove itself, just as after a discovery.
+// discoveryCache stores the discovered servers, the hosts and the cluster's UID in files, so that the next
+// process finds the cluster while the kubeconfig's server is down. A cached address is verified like a
+// newly discovered one.
 type discoveryCache struct {
 	directory  string // empty if nothing is saved
 	kubeconfig *auth.Kubeconfig
 	log        *zap.Logger
 }
 
-// maxCacheBytes is how many bytes of such a file are read.
+// maxCacheBytes limits how much of a cache file is read.
 const maxCacheBytes = 32 << 10
 
-// The prefixes of the names of a cluster's files.
+// The name prefixes of the cache files.
 const (
-	serversFile = "servers"
-	hostsFile   = "hosts" // see hosts.Service.Memory
+	serversFile = "servers" // one IP:port on each line
+	hostsFile   = "hosts"   // see hosts.Service.Memory
 	uidFile     = "cluster"
 )
 
@@ -51,8 +51,8 @@ func (m discoveryCache) loadUID(origin string) string {
 
 func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
 
-// hadOwnLine stands for [serverList.hadOwn]. Earlier releases skip lines that are not addresses.
-const hadOwnLine = "kubeconfig-server-listed\n"
+// primaryListedLine encodes [serverList.primaryListed]. Earlier releases skip lines that are not addresses.
+const primaryListedLine = "kubeconfig-server-listed\n"
 
 // load returns the servers that were last discovered.
 func (m discoveryCache) load() (list serverList) {
@@ -61,7 +61,7 @@ func (m discoveryCache) load() (list serverList) {
 		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
 			list.addresses = append(list.addresses, a.String())
 		}
-		list.hadOwn = list.hadOwn || line == hadOwnLine || line == upstream.HostPort(e.URL)+"\n"
+		list.primaryListed = list.primaryListed || line == primaryListedLine || line == upstream.HostPort(e.URL)+"\n"
 	}
 	return list
 }
@@ -69,13 +69,13 @@ func (m discoveryCache) load() (list serverList) {
 // save saves the discovered servers.
 func (m discoveryCache) save(e *auth.Endpoint, list serverList) {
 	text := strings.Join(list.addresses, "\n") + "\n"
-	if list.hadOwn && !slices.Contains(list.addresses, upstream.HostPort(e.URL)) {
-		text += hadOwnLine
+	if list.primaryListed && !slices.Contains(list.addresses, upstream.HostPort(e.URL)) {
+		text += primaryListedLine
 	}
 	m.write(serversFile, e.Origin, []byte(text))
 }
 
-// file is the path of a file about the cluster of an [auth.Endpoint.Origin].
+// file returns the path of a cache file for an [auth.Endpoint.Origin].
 func (m discoveryCache) file(name, origin string) string {
 	digest := sha256.Sum256([]byte(origin))
 	return filepath.Join(m.directory, fmt.Sprintf("%s-%x", name, digest[:8]))
@@ -85,14 +85,14 @@ func (m discoveryCache) read(name, origin string) []byte {
 	if m.directory == "" {
 		return nil
 	}
-	text, err := readStart(m.file(name, origin))
+	text, err := readLimited(m.file(name, origin))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
 	}
 	return text
 }
 
-func readStart(path string) ([]byte, error) {
+func readLimited(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -110,6 +110,7 @@ func (m discoveryCache) write(name, origin string, text []byte) {
 		err = fileperm.WriteSecret(m.file(name, origin), text)
 	}
 	if err != nil {
-		m.log.Warn("cannot save the discovered API servers: a start while the kubeconfig's server is down will not find them", zap.Error(err))
+		m.log.Warn("cannot save the discovered API servers: a start while the kubeconfig's server is down will not find them",
+			zap.Error(err))
 	}
 }

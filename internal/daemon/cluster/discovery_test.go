@@ -24,9 +24,9 @@ func discovers(o *Options) {
 	o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Hour}
 }
 
-// probing starts only the health checks of a cluster, so that the test's lookups are the only ones.
-func probing(t *testing.T, server *fakeapi.Server) *cluster {
-	c := buildOf(t, []*fakeapi.Server{server}, discovers)
+// startProbes starts only the health checks of a cluster, so that the test's lookups are the only ones.
+func startProbes(t *testing.T, server *fakeapi.Server) *cluster {
+	c := buildWithServers(t, []*fakeapi.Server{server}, discovers)
 	ctx := c.tasks.start(t.Context())
 	c.tasks.all.Go(func() { c.group.Run(ctx) })
 	return c
@@ -34,25 +34,25 @@ func probing(t *testing.T, server *fakeapi.Server) *cluster {
 
 func TestALookupThatFailsChangesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
-		answer http.Handler
-		want   string // of the error; "": none
+		response http.Handler
+		want     string // of the error; "": none
 	}{
 		"forbidden":      {fakeapi.Text(http.StatusForbidden, ""), "HTTP 403"},
 		"not a list":     {fakeapi.Text(http.StatusOK, "{}"), "EndpointSlices"},
 		"an empty list":  {fakeapi.Text(http.StatusOK, `{"kind": "EndpointSliceList"}`), ""},
-		"no answer":      {fakeapi.Hangup(), "EOF"},
+		"no response":    {fakeapi.Hangup(), "EOF"},
 		"the same again": {nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-			cluster := probing(t, all[0])
+			cluster := startProbes(t, all[0])
 			if err := cluster.discovery.lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
 				t.Fatalf("the first lookup: %v, upstreams %v", err, cluster.IDs())
 			}
-			if c.answer != nil {
-				all[0].Handle(endpointSlices, c.answer)
-				all[1].Handle(endpointSlices, c.answer)
+			if c.response != nil {
+				all[0].Handle(endpointSlices, c.response)
+				all[1].Handle(endpointSlices, c.response)
 			}
 			err := cluster.discovery.lookup(t.Context())
 			if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -68,11 +68,11 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 	front, behind := servers(t, 1)[0], fakeapi.New(t, fakeapi.Options{CA: fakeapi.NewCA(t)})
 	front.SetEndpoints(behind.Addr)
-	c := probing(t, front)
+	c := startProbes(t, front)
 	if err := c.discovery.lookup(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// That is what a lookup does whose examination of the certificates has timed out.
+	// Adopt the server, as a lookup does if its certificate check times out.
 	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{behind.Addr}}); err != nil {
 		t.Fatal(err)
 	}
@@ -86,10 +86,13 @@ func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
 	var server atomic.Value
 	server.Store("https://127.0.0.1:1")
-	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: server.Load().(string)}, nil }, discovers, func(o *Options) {
+	c := build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: server.Load().(string)}, nil
+	}, discovers, func(o *Options) {
 		o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
 	})
-	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{"127.0.0.1:2"}}); err != nil || len(c.IDs()) != 2 {
+	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{"127.0.0.1:2"}}); err != nil ||
+		len(c.IDs()) != 2 {
 		t.Fatal(err, c.IDs())
 	}
 	c.outage.begin()
@@ -123,7 +126,7 @@ func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
 	})
-	if err := c.discovery.lookup(t.Context()); !errors.Is(err, errUnverified) {
+	if err := c.discovery.lookup(t.Context()); !errors.Is(err, errInsecure) {
 		t.Errorf("error %v", err)
 	}
 }
@@ -131,7 +134,7 @@ func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
 func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
 	front, behind := servers(t, 1), servers(t, 2)
 	front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
-	c := probing(t, front[0])
+	c := startProbes(t, front[0])
 	for range 2 {
 		if err := c.discovery.lookup(t.Context()); err != nil {
 			t.Fatal(err)
@@ -165,7 +168,7 @@ func TestConnectionParametersThatCannotBeUsed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _ = c.kubeconfig.Refused(t.Context(), lease) // has the kubeconfig read again
+	_, _ = c.kubeconfig.Refused(t.Context(), lease) // reloads the kubeconfig
 	c.awaitCall("reconnected")
 	if n := c.logs.FilterMessageSnippet("keeping the previous ones").Len(); n != 1 || c.IDs()[0] != "192.0.2.1:6443" {
 		t.Errorf("%d lines, upstreams %v", n, c.IDs())

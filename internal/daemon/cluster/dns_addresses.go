@@ -30,100 +30,90 @@ const (
 	resolveInterval = 5 * time.Second
 	// resolveTimeout leaves a resolver the time for its two attempts.
 	resolveTimeout = 15 * time.Second
-	// resolveGap is the minimum time between two lookups. It is needed because each failure of a
+	// minResolveInterval is the minimum time between two lookups. It is needed because each failure of a
 	// server triggers a lookup.
-	resolveGap = 500 * time.Millisecond
-	// unlistedFor is how long a working address still gets new requests after it has disappeared
+	minResolveInterval = 500 * time.Millisecond
+	// unlistedGrace is how long a working address still gets new requests after it has disappeared
 	// from its name's records. Some name servers return a different subset of the addresses each
 	// time.
-	unlistedFor = 30 * time.Second
+	unlistedGrace = 30 * time.Second
 )
 
 // LookupFunc is [net.Resolver.LookupNetIP].
 type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-// address is one of the upstreams of a name.
+// address is one upstream of a DNS name.
 type address struct {
-	id      string    // IP:port, or the name itself for the upstream that the addresses replace
-	lost    time.Time // when the address disappeared from the name's records; zero while it is listed
-	leaving bool      // the address gets no new requests, and is removed after its last one
+	id         string    // IP:port, or the name itself for the upstream that the addresses replace
+	unlistedAt time.Time // when the address disappeared from the name's records; zero while it is listed
+	leaving    bool      // the address gets no new requests, and is removed after its last one
 }
 
-// resolver follows the addresses of a cluster's names.
+// resolver keeps the IP addresses of the servers' DNS names up to date.
 type resolver struct {
 	cluster *Cluster
 	lookup  LookupFunc // nil if each name is one upstream
-	early   signal     // a name's addresses may have changed
-	// addresses has those of each name that has had several, by the name's host:port.
-	addresses published[map[string][]address]
-	reached   lastAddresses
-	resolving atomic.Bool // a call of resolve is under way
+	wake    signal     // requests a lookup before the next interval
+	// addresses maps a name's host:port to its addresses. It omits names that have never had several.
+	addresses     atomicValue[map[string][]address]
+	lastAddresses lastAddresses
+	resolving     atomic.Bool // a call of resolve is under way
 }
 
 // run looks up the servers' names at intervals, until ctx ends.
-func (r *resolver) run(ctx context.Context) error {
-	tick := time.NewTicker(resolveInterval)
-	defer tick.Stop()
-	for {
+func (r *resolver) run(ctx context.Context) {
+	for tick := time.Tick(resolveInterval); ; {
 		r.resolve(ctx, time.Now())
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(resolveGap):
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		case <-r.early:
+		if !sleep(ctx, nil, time.After(minResolveInterval)) || !sleep(ctx, r.wake, tick) {
+			return
 		}
 	}
 }
 
-// catchUp looks up the names during a rest, if one of them has several addresses. Those are dialled
-// without a lookup, and may be another machine's by now.
-func (r *resolver) catchUp(ctx context.Context) {
+// refreshStale resolves the names once during idle mode, if any has several addresses. Such addresses are
+// dialled without a DNS lookup, and may have been reassigned to other machines.
+func (r *resolver) refreshStale(ctx context.Context) {
 	if len(r.addresses.load()) > 0 {
 		r.resolve(ctx, time.Now())
 	}
 }
 
-// resolve looks up the servers' names, and brings the upstreams in line with the answers.
-// A name whose lookup fails keeps its addresses.
+// resolve looks up the servers' names, and updates the upstreams. A name whose lookup fails keeps its addresses.
 func (r *resolver) resolve(ctx context.Context, now time.Time) {
 	if !r.resolving.CompareAndSwap(false, true) {
-		return // the lookup under way will do
+		return // another call is already doing the work
 	}
 	defer r.resolving.Store(false)
 	c := r.cluster
 	before, next := r.addresses.load(), make(map[string][]address)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)
-		had := before[name]
-		listed := r.listed(ctx, u, had)
-		if had == nil && listed != nil {
-			had = []address{{id: name}}
+		previous := before[name]
+		listed := r.lookupAddresses(ctx, u, previous)
+		if previous == nil && listed != nil {
+			previous = []address{{id: name}}
 		}
-		if had != nil {
-			next[name] = r.follow(name, had, listed, now)
+		if previous != nil {
+			next[name] = r.merge(name, previous, listed, now)
 		}
 	}
 	if !maps.EqualFunc(before, next, slices.Equal) {
 		r.addresses.store(next)
-		if err := c.roster.update(); err != nil {
+		if err := c.members.update(); err != nil {
 			c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
 		}
 	}
+	ready := func(a address) bool { return c.group.State(a.id) == health.Ready }
 	for name, addresses := range next {
-		// No probe watches over a stream that was opened by name. Those that cannot move stay, as
-		// they would with kubectl.
-		if c.member(name) == nil && slices.ContainsFunc(addresses, func(a address) bool { return c.group.State(a.id) == health.Ready }) {
+		// A name is no longer probed once its addresses replace it, so move its watches to them.
+		// Streams that cannot be resumed stay open, as they would with kubectl.
+		if c.member(name) == nil && slices.ContainsFunc(addresses, ready) {
 			c.tasks.run(func(ctx context.Context) { c.hooks.MoveWatches(ctx, name) })
 		}
 	}
 }
 
-// namedServers are the configured servers whose names this host resolves.
+// namedServers returns the configured servers that have a DNS name and no egress proxy.
 func (r *resolver) namedServers() []*url.URL {
 	endpoint := r.cluster.kubeconfig.Endpoint()
 	servers := []*url.URL{endpoint.URL}
@@ -132,7 +122,9 @@ func (r *resolver) namedServers() []*url.URL {
 			servers = append(servers, u)
 		}
 	}
-	return slices.DeleteFunc(servers, func(u *url.URL) bool { return net.ParseIP(u.Hostname()) != nil || !direct(endpoint, u) })
+	return slices.DeleteFunc(servers, func(u *url.URL) bool {
+		return net.ParseIP(u.Hostname()) != nil || !direct(endpoint, u)
+	})
 }
 
 // direct reports whether a server is reached without an egress proxy, which would resolve
@@ -142,9 +134,9 @@ func direct(endpoint *auth.Endpoint, server *url.URL) bool {
 	return err == nil && via == nil
 }
 
-// listed looks up the addresses, as IP:port, that are to be a server's upstreams. It returns nil if
-// the lookup fails, or if the name has never had several addresses.
-func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) []string {
+// lookupAddresses returns the addresses, as IP:port, to use as a server's upstreams. It returns nil if the
+// lookup fails, or if the name has never had several addresses.
+func (r *resolver) lookupAddresses(ctx context.Context, server *url.URL, previous []address) []string {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	name := upstream.HostPort(server)
@@ -155,21 +147,22 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 		return nil
 	}
 	v4, v6 := endpoints.Families(ips, port)
-	r.reached.keepOnly(name, slices.Concat(v4, v6))
-	if had == nil && len(v4) < 2 && len(v6) < 2 {
+	listed := slices.Concat(v4, v6)
+	r.lastAddresses.update(name, listed)
+	if previous == nil && len(v4) < 2 && len(v6) < 2 {
 		return nil // this is one server, and package net tries both its IPv4 and its IPv6 address
 	}
-	// Many hosts have no route for either IPv4 or IPv6. Leave out a family that does not work, or
-	// its addresses would be DOWN for ever. It comes back as soon as the other family fails.
-	listed := slices.Concat(v4, v6)
+	// Many machines can route only one of IPv4 and IPv6. Omit a family that does not work, or its addresses
+	// would be DOWN forever. It is added again as soon as the other family fails.
 	switch works4, works6 := slices.ContainsFunc(v4, r.works), slices.ContainsFunc(v6, r.works); {
 	case works4 && !works6:
 		listed = v4
 	case works6 && !works4:
 		listed = v6
 	}
-	if !slices.Equal(listed, listedIn(name, had)) {
-		r.cluster.log.Info("the name of an API server has other addresses", zap.String("name", host), zap.Strings("addresses", listed))
+	if !slices.Equal(listed, listedIn(name, previous)) {
+		r.cluster.log.Info("the name of an API server has other addresses",
+			zap.String("name", host), zap.Strings("addresses", listed))
 	}
 	return listed
 }
@@ -177,45 +170,46 @@ func (r *resolver) listed(ctx context.Context, server *url.URL, had []address) [
 // listedIn returns the addresses that a name had at its last lookup.
 func listedIn(name string, addresses []address) (ids []string) {
 	for _, a := range addresses {
-		if a.lost.IsZero() && a.id != name {
+		if a.unlistedAt.IsZero() && a.id != name {
 			ids = append(ids, a.id)
 		}
 	}
 	return ids
 }
 
-// follow returns the addresses of a name after a lookup. An address that is no longer listed stays
-// an upstream until its last request has ended. A change in DNS must not end a shell, and the
-// address must still be probed so that its watches move if it stops answering.
-func (r *resolver) follow(name string, had []address, listed []string, now time.Time) (next []address) {
+// merge combines a name's previous addresses with the result of a lookup. An address that was removed from
+// DNS stays an upstream until its last request ends: its exec sessions must continue, and it must still be
+// probed so that its watches move if it becomes unresponsive.
+func (r *resolver) merge(name string, previous []address, listed []string, now time.Time) (next []address) {
 	if len(listed) == 0 {
-		listed = listedIn(name, had)
+		listed = listedIn(name, previous)
 	}
 	for _, id := range listed {
 		next = append(next, address{id: id})
 	}
-	for _, a := range had {
+	for _, a := range previous {
 		if a.id == name && !slices.ContainsFunc(listed, r.works) {
 			next = append(next, a)
 		}
 		if a.id == name || slices.Contains(listed, a.id) || a.leaving && !r.cluster.busy(a.id) {
 			continue
 		}
-		if a.lost.IsZero() {
-			a.lost = now
+		if a.unlistedAt.IsZero() {
+			a.unlistedAt = now
 		}
-		// Another machine may have the address by now. Without verified certificates, that machine
-		// would get the credential. An address without a proof had only the name to vouch for it.
+		// The address may have been reassigned, and its new owner must not get the credential. So it gets
+		// new requests only while both its certificate and its cluster are verified.
 		m := r.cluster.member(a.id)
-		a.leaving = a.leaving || !r.works(a.id) || m == nil || !m.verified() || now.Sub(a.lost) >= unlistedFor || !verifies(r.cluster.kubeconfig.Endpoint())
+		trusted := m != nil && m.verified() && verifiesCerts(r.cluster.kubeconfig.Endpoint())
+		a.leaving = a.leaving || !trusted || !r.works(a.id) || now.Sub(a.unlistedAt) >= unlistedGrace
 		next = append(next, a)
 	}
 	return next
 }
 
-// works reports whether an upstream has answered a probe, and may still get requests.
+// works reports whether an upstream has responded to a probe, and may still get requests.
 func (r *resolver) works(id string) bool {
 	s, _ := r.cluster.group.Status(id)
 	m := r.cluster.member(id)
-	return m != nil && m.answered.Load() && class(s.State, s.Cause) < balancer.Down
+	return m != nil && m.responded.Load() && class(s.State, s.Cause) < balancer.Down
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
-// network has the name localhost, for which fake API servers have certificates, with
-// addresses that lead to such servers.
+// network is a fake DNS server and dialer. It resolves localhost, which is in the certificates of fake API
+// servers, to addresses that lead to those servers.
 type network struct {
 	mu      sync.Mutex
 	listed  []string
@@ -57,11 +57,15 @@ func (n *network) dial(ctx context.Context, _, address string) (net.Conn, error)
 	return new(net.Dialer).DialContext(ctx, "tcp", to)
 }
 
-// named starts a cluster at https://localhost, whose addresses 192.0.2.1 to 3 answer. The
-// test looks the name up, with [cluster.resolved].
-func named(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
+// runWithDNS starts a cluster at https://localhost, with servers at 192.0.2.1 to 192.0.2.3. The test
+// triggers DNS lookups with [cluster.awaitResolved].
+func runWithDNS(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
 	all := servers(t, 3)
-	n := &network{servers: map[string]*fakeapi.Server{"localhost": all[0], "192.0.2.1": all[0], "192.0.2.2": all[1], "192.0.2.3": all[2]}}
+	n := &network{
+		servers: map[string]*fakeapi.Server{
+			"localhost": all[0], "192.0.2.1": all[0], "192.0.2.2": all[1], "192.0.2.3": all[2],
+		},
+	}
 	c := build(t, func() (*rest.Config, error) {
 		r := &rest.Config{Host: "https://localhost", TLSClientConfig: rest.TLSClientConfig{CAData: all[0].CAPEM}}
 		for _, e := range edit {
@@ -74,9 +78,9 @@ func named(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
 	return c, n
 }
 
-// resolved looks the name up at a time from now, and checks which upstreams there are then.
-// One that is to be gone may still have a request of kuberelay's own.
-func (c *cluster) resolved(after time.Duration, want string) {
+// awaitResolved resolves the name, as if the given time had passed, until the upstreams are as wanted. One
+// lookup may not be enough, because a removed address stays while kuberelay has a request there.
+func (c *cluster) awaitResolved(after time.Duration, want string) {
 	c.t.Helper()
 	c.await("the upstreams "+want, func() bool {
 		c.names.resolve(c.t.Context(), time.Now().Add(after))
@@ -90,13 +94,13 @@ func (c *cluster) upstream(id string) admin.UpstreamStatus {
 }
 
 func TestEachAddressOfANameIsAnUpstream(t *testing.T) {
-	c, n := named(t)
+	c, n := runWithDNS(t)
 	n.list("192.0.2.1", "2001:db8::1")
-	c.resolved(0, "localhost") // one server
+	c.awaitResolved(0, "localhost") // one server
 	n.list("192.0.2.9", "192.0.2.2", "192.0.2.2")
-	c.resolved(0, "192.0.2.2 192.0.2.9 localhost")
+	c.awaitResolved(0, "192.0.2.2 192.0.2.9 localhost")
 	c.awaitState("192.0.2.2:443", "READY")
-	c.resolved(0, "192.0.2.2 192.0.2.9")
+	c.awaitResolved(0, "192.0.2.2 192.0.2.9")
 	c.awaitCall("move watches localhost:443")
 	c.awaitState("192.0.2.9:443", "DOWN")
 
@@ -112,11 +116,11 @@ func TestEachAddressOfANameIsAnUpstream(t *testing.T) {
 		t.Errorf("its status is %+v", u)
 	}
 	n.list()
-	c.resolved(time.Hour, "192.0.2.2 192.0.2.9") // a lookup that fails changes nothing
+	c.awaitResolved(time.Hour, "192.0.2.2 192.0.2.9") // a lookup that fails changes nothing
 }
 
 func TestAnAddressIsVerifiedByItsName(t *testing.T) {
-	c, n := named(t)
+	c, n := runWithDNS(t)
 	n.servers["192.0.2.2"].SetCertificate(fakeapi.WrongName)
 	n.list("192.0.2.1", "192.0.2.2")
 	c.names.resolve(t.Context(), time.Now())
@@ -124,77 +128,79 @@ func TestAnAddressIsVerifiedByItsName(t *testing.T) {
 	c.awaitState("192.0.2.2:443", "MISCONFIGURED")
 }
 
-func TestALostAddressStaysUntilItsLastRequestHasEnded(t *testing.T) {
-	c, n := named(t)
+func TestAnUnlistedAddressStaysUntilItsLastRequestHasEnded(t *testing.T) {
+	c, n := runWithDNS(t)
 	n.list("192.0.2.1", "192.0.2.2", "192.0.2.9")
-	c.resolved(0, "192.0.2.1 192.0.2.2 192.0.2.9")
+	c.awaitResolved(0, "192.0.2.1 192.0.2.2 192.0.2.9")
 	c.awaitState("192.0.2.1:443", "READY")
 	c.awaitState("192.0.2.9:443", "DOWN")
-	shell, _ := c.pool.PickMember("192.0.2.1:443", balancer.Request{Kind: balancer.Upgrade})
+	session, _ := c.pool.PickMember("192.0.2.1:443", balancer.Request{Kind: balancer.Upgrade})
 
 	n.list("192.0.2.2", "192.0.2.3")
-	c.resolved(0, "192.0.2.2 192.0.2.3 192.0.2.1 192.0.2.9")
-	c.resolved(time.Second, "192.0.2.2 192.0.2.3 192.0.2.1")
+	c.awaitResolved(0, "192.0.2.2 192.0.2.3 192.0.2.1 192.0.2.9")
+	c.awaitResolved(time.Second, "192.0.2.2 192.0.2.3 192.0.2.1")
 	if c.pool.Status()[2].Draining {
-		t.Error("an address that works is left at once, although the next answer may have it again")
+		t.Error("an address that works is left at once, although the next DNS response may have it again")
 	}
-	c.resolved(time.Minute, "192.0.2.2 192.0.2.3 192.0.2.1")
-	c.resolved(time.Hour, "192.0.2.2 192.0.2.3 192.0.2.1")
+	c.awaitResolved(time.Minute, "192.0.2.2 192.0.2.3 192.0.2.1")
+	c.awaitResolved(time.Hour, "192.0.2.2 192.0.2.3 192.0.2.1")
 	if u := c.upstream("192.0.2.1:443"); !c.pool.Status()[2].Draining || !u.Unlisted || u.Draining {
 		t.Errorf("it still gets requests, or looks as if an operator had drained it: %+v", u)
 	}
-	shell.Done()
-	c.resolved(time.Hour, "192.0.2.2 192.0.2.3")
+	session.Done()
+	c.awaitResolved(time.Hour, "192.0.2.2 192.0.2.3")
 }
 
 // Another host may have the address by now, and would get the credential.
-func TestALostAddressThatIsNotVerifiedIsLeftAtOnce(t *testing.T) {
-	c, n := named(t, func(r *rest.Config) { r.TLSClientConfig = rest.TLSClientConfig{Insecure: true} })
+func TestAnUnlistedAddressThatIsNotVerifiedIsDrainedAtOnce(t *testing.T) {
+	c, n := runWithDNS(t, func(r *rest.Config) { r.TLSClientConfig = rest.TLSClientConfig{Insecure: true} })
 	n.list("192.0.2.1", "192.0.2.2")
-	c.resolved(0, "192.0.2.1 192.0.2.2")
+	c.awaitResolved(0, "192.0.2.1 192.0.2.2")
 	c.awaitState("192.0.2.1:443", "READY")
 	n.list("192.0.2.2", "192.0.2.3")
-	c.resolved(0, "192.0.2.2 192.0.2.3 192.0.2.1")
+	c.awaitResolved(0, "192.0.2.2 192.0.2.3 192.0.2.1")
 	if !c.pool.Status()[2].Draining {
 		t.Error("the address still gets new requests")
 	}
-	c.resolved(time.Second, "192.0.2.2 192.0.2.3")
+	c.awaitResolved(time.Second, "192.0.2.2 192.0.2.3")
 }
 
 func TestAnAddressFamilyWithoutARouteIsLeftOutWhileTheOtherWorks(t *testing.T) {
-	c, n := named(t)
+	c, n := runWithDNS(t)
 	n.list("2001:db8::1", "192.0.2.1", "192.0.2.2")
-	c.resolved(0, "192.0.2.1 192.0.2.2 [2001:db8::1] localhost")
+	c.awaitResolved(0, "192.0.2.1 192.0.2.2 [2001:db8::1] localhost")
 	c.awaitState("[2001:db8::1]:443", "DOWN")
 	c.names.resolve(t.Context(), time.Now())
-	c.resolved(time.Second, "192.0.2.1 192.0.2.2")
+	c.awaitResolved(time.Second, "192.0.2.1 192.0.2.2")
 	for _, ip := range []string{"192.0.2.1", "192.0.2.2"} {
 		n.servers[ip].Down()
 		c.ProbeNow("")
 		c.awaitState(ip+":443", "DOWN")
 	}
-	c.resolved(time.Second, "192.0.2.1 192.0.2.2 [2001:db8::1]")
+	c.awaitResolved(time.Second, "192.0.2.1 192.0.2.2 [2001:db8::1]")
 }
 
 func TestANameBehindAnEgressProxyIsNotLookedUp(t *testing.T) {
-	c, n := named(t, func(r *rest.Config) { r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.9:3128"}) })
+	c, n := runWithDNS(t, func(r *rest.Config) {
+		r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.9:3128"})
+	})
 	n.list("192.0.2.1", "192.0.2.2")
-	c.resolved(0, "localhost")
+	c.awaitResolved(0, "localhost")
 }
 
-func TestADrainOfANameIsOneOfAllItsAddresses(t *testing.T) {
-	c, n := named(t)
+func TestDrainingANameDrainsAllItsAddresses(t *testing.T) {
+	c, n := runWithDNS(t)
 	key := c.Keys()["localhost:443"]
 	n.list("192.0.2.1", "192.0.2.2")
 	c.names.resolve(t.Context(), time.Now())
-	c.resolved(time.Second, "192.0.2.1 192.0.2.2")
+	c.awaitResolved(time.Second, "192.0.2.1 192.0.2.2")
 	if got := c.Keys()["localhost:443"]; got != key {
 		t.Errorf("peers know the name as %q, and now it is %q", key, got)
 	}
 	c.SetDrained([]string{"localhost:443"})
 	c.awaitCall("drain 192.0.2.2:443")
 	n.list("192.0.2.1", "192.0.2.2", "192.0.2.3")
-	c.resolved(time.Second, "192.0.2.1 192.0.2.2 192.0.2.3")
+	c.awaitResolved(time.Second, "192.0.2.1 192.0.2.2 192.0.2.3")
 	drained := func() (ids []string) {
 		for _, m := range c.pool.Status() {
 			if m.Draining {
@@ -223,7 +229,7 @@ func TestNamesAreLookedUpAgainWhenAServerFails(t *testing.T) {
 	c.awaitState("192.0.2.1:443", "READY")
 }
 
-func TestDiscoveredServersAreRemembered(t *testing.T) {
+func TestDiscoveredServersAreCached(t *testing.T) {
 	all, dir := servers(t, 3), t.TempDir()+"/kuberelay"
 	discovering := func(o *Options) {
 		o.Directory, o.Config.Discovery = dir, config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Hour}
@@ -247,7 +253,8 @@ func TestDiscoveredServersAreRemembered(t *testing.T) {
 	if got := run(t, all[:1], func(o *Options) { o.Directory = dir }).IDs(); len(got) != 1 {
 		t.Errorf("without discovery, the upstreams are %v", got)
 	}
-	if err := os.WriteFile(next.cache.file(serversFile, next.kubeconfig.Endpoint().Origin), []byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
+	if err := os.WriteFile(next.cache.file(serversFile, next.kubeconfig.Endpoint().Origin),
+		[]byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := next.cache.load().addresses; !slices.Equal(got, []string{"192.0.2.1:6443"}) {

@@ -5,7 +5,9 @@
 // The package knows neither the requests in flight nor this host's peers. It reaches both through
 // [Hooks].
 //
-// docs/failover.md has what a user sees. The rest is here, with the default times.
+// A "member" is an upstream together with its source and state. "Primary" and "host" have the same
+// meaning as in package verify. docs/failover.md describes the behaviour that users see, with its
+// intervals. The sections below add the details.
 //
 // # DNS names
 //
@@ -13,10 +15,10 @@
 // addresses, each address is a server, and they replace the name as soon as one of them works. The
 // first 32 addresses of each family are used. While only one family works, the other is left out.
 //
-// An address that has left DNS gets new requests for another 30 s, if it works and its certificate
-// is verified. A name that does not resolve is tried at its last address: for 2 s, or after an error
-// of the name server until 45 s after the cluster's last response. Open connections stay when a name
-// no longer resolves, or a certificate no longer verifies.
+// An address that was removed from DNS gets new requests for another 30 s, if it works and is verified. If
+// a name does not resolve, its last known address is dialled for 2 s. If the DNS server itself has failed,
+// that dial may last until 45 s after the cluster's last response. Open connections are kept when a name no
+// longer resolves, or a certificate no longer verifies.
 //
 // # Verification
 //
@@ -31,19 +33,19 @@
 // request has failed at all of them. Hedges and shared watches keep to that version too, and open
 // streams do not move. Package balancer says when an older version is used.
 //
-// # Requests of kuberelay's own
+// # Requests that kuberelay originates
 //
-// Package health has the rates of probes, and package forward those of retries. This is everything
-// else that a cluster gets besides its clients' requests. The first group waits while a server is
-// paused by Retry-After. A response about a pod, a service, an aggregated API, an eviction or one
-// resource's watch cache pauses no server.
+// Package health documents probes, and package forward documents retries. All other requests that kuberelay
+// adds are listed here. The first group is suspended while a server is paused by Retry-After. A Retry-After
+// from a pod, a Service, an aggregated API, an eviction or one resource's watch cache does not pause the
+// server.
 //
-//   - A lookup of servers, every 30 s. After a failure, the pauses double from 2 s.
-//   - A lookup of API groups: three requests every 5 minutes, or at most every 2 s for watches of an
-//     unknown group. After a failure, the pauses double from 5 s.
+//   - Server discovery. Failures are retried with exponential backoff from 2 s.
+//   - API group discovery. Watches of an unknown group trigger it at most every 2 s. Failures are
+//     retried with exponential backoff from 5 s.
 //   - Hedges, second connections, and retries after an error response.
-//   - Resumed streams, each tried for up to 30 s. Before that, a list of one object each second
-//     for each resource and server, to notice a restored etcd.
+//   - Resumed streams. To detect a restored etcd, they are preceded by a list of one object, once a
+//     second for each resource and server.
 //   - A list of one object of a watched custom resource, at each other READY server after its
 //     restart and every 10 minutes; 50 a second in all.
 //   - Shared watches, in place of their clients' own.
@@ -52,27 +54,27 @@
 //   - Two requests for a followed log's last lines at each end, and a get of the pod when a log
 //     without lines is resumed.
 //
-// These do not wait:
+// These are not suspended:
 //
-//   - The request for the UID: twice a second while writes wait for a proof, and when the
-//     kubeconfig has changed.
+//   - The UID request: twice a second while writes wait for verification, and when the kubeconfig
+//     has changed.
 //   - The list that precedes such a watch of namespaces, and the last lines at the start of a log
 //     with --tail=0 or --since.
 //   - A check for a client's request: after a 401 of unclear origin, for a write that needs a
 //     second verb, and when a host has ended a stream.
 //   - A stream's original query, once, if a server refuses the added allowWatchBookmarks or
 //     timestamps.
-//   - A lookup of the pod for kuberelay forward, which waits only after a 429 of its own: one a
-//     second for each target when clients connect, and five while one waits for a pod.
+//   - The pod lookup of kuberelay forward, which backs off only if it gets 429 itself. For each target,
+//     there is one a second while clients connect, and five a second while a client waits for a pod.
 //
 // # Exec plugins
 //
-// A plugin, or a request for a token, runs one at a time: every 5 s after a 401, and with pauses of
-// 1 s after a failure. In kuberelay serve those grow to 10 s, and to 60 s for a configured credential.
+// Only one plugin run or token request is in progress at a time. It is repeated every 5 s after a 401, and
+// after 1 s if it fails. In kuberelay serve, the delay after failures grows to 10 s, or to 60 s for a
+// configured credential.
 //
-// Probes and lookups never restart a user's plugin that has failed, because it may open a browser.
-// The next request of a client does. The exceptions are a cluster of kuberelay serve, and a 401:
-// then the plugin runs with pauses that double from 5 s to 10 minutes. While no server is READY, no
-// lookup is sent with a credential that was refused. A probe that lacks a credential only because
-// the proxy rests changes no state.
+// Probes and discovery never rerun a user's plugin that has failed, because it may open a browser. Only the
+// next client request does. In kuberelay serve, and after a 401, they do rerun it, with exponential backoff
+// from 5 s to 10 minutes. While no server is READY, discovery does not use a credential that was rejected.
+// A probe that lacks a credential only because of idle mode changes no state.
 package cluster

@@ -9,7 +9,7 @@ import (
 )
 
 func TestThePoolFollowsWhatIsDrained(t *testing.T) {
-	c, id := idle(t)
+	c, id := unstarted(t)
 	draining := func() bool { return c.pool.Status()[0].Draining }
 	for _, drained := range [][]string{{id, "192.0.2.9:6443"}, nil} {
 		want := slices.Contains(drained, id)
@@ -19,7 +19,7 @@ func TestThePoolFollowsWhatIsDrained(t *testing.T) {
 			t.Errorf("drained %v: the pool says %v", drained, draining())
 		}
 		c.pool.Drain(id, !want)
-		if err := c.roster.refresh(); err != nil {
+		if err := c.members.refresh(); err != nil {
 			t.Fatal(err)
 		}
 		if draining() != want {
@@ -39,7 +39,7 @@ func TestStreamsEndOnceWhereAServerIsDrained(t *testing.T) {
 	}
 }
 
-// A peer's drain may come while the host starts. The race detector judges that.
+// A peer's drain may arrive while the host starts. This test relies on the race detector.
 func TestADrainMayComeDuringTheStart(t *testing.T) {
 	api := servers(t, 1)[0]
 	c := build(t, func() (*rest.Config, error) {

@@ -7,8 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 )
 
-// AuthorityExpiry returns when the authority in the kubeconfig expires. It returns the zero time
-// if the system's authorities verify the servers.
+// AuthorityExpiry returns when the kubeconfig's CA expires, or the zero time if the system's CAs are used.
 func (c *Cluster) AuthorityExpiry() time.Time {
 	return expiry.Last(crl.Authorities(c.kubeconfig.Endpoint().Authority))
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
-// failoverLog keeps the line about failover rare. The line describes the cluster's layout, so a
-// server that fails or comes back does not repeat it.
+// failoverLog decides when to log the failover summary, a line that says whether the cluster has failover.
+// The summary describes the cluster's topology, so it is not repeated when a server fails or recovers.
 type failoverLog struct {
 	due    atomic.Bool // discovery has a new result, or a server has worked for the first time
 	logged atomic.Pointer[string]
 }
 
-// logFailover logs whether the cluster has failover, if that is due, known and new.
+// logFailover logs the failover summary if it is due, and differs from the last one.
 func (c *Cluster) logFailover() {
 	if !c.failover.due.Load() {
 		return
@@ -32,39 +32,42 @@ func (c *Cluster) logFailover() {
 	}
 }
 
-// failoverHint is the end of a 503's message. It says why there was no other server to try, unless
-// the user has chosen that.
+// failoverHint returns a suffix for the message of a 503, which says why there was no other server to try.
+// It is empty if the user has disabled discovery, or if the upstreams are hosts.
 func (c *Cluster) failoverHint() string {
 	line, available := c.describeFailover(func(m *member) bool { return m.worked.Load() })
-	if result := c.discovery.result.load(); available || line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
+	result := c.discovery.result.load()
+	if available || line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
 		return ""
 	}
 	return "; " + line
 }
 
-// describeFailover is [endpoints.Failover.Describe]. The line is empty until discovery and the first
-// probes have ended.
+// describeFailover returns the failover summary: see [endpoints.Failover.Describe]. The line is empty until
+// discovery and the first probes have finished.
 func (c *Cluster) describeFailover(works func(*member) bool) (line string, available bool) {
-	f := endpoints.Failover{Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().addresses, Flags: c.personal}
+	f := endpoints.Failover{
+		Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().addresses, Flags: c.personal,
+	}
 	if f.Discovery == endpoints.Pending {
 		return "", false
 	}
-	for id, m := range c.roster.all() {
+	for id, m := range c.members.all() {
 		if m.relayed() || m.leaving || c.names.addresses.load()[id] != nil { // a name's addresses count in its place
 			continue
 		}
-		probe := m.lastProbe.load()
 		if !m.worked.Load() && m.probes.Load() < 2 { // a first probe may just have been slow
 			return "", false
 		}
 		f.Addresses = append(f.Addresses, endpoints.Address{
-			ID: id, Discovered: m.source == admin.SourceDiscovered, Works: works(m), WrongName: errors.As(probe.Err, new(x509.HostnameError)),
+			ID: id, Discovered: m.source == admin.SourceDiscovered, Works: works(m),
+			WrongName: errors.As(m.lastProbe.load().Err, new(x509.HostnameError)),
 		})
 	}
 	return f.Describe()
 }
 
-// recordForFailover records a probe's result for the line about failover.
+// recordForFailover records a probe's result for the failover summary.
 func (c *Cluster) recordForFailover(m *member, r health.Result) {
 	m.lastProbe.store(r)
 	if m.worksNow() && !m.worked.Swap(true) {

@@ -10,16 +10,18 @@ import (
 func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
 	for want, prepare := range map[string]func(all []*fakeapi.Server){
 		"failover between 2 API servers": func([]*fakeapi.Server) {},
-		"list on endpointslices":         func(all []*fakeapi.Server) { all[0].Handle(endpointSlices, fakeapi.Text(403, "")) },
-		"--tls-server-name=":             func(all []*fakeapi.Server) { all[1].SetCertificate(fakeapi.OnlyServiceName) },
-		"unreachable or failing":         func(all []*fakeapi.Server) { all[1].Down() },
-		"lists one API server":           func(all []*fakeapi.Server) { all[0].SetEndpoints(all[1].Addr) },
+		"list on endpointslices": func(all []*fakeapi.Server) {
+			all[0].Handle(endpointSlices, fakeapi.Text(403, ""))
+		},
+		"--tls-server-name=":     func(all []*fakeapi.Server) { all[1].SetCertificate(fakeapi.OnlyServiceName) },
+		"unreachable or failing": func(all []*fakeapi.Server) { all[1].Down() },
+		"lists one API server":   func(all []*fakeapi.Server) { all[0].SetEndpoints(all[1].Addr) },
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			all := nodes(t, fakeapi.GoodCertificate)
 			prepare(all)
-			c := run(t, all[:1], discovers, often, func(o *Options) { o.Personal = true })
+			c := run(t, all[:1], discovers, frequentProbes, func(o *Options) { o.Personal = true })
 			c.await("the line", func() bool { return c.logs.FilterMessageSnippet(want).Len() > 0 })
 			if got := c.readStatus().Failover; !strings.Contains(got, want) {
 				t.Errorf("the status says %q", got)

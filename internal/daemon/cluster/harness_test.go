@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// cluster is a [Cluster] and what its hooks were called with.
+// cluster is a [Cluster] that records its logs and the calls of its hooks.
 type cluster struct {
 	*Cluster
 	t    testing.TB
@@ -75,7 +75,7 @@ func (c *cluster) awaitState(id, state string) {
 	})
 }
 
-// build makes a cluster of which nothing runs yet.
+// build creates a cluster without starting it.
 func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Options)) *cluster {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
@@ -86,7 +86,8 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 	o := Options{
 		Config: config.Cluster{
 			Name: "test", Connection: config.Connection{Load: load},
-			Discovery: config.Discovery{Mode: config.DiscoverNone}, Balancer: balancer.DefaultConfig(), HealthCheck: health.DefaultConfig(),
+			Discovery: config.Discovery{Mode: config.DiscoverNone}, Balancer: balancer.DefaultConfig(),
+			HealthCheck: health.DefaultConfig(),
 		},
 		Log: zap.New(core), Metrics: admin.NewMetrics(admin.Build{}), Version: "v0-test", Credential: "test",
 		StatusPulse: stall.Subject{}.Beat(""),
@@ -125,38 +126,40 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 	return c
 }
 
-// idle is a cluster of one server that is never contacted.
-func idle(t testing.TB) (c *cluster, id string) {
+// unstarted returns a cluster of one server that is never contacted.
+func unstarted(t testing.TB) (c *cluster, id string) {
 	t.Helper()
-	return build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://192.0.2.1:6443"}, nil }), "192.0.2.1:6443"
+	return build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://192.0.2.1:6443"}, nil
+	}), "192.0.2.1:6443"
 }
 
 // run starts a cluster of fake API servers, the first of which is the kubeconfig's.
 func run(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *cluster {
 	t.Helper()
-	c := buildOf(t, servers, edit...)
+	c := buildWithServers(t, servers, edit...)
 	c.Start(t.Context())
 	return c
 }
 
-// buildOf is like run, but starts nothing.
-func buildOf(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *cluster {
+// buildWithServers is like run, but starts nothing.
+func buildWithServers(t testing.TB, servers []*fakeapi.Server, edit ...func(*Options)) *cluster {
 	t.Helper()
 	load := func() (*rest.Config, error) {
 		return &rest.Config{Host: servers[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: servers[0].CAPEM}}, nil
 	}
 	return build(t, load, append([]func(*Options){func(o *Options) {
-		o.Config.HealthCheck.Timeout = 15 * time.Second // on a busy machine, a server that answers late is not hung
+		o.Config.HealthCheck.Timeout = 15 * time.Second // a busy test machine must not make servers look unresponsive
 		for _, s := range servers[1:] {
 			o.Config.Servers = append(o.Config.Servers, s.URL)
 		}
 	}}, edit...)...)
 }
 
-// impatient is for tests in which a probe has to time out.
-func impatient(o *Options) { o.Config.HealthCheck.Timeout = health.DefaultConfig().Timeout }
+// shortTimeout is for tests in which a probe has to time out.
+func shortTimeout(o *Options) { o.Config.HealthCheck.Timeout = health.DefaultConfig().Timeout }
 
-// servers are n fake API servers of one cluster.
+// servers starts n fake API servers of one cluster.
 func servers(t testing.TB, n int) (all []*fakeapi.Server) {
 	ca := fakeapi.NewCA(t)
 	for range n {

@@ -21,25 +21,28 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
-// The advertised host's certificate is for localhost and 127.0.0.1. Without an Authority, the test's
-// roots stand for the system's.
-func TestWhichNameAnAdvertisedHostMustProve(t *testing.T) {
+// The advertised host's certificate is for localhost and 127.0.0.1. If the kubeconfig has no CA, the test's
+// roots act as the system's CAs.
+func TestTheCertificateNameOfAnAdvertisedHost(t *testing.T) {
 	host := servers(t, 1)[0]
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(host.CAPEM)
 	advertised := hosts.NewService([]string{host.URL}, nil).Members()
 	for _, c := range []struct {
 		name, server, serverName string
-		authority                []byte
+		ca                       []byte
 		trusted                  bool
 	}{
-		{"the kubeconfig's authority vouches for any name", "bastion.example.org", "", host.CAPEM, true},
-		{"also beside a tls-server-name", "10.1.0.1", "bastion.example.org", host.CAPEM, true},
-		{"the system's roots do not", "bastion.example.org", "", nil, false},
+		{"the kubeconfig's CA is trusted for any name", "bastion.example.org", "", host.CAPEM, true},
+		{"also with a tls-server-name", "10.1.0.1", "bastion.example.org", host.CAPEM, true},
+		{"the system's roots are not", "bastion.example.org", "", nil, false},
 		{"but for the kubeconfig's server name", "localhost:1", "", nil, true},
 		{"or its tls-server-name", "10.1.0.1", "localhost", nil, true},
 	} {
-		e := &auth.Endpoint{URL: &url.URL{Scheme: "https", Host: c.server}, TLS: &tls.Config{RootCAs: roots, ServerName: c.serverName}, Authority: c.authority}
+		e := &auth.Endpoint{
+			URL: &url.URL{Scheme: "https", Host: c.server}, TLS: &tls.Config{RootCAs: roots, ServerName: c.serverName},
+			Authority: c.ca,
+		}
 		members := map[string]*member{}
 		id := addHosts(members, nil, e, advertised)[0]
 		conn, err := (&tls.Dialer{Config: members[id].tls}).DialContext(t.Context(), "tcp", id)
@@ -53,23 +56,25 @@ func TestWhichNameAnAdvertisedHostMustProve(t *testing.T) {
 }
 
 func TestALearnedHostWithoutTheServersNameIsToldWhy(t *testing.T) {
-	for _, authority := range [][]byte{nil, fakeapi.NewCA(t).PEM} {
+	for _, ca := range [][]byte{nil, fakeapi.NewCA(t).PEM} {
 		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: "https://127.0.0.1:1", TLSClientConfig: rest.TLSClientConfig{CAData: authority}}, nil
+			return &rest.Config{Host: "https://127.0.0.1:1", TLSClientConfig: rest.TLSClientConfig{CAData: ca}}, nil
 		}, func(o *Options) {
 			o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
 			o.Config.Connection.Hosts = func() ([]string, error) { return []string{"https://127.0.0.1:2"}, nil }
 		})
-		misnamed := health.Result{Kind: health.Certificate, Err: x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a.example.org"}}
-		r := c.hosts.probed(c.member("127.0.0.1:2"), "/readyz", time.Now(), misnamed)
-		if strings.Contains(r.Err.Error(), "without certificate-authority") != (authority == nil) {
-			t.Errorf("with an authority: %t: %v", authority != nil, r.Err)
+		misnamed := health.Result{
+			Kind: health.Certificate, Err: x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a.example.org"},
+		}
+		r := c.hosts.onProbe(c.member("127.0.0.1:2"), "/readyz", time.Now(), misnamed)
+		if strings.Contains(r.Err.Error(), "without certificate-authority") != (ca == nil) {
+			t.Errorf("with a CA: %t: %v", ca != nil, r.Err)
 		}
 	}
 }
 
-// reports has a fake API server answer probes as a host does.
-func reports(s *fakeapi.Server, r hosts.Report, list ...*fakeapi.Server) {
+// serveReport makes a fake API server respond to probes as a host does.
+func serveReport(s *fakeapi.Server, r hosts.Report, list ...*fakeapi.Server) {
 	for _, h := range list {
 		r.Hosts = append(r.Hosts, hosts.Host{URL: h.URL})
 	}
@@ -81,28 +86,30 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 	all, directory := servers(t, 3), t.TempDir()
 	id := func(i int) string { return strings.TrimPrefix(all[i].URL, "https://") }
 	prod := hosts.Report{Cluster: "prod", UID: "u"}
-	reports(all[0], prod, all...)
-	reports(all[1], prod, all[1])
-	reports(all[2], hosts.Report{Cluster: "staging"}, all[2], &fakeapi.Server{URL: "https://127.0.0.1:1"})
-	all[0].Handle(hosts.GroupsPath, fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
-	all[1].Handle(hosts.GroupsPath, fakeapi.Text(200, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
-	remembering := func(o *Options) {
+	serveReport(all[0], prod, all...)
+	serveReport(all[1], prod, all[1])
+	serveReport(all[2], hosts.Report{Cluster: "staging"}, all[2], &fakeapi.Server{URL: "https://127.0.0.1:1"})
+	all[0].Handle(hosts.GroupsPath, fakeapi.Text(200,
+		`{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
+	all[1].Handle(hosts.GroupsPath, fakeapi.Text(200,
+		`{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
+	withCache := func(o *Options) {
 		o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
 		o.Config.HealthCheck.Interval, o.Directory = 100*time.Millisecond, directory
 	}
-	c := run(t, all[:1], remembering)
+	c := run(t, all[:1], withCache)
 	c.awaitState(id(1), "READY")
 	c.awaitState(id(2), "MISCONFIGURED")
 	c.await("the host's groups", func() bool { return c.groups.Own("example.org", "v1") })
 
-	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.CutOff}, all[1])
+	serveReport(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.CutOff}, all[1])
 	c.awaitCall("cut " + id(1))
-	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.Degraded}, all[1])
+	serveReport(all[1], hosts.Report{Cluster: "prod", UID: "u", Problem: hosts.Degraded}, all[1])
 	c.awaitState(id(1), "DEGRADED")
 	if ids := c.IDs(); len(ids) != 3 {
 		t.Errorf("upstreams %v: the list of a refused host counts", ids)
 	}
-	reports(all[0], prod, all[:2]...)
+	serveReport(all[0], prod, all[:2]...)
 	c.await("the refused host is forgotten", func() bool { return !slices.Contains(c.IDs(), id(2)) })
 	for _, r := range all[0].Requests() {
 		if r.Target == endpoints.Path || r.Target == "/version" || strings.Contains(r.Target, "kube-system") {
@@ -111,23 +118,23 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 	}
 
 	for name, next := range map[string]struct {
-		authority []byte
-		mode      config.DiscoveryMode
-		want      int
+		ca   []byte
+		mode config.DiscoveryMode
+		want int
 	}{
 		"the next process":                  {all[0].CAPEM, config.DiscoverEndpoints, 2},
 		"one without discovery":             {all[0].CAPEM, config.DiscoverNone, 1},
 		"one with another cluster's server": {fakeapi.NewCA(t).PEM, config.DiscoverEndpoints, 1},
 	} {
 		load := func() (*rest.Config, error) {
-			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: next.authority}}, nil
+			return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{CAData: next.ca}}, nil
 		}
-		c := build(t, load, remembering, func(o *Options) { o.Config.Discovery.Mode = next.mode })
+		c := build(t, load, withCache, func(o *Options) { o.Config.Discovery.Mode = next.mode })
 		if ids := c.IDs(); len(ids) != next.want {
 			t.Errorf("%s has the upstreams %v, want %d", name, ids, next.want)
 		}
 		if _, wait, _ := c.route.Hooks.Outlook(); wait != (next.want > 1) {
-			t.Errorf("%s: requests wait for the first probe of a remembered host: %v", name, wait)
+			t.Errorf("%s: requests wait for the first probe of a cached host: %v", name, wait)
 		}
 	}
 }
@@ -135,7 +142,10 @@ func TestAClusterFollowsTheReportsOfHosts(t *testing.T) {
 func TestAHostReportsOnItsCluster(t *testing.T) {
 	api := servers(t, 1)
 	c := run(t, api, func(o *Options) { o.Config.HealthCheck.Interval = 100 * time.Millisecond })
-	c.await("a report with the UID", func() bool { r := c.Report(); return r.Cluster == "test" && r.UID != "" && r.Problem == "" })
+	c.await("a report with the UID", func() bool {
+		r := c.Report()
+		return r.Cluster == "test" && r.UID != "" && r.Problem == ""
+	})
 	api[0].FailReadyz("etcd")
 	c.await("degraded", func() bool { return c.Report().Problem == hosts.Degraded })
 	api[0].Down()
@@ -146,25 +156,27 @@ func TestARemovedHostIsNoUpstreamEvenIfItIsTheKubeconfigsServer(t *testing.T) {
 	all, directory := servers(t, 2), t.TempDir()
 	left := []string{strings.TrimPrefix(all[1].URL, "https://")}
 	for _, s := range all {
-		reports(s, hosts.Report{Cluster: "prod", UID: "u"}, all...)
+		serveReport(s, hosts.Report{Cluster: "prod", UID: "u"}, all...)
 	}
-	remembering := func(o *Options) {
+	withCache := func(o *Options) {
 		o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
 		o.Config.HealthCheck.Interval, o.Directory = 100*time.Millisecond, directory
 	}
-	c := run(t, all[:1], remembering)
+	c := run(t, all[:1], withCache)
 	c.awaitState(left[0], "READY")
-	if known := KnownHosts(c.kubeconfig.Endpoint(), nil, directory); len(known) != 2 || known[0].URL.String() != all[0].URL {
+	if known := KnownHosts(c.kubeconfig.Endpoint(), nil, directory); len(known) != 2 ||
+		known[0].URL.String() != all[0].URL {
 		t.Errorf("commands use %+v, want both hosts", known)
 	}
-	reports(all[1], hosts.Report{Cluster: "prod", UID: "u", Removed: []string{all[0].URL}}, all[1])
+	serveReport(all[1], hosts.Report{Cluster: "prod", UID: "u", Removed: []string{all[0].URL}}, all[1])
 	c.await("the removal", func() bool { return slices.Equal(c.IDs(), left) })
 
-	next := run(t, all[:1], remembering)
+	next := run(t, all[:1], withCache)
 	if next.awaitState(left[0], "READY"); !slices.Equal(next.IDs(), left) {
 		t.Errorf("the next process has the upstreams %v", next.IDs())
 	}
-	if known := KnownHosts(c.kubeconfig.Endpoint(), []string{all[0].URL}, directory); len(known) != 1 || known[0].URL.String() != all[1].URL {
+	if known := KnownHosts(c.kubeconfig.Endpoint(), []string{all[0].URL}, directory); len(known) != 1 ||
+		known[0].URL.String() != all[1].URL {
 		t.Errorf("commands use %+v, want the other host", known)
 	}
 }

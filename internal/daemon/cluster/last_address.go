@@ -15,42 +15,43 @@ import (
 )
 
 const (
-	// nameHeadStart is how long a dial by name runs alone. Package net gives the first of two address
-	// families the same.
+	// nameHeadStart is how long a dial by name runs before the last address is dialled too. It equals the
+	// default of [net.Dialer.FallbackDelay].
 	nameHeadStart = 300 * time.Millisecond
-	// lastAddressFor is how long the last address is tried once the name has not resolved. When a VPN
-	// is down, packets to that address vanish, and the resolver's answer is the best explanation.
-	lastAddressFor = 2 * time.Second
+	// lastAddressTimeout limits the dial to the last address after a failed DNS lookup. It is short because
+	// the cause may be a VPN that is down: the dial then hangs, and the DNS error is more helpful.
+	lastAddressTimeout = 2 * time.Second
 )
 
-// lastAddresses remembers where each name was last reached. kubectl looks a name up once, and then
-// keeps its connection. kuberelay opens many, so a slow or failing name server must not hold them up.
+// lastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
+// and keeps its connection. kuberelay opens many connections, and a slow or failing DNS server must not
+// delay them.
 type lastAddresses struct {
 	byName sync.Map // IP:port by host:port
 	// responded is when any of the cluster's servers last responded to a probe.
-	responded published[time.Time]
+	responded atomicValue[time.Time]
 }
 
 // timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
 // server has failed, that is for as long as kubectl proxy would wait on its open connection.
 func (l *lastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
 	if lookup.IsNotFound {
-		return lastAddressFor
+		return lastAddressTimeout
 	}
-	return max(lastAddressFor, time.Until(l.responded.load().Add(silence.Limit)))
+	return max(lastAddressTimeout, time.Until(l.responded.load().Add(silence.Limit)))
 }
 
-// keepOnly replaces a name's last address, unless it is among those that the name has now.
-func (l *lastAddresses) keepOnly(name string, listed []string) {
+// update replaces a name's last address if DNS no longer lists it.
+func (l *lastAddresses) update(name string, listed []string) {
 	if last, ok := l.byName.Load(name); ok && len(listed) > 0 && !slices.Contains(listed, last.(string)) {
 		l.byName.CompareAndSwap(name, last, listed[0])
 	}
 }
 
-// around returns a dial func that also tries a name's last address if the dial by name is slow, or
-// if the name does not resolve. The address may have changed hands, so the caller must verify the
-// server's certificate.
-func (l *lastAddresses) around(dial h1.DialFunc) h1.DialFunc {
+// wrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
+// name does not resolve. The address may have been reassigned, so the caller must verify the server's
+// certificate.
+func (l *lastAddresses) wrapDial(dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, name string) (conn net.Conn, err error) {
 		if last, ok := l.byName.Load(name); ok {
 			conn, err = l.dialEither(ctx, dial, network, name, last.(string))
@@ -66,7 +67,8 @@ func (l *lastAddresses) around(dial h1.DialFunc) h1.DialFunc {
 
 var dialingLast = guard.At("connection to a name's last address")
 
-// dialEither returns the first connection that it gets, or else the name's error.
+// dialEither races a dial by name against a delayed dial to the last address. If both fail, it returns the
+// error of the dial by name.
 func (l *lastAddresses) dialEither(ctx context.Context, dial h1.DialFunc, network, name, last string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// connAt is a connection that only knows where it leads.
+// connAt is a fake connection that has only a remote address.
 type connAt struct {
 	net.Conn
 	address string
@@ -30,21 +30,31 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 		want   string   // the address; "": an error
 		took   time.Duration
 	}{
-		"a prompt name server decides":           {lookup: time.Millisecond, want: moved, took: time.Millisecond},
-		"a slow one is overtaken":                {lookup: 5 * time.Second, listed: []string{last}, want: last, took: nameHeadStart},
-		"a failing one delays nothing":           {lookup: time.Millisecond, err: new(net.DNSError), want: last, took: time.Millisecond},
-		"an unlisted address is replaced":        {lookup: 5 * time.Second, listed: []string{moved}, want: moved, took: nameHeadStart},
-		"a refused connection is not a lookup's": {lookup: time.Millisecond, err: syscall.ECONNREFUSED, took: time.Millisecond},
+		"a prompt name server decides": {lookup: time.Millisecond, want: moved, took: time.Millisecond},
+		"a slow one is overtaken": {
+			lookup: 5 * time.Second, listed: []string{last}, want: last, took: nameHeadStart,
+		},
+		"a failing one delays nothing": {
+			lookup: time.Millisecond, err: new(net.DNSError), want: last, took: time.Millisecond,
+		},
+		"an unlisted address is replaced": {
+			lookup: 5 * time.Second, listed: []string{moved}, want: moved, took: nameHeadStart,
+		},
+		"a refused connection is not a lookup's": {
+			lookup: time.Millisecond, err: syscall.ECONNREFUSED, took: time.Millisecond,
+		},
 	} {
 		t.Run(title, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var reached lastAddresses
-				reached.around(func(context.Context, string, string) (net.Conn, error) { return connAt{address: last}, nil })(t.Context(), "tcp", name)
+				var cache lastAddresses
+				cache.wrapDial(func(context.Context, string, string) (net.Conn, error) {
+					return connAt{address: last}, nil
+				})(t.Context(), "tcp", name)
 				if c.listed != nil {
-					reached.keepOnly(name, c.listed)
+					cache.update(name, c.listed)
 				}
 				began := time.Now()
-				conn, err := reached.around(func(ctx context.Context, _, address string) (net.Conn, error) {
+				conn, err := cache.wrapDial(func(ctx context.Context, _, address string) (net.Conn, error) {
 					if address != name {
 						return connAt{address: address}, nil
 					}
@@ -70,7 +80,7 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 	}
 }
 
-func TestALastAddressThatDoesNotAnswerGivesWayToTheResolversError(t *testing.T) {
+func TestAnUnresponsiveLastAddressReturnsTheDNSError(t *testing.T) {
 	const name = "api.test:443"
 	for title, c := range map[string]struct {
 		notFound    bool
@@ -81,10 +91,10 @@ func TestALastAddressThatDoesNotAnswerGivesWayToTheResolversError(t *testing.T) 
 		"SERVFAIL, long after a VPN has gone down": {false, time.Minute, 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var reached lastAddresses
+			var cache lastAddresses
 			failure, began := &net.DNSError{IsNotFound: c.notFound}, time.Now()
-			reached.responded.store(began.Add(-c.quiet))
-			_, err := reached.dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {
+			cache.responded.store(began.Add(-c.quiet))
+			_, err := cache.dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {
 				if address == name {
 					return nil, failure
 				}

@@ -24,7 +24,10 @@ func TestStreamsThatAreLostTogetherAreReportedTogether(t *testing.T) {
 	c.await("a log line", func() bool { return len(lines()) > 0 })
 	lost(admin.ResumeImpossible, admin.ResumeDown, 0)
 	c.await("another one", func() bool { return len(lines()) > 1 })
-	want := []map[string]any{{"cluster": "test", "continued": int64(2), "ended": int64(1)}, {"cluster": "test", "continued": int64(0), "ended": int64(1)}}
+	want := []map[string]any{
+		{"cluster": "test", "continued": int64(2), "ended": int64(1)},
+		{"cluster": "test", "continued": int64(0), "ended": int64(1)},
+	}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Error(diff)
 	}

@@ -23,7 +23,7 @@ func withKubeconfig(edit func(*rest.Config)) func(*Options) {
 	}
 }
 
-// byNodeName has the kubeconfig use a name that only the first server's certificate has.
+// byNodeName makes the kubeconfig use a name that only the first server's certificate has.
 var byNodeName = withKubeconfig(func(c *rest.Config) { c.Host = strings.Replace(c.Host, "127.0.0.1", "localhost", 1) })
 
 func nodes(t *testing.T, second fakeapi.Certificate) []*fakeapi.Server {
@@ -38,23 +38,27 @@ func nodes(t *testing.T, second fakeapi.Certificate) []*fakeapi.Server {
 func TestNodeCertificatesStayTrustedWhenTheFirstNodeIsGone(t *testing.T) {
 	t.Parallel()
 	all, directory := nodes(t, fakeapi.NodeNames), t.TempDir()
-	remembers := func(o *Options) { o.Directory = directory }
-	c, id := run(t, all[:1], discovers, byNodeName, remembers), all[1].Addr
+	withCache := func(o *Options) { o.Directory = directory }
+	c, id := run(t, all[:1], discovers, byNodeName, withCache), all[1].Addr
 	c.awaitState(id, "READY")
-	if !slices.ContainsFunc(c.describeMembers(), func(m passthrough.Member) bool { return m.ID == id && m.NodeCertificate }) {
+	if !slices.ContainsFunc(c.describeMembers(), func(m passthrough.Member) bool {
+		return m.ID == id && m.NodeCertificate
+	}) {
 		t.Error("passthrough listeners do not know that their clients may refuse the certificate")
 	}
 	all[1].SetEndpoints(id)
 	all[0].Down()
-	if err := c.discovery.lookup(t.Context()); err != nil || len(c.discovery.found.load().addresses) != 1 || c.write(id) != nil {
+	if err := c.discovery.lookup(t.Context()); err != nil || len(c.discovery.found.load().addresses) != 1 ||
+		c.write(id) != nil {
 		t.Fatalf("the second node cannot be used after the lookup (error %v): %v", err, c.IDs())
 	}
-	run(t, all[:1], discovers, byNodeName, remembers).awaitState(id, "READY")
+	run(t, all[:1], discovers, byNodeName, withCache).awaitState(id, "READY")
 }
 
 func TestOtherCertificatesOfDiscoveredAddressesGetNoRequest(t *testing.T) {
 	for name, kind := range map[string]fakeapi.Certificate{
-		"a kubelet's": fakeapi.OnlyIP, "another node's": fakeapi.OnlyServiceName, "another CA's": fakeapi.OtherCA, "an expired one": fakeapi.Expired,
+		"a kubelet's": fakeapi.OnlyIP, "another node's": fakeapi.OnlyServiceName, "another CA's": fakeapi.OtherCA,
+		"an expired one": fakeapi.Expired,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// restartWithin is how long an outage may be the restart of the only server.
-const restartWithin = 30 * time.Second
+// restartWindow is how long the restart of a server is expected to take. Clients are told to retry during
+// that part of an outage.
+const restartWindow = 30 * time.Second
 
-// outage begins with the first failed attempt to connect to any of a cluster's servers, and ends with
-// the next answer of any.
+// outage tracks how long the cluster has been unreachable. An outage begins with a failed connection to any
+// server, and ends with the next response from any server.
 type outage struct {
 	began atomic.Pointer[time.Time] // nil if there is none
 }
 
 func (o *outage) begin() { o.began.CompareAndSwap(nil, new(time.Now())) }
 
-// end is called for each response, so it mostly only reads.
+// end is called for every response, so it avoids the atomic write if there is no outage.
 func (o *outage) end() {
 	if o.began.Load() != nil {
 		o.began.Store(nil)

@@ -18,15 +18,16 @@ func (c *Cluster) Passthrough() passthrough.Cluster {
 		Route:   c.route,
 		Members: c.describeMembers,
 		Dial: func(ctx context.Context, id string) (net.Conn, error) {
-			c.usage.note()
-			m := c.roster.withByName()[id]
+			c.usage.markUsed()
+			m := c.members.withByName()[id]
 			if m == nil {
 				return nil, net.ErrClosed // the member has just been removed
 			}
 			conn, err := m.connect(ctx)
 			if errors.As(err, new(h1.DeclinedError)) && m.record.LacksOnlyCredential() {
 				// The client verifies the server itself, and has a credential of its own.
-				conn, err = silence.Source(func() silence.Evidence { return c.group.Evidence(id) }).Dial(ctx, silence.QuickDial, m.dial)
+				evidence := silence.Source(func() silence.Evidence { return c.group.Evidence(id) })
+				conn, err = evidence.Dial(ctx, silence.QuickDial, m.dial)
 			}
 			if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 				c.group.ObserveError(id, err)
@@ -36,11 +37,11 @@ func (c *Cluster) Passthrough() passthrough.Cluster {
 	}
 }
 
-func (c *Cluster) describeMembers() []passthrough.Member {
-	members := c.roster.all()
-	all := make([]passthrough.Member, 0, len(members))
-	for id, m := range members {
-		d := passthrough.Member{ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id), NodeCertificate: m.nodeVerified.Load()}
+func (c *Cluster) describeMembers() (all []passthrough.Member) {
+	for id, m := range c.members.all() {
+		d := passthrough.Member{
+			ID: id, Names: []string{m.name}, Silent: c.group.LastResort(id), NodeCertificate: m.nodeVerified.Load(),
+		}
 		if m.address != "" {
 			d.Names = append(d.Names, m.address)
 		}

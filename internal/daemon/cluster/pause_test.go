@@ -68,7 +68,7 @@ func (s *pausingServer) dial(ctx context.Context, _, _ string) (net.Conn, error)
 	return client, nil
 }
 
-// carry passes bytes on through a buffer, as a kernel does.
+// carry copies bytes through a buffer, as a kernel does.
 func (s *pausingServer) carry(to, from net.Conn, pauses bool) {
 	buffer := make(chan []byte, 1000)
 	defer close(buffer)
@@ -90,7 +90,7 @@ func (s *pausingServer) carry(to, from net.Conn, pauses bool) {
 	}
 }
 
-// ServeHTTP answers at once, except below /stream, where the body follows after a second.
+// ServeHTTP responds at once. For /stream and upgrades, the body follows after a second.
 func (*pausingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Header.Get("Upgrade") != "":
@@ -165,7 +165,9 @@ func outcomesOfAPause(t *testing.T, length time.Duration, unreachable bool) map[
 	}
 	send("watch", to.Watch, h1.Request{Method: "GET", Target: "/stream"})
 	send("log", to.Do, h1.Request{Method: "GET", Target: "/stream", HeaderTimeout: -1})
-	_, tunnel, err := to.Upgrade(t.Context(), &h1.Request{Method: "GET", Target: "/", Host: id, Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}})
+	_, tunnel, err := to.Upgrade(t.Context(), &h1.Request{
+		Method: "GET", Target: "/", Host: id, Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}},
+	})
 	all.Go(func() { finish("exec", tunnel, err) })
 	send("read before the pause", to.Do, h1.Request{Method: "GET", Target: "/"})
 
@@ -205,7 +207,7 @@ func TestAVanishedServerFailsAllButTunnelsWithin45Seconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failed := outcomesOfAPause(t, 10*time.Minute, false)
 		for _, kind := range []string{"watch", "log", "write on an open connection", "write on a new connection"} {
-			// The last sign of life may be a probe that is answered a moment after the request began.
+			// The 45 s may count from a probe response that arrives just after the request began.
 			if after, ok := failed[kind]; !ok || after > 45*time.Second+100*time.Millisecond {
 				t.Errorf("%s: failed %t, after %v", kind, ok, after)
 			}

@@ -9,8 +9,7 @@ import (
 // Keys returns, by host:port, the key under which all hosts know each upstream (gossip.UpstreamID).
 // A name with several addresses also has a key of its own.
 func (c *Cluster) Keys() map[string]string {
-	authority := c.kubeconfig.Endpoint().Authority
-	all := c.roster.all()
+	all := c.members.all()
 	keys := make(map[string]string, len(all))
 	for id, m := range all {
 		if m.relayed() {
@@ -18,7 +17,7 @@ func (c *Cluster) Keys() map[string]string {
 		}
 		keys[id] = m.key
 		if m.address != "" && all[m.name] == nil {
-			keys[m.name] = gossip.UpstreamID(m.url.String(), authority)
+			keys[m.name] = gossip.UpstreamID(m.url.String(), c.kubeconfig.Endpoint().Authority)
 		}
 	}
 	return keys
@@ -42,20 +41,19 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 	return o, true
 }
 
-// ConsiderPeers is given the state in which one peer sees an upstream, and the state on which most
-// peers agree, if any. Both are only advice. If the peer sees the upstream as DOWN or as up, and
-// this host does not, the upstream is probed immediately, even during a back-off. The majority's
-// state is used only for an upstream that this host has never probed.
+// ConsiderPeers takes two hints about an upstream: the state that one peer reports, and the state that most
+// peers agree on, if any. If the peer disagrees with this host on whether the upstream is up, the upstream
+// is probed at once, even during backoff. The majority's state is used only for an upstream that this host
+// has never probed.
 func (c *Cluster) ConsiderPeers(id string, peer, majority gossip.State) {
-	own := c.group.State(id)
-	if peer == gossip.StateDown && own != health.Down || peer.Up() && own != health.Ready {
+	local := c.group.State(id)
+	if peer == gossip.StateDown && local != health.Down || peer.Up() && local != health.Ready {
 		c.group.ProbeNow(id)
 	}
 	c.assume(id, majority)
 }
 
-// decidedStates maps the peers' states to those of package health. SUSPECT is missing, because it
-// is not a verdict.
+// decidedStates maps the peers' states to those of package health. SUSPECT is omitted as inconclusive.
 var decidedStates = map[gossip.State]health.State{
 	gossip.StateReady: health.Ready, gossip.StateDegraded: health.Degraded,
 	gossip.StateDown: health.Down, gossip.StateMisconfigured: health.Misconfigured,
@@ -68,42 +66,39 @@ func (c *Cluster) assume(id string, peers gossip.State) {
 	if !decided {
 		return
 	}
-	c.roster.mu.Lock()
-	defer c.roster.mu.Unlock()
-	m := c.roster.all()[id]
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	m := c.members.all()[id]
 	if m == nil || m.probed.Load() || m.announced {
 		return
 	}
 	if s, ok := c.group.Status(id); ok && s.LastProbe.IsZero() {
 		m.assumed = true
-		c.pool.SetClass(id, assumed(state, class(s.State, s.Cause)))
+		c.pool.SetClass(id, assumedClass(state, class(s.State, s.Cause)))
 	}
 }
 
-// assumed returns the class of an upstream that peers see in the given state. An upstream that was
-// not usable from the start remains so, until peers or a probe show that it works.
-func assumed(peers health.State, own balancer.Class) balancer.Class {
+// assumedClass returns the class of an unprobed upstream that peers see in the given state. If peers cannot
+// use the upstream, it is ranked as Degraded, unless its local class is already worse.
+func assumedClass(peers health.State, local balancer.Class) balancer.Class {
 	if assumed := class(peers, health.Unprobed); assumed < balancer.Down {
 		return assumed
 	}
-	return max(own, balancer.Degraded)
+	return max(local, balancer.Degraded)
 }
 
-// probed is called after each probe. After the first one, it replaces an assumed class with this
-// host's own view. It runs before the health group's state includes that probe.
-func (c *Cluster) probed(id string) {
-	c.roster.mu.Lock()
-	defer c.roster.mu.Unlock()
-	m := c.roster.all()[id]
+// markProbed records that an upstream was probed, and replaces an assumed class with this host's own view.
+// It runs before the health group's state includes that probe.
+func (c *Cluster) markProbed(id string) {
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	m := c.members.all()[id]
 	if m == nil {
 		return
 	}
 	m.probed.Store(true)
-	if !m.assumed {
-		return
-	}
-	m.assumed = false
-	if s, ok := c.group.Status(id); ok {
+	if s, ok := c.group.Status(id); ok && m.assumed {
 		c.pool.SetClass(id, class(s.State, s.Cause))
 	}
+	m.assumed = false
 }

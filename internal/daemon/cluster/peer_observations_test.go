@@ -8,11 +8,10 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// want checks whether the class of the servers is what peers see, and how many servers
-// are used.
+// want checks whether the servers' classes are assumed from peers, and how many servers are eligible.
 func (c *cluster) want(after string, assumed bool, eligible int) {
 	c.t.Helper()
-	for id, m := range c.roster.all() {
+	for id, m := range c.members.all() {
 		if m.assumed != assumed {
 			c.t.Errorf("%s: the class of %s is assumed: %v, want %v", after, id, m.assumed, assumed)
 		}
@@ -22,13 +21,13 @@ func (c *cluster) want(after string, assumed bool, eligible int) {
 	}
 }
 
-func TestWhatPeersSeeCountsUntilTheFirstProbe(t *testing.T) {
+func TestPeerObservationsCountUntilTheFirstProbe(t *testing.T) {
 	for peers, decided := range map[gossip.State]bool{
 		gossip.StateReady: true, gossip.StateDegraded: true, gossip.StateDown: true, gossip.StateMisconfigured: true,
 		gossip.StateSuspect: false, "a state of newer peers": false,
 	} {
 		t.Run(string(peers), func(t *testing.T) {
-			c, id := idle(t)
+			c, id := unstarted(t)
 			c.ConsiderPeers(id, peers, peers)
 			c.want("what peers see", decided, 1)
 			c.onProbe(id, health.Result{Kind: health.Local})
@@ -39,11 +38,11 @@ func TestWhatPeersSeeCountsUntilTheFirstProbe(t *testing.T) {
 	}
 }
 
-// A server that peers cannot use is ranked last. One that is not used from the start, such
-// as a discovered address, is not used because of bad news either.
+// A server that peers cannot use is ranked last. That must not promote a server that starts as DOWN, such
+// as a discovered address.
 func TestPeersRankAServerThatWasNeverProbed(t *testing.T) {
 	for _, c := range []struct {
-		own   balancer.Class
+		local balancer.Class
 		peers health.State
 		want  balancer.Class
 	}{
@@ -56,29 +55,31 @@ func TestPeersRankAServerThatWasNeverProbed(t *testing.T) {
 		{balancer.Down, health.Down, balancer.Down},
 		{balancer.Down, health.Misconfigured, balancer.Down},
 	} {
-		if got := assumed(c.peers, c.own); got != c.want {
-			t.Errorf("peers see %v: class %v after %v, want %v", c.peers, got, c.own, c.want)
+		if got := assumedClass(c.peers, c.local); got != c.want {
+			t.Errorf("peers see %v: class %v after %v, want %v", c.peers, got, c.local, c.want)
 		}
 	}
 }
 
-func TestWhatPeersSeeDoesNotReplaceWhatThisHostHasSeen(t *testing.T) {
+func TestPeerObservationsDoNotReplaceLocalOnes(t *testing.T) {
 	t.Run("by a probe whose result is not published yet", func(t *testing.T) {
-		c, id := idle(t)
+		c, id := unstarted(t)
 		c.onProbe(id, health.Result{Kind: health.Timeout})
 		c.assume(id, gossip.StateReady)
 		c.want("peers see READY", false, 1)
 	})
 	t.Run("as a server of another cluster", func(t *testing.T) {
-		c, id := idle(t)
-		c.onTransition(health.Transition{ID: id, From: health.Suspect, To: health.Misconfigured, Cause: health.WrongCluster})
+		c, id := unstarted(t)
+		c.onTransition(health.Transition{
+			ID: id, From: health.Suspect, To: health.Misconfigured, Cause: health.WrongCluster,
+		})
 		c.assume(id, gossip.StateReady)
 		c.want("peers see READY", false, 0)
 	})
 	t.Run("before the upstreams were listed again", func(t *testing.T) {
-		c, id := idle(t)
+		c, id := unstarted(t)
 		c.onProbe(id, health.Result{Kind: health.Timeout})
-		if err := c.roster.refresh(); err != nil {
+		if err := c.members.refresh(); err != nil {
 			t.Fatal(err)
 		}
 		c.assume(id, gossip.StateReady)
@@ -87,7 +88,7 @@ func TestWhatPeersSeeDoesNotReplaceWhatThisHostHasSeen(t *testing.T) {
 }
 
 func TestAnUnknownUpstreamHasNoObservation(t *testing.T) {
-	c, _ := idle(t)
+	c, _ := unstarted(t)
 	if o, ok := c.Observation("192.0.2.9:6443"); ok {
 		t.Errorf("observation %+v", o)
 	}

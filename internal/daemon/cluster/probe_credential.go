@@ -12,52 +12,48 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// probeCredential gives the probes the cluster's own credential, without
-// impersonation: the impersonated user may not be allowed to read the probe's path.
-type probeCredential struct {
-	kubeconfig *auth.Kubeconfig
-	member     func(id string) *member
-}
-
-// tls returns the same pointer until the connection parameters change.
-func (p probeCredential) tls(t health.Target) *tls.Config {
-	if m := p.member(t.ID); m != nil {
+// probeTLS returns the TLS configuration for a probe. The pointer stays the same until the connection
+// parameters change.
+func (c *Cluster) probeTLS(t health.Target) *tls.Config {
+	if m := c.member(t.ID); m != nil {
 		return m.tls
 	}
 	return nil
 }
 
-func (p probeCredential) authorize(ctx context.Context, t health.Target, h http.Header) error {
-	lease, err := p.kubeconfig.Lease(auth.Unattended(ctx))
+// authorizeProbe adds the kubeconfig's credential to a probe. It does not impersonate, because the
+// impersonated user may not be allowed to read the probe's path.
+func (c *Cluster) authorizeProbe(ctx context.Context, t health.Target, h http.Header) error {
+	lease, err := c.kubeconfig.Lease(auth.Unattended(ctx))
 	if err != nil {
 		return err
 	}
-	return p.set(ctx, h, t, lease)
+	return c.setProbeCredential(ctx, h, t, lease)
 }
 
-// reauthorize is authorize after the API server has refused the credential.
-func (p probeCredential) reauthorize(ctx context.Context, t health.Target, h http.Header) error {
+// reauthorizeProbe refreshes a credential that the API server has rejected, and adds the new one to a probe.
+func (c *Cluster) reauthorizeProbe(ctx context.Context, t health.Target, h http.Header) error {
 	ctx = auth.Unattended(ctx)
-	lease, err := p.kubeconfig.Lease(ctx)
+	lease, err := c.kubeconfig.Lease(ctx)
 	if err != nil {
 		return err
 	}
-	if lease, err = p.kubeconfig.Refused(ctx, lease); err != nil {
+	if lease, err = c.kubeconfig.Refused(ctx, lease); err != nil {
 		return err
 	}
-	return p.set(ctx, h, t, lease)
+	return c.setProbeCredential(ctx, h, t, lease)
 }
 
-// errOtherCluster is why a probe is sent without the credential: the credential belongs
-// to the current kubeconfig, and the server to the previous one.
-var errOtherCluster = errors.New("the kubeconfig has just changed")
+// errKubeconfigChanged means that a server or a response belongs to the previous kubeconfig, and so
+// possibly to another cluster.
+var errKubeconfigChanged = errors.New("the kubeconfig has just changed")
 
-// set applies the same rules as for requests: no credential in clear text, and none
-// for a server of another generation of the kubeconfig.
-func (p probeCredential) set(ctx context.Context, h http.Header, t health.Target, lease *auth.Lease) error {
-	m := p.member(t.ID)
+// setProbeCredential applies the same rules as for requests: the credential is never sent in clear
+// text, or to a server from another generation of the kubeconfig.
+func (c *Cluster) setProbeCredential(ctx context.Context, h http.Header, t health.Target, lease *auth.Lease) error {
+	m := c.member(t.ID)
 	if m == nil || m.generation != lease.EndpointGeneration() {
-		return errOtherCluster
+		return errKubeconfigChanged
 	}
 	setAuthorization(h, t.URL, lease)
 	if sent, ok := ctx.Value(credentialKey{}).(*source.Identity); ok {

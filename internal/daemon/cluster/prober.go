@@ -39,7 +39,7 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
 	}
 	stop := c.router.probeRoute(ctx, t.ID, m)
-	r := c.hosts.probed(m, path, began, p.http.Probe(ctx, t, path, fresh))
+	r := c.hosts.onProbe(m, path, began, p.http.Probe(ctx, t, path, fresh))
 	stop()
 	switch {
 	case onlyConnectingFails(ctx, m, r, began):
@@ -54,10 +54,10 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	regular := path != "/livez" && path != "/livez/ping" || path == c.config.Load().HealthCheck.Path
 	r = p.verify(ctx, m, check, verify.Probe{
 		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
-		KnownHost: c.hosts.known.Is(t.ID), ListedHost: c.isListedHost(m),
+		KnownHost: c.hosts.upstreams.Is(t.ID), ListedHost: c.isListedHost(m),
 	})
-	if c.usage.withheld(t.ID, r) {
-		r.Kind, r.Err = health.Local, errResting
+	if c.usage.causedByIdle(t.ID, r) {
+		r.Kind, r.Err = health.Local, errIdle
 	} else if regular {
 		p.readVersion(ctx, t, m, r)
 	}
@@ -77,18 +77,22 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 	if slices.Contains(processMayHaveEnded, r.Kind) {
 		m.record.Invalidate(time.Now())
 	}
-	var failure health.IdentityError
-	if readUID, ownTimeout := check.SetProbe(probe, time.Now()); ownTimeout {
-		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	readUID, ownTimeout := check.SetProbe(probe, time.Now())
+	if ownTimeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		defer c.tasks.onStop(cancel)()
-		_, failure = c.readUID(ctx, m, check)
-	} else if readUID {
-		_, failure = c.readUID(ctx, m, check)
+	}
+	throttled := false
+	if readUID {
+		uid, failure, credential := c.readUID(ctx, m)
+		check.SetUID(uid, failure, credential, time.Now())
+		throttled = failure.Throttled
 	}
 	err := c.finishCheck(m, check)
-	c.hosts.noteHostList(m, r, err == nil)
-	if failure.Throttled && r.Kind == health.Pass && err != nil {
+	c.hosts.recordHostList(m, r, err == nil)
+	if throttled && r.Kind == health.Pass && err != nil {
 		r.Code = http.StatusTooManyRequests // so that the failure does not speed the probes up
 	}
 	switch {
@@ -108,12 +112,13 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 	return r
 }
 
-// onlyConnectingFails reports whether a probe has got no connection, although the server has answered
-// on an open one since the probe began. A name server, an egress proxy or a limit is at fault then.
+// onlyConnectingFails reports whether a probe could not connect, although the server has responded on an
+// open connection since the probe began. The cause is then DNS, an egress proxy or a connection limit.
 func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began time.Time) bool {
 	switch r.Kind {
 	case health.ConnectTimeout, health.Unresolved, health.Unreachable, health.Reset, health.Protocol:
-		for r.Unconnected && !m.upstream.Heard(began) && m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait {
+		pingPending := func() bool { return m.upstream.Connected() && ctx.Err() == nil && time.Since(began) < pingWait }
+		for r.Unconnected && !m.upstream.Heard(began) && pingPending() {
 			time.Sleep(pingWait / 10)
 		}
 		return r.Unconnected && m.upstream.Heard(began)
@@ -130,16 +135,16 @@ func (p *prober) Forget(id string) {
 
 // mismatch returns an error if a probe shows that an address is not what it was listed as.
 func (p *prober) mismatch(m *member, r health.Result) error {
-	c := p.cluster
 	switch {
 	case r.Code == http.StatusLoopDetected:
 		return verify.ForeignError{Err: errors.New(hosts.LoopMessage)}
 	case r.Host != nil && m.source == admin.SourceDiscovered && !m.advertised:
 		return verify.ForeignError{Err: errors.New("was discovered as an API server, but is a kuberelay host")}
 	case r.Host != nil:
-		return c.hosts.sameName(m, r.Host)
-	case m.advertised && !m.listed && admitted(r):
-		return verify.ForeignError{Err: errors.New("was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
+		return p.cluster.hosts.checkClusterName(m, r.Host)
+	case m.advertised && !m.listed && passedAuthentication(r):
+		return verify.ForeignError{Err: errors.New(
+			"was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
 	}
 	return nil
 }

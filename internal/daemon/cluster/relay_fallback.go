@@ -20,14 +20,14 @@ const (
 	// routeInterval is how often the routes are updated. They are also updated after each change of
 	// a state.
 	routeInterval = 250 * time.Millisecond
-	// retryDownEvery replaces the back-off of probes while there are routes through peers. If a
-	// peer reaches the server, the fault is in the network and may end at any time.
-	retryDownEvery = time.Second
+	// downProbeInterval replaces the probe backoff while there are routes through peers. If a peer reaches
+	// the server, only the network has failed, and it may recover at any time.
+	downProbeInterval = time.Second
 	// peersPerServer is how many working routes through peers a server gets. The second route is
 	// ready for use when the first peer dies.
 	peersPerServer = 2
-	// moveAgainAfter is how often the streams of a route that is leaving are moved.
-	moveAgainAfter = 2 * time.Second
+	// redrainInterval is how often streams are moved off a route that is being removed.
+	redrainInterval = 2 * time.Second
 )
 
 // router adds routes through peers to a cluster while no direct route works, and removes them
@@ -35,16 +35,16 @@ const (
 type router struct {
 	cluster *Cluster
 	relay   *Relay // nil if there are only direct routes
-	early   signal // a state has changed
-	routes  published[[]relayed]
+	wake    signal // requests an update, because a health state has changed
+	routes  atomicValue[[]relayed]
 
 	// Only the goroutine of run uses these fields.
 	through []string             // the peers in use, as last reported
 	moved   time.Time            // when streams were last moved off the routes that are leaving
-	cut     map[string]time.Time // by server, the start of the DOWN period in which its requests were cut
+	aborted map[string]time.Time // by server, the start of the DOWN period in which its requests were aborted
 }
 
-// directRoute is what the router knows of a direct member.
+// directRoute is a snapshot of a member that is not reached through a peer.
 type directRoute struct {
 	*member
 	status   health.Status
@@ -52,12 +52,12 @@ type directRoute struct {
 	timedOut bool // the latest probe or request has timed out
 }
 
-// works reports whether requests need no other route.
+// works reports whether the route can take requests, so that no peer is needed.
 func (d directRoute) works() bool { return d.status.State == health.Ready && !d.drained }
 
-// lost reports whether the server does not answer over this route. A server that answers with an
-// error is not lost, because it would give the same error through a peer.
-func (d directRoute) lost() bool {
+// unreachable reports whether the server does not respond over this route. An error response does not
+// count, because the server would return the same error through a peer.
+func (d directRoute) unreachable() bool {
 	switch s := d.status; {
 	case s.LastProbe.IsZero():
 		return false
@@ -74,7 +74,7 @@ func (d directRoute) lost() bool {
 
 var routing = guard.At("routes through peers")
 
-// hasRoute reports whether a route through a peer works, or may still turn out to.
+// hasRoute reports whether some route through a peer works, or has not been probed yet.
 func (r *router) hasRoute() bool {
 	return slices.ContainsFunc(r.routes.load(), func(route relayed) bool {
 		s, _ := r.cluster.group.Status(route.id())
@@ -82,21 +82,15 @@ func (r *router) hasRoute() bool {
 	})
 }
 
-func (r *router) run(ctx context.Context) error {
-	tick := time.NewTicker(routeInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		case <-r.early:
-		}
+// run keeps the routes up to date, until ctx ends.
+func (r *router) run(ctx context.Context) {
+	for tick := time.Tick(routeInterval); sleep(ctx, r.wake, tick); {
 		r.updateRoutes(time.Now())
 	}
 }
 
-// updateRoutes brings the routes in line with what the probes and the peers say.
+// updateRoutes adds routes through peers if no direct route works, and drains and removes those that
+// are no longer needed.
 func (r *router) updateRoutes(now time.Time) {
 	c := r.cluster
 	load := make(map[string]balancer.MemberStatus)
@@ -107,15 +101,15 @@ func (r *router) updateRoutes(now time.Time) {
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
-			if d.lost() && d.verifiesTLS() && !d.leaving {
+			if d.unreachable() && d.verifiesTLS() && !d.leaving {
 				next = append(next, r.choose(d, before)...)
 			}
 		}
 	}
 	var left []string
 	for _, old := range before {
-		m := load[old.id()]
-		if slices.ContainsFunc(next, func(n relayed) bool { return n.id() == old.id() }) || old.leaving && m.InFlight+m.Streams == 0 {
+		finished := old.leaving && load[old.id()].InFlight+load[old.id()].Streams == 0
+		if finished || slices.ContainsFunc(next, old.sameID) {
 			continue
 		}
 		if !old.leaving {
@@ -128,21 +122,21 @@ func (r *router) updateRoutes(now time.Time) {
 	}
 	if len(left) > 0 {
 		r.moved = now
-	} else if slices.ContainsFunc(direct, directRoute.works) && now.Sub(r.moved) >= moveAgainAfter {
+	} else if slices.ContainsFunc(direct, directRoute.works) && now.Sub(r.moved) >= redrainInterval {
 		// A leaving route is still a last resort, so a new stream may have arrived there after the
 		// others were moved.
 		r.moved = now
 		for _, old := range next {
 			if load[old.id()].Streams > 0 {
-				r.moveStreams(old.id())
+				c.drainStreams(old.id())
 			}
 		}
 	}
-	r.cutRefused(direct)
+	r.abortRefused(direct)
 	if slices.ContainsFunc(next, func(n relayed) bool { return !n.leaving }) {
 		for _, s := range c.group.Snapshot() {
-			if probing, _ := c.group.Contact(s.ID); s.State >= health.Down && probing.IsZero() && now.Sub(s.LastProbe) >= retryDownEvery {
-				c.group.ProbeNow(s.ID)
+			if s.State >= health.Down {
+				c.probeIfStale(s, downProbeInterval, now)
 			}
 		}
 	}
@@ -153,15 +147,16 @@ func (r *router) directRoutes(load map[string]balancer.MemberStatus) (direct []d
 	c := r.cluster
 	for _, s := range c.group.Snapshot() {
 		if m := c.member(s.ID); m != nil && !m.relayed() {
-			direct = append(direct, directRoute{member: m, status: s, drained: load[s.ID].Draining, timedOut: !c.group.Evidence(s.ID).SilentSince.IsZero()})
+			timedOut := !c.group.Evidence(s.ID).SilentSince.IsZero()
+			direct = append(direct, directRoute{member: m, status: s, drained: load[s.ID].Draining, timedOut: timedOut})
 		}
 	}
 	return direct
 }
 
-// probeRoute tells a lost route from a busy server while a direct probe is under way. If that is
-// late, probeRoute opens a TCP connection, which the kernel of a busy server accepts at once. If
-// this times out, it tells the health checks, as a request would. The result ends it.
+// probeRoute distinguishes a broken route from a busy server during a direct probe. If the probe is slow,
+// it opens a TCP connection, which even a busy server's kernel accepts at once. If that dial times out, it
+// reports the timeout to the health checks. The caller calls stop when the probe has finished.
 func (r *router) probeRoute(ctx context.Context, id string, m *member) (stop func()) {
 	c := r.cluster
 	if r.relay == nil || m.relayed() || c.group.State(id) != health.Ready {
@@ -185,18 +180,19 @@ func (r *router) probeRoute(ctx context.Context, id string, m *member) (stop fun
 	}
 }
 
-// choose returns the routes through peers for a server. A working route stays even if gossip no
-// longer offers it, because this host's own observation decides.
+// choose returns the routes through peers for a server. A working route is kept even if gossip no longer
+// offers it, because this host's own probes take precedence.
 func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
-	working := 0
 	for _, old := range before {
-		if old.server == d.status.ID && r.cluster.group.State(old.id()) < health.Down && !r.relay.Leaving(old.peer.Name) {
-			routes, working = append(routes, relayed{server: old.server, peer: old.peer}), working+1
+		works := old.server == d.status.ID && r.cluster.group.State(old.id()) < health.Down
+		if works && !r.relay.Leaving(old.peer.Name) {
+			routes = append(routes, relayed{server: old.server, peer: old.peer})
 		}
 	}
+	working := len(routes)
 	for _, peer := range r.relay.Peers(d.key) {
 		next := relayed{server: d.status.ID, peer: peer}
-		if working >= peersPerServer || slices.ContainsFunc(routes, func(n relayed) bool { return n.id() == next.id() }) {
+		if working >= peersPerServer || slices.ContainsFunc(routes, next.sameID) {
 			continue
 		}
 		if s, _ := r.cluster.group.Status(next.id()); s.LastProbe.IsZero() {
@@ -208,20 +204,16 @@ func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 	return routes
 }
 
-// apply puts routes into the pool, and moves the streams of those that have just begun to leave.
+// apply puts routes into the pool, and drains the routes in left, which have just been marked as leaving.
 func (r *router) apply(routes []relayed, left []string) {
 	c := r.cluster
 	r.routes.store(routes)
-	if err := c.roster.refresh(); err != nil {
+	if err := c.members.refresh(); err != nil {
 		c.log.Warn("cannot change the routes through peers", zap.Error(err))
 	}
 	for _, id := range left {
-		r.moveStreams(id)
+		c.drainStreams(id)
 	}
-}
-
-func (r *router) moveStreams(id string) {
-	r.cluster.tasks.run(func(ctx context.Context) { r.cluster.hooks.Drain(ctx, id) })
 }
 
 // bestTo returns the peer and the status of the best route in use to a server. The peer is empty if
@@ -229,29 +221,29 @@ func (r *router) moveStreams(id string) {
 func (r *router) bestTo(server string) (peer string, best health.Status) {
 	for _, route := range r.routes.load() {
 		s, ok := r.cluster.group.Status(route.id())
-		if ok && route.server == server && !route.leaving && s.State < health.Down && (peer == "" || s.State < best.State) {
+		usable := ok && route.server == server && !route.leaving && s.State < health.Down
+		if usable && (peer == "" || s.State < best.State) {
 			peer, best = route.peer.Name, s
 		}
 	}
 	return peer, best
 }
 
-// cutRefused ends the requests at a direct route that refuses connections, if the same server answers
-// through a peer. A firewall is refusing them then, and open connections may hang, unlike those of a
-// process that has ended.
-func (r *router) cutRefused(direct []directRoute) {
+// abortRefused aborts the requests on a direct route that refuses connections, if the same server responds
+// through a peer. The cause is then a firewall and not a dead process, so open connections may hang.
+func (r *router) abortRefused(direct []directRoute) {
 	for _, d := range direct {
-		id := d.status.ID
+		id, refused := d.status.ID, d.status.State == health.Down && d.status.Cause == health.Refused
 		if peer, s := r.bestTo(id); peer == "" || s.State != health.Ready {
-			delete(r.cut, id)
-		} else if d.status.State == health.Down && d.status.Cause == health.Refused && !r.cut[id].Equal(d.status.Since) {
-			r.cut[id] = d.status.Since
-			r.cluster.cut(d.member)
+			delete(r.aborted, id)
+		} else if refused && !r.aborted[id].Equal(d.status.Since) {
+			r.aborted[id] = d.status.Since
+			r.cluster.abortRequests(d.member)
 		}
 	}
 }
 
-// report tells operators and peers when the cluster is reached through other peers than before.
+// report notifies operators and peers when the set of peers in use has changed.
 func (r *router) report(direct []directRoute, routes []relayed) {
 	c := r.cluster
 	var through []string
@@ -269,7 +261,7 @@ func (r *router) report(direct []directRoute, routes []relayed) {
 	switch {
 	case len(through) > 0:
 		c.log.Warn("no direct route to the cluster works; requests go through peers", zap.Strings("peers", through))
-	case slices.ContainsFunc(direct, func(d directRoute) bool { return !d.lost() }):
+	case slices.ContainsFunc(direct, func(d directRoute) bool { return !d.unreachable() }):
 		text = "requests go directly again"
 		c.log.Info("requests go to the cluster directly again")
 	default:

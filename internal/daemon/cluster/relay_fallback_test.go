@@ -30,7 +30,7 @@ type fakePeers struct {
 func (p *fakePeers) offer(names ...string) { p.offered.Store(&names) }
 
 func (p *fakePeers) connect(o *Options) {
-	impatient(o) // the firewall has open connections hang
+	shortTimeout(o) // the firewall makes open connections hang
 	o.Dial = p.firewall.Dial
 	o.Relay = &Relay{
 		Leaving: func(string) bool { return p.leaving.Load() },
@@ -53,7 +53,7 @@ func (p *fakePeers) connect(o *Options) {
 	}
 }
 
-// cutOff starts a cluster of one server, and cuts its way there once it is READY.
+// cutOff starts a cluster of one server, and blocks the direct route once the server is READY.
 func cutOff(t *testing.T, rule firewall.Rule, peers ...string) (c *cluster, p *fakePeers, id string) {
 	all, p := servers(t, 1), new(fakePeers)
 	p.offer(peers...)
@@ -97,23 +97,23 @@ func TestRoutesThroughPeersComeAndGo(t *testing.T) {
 	asked := p.asked.Load()
 	c.await("the router has noticed", func() bool { return p.asked.Load() > asked+2 })
 	c.awaitIDs(id, id+" through x", id+" through y")
-	shell := c.pick()
+	session := c.pick()
 
 	p.firewall.Set(firewall.Open, id)
-	c.awaitCall("drain " + shell.ID())
-	c.awaitIDs(id, shell.ID())
+	c.awaitCall("drain " + session.ID())
+	c.awaitIDs(id, session.ID())
 	c.mu.Lock()
 	c.called = nil
 	c.mu.Unlock()
-	c.awaitCall("drain " + shell.ID()) // for a watch that has come since
+	c.awaitCall("drain " + session.ID()) // for a watch that has come since
 	if next := c.pick(); next.ID() != id {
 		t.Errorf("a new request goes to %s", next.ID())
 	}
-	shell.Done()
+	session.Done()
 	c.awaitIDs(id)
 }
 
-func TestFirewallThatRefusesHasOpenConnectionsCut(t *testing.T) {
+func TestRequestsAreAbortedWhenAFirewallRefusesConnections(t *testing.T) {
 	t.Parallel()
 	c, p, id := cutOff(t, firewall.Refuse, "x")
 	c.awaitCall("cut " + id)
@@ -182,7 +182,9 @@ func TestPeersAreOfferedOnlyTheServersOfThePool(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 2)
 	c := run(t, all[:1])
-	for id, want := range map[string]relay.Refusal{all[1].Addr: relay.NotInPool, all[0].Addr + " through x": relay.SecondHop} {
+	for id, want := range map[string]relay.Refusal{
+		all[1].Addr: relay.NotInPool, all[0].Addr + " through x": relay.SecondHop,
+	} {
 		if connect, got := Offer(c.Cluster, id); got != want || connect != nil {
 			t.Errorf("%s: %v, want %v", id, got, want)
 		}

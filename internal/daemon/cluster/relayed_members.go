@@ -33,6 +33,8 @@ type relayed struct {
 
 func (r relayed) id() string { return route.ID(r.server, r.peer.Name) }
 
+func (r relayed) sameID(other relayed) bool { return r.id() == other.id() }
+
 // relayed reports whether the member is a route through a peer.
 func (m *member) relayed() bool { return m.through.Name != "" }
 
@@ -72,8 +74,8 @@ func (c *Cluster) dialThrough(id string, peer relay.Peer) h1.DialFunc {
 	}
 }
 
-// Offer returns the func with which this host connects directly to a server on a peer's behalf, or
-// why it cannot. c may be nil.
+// Offer returns a func that connects directly to a server on behalf of a peer, or the reason for refusing.
+// c may be nil.
 func Offer(c *Cluster, id string) (relay.Connect, relay.Refusal) {
 	if _, peer := route.Split(id); peer != "" {
 		return nil, relay.SecondHop

@@ -28,9 +28,9 @@ type Change struct {
 // Prepare prepares the change to a configuration for which [Fits] is true. The error says why the
 // configuration's upstreams cannot be used. Nothing changes before [Change.Apply].
 func (c *Cluster) Prepare(next config.Cluster) (*Change, error) {
-	c.roster.mu.Lock()
-	defer c.roster.mu.Unlock()
-	if _, _, err := c.roster.plan(&next); err != nil {
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	if _, _, err := c.members.plan(&next); err != nil {
 		return nil, err
 	}
 	return &Change{c, next}, nil
@@ -51,12 +51,12 @@ func (ch *Change) Apply() {
 	if before.Discovery != next.Discovery {
 		c.discovery.reconfigured.send()
 	}
-	had := c.IDs()
-	if err := c.roster.refresh(); err != nil { // the kubeconfig has changed since Prepare
+	previous := c.IDs()
+	if err := c.members.refresh(); err != nil { // the kubeconfig has changed since Prepare
 		c.log.Warn("cannot use the changed list of API servers; keeping the previous one", zap.Error(err))
 		return
 	}
-	for _, id := range had {
-		c.roster.retire(id)
+	for _, id := range previous {
+		c.members.retire(id)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// change has a running cluster change to another configuration.
+// change reloads a running cluster with an edited configuration.
 func (c *cluster) change(edit func(*config.Cluster)) {
 	c.t.Helper()
 	next := c.Config()
@@ -46,8 +46,8 @@ func TestAServerThatIsConfiguredAgainKeepsItsRequests(t *testing.T) {
 	c.awaitState(second, "READY")
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.roster.removed) != 1 || c.roster.removed[first] == nil {
-		t.Errorf("%d servers are removed, want one", len(c.roster.removed))
+	if len(c.members.removed) != 1 || c.members.removed[first] == nil {
+		t.Errorf("%d servers are removed, want one", len(c.members.removed))
 	}
 }
 
@@ -58,7 +58,7 @@ func TestAServerIsVerifiedByItsOwnNameOnceItIsConfigured(t *testing.T) {
 	id := all[1].Addr
 	c.awaitState(id, "READY")
 	c.mu.Lock()
-	c.roster.all()[id].tls.ServerName = "kubernetes.example.org" // the kubeconfig's
+	c.members.all()[id].tls.ServerName = "kubernetes.example.org" // the kubeconfig's
 	c.mu.Unlock()
 	c.change(func(next *config.Cluster) { next.Servers = []string{all[1].URL} })
 	if name := c.member(id).tls.ServerName; name != "127.0.0.1" {
@@ -66,8 +66,8 @@ func TestAServerIsVerifiedByItsOwnNameOnceItIsConfigured(t *testing.T) {
 	}
 }
 
-func TestWhatFits(t *testing.T) {
-	c, _ := idle(t)
+func TestWhichChangesNeedANewCluster(t *testing.T) {
+	c, _ := unstarted(t)
 	for name, change := range map[string]struct {
 		edit func(*config.Cluster)
 		want bool
@@ -88,10 +88,9 @@ func TestWhatFits(t *testing.T) {
 	}
 }
 
-// What cannot be prepared is tried all the same: that stands for a kubeconfig that
-// changes in between.
+// Applying a change that Prepare has rejected simulates a kubeconfig that changes between the two calls.
 func TestServersThatCannotBeUsedChangeNothing(t *testing.T) {
-	c, id := idle(t)
+	c, id := unstarted(t)
 	next := c.Config()
 	next.Servers = []string{"://"}
 	if _, err := c.Prepare(next); err == nil {

@@ -16,7 +16,10 @@ func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) {
 }
 
 func (c *Cluster) readStatus() admin.ClusterStatus {
-	s := admin.ClusterStatus{Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0, APIVersion: c.pool.Version().String()}
+	s := admin.ClusterStatus{
+		Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0,
+		APIVersion: c.pool.Version().String(),
+	}
 	s.Failover, _ = c.describeFailover((*member).worksNow)
 	if !s.Ready {
 		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
@@ -30,21 +33,21 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 			LastProbe: st.LastProbe, LastError: st.LastError,
 			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
 		}
-		c.addKnown(&u)
+		c.addMemberStatus(&u)
 		s.Upstreams = append(s.Upstreams, u)
 	}
 	return s
 }
 
-// addKnown completes an upstream's status with what neither health nor the balancer knows.
-func (c *Cluster) addKnown(u *admin.UpstreamStatus) {
-	c.roster.mu.Lock()
-	defer c.roster.mu.Unlock()
-	m := c.roster.all()[u.ID]
+// addMemberStatus fills in the status fields that come from the member.
+func (c *Cluster) addMemberStatus(u *admin.UpstreamStatus) {
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	m := c.members.all()[u.ID]
 	if m == nil {
 		return
 	}
-	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.roster.drained), m.unlisted
+	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.members.drained), m.unlisted
 	u.Through = m.through.Name
 	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
 	if m.address != "" {

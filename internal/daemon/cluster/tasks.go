@@ -4,11 +4,12 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// tasks is a cluster's background work.
+// tasks runs a cluster's background goroutines.
 type tasks struct {
 	all sync.WaitGroup
 
@@ -28,19 +29,18 @@ func (t *tasks) start(ctx context.Context) context.Context {
 // stop ends the tasks, and waits for them.
 func (t *tasks) stop() {
 	t.mu.Lock()
-	cancel := t.cancel
+	if t.ctx != nil {
+		t.cancel()
+	}
 	t.ctx = nil
 	t.mu.Unlock()
-	if cancel != nil {
-		cancel()
-	}
 	t.all.Wait()
 }
 
 var endingStreams = guard.At("cut of streams")
 
-// run runs f in the background, unless the cluster is not running. After a panic, f runs again.
-// Otherwise clients would wait for ever for a server that is gone. The result ends f's context.
+// run calls f in the background if the cluster is running, and returns a func that cancels f's context. f
+// is restarted after a panic, because clients could otherwise wait forever for a server that is gone.
 func (t *tasks) run(f func(context.Context)) context.CancelFunc {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,9 +52,20 @@ func (t *tasks) run(f func(context.Context)) context.CancelFunc {
 	return cancel
 }
 
-// onStop calls f when the cluster stops, or when the result is called.
+// onStop calls f when the cluster stops, or when the returned func is called.
 func (t *tasks) onStop(f func()) context.CancelFunc {
 	return t.run(func(ctx context.Context) { <-ctx.Done(); f() })
+}
+
+// sleep blocks until it receives from wake or timer, either of which may be nil, or until ctx ends.
+// It returns false if ctx has ended.
+func sleep(ctx context.Context, wake <-chan struct{}, timer <-chan time.Time) bool {
+	select {
+	case <-wake:
+	case <-timer:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }
 
 // signal wakes a task. Signals that arrive while the task is busy count as one.
@@ -69,12 +80,12 @@ func (s signal) send() {
 	}
 }
 
-// published is a value that one task replaces and others read. The value itself never changes.
-type published[T any] struct{ p atomic.Pointer[T] }
+// atomicValue is a typed [atomic.Value] that initially holds T's zero value. Stored values must not be modified.
+type atomicValue[T any] struct{ p atomic.Pointer[T] }
 
-func (p *published[T]) store(v T) { p.p.Store(&v) }
+func (p *atomicValue[T]) store(v T) { p.p.Store(&v) }
 
-func (p *published[T]) load() (v T) {
+func (p *atomicValue[T]) load() (v T) {
 	if stored := p.p.Load(); stored != nil {
 		return *stored
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 )
 
@@ -37,22 +36,22 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 // onTransition applies a server's new state to the balancer, the connections and
 // the requests in flight, and reports it.
 func (c *Cluster) onTransition(t health.Transition) {
-	c.roster.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
+	c.members.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
 	c.pool.SetClass(t.ID, class(t.To, t.Cause))
 	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
-	m := c.roster.all()[t.ID]
+	m := c.members.all()[t.ID]
 	first := m != nil && !m.announced
-	alone := m != nil && len(c.roster.all()) == 1
+	alone := m != nil && len(c.members.all()) == 1
 	if m != nil {
 		m.announced, m.assumed = true, false
 		m.record.SetDown(t.To == health.Down)
 	}
-	c.roster.mu.Unlock()
-	c.router.early.send()
+	c.members.mu.Unlock()
+	c.router.wake.send()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {
-		c.names.early.send()
+		c.names.wake.send()
 	}
 	logTransition(c.log, t, first, m != nil && m.source == admin.SourceDiscovered)
 	if m == nil {
@@ -61,12 +60,12 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
 	}
-	if first && m.own() && t.To == health.Ready {
-		c.pool.ReturnToPreferred() // a remembered address may have answered a moment earlier
+	if first && m.primary() && t.To == health.Ready {
+		c.pool.ReturnToPreferred() // a cached address may have become READY a moment earlier
 	}
-	if alone && t.To == health.Down && !c.everReady.Load() &&
-		c.config.Load().Discovery.Mode == config.DiscoverEndpoints && verifies(c.kubeconfig.Endpoint()) {
-		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: name another one with --servers, or servers in the configuration",
+	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.enabled() {
+		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: "+
+			"name another one with --servers, or servers in the configuration",
 			zap.String("upstream", t.ID))
 	}
 	c.hooks.Observed(m.key)
@@ -75,12 +74,12 @@ func (c *Cluster) onTransition(t health.Transition) {
 		text = t.To.String() + ": " + t.Reason
 	}
 	c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: t.ID, Text: text})
-	c.endRequests(m, t)
+	c.closeUnusable(m, t)
 }
 
-// endRequests closes the connections that are of no use after a transition. Requests in flight
-// end only if the server belongs to another cluster, or in onReplaced.
-func (c *Cluster) endRequests(m *member, t health.Transition) {
+// closeUnusable closes the connections that a transition has made useless. It aborts requests in flight
+// only if the server belongs to another cluster. For a DOWN server, onReplaced does that.
+func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 	switch {
 	case t.To == health.Misconfigured && t.Cause == health.Credential:
 	case t.To == health.Misconfigured && t.Cause == health.Certificate:
@@ -88,9 +87,9 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 		m.upstream.CloseIdle()
 	case t.To == health.Misconfigured:
 		c.closeForeign(m)
-		c.cut(m)
+		c.abortRequests(m)
 	case t.To == health.Down, t.To == health.Degraded && t.Cause != health.Timeout:
-		// If only the probes fail, or only new connections, the open ones are the last way there.
+		// Keep idle connections if there is no other server. They may still work when probes or new dials fail.
 		if t.Cause == health.ShuttingDown || c.group.Evidence(t.ID).Alternative {
 			m.upstream.CloseIdle()
 		}
@@ -102,52 +101,51 @@ func (c *Cluster) endRequests(m *member, t health.Transition) {
 
 // closeForeign closes the connections to an address that does not lead to the cluster.
 func (c *Cluster) closeForeign(m *member) {
-	if named := c.roster.withByName()[m.name]; named != nil && m.address != "" && !m.relayed() {
-		named.upstream.CloseAt(m.address) // no probe watches over the connections that were made by name
+	if named := c.members.withByName()[m.name]; named != nil && m.address != "" && !m.relayed() {
+		named.upstream.CloseAt(m.address) // connections that were dialled by name may lead to this address too
 	}
 	m.upstream.CloseConnections()
 }
 
-// onReplaced ends the requests at a DOWN server, now that another server answers. Until then they
-// have nowhere to go, and wait as long as package silence allows.
+// onReplaced aborts the requests to a DOWN server once another server responds. Until then they could not
+// be retried anywhere, so they wait as long as package silence allows.
 func (c *Cluster) onReplaced(id string) {
 	if m := c.member(id); m != nil {
-		c.cut(m)
+		c.abortRequests(m)
 	}
 }
 
-// onSilence sends the watches of a silent server, and the requests that wait for it, to other
-// servers, where that is safe.
-func (c *Cluster) onSilence(id string) {
+// onUnresponsive moves an unresponsive server's watches and waiting requests to other servers, if that is safe.
+func (c *Cluster) onUnresponsive(id string) {
 	if m := c.member(id); m != nil {
 		m.upstream.CloseIdle()
 	}
 	if c.pool.OnlyOlderBeside(id) {
 		return // a delay does less harm than a wrong 404 from an older version
 	}
-	c.logSilence("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
+	c.logUnresponsive("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
 	takesWatches := func(m balancer.MemberStatus) bool {
 		return m.ID != id && c.group.State(m.ID) == health.Ready && !m.Draining && !c.pool.Paused(m.ID)
 	}
 	if slices.ContainsFunc(c.pool.Status(), takesWatches) {
 		c.tasks.run(func(ctx context.Context) {
-			c.logSilence("moving its watches to others", id, "watches", c.hooks.MoveWatches(ctx, id))
+			c.logUnresponsive("moving its watches to others", id, "watches", c.hooks.MoveWatches(ctx, id))
 		})
 	}
 }
 
-// logSilence says that n requests of a kind have left a silent server, unless it has just said so.
-func (c *Cluster) logSilence(action, id, kind string, n int) {
+// logUnresponsive logs that n requests or watches were moved off an unresponsive server. It is rate-limited.
+func (c *Cluster) logUnresponsive(action, id, kind string, n int) {
 	if n == 0 {
 		return
 	}
-	if _, due := c.silences.Due(id+kind, time.Now()); due {
+	if _, due := c.unresponsiveLog.Due(id+kind, time.Now()); due {
 		c.log.Info("API server has stopped answering; "+action, zap.String("upstream", id), zap.Int(kind, n))
 	}
 }
 
-// cut ends all requests at a server. Streams end at a pace that the other servers can absorb.
-func (c *Cluster) cut(m *member) {
+// abortRequests aborts all requests to a server. Streams end gradually, so as not to overload the other servers.
+func (c *Cluster) abortRequests(m *member) {
 	m.upstream.CloseIdle()
 	m.upstream.Dismiss()
 	c.tasks.run(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })
@@ -157,42 +155,39 @@ func (c *Cluster) cut(m *member) {
 // previous state, which was only assumed.
 func logTransition(log *zap.Logger, t health.Transition, first, discovered bool) {
 	level := zap.InfoLevel
-	switch t.To {
-	case health.Down, health.Misconfigured:
-		level = zap.WarnLevel
-	case health.Ready, health.Suspect, health.Degraded:
-	}
-	if discovered && t.From == health.Down && t.To != health.Ready && t.To != health.Misconfigured {
+	switch {
+	case discovered && t.From == health.Down && t.To != health.Ready && t.To != health.Misconfigured:
 		level = zap.DebugLevel // a discovered address that never worked
+	case t.To == health.Down, t.To == health.Misconfigured:
+		level = zap.WarnLevel
 	}
-	if line := log.Check(level, "API server is "+t.To.String()); line != nil {
-		fields := []zap.Field{zap.String("upstream", t.ID), zap.String("was", t.From.String()), zap.String("reason", t.Reason)}
-		if first {
-			fields = []zap.Field{fields[0], fields[2]}
-		}
-		line.Write(fields...)
+	fields := []zap.Field{zap.String("upstream", t.ID)}
+	if !first {
+		fields = append(fields, zap.String("was", t.From.String()))
 	}
+	log.Log(level, "API server is "+t.To.String(), append(fields, zap.String("reason", t.Reason))...)
 }
 
-// onProbe lets the active probe, and nothing else, test a half-open breaker.
+// onProbe applies a probe's result to the member, the outage and the circuit breaker. Only probes test a
+// half-open breaker, never client requests.
 func (c *Cluster) onProbe(id string, r health.Result) {
 	m := c.member(id)
-	if m == nil || r.Kind == health.Local { // a fault of this host says nothing about the server
+	if m == nil || r.Kind == health.Local { // a local failure says nothing about the server
 		return
 	}
-	c.probed(id)
+	c.markProbed(id)
 	c.recordForFailover(m, r)
 	if r.Code != 0 {
 		c.outage.end()
-		c.names.reached.responded.store(time.Now())
+		c.names.lastAddresses.responded.store(time.Now())
 	} else if r.Unconnected {
 		c.outage.begin()
 	}
 	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
-		m.answered.Store(true)
+		m.responded.Store(true)
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {
-			m.upstream.Own().Keep() // a client that moves here must not wait for a connection
+			m.upstream.Own().Keep() // connect in advance, so that a failover to this server is fast
 		}
 	}
 	if r.Kind != health.Pass && r.Kind != health.Timeout {
@@ -219,7 +214,10 @@ func logTrouble(log *zap.Logger, trouble string) {
 func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
 	c.metrics.Upstream(c.name, id).Breaker(to.String())
 	c.log.Info("circuit breaker is "+to.String(), zap.String("upstream", id), zap.String("was", from.String()))
-	c.hooks.Event(admin.Event{Kind: admin.EventBreaker, Cluster: c.name, Upstream: id, Text: "the breaker is " + to.String() + ", was " + from.String()})
+	c.hooks.Event(admin.Event{
+		Kind: admin.EventBreaker, Cluster: c.name, Upstream: id,
+		Text: "the breaker is " + to.String() + ", was " + from.String(),
+	})
 	if m := c.member(id); m != nil {
 		c.hooks.Observed(m.key)
 	}

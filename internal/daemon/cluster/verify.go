@@ -26,7 +26,7 @@ type identity struct {
 }
 
 // identityOf returns the identity for a kubeconfig, which is a new one if the origin has changed.
-// c.roster.mu is held.
+// c.members.mu is held.
 func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 	before := c.identity.Load()
 	if before != nil && before.origin == e.Origin {
@@ -47,7 +47,7 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 // describe returns what package verify needs to know about the member.
 func (m *member) describe(probed bool) verify.Address {
 	return verify.Address{
-		Server: m.key, Primary: m.own(), ByName: m.byName(), Configured: m.configured(), Relayed: m.relayed(),
+		Server: m.key, Primary: m.primary(), ByName: m.byName(), Configured: m.configured(), Relayed: m.relayed(),
 		Discovered: m.source == admin.SourceDiscovered && !m.advertised, Unlisted: m.unlisted, Unprobed: !probed,
 	}
 }
@@ -57,20 +57,18 @@ func (m *member) foreign() bool  { return m.record.State(time.Now()) == verify.F
 
 // isListedHost is the value of [verify.Probe.ListedHost].
 func (c *Cluster) isListedHost(m *member) bool {
-	return m.listed || m.source == admin.SourceFlag && c.hosts.known.Any()
+	return m.listed || m.source == admin.SourceFlag && c.hosts.upstreams.Any()
 }
 
-// readUID requests the UID from a member, and records the result in a check.
-func (c *Cluster) readUID(ctx context.Context, m *member, check *verify.Check) (uid string, failure health.IdentityError) {
+// readUID requests the UID from a member, and returns the arguments for [verify.Check.SetUID].
+func (c *Cluster) readUID(ctx context.Context, m *member) (uid string, failure health.IdentityError, sent source.Identity) {
 	ctx, done := probeContext(ctx, m)
 	defer done()
-	var credential source.Identity
-	uid, err := c.prober.http.ClusterIdentity(context.WithValue(ctx, credentialKey{}, &credential), m.target())
+	uid, err := c.prober.http.ClusterIdentity(context.WithValue(ctx, credentialKey{}, &sent), m.target())
 	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
 		failure = *failed
 	}
-	check.SetUID(uid, failure, credential, time.Now())
-	return uid, failure
+	return uid, failure, sent
 }
 
 // finishCheck finishes a check and applies its effects. An error says why the member must not get requests.
@@ -86,7 +84,7 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	if effects.SaveUID {
 		c.cache.saveUID(m.identity.origin, effects.UID)
 	}
-	for id, other := range c.roster.all() {
+	for id, other := range c.members.all() {
 		if effects.ProbeOthers && other.record != m.record {
 			c.group.ProbeNow(id)
 		}

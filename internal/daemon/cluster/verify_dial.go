@@ -29,8 +29,8 @@ func (c *Cluster) verifiedDial(m *member, dial h1.DialFunc) h1.DialFunc {
 			changed, allowed := m.identity.Changed(), false
 			if allowed, err = c.mayDial(m, waiting); allowed {
 				return conn, nil
-			} else if err == nil {
-				err = awaitChange(ctx, changed, nil)
+			} else if err == nil && !sleep(ctx, changed, nil) {
+				err = ctx.Err()
 			}
 		}
 		conn.Close()
@@ -47,21 +47,11 @@ func (c *Cluster) mayDial(m *member, d *verify.Dial) (allowed bool, denied error
 	d.Unresponsive = c.group.LastResort(m.upstream.ID)
 	d.PrimaryUsable = slices.ContainsFunc(c.pool.Status(), func(s balancer.MemberStatus) bool {
 		other := c.member(s.ID)
-		return other != nil && other.own() && !s.Draining && !other.foreign()
+		return other != nil && other.primary() && !s.Draining && !other.foreign()
 	})
 	decision, denied := m.record.MayDial(d, time.Now())
 	if decision == verify.StartCheck {
 		c.group.ProbeNow(m.upstream.ID)
 	}
 	return decision == verify.Allow, denied
-}
-
-// awaitChange waits for [verify.Tracker.Changed], or for a timeout, which may be nil.
-func awaitChange(ctx context.Context, changed <-chan struct{}, timeout <-chan time.Time) error {
-	select {
-	case <-changed:
-	case <-timeout:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// In an overloaded cluster, no health check is answered in time. kubectl proxy would still send its
-// requests, so the servers must be able to prove themselves.
-func TestServersWhoseProbesTimeOutCanProveThemselves(t *testing.T) {
+// In an overloaded cluster, every probe times out. kubectl proxy would still send its requests, so
+// verification must still be possible.
+func TestServersWhoseProbesTimeOutCanBeVerified(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 2)
-	c := run(t, all, often, func(o *Options) { o.Config.HealthCheck.Timeout = 300 * time.Millisecond })
+	c := run(t, all, frequentProbes, func(o *Options) { o.Config.HealthCheck.Timeout = 300 * time.Millisecond })
 	for _, s := range all {
 		c.awaitState(s.Addr, "READY")
 	}

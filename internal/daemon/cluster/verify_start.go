@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -24,36 +26,39 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startIdentityTimeout)
 	defer cancel()
-	type answer struct {
+	type response struct {
 		*member
-		check *verify.Check
-		uid   string // empty if it is not known
+		check      *verify.Check
+		uid        string // empty if the request has failed
+		credential source.Identity
 	}
-	members := c.roster.all()
-	answers := make(chan answer, len(members))
+	members := c.members.all()
+	responses := make(chan response, len(members))
 	for _, m := range members {
-		a := answer{member: m, check: m.record.BeginRead(false)}
-		comparing.Go(func() { a.uid, _ = c.readUID(ctx, m, a.check) }, func() { answers <- a })
+		r := response{member: m, check: m.record.BeginRead(false)}
+		comparing.Go(func() { r.uid, _, r.credential = c.readUID(ctx, m) }, func() { responses <- r })
 	}
-	var known []answer
+	var succeeded []response
 	for range members {
-		switch a := <-answers; {
-		case a.uid == "":
-		case a.own(): // put the kubeconfig's server first, so that the others are compared with it
-			known = slices.Insert(known, 0, a)
+		switch r := <-responses; {
+		case r.uid == "": // do not record the failure, or its Retry-After would delay the first probe's check
+		case r.primary(): // put the kubeconfig's server first, so that the others are compared with it
+			succeeded = slices.Insert(succeeded, 0, r)
 		default:
-			known = append(known, a)
+			succeeded = append(succeeded, r)
 		}
 	}
-	for _, a := range known {
-		if first := known[0]; a.uid != first.uid {
-			return fmt.Errorf("cluster %q: servers %s and %s belong to different clusters (the UIDs of their kube-system namespaces are %s and %s); configure API servers of one cluster only",
-				c.name, first.url.Host, a.url.Host, first.uid, a.uid)
+	for _, r := range succeeded {
+		if first := succeeded[0]; r.uid != first.uid {
+			return fmt.Errorf("cluster %q: servers %s and %s belong to different clusters "+
+				"(the UIDs of their kube-system namespaces are %s and %s); configure API servers of one cluster only",
+				c.name, first.url.Host, r.url.Host, first.uid, r.uid)
 		}
 	}
-	for _, a := range known {
+	for _, r := range succeeded {
+		r.check.SetUID(r.uid, health.IdentityError{}, r.credential, time.Now())
 		// If this fails, the first probe reports it.
-		_ = c.finishCheck(a.member, a.check)
+		_ = c.finishCheck(r.member, r.check)
 	}
 	return nil
 }

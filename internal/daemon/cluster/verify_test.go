@@ -30,8 +30,8 @@ func namespaceWith(uid string) http.Handler {
 	return fakeapi.Text(200, `{"metadata":{"name":"kube-system","uid":"`+uid+`"}}`)
 }
 
-func often(o *Options)  { o.Config.HealthCheck.Interval = 100 * time.Millisecond }
-func seldom(o *Options) { o.Config.HealthCheck.Interval = time.Hour }
+func frequentProbes(o *Options) { o.Config.HealthCheck.Interval = 100 * time.Millisecond }
+func rareProbes(o *Options)     { o.Config.HealthCheck.Interval = time.Hour }
 func discovering(o *Options) {
 	o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
 }
@@ -41,7 +41,10 @@ func (c *cluster) write(id string) error { return c.writeTo(c.member(id)) }
 
 func (c *cluster) writeTo(m *member) error {
 	u := m.upstream
-	resp, err := u.Own().Do(c.t.Context(), &h1.Request{Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: u.URL.Host, Header: http.Header{}, Close: true, Fresh: true})
+	resp, err := u.Own().Do(c.t.Context(), &h1.Request{
+		Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: u.URL.Host, Header: http.Header{}, Close: true,
+		Fresh: true,
+	})
 	if err == nil {
 		resp.Body.Close()
 	}
@@ -51,7 +54,7 @@ func (c *cluster) writeTo(m *member) error {
 // wantRefused waits until the status has the reason, and checks that nothing can be sent.
 func (c *cluster) wantRefused(id, reason string) {
 	c.t.Helper()
-	var m *member // kept, because a refused route may leave the roster at any moment
+	var m *member // saved, because a refused route may be removed at any moment
 	c.await(id+" is refused: "+reason, func() bool {
 		m = c.member(id)
 		s, _ := c.group.Status(id)
@@ -66,16 +69,16 @@ func (c *cluster) wantRefused(id, reason string) {
 	}
 }
 
-func (c *cluster) awaitLostProof(id string) {
+func (c *cluster) awaitUnverified(id string) {
 	c.t.Helper()
 	m := c.member(id)
 	c.await("the verification has ended", func() bool { return !m.verified() })
 }
 
-func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
+func TestAnUnverifiedAddressGetsNoRequest(t *testing.T) {
 	for name, test := range map[string]struct {
-		answer http.Handler
-		reason string
+		response http.Handler
+		reason   string
 	}{
 		"of another cluster":   {namespaceWith("other"), "belongs to another cluster"},
 		"that throttles":       {fakeapi.Text(429, ""), "HTTP 429"},
@@ -88,13 +91,13 @@ func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
 				t.Parallel()
 				all := servers(t, 2)
 				id := all[1].Addr
-				all[1].Handle(kubeSystem, test.answer)
+				all[1].Handle(kubeSystem, test.response)
 				all[0].SetEndpoints(all[0].Addr, id)
 				var c *cluster
 				if source == "flag" {
-					c = run(t, all, often)
+					c = run(t, all, frequentProbes)
 				} else {
-					c = run(t, all[:1], often, discovering)
+					c = run(t, all[:1], frequentProbes, discovering)
 					c.awaitCall("changed")
 				}
 				c.ConsiderPeers(id, gossip.StateReady, gossip.StateReady)
@@ -103,14 +106,14 @@ func TestAnAddressWithoutAProofGetsNoRequest(t *testing.T) {
 				all[1].Handle(kubeSystem)
 				c.awaitState(id, "READY")
 				if err := c.write(id); err != nil {
-					t.Errorf("with a proof: %v", err)
+					t.Errorf("after verification: %v", err)
 				}
 			})
 		}
 	}
 }
 
-func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T) {
+func TestADiscoveredServerIsVerifiedWhenThePrimaryCannotServe(t *testing.T) {
 	for name, takeOut := range map[string]func(*cluster, *fakeapi.Server){
 		"it is drained": func(c *cluster, s *fakeapi.Server) { c.SetDrained([]string{s.Addr}) },
 		"it belongs to another cluster": func(c *cluster, s *fakeapi.Server) {
@@ -119,7 +122,7 @@ func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T
 			c.await("it is MISCONFIGURED", func() bool {
 				c.ProbeNow(s.Addr)
 				status, _ := c.group.Status(s.Addr)
-				return isForbidden(status)
+				return isWrongCluster(status)
 			})
 		},
 	} {
@@ -127,14 +130,14 @@ func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T
 			t.Parallel()
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-			c := run(t, all[:1], seldom, discovering)
+			c := run(t, all[:1], rareProbes, discovering)
 			for _, s := range all {
 				c.awaitState(s.Addr, "READY")
 			}
-			c.await("the discovered server has a proof", c.member(all[1].Addr).verified)
+			c.await("the discovered server is verified", c.member(all[1].Addr).verified)
 			takeOut(c, all[0])
 			for _, s := range all {
-				c.member(s.Addr).record.Invalidate(time.Now()) // as after a rest
+				c.member(s.Addr).record.Invalidate(time.Now()) // as after idle mode
 			}
 			if err := c.write(all[1].Addr); err != nil {
 				t.Error(err)
@@ -143,10 +146,10 @@ func TestADiscoveredServerProvesItselfWhenTheKubeconfigsCannotServe(t *testing.T
 	}
 }
 
-func TestAnAddressOfANameAndARouteThroughAPeerNeedAProof(t *testing.T) {
+func TestAnAddressOfANameAndARouteThroughAPeerNeedVerification(t *testing.T) {
 	t.Run("DNS", func(t *testing.T) {
 		t.Parallel()
-		c, n := named(t)
+		c, n := runWithDNS(t)
 		c.awaitState("localhost:443", "READY")
 		n.servers["192.0.2.2"].Handle(kubeSystem, namespaceWith("other"))
 		n.list("192.0.2.1", "192.0.2.2")
@@ -174,18 +177,18 @@ func TestAnAddressOfANameAndARouteThroughAPeerNeedAProof(t *testing.T) {
 }
 
 // The next regular probe is an hour away, so the server is still READY when the request comes.
-func TestAnAddressThatChangesHandsGetsNoNewConnection(t *testing.T) {
+func TestAReassignedAddressGetsNoNewConnection(t *testing.T) {
 	for name, i := range map[string]int{"the kubeconfig's server": 0, "another server": 1} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			all := servers(t, 2)
-			c, id := run(t, all, seldom), all[i].Addr
+			c, id := run(t, all, rareProbes), all[i].Addr
 			c.awaitState(all[0].Addr, "READY")
 			c.awaitState(all[1].Addr, "READY")
 			c.await("no probe is under way", func() bool { return c.member(id).probing.Load() == 0 })
 			all[i].Handle(kubeSystem, namespaceWith("other"))
 			all[i].CutConnections()
-			c.awaitLostProof(id)
+			c.awaitUnverified(id)
 			if err := c.write(id); err == nil || !strings.Contains(err.Error(), "belongs to another cluster") {
 				t.Errorf("the request ended with %v", err)
 			}
@@ -194,20 +197,20 @@ func TestAnAddressThatChangesHandsGetsNoNewConnection(t *testing.T) {
 	}
 }
 
-func TestAServerThatHasRestartedProvesItselfForTheWaitingRequest(t *testing.T) {
+func TestAServerThatHasRestartedIsVerifiedForTheWaitingRequest(t *testing.T) {
 	all := servers(t, 2)
-	c, id := run(t, all, seldom), all[1].Addr
+	c, id := run(t, all, rareProbes), all[1].Addr
 	c.awaitState(id, "READY")
 	all[1].CutConnections()
-	c.awaitLostProof(id)
+	c.awaitUnverified(id)
 	if err := c.write(id); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAServerThatThrottlesKeepsItsProofAndIsNotAskedAgain(t *testing.T) {
+func TestAServerThatThrottlesStaysVerifiedAndIsNotAskedAgain(t *testing.T) {
 	all := servers(t, 2)
-	c, id := run(t, all, often), all[1].Addr
+	c, id := run(t, all, frequentProbes), all[1].Addr
 	c.awaitState(id, "READY")
 	all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
 	all[1].Take()
@@ -219,13 +222,15 @@ func TestAServerThatThrottlesKeepsItsProofAndIsNotAskedAgain(t *testing.T) {
 }
 
 func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
-	for name, answer := range map[string]http.Handler{"another UID": namespaceWith("other"), "a 429": fakeapi.Text(429, ""), "no answer": fakeapi.Never()} {
+	for name, response := range map[string]http.Handler{
+		"another UID": namespaceWith("other"), "a 429": fakeapi.Text(429, ""), "no response": fakeapi.Never(),
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			all := servers(t, 1)
-			c, id := run(t, all, often, impatient), all[0].Addr
+			c, id := run(t, all, frequentProbes, shortTimeout), all[0].Addr
 			c.awaitState(id, "READY")
-			all[0].Handle(kubeSystem, answer)
+			all[0].Handle(kubeSystem, response)
 			all[0].CutConnections()
 			all[0].Await(kubeSystem, 2)
 			if err := c.write(id); err != nil {
@@ -235,24 +240,24 @@ func TestTheOnlyServerIsUsedAsKubectlUsesIt(t *testing.T) {
 	}
 }
 
-func TestTheLastOfSeveralAddressesStillNeedsAProof(t *testing.T) {
+func TestTheLastOfSeveralAddressesStillNeedsVerification(t *testing.T) {
 	all := servers(t, 2)
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-	c, id := run(t, all[:1], discovering, often), all[0].Addr
+	c, id := run(t, all[:1], discovering, frequentProbes), all[0].Addr
 	c.awaitState(all[1].Addr, "READY")
 	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{id}}); err != nil {
 		t.Fatal(err)
 	}
-	c.await("the other server is removed", func() bool { return len(c.roster.all()) == 1 })
+	c.await("the other server is removed", func() bool { return len(c.members.all()) == 1 })
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
 	c.wantRefused(id, "belongs to another cluster")
 }
 
-func TestAConfiguredServerThatIsAwayStillMakesTheAddressesSeveral(t *testing.T) {
+func TestAConfiguredServerThatIsDownCountsAsASecondAddress(t *testing.T) {
 	all := servers(t, 2)
 	all[1].Down()
-	c, id := run(t, all, often), all[0].Addr
+	c, id := run(t, all, frequentProbes), all[0].Addr
 	c.awaitState(id, "READY")
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
@@ -261,13 +266,14 @@ func TestAConfiguredServerThatIsAwayStillMakesTheAddressesSeveral(t *testing.T) 
 
 func TestFollowingARebuiltClusterIsLogged(t *testing.T) {
 	all := servers(t, 1)
-	c := run(t, all, often)
+	c := run(t, all, frequentProbes)
 	c.await("the UID is known", func() bool { return c.Report().UID != "" })
 	before := c.Report().UID
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
 	c.await("a warning with both UIDs", func() bool {
-		return c.logs.FilterMessageSnippet("leads to another cluster").FilterField(zap.String("uid", "other")).FilterField(zap.String("previous", before)).Len() == 1
+		return c.logs.FilterMessageSnippet("leads to another cluster").
+			FilterField(zap.String("uid", "other")).FilterField(zap.String("previous", before)).Len() == 1
 	})
 }
 
@@ -283,18 +289,18 @@ func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
 	}
 }
 
-func TestRememberedAddressesAreComparedWithTheRememberedUID(t *testing.T) {
+func TestCachedAddressesAreComparedWithTheCachedUID(t *testing.T) {
 	all, directory := servers(t, 3), t.TempDir()
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr, all[2].Addr)
-	remembering := func(o *Options) { o.Directory = directory }
-	c := run(t, all[:1], discovering, remembering)
+	withCache := func(o *Options) { o.Directory = directory }
+	c := run(t, all[:1], discovering, withCache)
 	c.awaitState(all[1].Addr, "READY")
 	c.Close()
 
 	all[0].Down()
 	all[1].Handle(kubeSystem, namespaceWith("other"))
-	all[2].Handle(kubeSystem, fakeapi.Text(500, "")) // so that the wrong one answers first
-	c = run(t, all[:1], discovering, remembering)
+	all[2].Handle(kubeSystem, fakeapi.Text(500, "")) // so that the foreign server returns its UID first
+	c = run(t, all[:1], discovering, withCache)
 	c.wantRefused(all[1].Addr, "belongs to another cluster")
 	all[2].Handle(kubeSystem)
 	c.awaitState(all[2].Addr, "READY")
@@ -304,29 +310,29 @@ func TestAnAddressMustBeWhatItWasListedAs(t *testing.T) {
 	t.Run("an advertised host that is an API server", func(t *testing.T) {
 		t.Parallel()
 		all := servers(t, 2)
-		reports(all[0], hosts.Report{Cluster: "prod", UID: "fakeapi"}, all...)
+		serveReport(all[0], hosts.Report{Cluster: "prod", UID: "fakeapi"}, all...)
 		run(t, all[:1], discovering).wantRefused(all[1].Addr, "does not answer as one")
 	})
 	t.Run("a discovered API server that is a host", func(t *testing.T) {
 		t.Parallel()
 		all := servers(t, 2)
 		all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-		reports(all[1], hosts.Report{Cluster: "prod", UID: "fakeapi"})
+		serveReport(all[1], hosts.Report{Cluster: "prod", UID: "fakeapi"})
 		run(t, all[:1], discovering).wantRefused(all[1].Addr, "but is a kuberelay host")
 	})
 }
 
-// A host of an earlier release is READY by its own account before it knows the UID.
+// A host of an earlier release reports itself as READY before it knows the UID.
 func TestAHostThatDoesNotKnowItsClusterYetGetsNoRequest(t *testing.T) {
 	all := servers(t, 2)
 	id := all[1].Addr
-	reports(all[0], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
-	reports(all[1], hosts.Report{Cluster: "prod"}, all...)
-	c := run(t, all[:1], discovering, often)
+	serveReport(all[0], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
+	serveReport(all[1], hosts.Report{Cluster: "prod"}, all...)
+	c := run(t, all[:1], discovering, frequentProbes)
 	c.wantRefused(id, "does not know its cluster's UID yet")
-	reports(all[1], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
+	serveReport(all[1], hosts.Report{Cluster: "prod", UID: "prod"}, all...)
 	c.awaitState(id, "READY")
-	reports(all[1], hosts.Report{Cluster: "prod", UIDHidden: true}, all...)
+	serveReport(all[1], hosts.Report{Cluster: "prod", UIDHidden: true}, all...)
 	c.wantRefused(id, "the host reports no UID")
 }
 
@@ -361,7 +367,7 @@ func TestAServerThatMayHaveEndedIsNoLongerVerified(t *testing.T) {
 		"it becomes DOWN":         {become(health.Down), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, id := idle(t)
+			c, id := unstarted(t)
 			m := c.member(id)
 			check := m.record.BeginRead(false)
 			check.SetUID("prod", health.IdentityError{}, source.Identity{}, time.Now())
@@ -372,5 +378,38 @@ func TestAServerThatMayHaveEndedIsNoLongerVerified(t *testing.T) {
 				t.Errorf("verified: %t, want %t", !test.verified, test.verified)
 			}
 		})
+	}
+}
+
+// An exec plugin can return a new client certificate in the middle of a probe. That replaces the
+// member, but the old member's probe still opens the connection that later probes reuse.
+func TestAProbeConnectionOfAReplacedMemberStillVerifies(t *testing.T) {
+	all := servers(t, 1)
+	c, id := buildWithServers(t, all), all[0].Addr
+	old := c.member(id)
+	old.generation++
+	if err := c.members.refresh(); err != nil || c.member(id).upstream == old.upstream {
+		t.Fatalf("the member was not replaced: %v", err)
+	}
+	c.readUID(t.Context(), old)
+	r := c.prober.Probe(t.Context(), old.target(), "/readyz", false)
+	if !c.member(id).verified() {
+		t.Errorf("the server is not verified after the probe %+v", r)
+	}
+}
+
+func TestA429AtStartupDoesNotDelayVerification(t *testing.T) {
+	all := servers(t, 2)
+	all[1].Handle(kubeSystem, fakeapi.Respond(429, "", "Retry-After", "60"))
+	c := buildWithServers(t, all)
+	if err := c.CheckIdentity(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	all[1].Handle(kubeSystem)
+	for _, s := range all {
+		m := c.member(s.Addr)
+		if r := c.prober.Probe(t.Context(), m.target(), "/readyz", false); !m.verified() {
+			t.Errorf("%s is not verified after its first probe: %v", s.Addr, r.Err)
+		}
 	}
 }

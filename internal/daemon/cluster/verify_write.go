@@ -37,8 +37,8 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 		default:
 			retry = time.After(min(time.Until(retryAt), time.Until(deadline)))
 		}
-		if err := awaitChange(ctx, changed, retry); err != nil {
-			return err
+		if !sleep(ctx, changed, retry) {
+			return ctx.Err()
 		}
 	}
 	return nil
@@ -54,8 +54,8 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 		m = cmp.Or(m, c.member(remote.String()))
 	}
 	if m == nil || m.identity != owner.identity {
-		c.names.early.send() // the next DNS lookup may find the address
-		return verify.Deny, time.Now().Add(resolveGap), errUnknownAddress
+		c.names.wake.send() // the next DNS lookup may find the address
+		return verify.Deny, time.Now().Add(minResolveInterval), errUnknownAddress
 	}
 	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())
 	if decision == verify.StartCheck {
@@ -73,12 +73,13 @@ func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), silence.Limit)
 	defer cancel()
 	defer c.tasks.onStop(cancel)()
-	if c.hosts.known.Is(m.upstream.ID) { // a host reports the UID in its response to a probe
+	if c.hosts.upstreams.Is(m.upstream.ID) { // a host reports the UID in its response to a probe
 		r := c.prober.Probe(ctx, m.target(), c.config.Load().HealthCheck.Path, false)
 		return health.IdentityError{Unauthenticated: r.Kind == health.Credential}, cmp.Or(r.Err, health.ErrIdentityUnknown)
 	}
 	check := m.record.BeginRead(c.isListedHost(m))
-	uid, failure := c.readUID(ctx, m, check)
+	uid, failure, credential := c.readUID(ctx, m)
+	check.SetUID(uid, failure, credential, time.Now())
 	err := c.finishCheck(m, check)
 	if err == nil && uid == "" {
 		err = &failure
@@ -94,7 +95,7 @@ func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 
 // hasOtherVerified reports whether another member could take a write.
 func (c *Cluster) hasOtherVerified(m *member) bool {
-	for id, other := range c.roster.all() {
+	for id, other := range c.members.all() {
 		if other.record != m.record && other.verified() && c.group.State(id) < health.Down {
 			return true
 		}

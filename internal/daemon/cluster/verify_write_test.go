@@ -16,25 +16,25 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
-// afterAnOutage starts n servers that show their UID. Then all lose their proofs, and the
-// kubeconfig's gives another answer. No probe is due for an hour.
-func afterAnOutage(t *testing.T, n int, answer http.Handler) (c *cluster, id string) {
+// afterAnOutage starts n servers, waits until they are verified, and invalidates them all. From then on,
+// the primary sends the given response to UID requests. No probe is due for an hour.
+func afterAnOutage(t *testing.T, n int, response http.Handler) (c *cluster, id string) {
 	all := servers(t, n)
-	c = run(t, all, seldom)
+	c = run(t, all, rareProbes)
 	for _, s := range all {
 		c.awaitState(s.Addr, "READY")
 	}
 	c.group.Rest(true)
 	all[n-1].Handle(kubeSystem, fakeapi.Text(500, ""))
-	all[0].Handle(kubeSystem, answer)
-	c.loseAllProofs()
+	all[0].Handle(kubeSystem, response)
+	c.invalidateAll()
 	return c, all[0].Addr
 }
 
-func (c *cluster) loseAllProofs() {
-	c.await("no address has a proof", func() bool {
+func (c *cluster) invalidateAll() {
+	c.await("no address is verified", func() bool {
 		idle := true
-		for _, m := range c.roster.all() {
+		for _, m := range c.members.all() {
 			idle = idle && m.probing.Load() == 0
 			m.record.Invalidate(time.Now())
 		}
@@ -49,33 +49,36 @@ func (c *cluster) send(id string, write, http2 bool) error {
 	if http2 {
 		do = u.Own().Watch
 	}
-	resp, err := do(c.t.Context(), &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods/p", Host: u.URL.Host, Write: write, Fresh: true})
+	resp, err := do(c.t.Context(), &h1.Request{
+		Method: http.MethodGet, Target: "/api/v1/pods/p", Host: u.URL.Host, Write: write, Fresh: true,
+	})
 	if err == nil {
 		resp.Body.Close()
 	}
 	return err
 }
 
-func TestAWriteWaitsForTheProofOfTheKubeconfigsServer(t *testing.T) {
+func TestAWriteWaitsForVerificationOfThePrimary(t *testing.T) {
 	for name, test := range map[string]struct {
-		servers int
-		answer  http.Handler
-		refusal string
+		servers  int
+		response http.Handler
+		refusal  string
 	}{
-		"the cluster is back":               {2, namespaceWith("fakeapi"), ""},
-		"another cluster is there":          {2, namespaceWith("other"), "belongs to another cluster"},
-		"it hides its UID":                  {2, fakeapi.Status(403, "Forbidden", "", 0), "HTTP 403"},
-		"it throttles":                      {2, fakeapi.Text(429, ""), "HTTP 429"},
-		"its authorizer fails":              {2, fakeapi.Text(500, ""), ""},
-		"an only address has a rebuilt one": {1, namespaceWith("other"), ""},
+		"the cluster is back":          {2, namespaceWith("fakeapi"), ""},
+		"another cluster is there":     {2, namespaceWith("other"), "belongs to another cluster"},
+		"it hides its UID":             {2, fakeapi.Status(403, "Forbidden", "", 0), "HTTP 403"},
+		"it throttles":                 {2, fakeapi.Text(429, ""), "HTTP 429"},
+		"its authorizer fails":         {2, fakeapi.Text(500, ""), ""},
+		"a single address was rebuilt": {1, namespaceWith("other"), ""},
 	} {
 		for _, http2 := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, HTTP/2: %t", name, http2), func(t *testing.T) {
 				t.Parallel()
-				c, id := afterAnOutage(t, test.servers, test.answer)
+				c, id := afterAnOutage(t, test.servers, test.response)
 				err := c.send(id, true, http2)
 				failed, _ := errors.AsType[*h1.Error](err)
-				if (err == nil) != (test.refusal == "") || err != nil && (!failed.NothingWritten() || !strings.Contains(err.Error(), test.refusal)) {
+				if (err == nil) != (test.refusal == "") || err != nil &&
+					(!failed.NothingWritten() || !strings.Contains(err.Error(), test.refusal)) {
 					t.Errorf("the write ended with %v, want %q", err, test.refusal)
 				}
 			})
@@ -83,7 +86,7 @@ func TestAWriteWaitsForTheProofOfTheKubeconfigsServer(t *testing.T) {
 	}
 }
 
-func TestAReadNeedsNoProofAtTheKubeconfigsServer(t *testing.T) {
+func TestAReadNeedsNoVerificationAtThePrimary(t *testing.T) {
 	t.Parallel()
 	c, id := afterAnOutage(t, 2, fakeapi.Text(429, ""))
 	if err := c.send(id, false, false); err != nil {
@@ -91,7 +94,7 @@ func TestAReadNeedsNoProofAtTheKubeconfigsServer(t *testing.T) {
 	}
 }
 
-func TestAWriteAsksAgainAfterAPanic(t *testing.T) {
+func TestAWriteChecksAgainAfterAPanic(t *testing.T) {
 	c, id := afterAnOutage(t, 2, namespaceWith("fakeapi"))
 	planted := plant.At(t, "identity check for a write")
 	if err := c.send(id, true, false); err != nil {
@@ -100,11 +103,11 @@ func TestAWriteAsksAgainAfterAPanic(t *testing.T) {
 	planted.Await()
 }
 
-func TestPassedConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
+func TestPassthroughConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 2)
 	all[1].Handle(kubeSystem, fakeapi.Status(401, "Unauthorized", "", 0))
-	c, id := run(t, all, often, func(o *Options) {
+	c, id := run(t, all, frequentProbes, func(o *Options) {
 		load := o.Config.Connection.Load
 		o.Config.Connection.Load = func() (*rest.Config, error) {
 			config, err := load()
@@ -114,12 +117,12 @@ func TestPassedConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
 	}), all[1].Addr
 	c.awaitState(id, "MISCONFIGURED")
 	c.await("both servers are in the pool", func() bool { return c.pool.Eligible() == 2 })
-	c.await("a passed connection", func() bool {
+	c.await("a passthrough connection", func() bool {
 		conn, err := c.Passthrough().Dial(t.Context(), id)
 		return err == nil && conn.Close() == nil
 	})
 	if c.write(id) == nil {
-		t.Error("a request has gone there without a proof")
+		t.Error("a request has gone there without verification")
 	}
 }
 
@@ -133,18 +136,18 @@ func TestA403ForTheUIDAllowsWritesOnlyWithAnotherCredential(t *testing.T) {
 			var token atomic.Value
 			token.Store("admin")
 			all := servers(t, 2)
-			c := run(t, all, seldom, withKubeconfig(func(c *rest.Config) { c.BearerToken = token.Load().(string) }))
+			c := run(t, all, rareProbes, withKubeconfig(func(c *rest.Config) { c.BearerToken = token.Load().(string) }))
 			for _, s := range all {
 				c.awaitState(s.Addr, "READY")
 			}
-			c.loseAllProofs()
+			c.invalidateAll()
 			for _, s := range all {
 				s.Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "", 0))
 			}
-			c.loseAllProofs()
+			c.invalidateAll()
 			token.Store(test.token)
 			lease, _ := c.kubeconfig.Lease(t.Context())
-			_, _ = c.kubeconfig.Refused(t.Context(), lease) // has the kubeconfig read again
+			_, _ = c.kubeconfig.Refused(t.Context(), lease) // reloads the kubeconfig
 			c.group.Rest(test.probes == 0)
 			before := len(all[0].Requests("/readyz"))
 			for n := range test.probes {

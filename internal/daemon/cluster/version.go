@@ -11,15 +11,14 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// versionTries is how many probes in a row ask for a version in vain. After that, every tenth does.
+// versionTries is how many probes in a row try to read the version. After that, only every tenth does.
 const versionTries = 3
 
-// readVersion reads a server's version during the probe that makes the server usable, so the
-// version is known before the first request. It reads the version again whenever another process
-// may be answering.
+// readVersion reads a server's version during the probe that makes the server usable, so that the version
+// is known before the first request. It reads the version again whenever the server may have restarted.
 func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r health.Result) {
 	c, passed := p.cluster, r.Kind == health.Pass
-	c.roster.mu.Lock()
+	c.members.mu.Lock()
 	if m.versionRead = m.versionRead && passed && !r.Reconnected; !passed {
 		m.versionFails = 0
 	}
@@ -28,31 +27,36 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 		m.versionFails++
 		due = m.versionFails <= versionTries || m.versionFails%10 == 0
 	}
-	c.roster.mu.Unlock()
+	c.members.mu.Unlock()
 	if !due {
 		return
 	}
-	var version health.Version // a host keeps its requests on one version of its API servers by itself
+	var version health.Version // stays zero for a host, which handles the version skew of its API servers itself
 	if r.Host == nil {
 		var err error
 		if version, err = p.http.Version(ctx, t); err != nil {
-			c.log.Debug("cannot read the version of an API server; a later probe asks again", zap.String("upstream", t.ID), zap.Error(err))
+			c.log.Debug("cannot read the version of an API server; a later probe asks again",
+				zap.String("upstream", t.ID), zap.Error(err))
 			return
 		}
 	}
-	c.roster.mu.Lock()
+	c.members.mu.Lock()
 	was := m.version
 	m.version, m.versionRead, m.versionFails = version, true, 0
 	c.pool.SetVersion(t.ID, apiVersion(version))
 	c.metrics.Upstream(c.name, t.ID).Version(version.Release, apiVersion(version).String())
-	if m.original && !m.probed.Load() {
-		// Before this process started, clients may already have seen the newest of the servers.
+	if m.initial && !m.probed.Load() {
+		// Start at the newest version, which clients may have used before this process started.
 		c.pool.RaiseVersion(apiVersion(version))
 	}
-	c.roster.mu.Unlock()
+	c.members.mu.Unlock()
 	if version != was && version.Release != "" && was.Release != "" {
-		c.log.Info("API server has another version", zap.String("upstream", t.ID), zap.String("version", describe(version)), zap.String("was", describe(was)))
-		c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: t.ID, Text: "runs " + describe(version) + ", was " + describe(was)})
+		c.log.Info("API server has another version",
+			zap.String("upstream", t.ID), zap.String("version", describe(version)), zap.String("was", describe(was)))
+		c.hooks.Event(admin.Event{
+			Kind: admin.EventState, Cluster: c.name, Upstream: t.ID,
+			Text: "runs " + describe(version) + ", was " + describe(was),
+		})
 	}
 }
 

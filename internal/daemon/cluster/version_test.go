@@ -32,7 +32,7 @@ func TestAServersVersionIsReadAgainAfterARestart(t *testing.T) {
 		t.Fatalf("it is READY with the version %q", got)
 	}
 
-	// No probe fails, and the first question finds the server busy.
+	// No probe fails, and the first version request is throttled.
 	all[0].Handle("GET /version", fakeapi.APF(), fakeapi.JSON(http.StatusOK, map[string]string{
 		"gitVersion": "v1.39.0", "major": "1", "minor": "39", "emulationMajor": "1", "emulationMinor": "38",
 	}))
@@ -54,7 +54,8 @@ func TestAServersVersionIsReadAgainAfterARestart(t *testing.T) {
 
 func TestAStartInTheMiddleOfAnUpgradePrefersTheNewestVersion(t *testing.T) {
 	ca := fakeapi.NewCA(t)
-	old, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}), fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.34.3"})
+	old, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}),
+		fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.34.3"})
 	c := run(t, []*fakeapi.Server{old, newer})
 	c.awaitState(old.Addr, "READY")
 	c.awaitState(newer.Addr, "READY")

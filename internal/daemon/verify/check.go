@@ -179,7 +179,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 
 func (c *Check) markVerified(now time.Time) {
 	r, t := c.record, c.record.tracker
-	if r.invalidations == c.invalidations { // otherwise the process that responded may be gone
+	if r.invalidations == c.invalidations && !r.removed() { // otherwise the process that responded may be gone
 		r.verifiedUntil, r.foreign, r.epoch = now.Add(validFor), false, t.epoch
 	}
 	if c.response.kind == hasUID {

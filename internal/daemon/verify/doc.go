@@ -17,27 +17,32 @@
 //	any         it returns another UID                         Foreign
 //	any         the cluster's UID changes                      Unverified
 //	Unverified  it forbids the request, and the UID is hidden  Verified
-//	Verified    it forbids the request, or does not respond    Verified (a host: Unverified)
+//	Verified    it forbids the request, or does not respond    Verified
+//	Verified    it is a host, and its report has no UID        Unverified (Verified if hidden from all)
 //	Verified    its response is not Kubernetes'                Unverified
 //	Verified    Invalidate, or 30 s without a check            Unverified
 //
 // The UID is "hidden" if kuberelay's credential may not read it. Only the CA identifies the cluster then.
+// A listed host of v0.1.0 sends no report, and is Verified even if it forbids the request.
 //
 // # Where the cluster's UID comes from
 //
-// The first primary address that responds defines the UID. While all primary addresses fail, the UID
-// that an earlier process saved is used. Without a saved UID, the first one that any address returns is
-// used provisionally, until a primary address responds. After that the UID changes only if the cluster
-// has never had more than one address: such a cluster may be rebuilt without a restart of kuberelay.
+// The first primary address that responds defines the UID. If all primary addresses fail before that,
+// another address defines it by returning the UID that an earlier process saved. Without a saved UID, the
+// first one that any address returns is used provisionally, until a primary address responds. Any other
+// known UID changes only if the cluster has never had more than one address: such a cluster may be
+// rebuilt without a restart of kuberelay.
 //
 // # Invariants
 //
 //   - Only a Verified address gets new connections, with one exemption: a primary address that is not
-//     Foreign gets them while no other usable address is Verified. kubectl would connect there too.
+//     Foreign gets them while no other usable address is Verified, or if the cluster has never had
+//     another address. kubectl would connect there too.
 //   - Once two addresses have returned the cluster's UID, the exemption does not cover writes. A write
 //     then needs a connection that was opened before its address stopped being Verified, or a 5xx in
-//     response to a UID request that was sent after the connection was opened.
-//   - A response does not verify an address that was invalidated after the request was sent.
+//     response to a UID request that was sent after the connection was opened. The count restarts
+//     if an exempt address forbids the request to a new credential.
+//   - A response does not verify an address that was invalidated or removed after the request was sent.
 //   - A Foreign address stays Foreign until it returns the cluster's UID, or that UID changes.
 //
 // SECURITY.md lists the cases in which another cluster can still get a write. docs/adr/0026 has the

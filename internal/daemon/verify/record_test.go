@@ -144,3 +144,11 @@ func TestWaitersAreWoken(t *testing.T) {
 		}
 	}
 }
+
+func TestALateResponseDoesNotVerifyARemovedAddress(t *testing.T) {
+	f := track(server, configured).after(0, passes, prodUID).after(1, passes, otherOne).after(0, reconnects, status403)
+	removed, late := f.at[1], f.begin(1, passes, status403)
+	f.set(server)
+	late.Finish(f.now)
+	want(t, "state", removed.State(f.now), Foreign)
+}

@@ -80,8 +80,8 @@ func (t *Tracker) UID() (uid string, hidden bool) {
 	return t.uid, t.hidden && t.uid == ""
 }
 
-// Changed returns a channel that is closed when a [Decision] may have changed. Call it before asking
-// for the decision, so that no change is missed.
+// Changed returns a channel that is closed when a check ends, or when the addresses or their health
+// change. Call it before asking for a [Decision], so that no change is missed.
 func (t *Tracker) Changed() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()

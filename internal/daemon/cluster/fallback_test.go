@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
-func TestConnectNeedsAServerThatAnswers(t *testing.T) {
+func TestConnectNeedsAServerThatResponds(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 2)
 	all[0].Down()
@@ -26,7 +26,7 @@ func TestConnectNeedsAServerThatAnswers(t *testing.T) {
 		t.Errorf("the only server is down: %v, want its state", err)
 	}
 
-	unprobed, _ := idle(t)
+	unprobed, _ := unstarted(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := unprobed.Connect(ctx); !errors.Is(err, context.Canceled) {
@@ -44,39 +44,40 @@ func TestConnectEndsDespiteAPanic(t *testing.T) {
 	planted.Await()
 }
 
-func TestTheLastTryGoesByNameWhenNoAddressWorks(t *testing.T) {
+func TestTheFallbackGoesByNameWhenNoAddressWorks(t *testing.T) {
 	t.Parallel()
-	c, n := named(t)
+	c, n := runWithDNS(t)
 	n.list("192.0.2.2", "192.0.2.3")
-	c.resolved(0, "192.0.2.2 192.0.2.3")
+	c.awaitResolved(0, "192.0.2.2 192.0.2.3")
 	for _, ip := range []string{"192.0.2.2", "192.0.2.3"} {
 		n.servers[ip].Down()
 		c.ProbeNow("")
 		c.awaitState(ip+":443", "DOWN")
 	}
 	n.servers["localhost"].Handle("/here", fakeapi.Text(200, "by name"))
-	if body, code, err := c.route.Get(t.Context(), "/here", "text/plain"); code != http.StatusOK || string(body) != "by name" {
+	if body, code, err := c.route.Get(t.Context(), "/here", "text/plain"); code != http.StatusOK ||
+		string(body) != "by name" {
 		t.Errorf("%d %s, %v", code, body, err)
 	}
-	if u := c.lastTry([]string{"192.0.2.2:443", "192.0.2.3:443", "localhost:443"}); u != nil {
+	if u := c.fallback([]string{"192.0.2.2:443", "192.0.2.3:443", "localhost:443"}); u != nil {
 		t.Errorf("%s is tried twice", u.ID)
 	}
 }
 
-func TestTheLastTrySkipsAnAddressOfAnotherCluster(t *testing.T) {
+func TestTheFallbackSkipsAnAddressOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 2)
-	c, id := run(t, all, often), all[0].Addr
+	c, id := run(t, all, frequentProbes), all[0].Addr
 	c.awaitState(all[1].Addr, "READY")
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	c.awaitState(id, "MISCONFIGURED")
 	all[1].Down()
 	c.awaitState(all[1].Addr, "DOWN")
-	if u := c.lastTry(nil); u != nil {
-		t.Errorf("the last try goes to %s", u.ID)
+	if u := c.fallback(nil); u != nil {
+		t.Errorf("the fallback goes to %s", u.ID)
 	}
 	_, port, _ := strings.Cut(id, ":")
-	if conn, err := c.dialName(t.Context(), "tcp4", "localhost:"+port); !errors.Is(err, errForbiddenAddress) {
+	if conn, err := c.dialName(t.Context(), "tcp4", "localhost:"+port); !errors.Is(err, errWrongCluster) {
 		t.Errorf("by a name: %v, %v", conn, err)
 	}
 
@@ -87,31 +88,34 @@ func TestTheLastTrySkipsAnAddressOfAnotherCluster(t *testing.T) {
 	c.wantRefused(id, "has belonged to another cluster")
 }
 
-func TestAHiddenUIDIsAskedForAgain(t *testing.T) {
+func TestAHiddenUIDIsRequestedAgain(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 1)
 	all[0].Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no role yet", 0))
-	c := run(t, all, often)
+	c := run(t, all, frequentProbes)
 	c.await("the UID is hidden", func() bool { return c.Report().UIDHidden })
 	all[0].Handle(kubeSystem)
 	c.await("the UID is known", func() bool { return c.Report().UID == "fakeapi" })
 }
 
-func TestExamineTellsADeadServerFromALivingOne(t *testing.T) {
+func TestCheckAliveDetectsADeadServer(t *testing.T) {
 	t.Parallel()
 	all := servers(t, 1)
 	c, id := run(t, all), all[0].Addr
-	c.await("a living server", func() bool { alive, _ := c.examine(t.Context(), id); return alive })
+	c.await("a living server", func() bool { alive, _ := c.checkAlive(t.Context(), id); return alive })
 	all[0].Down()
-	if alive, _ := c.examine(t.Context(), id); alive {
+	if alive, _ := c.checkAlive(t.Context(), id); alive {
 		t.Error("a dead server is alive")
 	}
 }
 
 func TestAnEgressProxyThatRefusesIsNamed(t *testing.T) {
 	t.Parallel()
-	c, _ := named(t, func(r *rest.Config) { r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.9:3128"}) })
-	if err := c.Connect(t.Context()); err == nil || !strings.Contains(err.Error(), "egress proxy 192.0.2.9:3128: connection refused") {
+	c, _ := runWithDNS(t, func(r *rest.Config) {
+		r.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "192.0.2.9:3128"})
+	})
+	if err := c.Connect(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "egress proxy 192.0.2.9:3128: connection refused") {
 		t.Errorf("got %v", err)
 	}
 }

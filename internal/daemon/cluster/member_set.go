@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -18,25 +19,24 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// roster has a cluster's upstreams. It keeps the health checks and the balancer's pool in line with
-// them.
-type roster struct {
+// memberSet holds a cluster's upstreams, and keeps the health group and the balancer's pool in sync with them.
+type memberSet struct {
 	cluster *Cluster
-	members published[map[string]*member] // by ID
-	// byName is the kubeconfig's server by its name, for last tries. It is not among the members
-	// while the name's addresses are. It is nil if that server is a removed host.
-	byName published[*member]
+	byID    atomicValue[map[string]*member]
+	// byName is the kubeconfig's server, dialled by name, which is the fallback. It is not in byID once the
+	// name's addresses have replaced it. It is nil if that server is a removed host.
+	byName atomicValue[*member]
 
-	mu      sync.Mutex                    // serialises changes, and guards what follows
-	removed map[string]context.CancelFunc // by ID; each ends [Hooks.Removed]
+	mu      sync.Mutex                    // serialises changes, and guards the fields below
+	removed map[string]context.CancelFunc // by ID; each cancels a call of [Hooks.Removed]
 	drained []string                      // the upstreams that operators have drained
 	closed  bool
 }
 
-func (r *roster) all() map[string]*member { return r.members.load() }
+func (r *memberSet) all() map[string]*member { return r.byID.load() }
 
 // withByName returns the members and byName, by ID.
-func (r *roster) withByName() map[string]*member {
+func (r *memberSet) withByName() map[string]*member {
 	all, m := r.all(), r.byName.load()
 	if m != nil && all[m.name] == nil {
 		all = maps.Clone(all)
@@ -46,7 +46,7 @@ func (r *roster) withByName() map[string]*member {
 }
 
 // update calls refresh, and then reports the change to the hooks.
-func (r *roster) update() error {
+func (r *memberSet) update() error {
 	if err := r.refresh(); err != nil {
 		return err
 	}
@@ -54,10 +54,10 @@ func (r *roster) update() error {
 	return nil
 }
 
-// refresh brings the upstreams in line with the kubeconfig, the configuration and the last
-// discovery. Upstreams that stay keep their connections. Removed upstreams may finish their
-// requests. After an error, nothing has changed.
-func (r *roster) refresh() error {
+// refresh rebuilds the upstreams from the kubeconfig, the configuration and the last discovery. Unchanged
+// upstreams keep their connections. Removed upstreams may finish their requests. After an error, nothing
+// has changed.
+func (r *memberSet) refresh() error {
 	c := r.cluster
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,14 +72,15 @@ func (r *roster) refresh() error {
 	members, targets := make(map[string]*member, len(order)), make([]health.Target, 0, len(order))
 	for _, id := range order {
 		m := wanted[id]
-		initial := health.Suspect
+		target := m.target()
+		target.Server, _ = route.Split(id)
+		target.Initial = health.Suspect
 		if m.source == admin.SourceDiscovered || m.relayed() || m.address != "" {
-			initial = health.Down
+			target.Initial = health.Down
 		}
-		server, _ := route.Split(id)
-		members[id], targets = m, append(targets, health.Target{ID: id, Server: server, URL: m.url, Address: m.address, Initial: initial})
-		if back := r.removed[id]; back != nil {
-			back()
+		members[id], targets = m, append(targets, target)
+		if cancelRemoval := r.removed[id]; cancelRemoval != nil {
+			cancelRemoval()
 			delete(r.removed, id)
 		}
 	}
@@ -92,7 +93,7 @@ func (r *roster) refresh() error {
 		}
 	}
 	identity.SetAddresses(addresses, time.Now())
-	r.members.store(members)
+	r.byID.store(members)
 	r.byName.store(byName)
 	c.group.Set(targets)
 	r.fillPool(order)
@@ -108,9 +109,9 @@ func (r *roster) refresh() error {
 	return nil
 }
 
-// plan lists the upstreams that the cluster would have under a configuration, and creates the new
-// ones. wanted also has the upstream for byName. r.mu is held.
-func (r *roster) plan(with *config.Cluster) (wanted map[string]*member, order []string, err error) {
+// plan returns the members that the cluster would have under a configuration, without putting them in use.
+// wanted includes the member for r.byName, even if order does not. r.mu is held.
+func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order []string, err error) {
 	c := r.cluster
 	endpoint := c.kubeconfig.Endpoint()
 	var discovered serverList
@@ -131,11 +132,15 @@ func (r *roster) plan(with *config.Cluster) (wanted map[string]*member, order []
 	for id, m := range wanted {
 		// A verification survives a new client certificate, but not a new URL or route.
 		m.identity, m.record = identity, identity.Record(fmt.Sprintln(id, m.url, m.through))
-		if before := old[id]; before != nil && before.record == m.record && before.same(m) {
-			m.upstream, m.proxy, m.dial, m.connect, m.tls, m.known = before.upstream, before.proxy, before.dial, before.connect, before.tls, before.known
-			continue
+		m.probing = new(atomic.Int32)
+		if before := old[id]; before != nil && before.record == m.record {
+			m.probing = before.probing // a probe of before may still open a connection that m's probes reuse
+			if before.sameTLS(m) {
+				m.tls, m.memberState = before.tls, before.memberState
+				continue
+			}
 		}
-		m.known = &known{original: !c.everReady.Load()}
+		m.memberState = &memberState{initial: !c.everReady.Load()}
 		if err = m.open(c, id, endpoint); err != nil {
 			return nil, nil, err
 		}
@@ -146,25 +151,30 @@ func (r *roster) plan(with *config.Cluster) (wanted map[string]*member, order []
 // addByName adds the kubeconfig's server by its name, if only the name's addresses are members.
 func addByName(members map[string]*member, e *auth.Endpoint) {
 	name := upstream.HostPort(e.URL)
-	if members[name] == nil && slices.ContainsFunc(slices.Collect(maps.Values(members)), func(m *member) bool { return m.source == admin.SourceKubeconfig }) {
+	fromKubeconfig := func(m *member) bool { return m.source == admin.SourceKubeconfig }
+	if members[name] == nil && slices.ContainsFunc(slices.Collect(maps.Values(members)), fromKubeconfig) {
 		members[name] = newMember(e, e.URL, admin.SourceKubeconfig, e.URL.Hostname(), address{id: name})
 	}
 }
 
 // fillPool gives the balancer the members with their states. Until its first probe, a member ranks
 // below the server that kubectl would use. r.mu is held.
-func (r *roster) fillPool(order []string) {
+func (r *memberSet) fillPool(order []string) {
 	c := r.cluster
 	c.metrics.SetUpstreams(c.name, order)
 	members := make([]balancer.Member[*upstream.Upstream], 0, len(order))
-	// A person may reach discovered addresses only over a VPN. The hosts of a service are shared out.
-	prefersOwn := c.personal && !slices.ContainsFunc(order, func(id string) bool { return r.all()[id].configured() || r.all()[id].advertised })
+	// Prefer the primary for a single user, who may reach discovered addresses only over a VPN.
+	// Configured servers and hosts are load-balanced instead.
+	balanced := func(id string) bool { return r.all()[id].configured() || r.all()[id].advertised }
+	preferPrimary := c.personal && !slices.ContainsFunc(order, balanced)
 	for _, s := range c.group.Snapshot() {
 		m, rank := r.all()[s.ID], class(s.State, s.Cause)
 		if rank == balancer.Suspect && !m.probed.Load() && !m.byName() {
 			m.assumed, rank = true, balancer.Degraded
 		}
-		members = append(members, balancer.Member[*upstream.Upstream]{ID: s.ID, Value: m.upstream, Class: rank, Preferred: prefersOwn && m.own()})
+		members = append(members, balancer.Member[*upstream.Upstream]{
+			ID: s.ID, Value: m.upstream, Class: rank, Preferred: preferPrimary && m.primary(),
+		})
 		m.record.SetDown(s.State == health.Down)
 		c.metrics.Upstream(c.name, s.ID).State(s.State.String())
 	}
@@ -173,7 +183,7 @@ func (r *roster) fillPool(order []string) {
 }
 
 // retire ends the requests at an upstream that the cluster no longer has.
-func (r *roster) retire(id string) {
+func (r *memberSet) retire(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.withByName()[id] == nil {
@@ -181,8 +191,8 @@ func (r *roster) retire(id string) {
 	}
 }
 
-// close retires the connections. Requests in flight may finish.
-func (r *roster) close() {
+// close closes the connections. Requests in flight may finish.
+func (r *memberSet) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true

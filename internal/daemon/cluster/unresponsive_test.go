@@ -10,7 +10,7 @@ import (
 
 func TestAClusterMovesTheWatchesOfAFrozenServer(t *testing.T) {
 	all := servers(t, 2)
-	c := run(t, all, impatient)
+	c := run(t, all, shortTimeout)
 	frozen := all[0].Addr
 	for _, s := range all {
 		c.awaitState(s.Addr, "READY")
@@ -35,10 +35,10 @@ func TestARestartShowsInTheReadyServers(t *testing.T) {
 	})
 }
 
-func TestALastingSilenceIsLoggedOnce(t *testing.T) {
-	c, id := idle(t)
+func TestAnUnresponsiveServerIsLoggedOnce(t *testing.T) {
+	c, id := unstarted(t)
 	for range 10 {
-		c.onSilence(id)
+		c.onUnresponsive(id)
 	}
 	if n := c.logs.FilterMessageSnippet("has stopped answering").Len(); n != 1 {
 		t.Errorf("%d lines", n)

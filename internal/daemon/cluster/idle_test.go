@@ -14,69 +14,71 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
-// test/sim has the times of a rest.
+// test/sim tests the timing of idle mode.
 
-func rests(o *Options) {
+func withIdleMode(o *Options) {
 	o.Rest, o.InUse, o.Personal = new(resting.Gate), func() bool { return false }, true
 }
 
-func TestARestKeepsAConnectionUntilTheCredentialIsRefused(t *testing.T) {
+func TestIdleModeKeepsAConnectionUntilTheCredentialIsRefused(t *testing.T) {
 	all := servers(t, 1)
-	c := run(t, all, rests, seldom)
+	c := run(t, all, withIdleMode, rareProbes)
 	c.awaitState(all[0].Addr, "READY")
-	c.usage.rest(true)
-	if again, err := c.usage.warm(t.Context()); !again || err != nil || !c.member(all[0].Addr).upstream.Connected() {
+	c.usage.setIdle(true)
+	if again, err := c.usage.keepAliveOnce(t.Context()); !again || err != nil ||
+		!c.member(all[0].Addr).upstream.Connected() {
 		t.Errorf("again %t, %v; want a connection for requests", again, err)
 	}
 	all[0].Handle("GET /readyz", fakeapi.Text(http.StatusUnauthorized, ""))
-	c.usage.keepWarm(t.Context()) // it would go on for hours
-	if c.usage.arrive(t.Context()); c.usage.gate.Resting() {
-		t.Error("a request has not ended the rest")
+	c.usage.keepAlive(t.Context()) // it would go on for hours
+	if c.usage.onRequest(t.Context()); c.usage.gate.Resting() {
+		t.Error("a request has not ended idle mode")
 	}
 }
 
-func TestAProbeThatLacksACredentialForARestChangesNoState(t *testing.T) {
+func TestAProbeThatLacksACredentialInIdleModeChangesNoState(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: "https://127.0.0.1:1", ExecProvider: &api.ExecConfig{
-			APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: api.NeverExecInteractiveMode, Command: "no-such-plugin",
+			APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: api.NeverExecInteractiveMode,
+			Command: "no-such-plugin",
 		}}, nil
-	}, rests)
+	}, withIdleMode)
 	lacks := errors.New("no credential")
 	for name, test := range map[string]struct {
 		result health.Result
 		want   bool
 	}{
 		"an old token is refused":       {health.Result{Kind: health.Credential, Code: 401}, true},
-		"anonymous requests are":        {health.Result{Kind: health.Pass, Code: 401, CredentialErr: lacks}, true},
+		"anonymous probes are refused":  {health.Result{Kind: health.Pass, Code: 401, CredentialErr: lacks}, true},
 		"the UID cannot be read":        {health.Result{Kind: health.Unproved, Code: 200, CredentialErr: lacks}, true},
 		"the server is ready":           {health.Result{Kind: health.Pass, Code: 200, CredentialErr: lacks}, false},
 		"the server is not ready":       {health.Result{Kind: health.NotReady, Code: 500, CredentialErr: lacks}, false},
 		"the server refuses to connect": {health.Result{Kind: health.Refused, CredentialErr: lacks}, false},
 	} {
 		for _, on := range []bool{false, true} {
-			if c.usage.rest(on); c.usage.withheld("127.0.0.1:1", test.result) != (on && test.want) {
-				t.Errorf("%s, resting %t: want %t", name, on, on && test.want)
+			if c.usage.setIdle(on); c.usage.causedByIdle("127.0.0.1:1", test.result) != (on && test.want) {
+				t.Errorf("%s, idle %t: want %t", name, on, on && test.want)
 			}
 		}
 	}
-	if c.usage.arrive(context.Background()); !c.usage.gate.Resting() {
-		t.Error("a request without a credential has ended the rest")
+	if c.usage.onRequest(context.Background()); !c.usage.gate.Resting() {
+		t.Error("a request without a credential has ended idle mode")
 	}
 }
 
 func TestAnIdleProxyFindsNewServersUntilThatIsForbidden(t *testing.T) {
 	all := servers(t, 2)
-	c := run(t, all[:1], rests, seldom, discovers)
+	c := run(t, all[:1], withIdleMode, rareProbes, discovers)
 	c.await("the first lookup", func() bool { return c.readStatus().Failover != "" })
-	c.usage.rest(true)
+	c.usage.setIdle(true)
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
-	if again, err := c.usage.warm(t.Context()); !again || err != nil || c.member(all[1].Addr) == nil {
+	if again, err := c.usage.keepAliveOnce(t.Context()); !again || err != nil || c.member(all[1].Addr) == nil {
 		t.Fatalf("again %t, %v, upstreams %v; want a request over HTTP/2 that finds the new server", again, err, c.IDs())
 	}
 	all[0].Handle(endpointSlices, fakeapi.Text(http.StatusForbidden, ""))
 	before := len(all[0].Requests(endpointSlices))
 	for range 4 {
-		if again, err := c.usage.warm(t.Context()); !again || err != nil {
+		if again, err := c.usage.keepAliveOnce(t.Context()); !again || err != nil {
 			t.Fatal(again, err)
 		}
 	}

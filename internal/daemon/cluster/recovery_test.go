@@ -9,8 +9,8 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// A server can be back before its breaker's open time is over. That closes the breaker,
-// which is reported, and the report needs the cluster's lock.
+// A server can recover while its breaker is still open. That closes the breaker, and reporting the change
+// must not deadlock on the cluster's lock.
 func TestAServerIsUsedAgainWhileItsBreakerIsOpen(t *testing.T) {
 	for _, back := range []struct {
 		name string
@@ -21,13 +21,13 @@ func TestAServerIsUsedAgainWhileItsBreakerIsOpen(t *testing.T) {
 		}},
 		{"by what peers see", func(c *cluster, id string) { c.assume(id, gossip.StateReady) }},
 		{"by its first probe, in spite of what peers see", func(c *cluster, id string) {
-			c.roster.all()[id].assumed = true
-			c.probed(id)
+			c.members.all()[id].assumed = true
+			c.markProbed(id)
 		}},
-		{"by a change of the kubeconfig", func(c *cluster, _ string) { _ = c.roster.refresh() }},
+		{"by a change of the kubeconfig", func(c *cluster, _ string) { _ = c.members.refresh() }},
 	} {
 		t.Run(back.name, func(t *testing.T) {
-			c, id := idle(t)
+			c, id := unstarted(t)
 			for range c.Config().Balancer.Breaker.ConsecutiveFailures {
 				a, _ := c.pool.Pick(balancer.Request{})
 				a.Report(balancer.Failure)

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// Health checks rank the servers, but the checks themselves may be broken. So a request that has no usable
+// server falls back to the kubeconfig's server, where kubectl would send it. The fallback is skipped only
+// if the address belongs to another cluster, or loops back to kuberelay.
+
+// fallbackProbeAge is the age of a server's last probe at which a fallback triggers a new one.
+const fallbackProbeAge = 2 * time.Second
+
+// fallback implements [proxy.Hooks.LastTry]. It prefers a primary address that has an open connection, then
+// a verified one, and otherwise returns the kubeconfig's server by name. There is no fallback while a route
+// through a peer may work.
+func (c *Cluster) fallback(tried []string) *upstream.Upstream {
+	if c.router.hasRoute() {
+		return nil
+	}
+	var best *upstream.Upstream
+	for _, s := range c.group.Snapshot() {
+		c.probeIfStale(s, fallbackProbeAge, time.Now())
+		m := c.member(s.ID)
+		eligible := m != nil && m.primary() && !isWrongCluster(s) && !slices.Contains(tried, s.ID)
+		if eligible && (m.upstream.Connected() || best == nil && m.verified()) {
+			best = m.upstream
+		}
+	}
+	m := c.members.byName.load()
+	if best != nil || m == nil || slices.Contains(tried, m.name) {
+		return best
+	}
+	if s, _ := c.group.Status(m.name); isWrongCluster(s) {
+		return nil
+	}
+	return m.upstream
+}
+
+// isWrongCluster reports whether an address belongs to another cluster, or loops back to kuberelay. An
+// invalid certificate does not count: it may have been a captive portal's, and each handshake checks it
+// again.
+func isWrongCluster(s health.Status) bool {
+	return s.State == health.Misconfigured && s.Cause == health.WrongCluster
+}
+
+var errWrongCluster = h1.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}
+
+// dialName connects to a server by name, and skips any of its addresses that belong to another cluster.
+func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {
+	check := func(_, address string, _ syscall.RawConn) error {
+		s, _ := c.group.Status(address)
+		if m := c.member(address); m != nil && address != name && (isWrongCluster(s) || m.foreign()) {
+			return errWrongCluster
+		}
+		return nil
+	}
+	if c.dial == nil {
+		dialer := h1.NewDialer()
+		dialer.Control = check // after an error, the dialer tries the name's next address
+		return dialer.DialContext(ctx, network, name)
+	}
+	conn, err := c.dial(ctx, network, name)
+	if err == nil && check(network, conn.RemoteAddr().String(), nil) != nil {
+		conn.Close()
+		return nil, errWrongCluster
+	}
+	return conn, err
+}
+
+const (
+	// connectPoll is how often Connect checks the servers' states. It is short, because a user is waiting.
+	connectPoll = 2 * time.Millisecond
+	// connectProbeWait is how long Connect waits for the probes after its own connection has failed.
+	connectProbeWait = 5 * time.Second
+)
+
+var connecting = guard.At("first connection")
+
+// Connect waits until a started cluster has a connection to the kubeconfig's server, which the first
+// request will use, or until another server responds. The error gives each server's state.
+func (c *Cluster) Connect(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	result, failure := make(chan error, 1), errors.New("the kubeconfig's server cannot be used")
+	connecting.Go(func() {
+		if m := c.members.byName.load(); m != nil {
+			failure = m.upstream.Own().Connect(ctx)
+		}
+	}, func() { result <- failure })
+	tick := time.NewTicker(connectPoll)
+	defer tick.Stop()
+	responds := func(s health.Status) bool {
+		return s.State == health.Ready || s.State == health.Degraded && s.Cause != health.Timeout
+	}
+	undecided := func(s health.Status) bool {
+		m := c.member(s.ID)
+		return s.State == health.Suspect || m != nil && !m.probed.Load()
+	}
+	for failed := (time.Time{}); ; {
+		select {
+		case err := <-result:
+			if err == nil {
+				return nil
+			}
+			failed = time.Now()
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		switch servers := c.group.Snapshot(); {
+		case slices.ContainsFunc(servers, responds):
+			return nil
+		case !failed.IsZero() && (time.Since(failed) > connectProbeWait || !slices.ContainsFunc(servers, undecided)):
+			return fmt.Errorf("no API server is usable%s", reasons(servers))
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// member describes one upstream. Each refresh of the [memberSet] creates new members.
+type member struct {
+	source     string // one of the Source constants of package admin
+	url        *url.URL
+	name       string      // the host:port of url, which is the upstream's ID unless address is set
+	address    string      // IP:port, if the name has several addresses
+	unlisted   bool        // its DNS name, or the list of hosts, no longer has it
+	advertised bool        // it is a kuberelay host that the kubeconfig does not name as its server
+	listed     bool        // the host is in the kubeconfig's list of hosts
+	leaving    bool        // the member gets no new requests, and is removed after its last one
+	perNode    bool        // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
+	tls        *tls.Config // nil for http
+	generation uint64      // the generation of the kubeconfig's endpoint
+	key        string      // gossip.UpstreamID
+	through    relay.Peer  // zero for a direct route
+	identity   *identity
+	record     *verify.Record // the address's verification
+	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
+	*memberState
+}
+
+// memberState holds a member's connections and probe history. It survives a refresh of the
+// [memberSet] if the connections can be reused.
+type memberState struct {
+	upstream *upstream.Upstream
+	proxy    *url.URL      // the egress proxy of a direct route, if any
+	dial     relay.Connect // opens a TCP connection over the member's route, for a probe
+	connect  relay.Connect // does the same for requests, if package verify allows it
+
+	initial   bool         // the member was added before any server was READY
+	probed    atomic.Bool  // it was probed at least once
+	responded atomic.Bool  // it has responded to a probe
+	restarts  atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
+
+	lastProbe    atomicValue[health.Result]
+	probes       atomic.Int64           // how many probes have ended
+	worked       atomic.Bool            // worksNow has been true
+	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
+	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
+
+	// Guarded by memberSet.mu.
+	announced    bool // the member's first state was logged
+	assumed      bool // its balancer class is a guess, which its first probe replaces
+	version      health.Version
+	versionRead  bool // the version was read since the probes last lost their connection
+	versionFails int  // how often in a row the version could not be read
+}
+
+// primary reports whether the member is the kubeconfig's server, or an address that its name resolves to.
+func (m *member) primary() bool {
+	return m.source == admin.SourceKubeconfig && !m.unlisted && !m.relayed()
+}
+
+// byName reports whether the member is the kubeconfig's server, reached as kubectl would reach it.
+func (m *member) byName() bool { return m.primary() && m.address == "" }
+
+// configured reports whether the user has listed the member in addition to the kubeconfig's server.
+func (m *member) configured() bool { return m.source == admin.SourceFlag || m.listed }
+
+// target returns the member as a target for requests of the health checks.
+func (m *member) target() health.Target {
+	return health.Target{ID: m.upstream.ID, URL: m.url, Address: m.address}
+}
+
+// sameTLS reports whether two members for one address have the same TLS settings, so that connections can
+// be reused. The server name may change when a discovered server becomes a configured one.
+func (m *member) sameTLS(other *member) bool {
+	sameName := m.tls == nil || m.tls.ServerName == other.tls.ServerName
+	return sameName && m.generation == other.generation && m.perNode == other.perNode
+}
+
+// membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
+func membersOf(
+	endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered serverList,
+) (members map[string]*member, order []string, err error) {
+	if !verifiesCerts(endpoint) {
+		discovered = serverList{}
+	}
+	members = make(map[string]*member)
+	add := func(u *url.URL, source, serverName string, at address) {
+		if members[at.id] == nil {
+			members[at.id] = newMember(endpoint, u, source, serverName, at)
+			order = append(order, at.id)
+		}
+	}
+	addNamed := func(u *url.URL, source string) {
+		name := upstream.HostPort(u)
+		if addresses[name] == nil || !direct(endpoint, u) {
+			add(u, source, u.Hostname(), address{id: name})
+			return
+		}
+		for _, a := range addresses[name] {
+			if !a.leaving || !slices.Contains(discovered.addresses, a.id) {
+				add(u, source, u.Hostname(), a)
+			}
+		}
+	}
+	addNamed(endpoint.URL, admin.SourceKubeconfig)
+	for _, server := range configured {
+		u, err := config.ParseServer(server)
+		if err != nil {
+			return nil, nil, err
+		}
+		addNamed(u, admin.SourceFlag)
+	}
+	for _, id := range discovered.addresses {
+		// Require a certificate for the kubeconfig's server name. A certificate for the IP address alone
+		// does not identify an API server.
+		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
+		members[id].perNode = discovered.primaryListed && members[id].source == admin.SourceDiscovered
+	}
+	return members, order, nil
+}
+
+// newMember returns the member for one address of the server at u.
+func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at address) *member {
+	m := &member{
+		source: source, url: u, name: upstream.HostPort(u), unlisted: !at.unlistedAt.IsZero(), leaving: at.leaving,
+		generation: endpoint.Generation,
+	}
+	if at.id != m.name {
+		m.address, u = at.id, withHost(u, at.id)
+	}
+	m.key = gossip.UpstreamID(u.String(), endpoint.Authority)
+	if u.Scheme == "https" {
+		m.tls = &tls.Config{MinVersion: tls.VersionTLS12}
+		if endpoint.TLS != nil {
+			m.tls = endpoint.TLS.Clone()
+		}
+		if m.tls.ServerName == "" {
+			m.tls.ServerName = serverName
+		}
+	}
+	return m
+}
+
+func withHost(u *url.URL, host string) *url.URL {
+	return &url.URL{Scheme: u.Scheme, Host: host, Path: u.Path, RawPath: u.RawPath}
+}
+
+// verifiesCerts reports whether the kubeconfig verifies server certificates. If it does not, discovered
+// addresses are not used, because any machine at such an address would get the credential.
+func verifiesCerts(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
+
+// open creates the member's upstream and dial funcs. It opens no connection.
+func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error) {
+	dial := c.dialName
+	if m.relayed() {
+		dial = c.dialThrough(id, m.through)
+	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
+		dial, err = h1.ProxyDial(m.proxy, dial, nil)
+	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifiesCerts(endpoint) {
+		dial = c.names.lastAddresses.wrapDial(dial)
+	}
+	if err != nil {
+		return fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)
+	}
+	if m.perNode {
+		m.tls = m.tls.Clone() // routes through peers share the original
+		endpoints.AcceptNodeCertificate(m.tls, m.name, m.nodeVerified.Store)
+	}
+	address, verified := cmp.Or(m.address, m.name), c.verifiedDial(m, m.recordTimeouts(dial))
+	evidence := silence.Source(func() silence.Evidence {
+		e := c.group.Evidence(id)
+		e.Resting, e.Woken = c.usage.gate.Closed(), c.usage.justWoken()
+		if e.Direct = m.byName(); e.Direct && e.Alternative {
+			e.Alternative = c.hasOtherReady(id)
+		}
+		return e
+	})
+	m.dial = func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", address) }
+	m.connect = func(ctx context.Context) (net.Conn, error) {
+		return evidence.Dial(ctx, silence.QuickDial, func(ctx context.Context) (net.Conn, error) {
+			return verified(ctx, "tcp", address)
+		})
+	}
+	m.upstream = upstream.New(upstream.Options{
+		Cluster: c.name, ID: id, URL: m.url, Address: m.address, Origin: endpoint.Origin, Generation: m.generation,
+		TLS: m.tls, Dial: verified,
+		MaxDials: m.maxDials(), Evidence: evidence,
+		Vouch: func(ctx context.Context, remote net.Addr, opened time.Time) error {
+			return c.verifyWrite(ctx, m, remote, opened)
+		},
+	})
+	return nil
+}
+
+// recordTimeouts returns a dial func that keeps dialTimedOut up to date.
+func (m *member) recordTimeouts(dial h1.DialFunc) h1.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err == nil {
+			m.dialTimedOut.store(time.Time{})
+		} else if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+			m.dialTimedOut.store(time.Now())
+		}
+		return conn, err
+	}
+}
+
+// hasOtherReady reports whether another member is READY, and is not about to be removed. One whose
+// dial has just timed out does not count: it is READY only because its probes have a connection.
+func (c *Cluster) hasOtherReady(id string) bool {
+	for otherID, other := range c.members.all() {
+		dials := time.Since(other.dialTimedOut.load()) > silence.SlowDial
+		if otherID != id && !other.leaving && dials && c.group.State(otherID) == health.Ready {
+			return true
+		}
+	}
+	return false
+}

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -196,8 +197,7 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 	if s.failures++; s.failures == 1 {
 		s.failingSince = time.Now()
 	}
-	backoff := min(firstBackoff<<min(s.failures-1, 10), k.rules.maxBackoff)
-	s.retryAt = time.Now().Add(backoff)
+	s.retryAt = time.Now().Add(backoff.Exponential(firstBackoff, k.rules.maxBackoff, s.failures-1))
 	s.pause.extend(time.Now())
 	first := s.failures == 1
 	k.mu.Unlock()

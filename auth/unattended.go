@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 // longestUnattendedPause is the upper limit of the pause between unattended fetches.
@@ -44,7 +46,7 @@ func (p *unattendedPause) extend(now time.Time) {
 	if now.Sub(p.until) > longestUnattendedPause {
 		p.length = 0
 	}
-	p.length = min(max(2*p.length, refusalInterval), longestUnattendedPause)
+	p.length = backoff.Next(p.length, refusalInterval, longestUnattendedPause)
 	p.until = now.Add(p.length)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sony/gobreaker/v2"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -210,14 +211,7 @@ func (b *breaker) open(spread float64) {
 // openTime returns OpenFor, doubled for each level up to MaxOpenFor, and then varied by ± 20 %.
 // spread is a number in [0,1) that selects the variation.
 func (b *breaker) openTime(spread float64) time.Duration {
-	d := b.config.OpenFor
-	for range b.level {
-		if d >= b.config.MaxOpenFor {
-			break
-		}
-		d *= 2
-	}
-	d = min(d, b.config.MaxOpenFor)
+	d := backoff.Exponential(b.config.OpenFor, b.config.MaxOpenFor, b.level)
 	return d - d/5 + time.Duration(spread*float64(2*(d/5)+1))
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/join"
 	"github.com/kuberelay/kuberelay/gossip/transport"
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -114,7 +115,7 @@ func (e *endpoint) keepOpening(ctx context.Context, c Config, err error) bool {
 		}
 		every.Do(func() { e.options.Log.Error("gossip cannot start; retrying, everything else works", zap.Error(err)) })
 		wait(ctx, pause)
-		pause = min(2*pause, limit)
+		pause = backoff.Exponential(pause, limit, 1)
 		if ctx.Err() != nil {
 			return false
 		}

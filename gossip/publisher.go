@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/replica"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 // publisher publishes this node's facts, which no other node may write. meshState.mu guards it.
@@ -184,7 +185,7 @@ func (a *publisher) refute(epoch uint64, now time.Time) {
 	if now.Sub(a.refuted) > 2*maxRefutePause {
 		a.refuteAfter = 0
 	}
-	a.refuteAfter = min(max(refutePause, 2*a.refuteAfter), maxRefutePause)
+	a.refuteAfter = backoff.Next(a.refuteAfter, refutePause, maxRefutePause)
 	a.refuted = now
 	a.log.Warn("peers have facts in this node's name that it did not publish; publishing its own facts again",
 		zap.String("node", a.node), zap.Uint64("epoch", epoch+1))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 const (
@@ -43,7 +45,7 @@ func (p *pacer) throttle(began time.Time, interval time.Duration) {
 	case time.Since(p.throttled) >= throttleFor*interval:
 		p.gap = 2 * interval
 	case began.After(p.throttled):
-		p.gap = min(2*p.gap, maxThrottle*interval)
+		p.gap = backoff.Exponential(p.gap, maxThrottle*interval, 1)
 	}
 	p.last, p.throttled = time.Now(), time.Now()
 }

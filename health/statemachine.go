@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 const (
@@ -219,7 +221,7 @@ func (m *machine) next(now time.Time, jitter float64) time.Duration {
 			limit = backoffEarly
 		}
 		delay := min(m.backoff, limit)
-		m.backoff = min(2*delay, limit)
+		m.backoff = backoff.Next(delay, backoffFirst, limit)
 		return time.Duration(float64(delay) * (1 - jitterRatio*jitter))
 	case m.connects > 0:
 		return min(recheckInterval, transition)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 const (
@@ -186,7 +188,7 @@ func (n *Notifier) Run(ctx context.Context) {
 func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 	wait := min(time.Until(w.NotBefore), retryLimit) // the clock may have been set back
 	giveUp := time.Now().Add(retryLimit)
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, longestPause) {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():

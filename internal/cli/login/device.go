@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 var (
@@ -125,7 +127,7 @@ func (i *issuer) poll(ctx context.Context, d *device) (tokens, error) {
 		case f.is("expired_token"):
 			return tokens{}, errCodeExpired
 		case isTemporary(err):
-			interval = max(interval, min(2*interval, maxBackoff))
+			interval = max(interval, backoff.Exponential(interval, maxBackoff, 1))
 		default:
 			return tokens{}, explain(ctx, err)
 		}

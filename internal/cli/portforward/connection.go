@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -69,7 +70,7 @@ func (f *forwarder) connect(t *tracker, i int) (link, error) {
 	for attempt := 0; ; attempt++ {
 		l, err := f.attempt(deadline, t, i, patience)
 		if errors.Is(err, errStalled) && l.entry != nil {
-			patience = min(2*patience, maxPatience)
+			patience = backoff.Next(patience, f.patience, maxPatience)
 		}
 		switch {
 		case f.ctx.Err() != nil && err != nil:

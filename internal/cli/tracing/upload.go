@@ -21,6 +21,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -133,7 +134,7 @@ func (u *uploader) send(ctx context.Context, spans []*tracepb.ResourceSpans) err
 	if err != nil {
 		return err
 	}
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, maxPause) {
 		again, after, err := u.post(ctx, body)
 		if err == nil || !again {
 			return err

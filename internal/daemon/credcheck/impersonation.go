@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -78,7 +79,7 @@ func (m *Monitor) begin(ctx context.Context, o Options, use Use, trial Trial) (s
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	trying.Join(&running, func() {
-		for pause := interval / 4; !m.try(ctx, o, use, trial); pause = min(2*pause, maxPause) {
+		for pause := interval / 4; !m.try(ctx, o, use, trial); pause = backoff.Next(pause, interval/4, maxPause) {
 			select {
 			case <-ctx.Done():
 				return

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/net/hangup"
 )
 
@@ -81,7 +82,7 @@ func (s *Server) Serve(l net.Listener) error {
 		if s.AcceptFailed != nil {
 			s.AcceptFailed(err)
 		}
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
+		pause = backoff.Next(pause, 5*time.Millisecond, time.Second)
 		time.Sleep(pause)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 // Get fetches a path of the cluster with an Accept header and returns the body
@@ -145,7 +147,7 @@ func (t *Table) Run(ctx context.Context, get Get, interval time.Duration, onErro
 		case err == nil:
 			retry = min(firstRetry, interval)
 		default:
-			wait, retry = retry, min(2*retry, interval)
+			wait, retry = retry, backoff.Next(retry, firstRetry, interval)
 			if onError != nil {
 				onError(err)
 			}

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/backoff"
 )
 
 const (
@@ -62,7 +64,7 @@ func (s *Selection) Follow(ctx context.Context) error {
 		case time.Since(failingSince) >= giveUpAfter:
 			return ErrUnknown
 		default:
-			pause *= 2
+			pause = backoff.Next(pause, minPause, 2*giveUpAfter) // gives up before this limit
 		}
 		select {
 		case <-ctx.Done():

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -62,7 +63,7 @@ func (q *inquiry) answer(ctx context.Context, o *Options) answer {
 		q.refusals++
 	}
 	q.final = q.last.uid != "" || q.refusals == maxRefusals
-	q.pause = min(max(2*q.pause, firstPause), maxPause)
+	q.pause = backoff.Next(q.pause, firstPause, maxPause)
 	q.next = time.Now().Add(max(q.pause, retryAfter))
 	return q.last
 }

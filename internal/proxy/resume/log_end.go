@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -16,9 +17,9 @@ import (
 
 const (
 	// endPatience is how long a kubelet may take to end the last lines of a container that has ended.
-	// A log whose kubelet is slower is resumed, and the time doubles, at most maxDoublings times.
-	endPatience  = 500 * time.Millisecond
-	maxDoublings = 5
+	// A log whose kubelet is slower is resumed, and the time doubles up to maxEndPatience.
+	endPatience    = 500 * time.Millisecond
+	maxEndPatience = 16 * time.Second
 	// maxDoubts is how often a log may be resumed only to end again without a new byte.
 	maxDoubts = 2
 	// maxLastLines bounds the bytes of a log's last lines that are compared.
@@ -63,7 +64,7 @@ func (l *followedLog) containerEnded() bool {
 			// that the container has no log any more.
 			return !previous && (code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusBadRequest)
 		}
-		body, err := l.readLastLines(endPatience << min(doubts, maxDoublings))
+		body, err := l.readLastLines(backoff.Exponential(endPatience, maxEndPatience, doubts))
 		ended := err == nil || errors.Is(err, errTooLong)
 		if err == nil && l.HasAll(body, previous) || ended && !previous && doubts >= maxDoubts {
 			return true

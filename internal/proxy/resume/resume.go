@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -78,7 +79,7 @@ func (q *search) findUpstream(deadline time.Time) (result string) {
 	if !q.routine() && !q.awaitTurn(ctx) || q.mayBeRevocation() && q.revoked(ctx) {
 		return resumeFailed
 	}
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, maxPause) {
 		if !q.client.renew() {
 			return resumeFailed
 		}

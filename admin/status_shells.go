@@ -30,6 +30,7 @@ type RecordingStatus struct {
 	FreeBytes int64  `json:"freeBytes"`          // the free space on the file system; negative if it is unknown
 	Blocks    bool   `json:"blocks"`             // shells are refused while they cannot be recorded
 	Error     string `json:"error,omitempty"`    // why shells cannot be recorded
+	Cause     string `json:"cause,omitempty"`    // the kind of error, if it is known: missing, locked or quota
 }
 
 // tidyShells is the part of tidy that concerns shells.

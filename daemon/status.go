@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
@@ -214,7 +215,7 @@ func (r *statusReporter) issuers() (all []admin.IssuerStatus) {
 		s := issuer.State()
 		status := admin.IssuerStatus{URL: s.URL, Keys: s.Keys, FetchedAt: s.Fetched.UTC(), ExpiresAt: s.Expires.UTC()}
 		if s.Err != nil {
-			status.Error = s.Err.Error()
+			status.Error, status.Cause = s.Err.Error(), oidcclient.Cause(s.Err)
 		}
 		all = append(all, status)
 	}

@@ -50,10 +50,11 @@ func (i *Issuer) keysURL(document []byte) (string, error) {
 		KeysURL string `json:"jwks_uri"`
 	}
 	if json.Unmarshal(document, &metadata) != nil || metadata.Issuer == "" {
-		return "", errors.New("the answer is not an issuer's configuration in JSON")
+		return "", oidcclient.WrongURL(errors.New("the answer is not an issuer's configuration in JSON"))
 	}
 	if metadata.Issuer != i.url {
-		return "", fmt.Errorf("the issuer calls itself %s, and its URL must be configured exactly so, to the last slash", quoted(metadata.Issuer))
+		err := fmt.Errorf("the issuer calls itself %s, and its URL must be configured exactly so, to the last slash", quoted(metadata.Issuer))
+		return "", oidcclient.WrongURL(err)
 	}
 	if u, err := url.Parse(metadata.KeysURL); err != nil || u.Scheme != "https" || u.Host == "" {
 		return "", fmt.Errorf("jwks_uri is %s, and must be an https URL", quoted(metadata.KeysURL))
@@ -89,7 +90,11 @@ func get(ctx context.Context, client *http.Client, url string) ([]byte, http.Hea
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return nil, nil, fmt.Errorf("%s answered %s", printableText(url, 200), printableText(answer.Status, 100))
+		err := fmt.Errorf("%s answered %s", printableText(url, 200), printableText(answer.Status, 100))
+		if answer.StatusCode == http.StatusNotFound {
+			err = oidcclient.WrongURL(err)
+		}
+		return nil, nil, err
 	}
 	body, err := io.ReadAll(answer.Body)
 	return body, answer.Header, err

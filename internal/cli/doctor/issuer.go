@@ -37,7 +37,7 @@ func (d *doctor) issuers(ctx context.Context, cfg *config.Configuration) []Findi
 func issuerFindings(s identify.IssuerState) []Finding {
 	f := &findings{of: "issuer " + s.URL}
 	if s.Err != nil {
-		f.fail("keys", issuerAdvice(s.Err.Error()), "%v", s.Err)
+		f.fail("keys", issuerAdvice(oidcclient.Cause(s.Err), s.Err.Error()), "%v", s.Err)
 		return f.list
 	}
 	f.ok("discovery", "it answers, and has exactly this name")
@@ -59,11 +59,11 @@ func issuerFindings(s identify.IssuerState) []Finding {
 	return f.list
 }
 
-// issuerAdvice says what to do about a fetch that has failed. The error is text, as it is in
-// the status of a running process.
-func issuerAdvice(err string) string {
+// issuerAdvice says what to do about a fetch that has failed. It takes the cause and the error
+// as the status of a running process reports them.
+func issuerAdvice(cause, err string) string {
 	switch {
-	case strings.Contains(err, "calls itself"), strings.Contains(err, "answered 404"), strings.Contains(err, "not an issuer's"):
+	case cause == oidcclient.CauseURL:
 		return "correct the issuer's URL in the configuration: it is the iss claim of its tokens"
 	case strings.Contains(err, "x509:"):
 		return "set the issuer's caFile to the authority that has signed its certificate"

@@ -61,7 +61,7 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	}
 	for _, i := range s.Issuers {
 		if i.Error != "" {
-			f.fail("issuers", issuerAdvice(i.Error), "it cannot fetch the keys of %s: %s", i.URL, i.Error)
+			f.fail("issuers", issuerAdvice(i.Cause, i.Error), "it cannot fetch the keys of %s: %s", i.URL, i.Error)
 		}
 	}
 	if s.Audit != nil && s.Audit.Error != "" {

@@ -143,8 +143,7 @@ func (r reviewer) mayImpersonateMasters(ctx context.Context) bool {
 // whether the roles that kuberelay rbac prints allow that, too.
 func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
 	constrained, _ := r.site.constrained(ctx) // a cluster that does not say counts as an old one
-	why, remedy := u.Escalation(constrained)
-	needed := strings.Contains(why, rbac.Masters.Name)
+	why, remedy, needed := u.Escalation(constrained)
 	switch {
 	case !needed && r.mayImpersonateMasters(ctx):
 		f.warn("excess", applyRoles(u.Cluster)+", and delete the wider ones",

@@ -287,9 +287,6 @@ func readiness(f *findings, path string, a answer, credential bool) bool {
 	case a.code == http.StatusUnauthorized && credential:
 		f.fail(check, "renew the credential of the kubeconfig's user", "the server refuses the credential of the kubeconfig's user (401)")
 		return false
-	case a.code == http.StatusForbidden && strings.Contains(string(a.body), "does not let kuberelay act as you"):
-		f.fail(check, "ask kuberelay's operator to apply the roles that kuberelay rbac prints", "the cluster does not let kuberelay act as you (403)")
-		return false
 	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
 		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]: until then, any server that answers counts as ready",
 			"the kubeconfig's user may not read it (%d)", a.code)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
 // recordingDirectory examines a directory that kuberelay creates if it is missing.
@@ -32,23 +33,23 @@ func recordedShells(f *findings, s *admin.RecordingStatus) {
 	case s.Error == "":
 		f.ok("shells", "shells can be recorded in %s", s.Directory)
 	case s.Blocks:
-		f.fail("shells", recordingAdvice(s.Error), "shells are refused, as they cannot be recorded: %s", s.Error)
+		f.fail("shells", recordingAdvice(s), "shells are refused, as they cannot be recorded: %s", s.Error)
 	default:
-		f.fail("shells", recordingAdvice(s.Error), "shells run without a record: %s", s.Error)
+		f.fail("shells", recordingAdvice(s), "shells run without a record: %s", s.Error)
 	}
 }
 
 // recordingAdvice says what to do about the error in a status.
-func recordingAdvice(failure string) string {
+func recordingAdvice(s *admin.RecordingStatus) string {
 	do := "let kuberelay's user write the directory, and check its disk"
 	switch {
-	case strings.Contains(failure, "is gone"):
+	case s.Cause == recording.CauseMissing:
 		do = "put the directory back, or mount its disk"
-	case strings.Contains(failure, "maxTotalBytes"):
+	case s.Cause == recording.CauseQuota:
 		do = "raise recording.maxTotalBytes, or lower recording.minAge, which protects young recordings, and reload"
-	case strings.Contains(failure, "another process"):
+	case s.Cause == recording.CauseLocked:
 		do = "stop the other process, or give each its own recording.directory"
-	case strings.Contains(failure, "no space"), strings.Contains(failure, "quota exceeded"):
+	case strings.Contains(s.Error, "no space"), strings.Contains(s.Error, "quota exceeded"):
 		do = "free some space on its disk, or lower recording.maxTotalBytes or maxAge, and reload"
 	}
 	return do + ": it resumes by itself"

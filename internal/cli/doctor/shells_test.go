@@ -40,16 +40,16 @@ func TestWhetherShellsCanBeRecorded(t *testing.T) {
 }
 
 func TestEachFailureToRecordHasItsAdvice(t *testing.T) {
-	for failure, want := range map[string]string{
-		"/s: the directory for recordings is gone":                                         "put the directory back",
-		"/s: the recordings have reached recording.maxTotalBytes, and none can be removed": "lower recording.minAge",
-		"/s: another process records in the same directory":                                "stop the other process",
-		"write /s/.probe: no space left on device":                                         "free some space",
-		"open /s/.probe: permission denied":                                                "let kuberelay's user write",
+	for failure, want := range map[admin.RecordingStatus]string{
+		{Cause: "missing", Error: "any wording"}:            "put the directory back",
+		{Cause: "quota", Error: "any wording"}:              "lower recording.minAge",
+		{Cause: "locked", Error: "any wording"}:             "stop the other process",
+		{Error: "write /s/.probe: no space left on device"}: "free some space",
+		{Error: "open /s/.probe: permission denied"}:        "let kuberelay's user write",
 	} {
 		var f findings
-		if recordedShells(&f, &admin.RecordingStatus{Error: failure}); !strings.Contains(f.list[0].Do, want) {
-			t.Errorf("%s: %+v, want %q", failure, f.list, want)
+		if recordedShells(&f, &failure); !strings.Contains(f.list[0].Do, want) {
+			t.Errorf("%+v: %+v, want %q", failure, f.list, want)
 		}
 	}
 }

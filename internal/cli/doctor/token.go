@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -66,7 +67,7 @@ func refused(f *findings, check string, err error) {
 	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
 		switch cause := r.Err.Error(); {
 		case r.Reason == identify.ReasonIssuerUnavailable:
-			what, do = cause, issuerAdvice(cause)
+			what, do = cause, issuerAdvice(oidcclient.Cause(r.Err), cause)
 		case identify.IsEvidence(cause): // it begins with whose token it is
 			what = strings.TrimSuffix(cause, "; "+do)
 		}

@@ -93,7 +93,8 @@ func (n *Needs) Users() (users []*header.As) {
 // Escalation says why a role for these needs lets the credential become an administrator of the
 // cluster, and how to prevent that; both are "" if it does not. Constrained is whether the cluster
 // has constrained impersonation, which rules out system:masters, but no other administrator.
-func (n *Needs) Escalation(constrained bool) (why, remedy string) {
+// masters reports whether the roles allow impersonating system:masters.
+func (n *Needs) Escalation(constrained bool) (why, remedy string, masters bool) {
 	var named, anyGroup, anyUser []string // clients
 	limit, anyMasters := " (only for requests that its clients' policies allow)", false
 	for _, u := range n.uses {
@@ -116,16 +117,16 @@ func (n *Needs) Escalation(constrained bool) (why, remedy string) {
 	switch {
 	case len(named) > 0:
 		return "impersonate the group system:masters, which is named for " + message.List(named),
-			"name another group, and bind that to the ClusterRole cluster-admin: a binding can be deleted"
+			"name another group, and bind that to the ClusterRole cluster-admin: a binding can be deleted", true
 	case anyMasters:
-		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups
+		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups, true
 	case len(anyUser) > 0:
 		return "impersonate any user, administrators and the control plane included" + limit + ", as names are not known in advance for " + message.List(anyUser),
-			"make each person a client, or pass on their own tokens with a credential that has caller: true"
+			"make each person a client, or pass on their own tokens with a credential that has caller: true", false
 	case len(anyGroup) > 0:
-		return "impersonate groups of administrators" + limit + ", as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups
+		return "impersonate groups of administrators" + limit + ", as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups, false
 	}
-	return "", ""
+	return "", "", false
 }
 
 // people reports whether some of the users to impersonate have no name that is known here.

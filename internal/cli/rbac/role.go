@@ -99,7 +99,7 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 	if excepts {
 		r.about = append(r.about, "RBAC has no exceptions: a rule with * also covers what a policy excepts from it.")
 	}
-	if why, remedy := n.Escalation(constrained); why != "" {
+	if why, remedy, _ := n.Escalation(constrained); why != "" {
 		r.Warning = fmt.Sprintf("anyone who has credential %s can become an administrator of cluster %s: it may %s. To prevent that, %s.", n.Credential, n.Cluster, why, remedy)
 		r.about = append(r.about, wrapped("WARNING: "+r.Warning))
 	}

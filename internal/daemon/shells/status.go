@@ -16,7 +16,7 @@ func Status(recorder *recording.Recorder) (s admin.Status) {
 	}
 	s.Recording = &admin.RecordingStatus{Directory: state.Directory, Bytes: state.Bytes, MaxBytes: state.MaxBytes, FreeBytes: state.FreeBytes, Blocks: state.Blocks}
 	if state.Err != nil {
-		s.Recording.Error = state.Err.Error()
+		s.Recording.Error, s.Recording.Cause = state.Err.Error(), recording.Cause(state.Err)
 	}
 	return s
 }

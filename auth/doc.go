@@ -1,16 +1,17 @@
-// Package auth provides the credentials with which clusters are called, and keeps them fresh. They
-// come from a kubeconfig's user, or from the configuration.
+// Package auth loads and refreshes the credentials with which kuberelay authenticates to clusters.
 //
-// A [Kubeconfig] is one user of one kubeconfig: its files are read again when they change, and
-// its exec plugin is run when a credential is first needed and again before the credential
-// expires. How to connect (URL, TLS, egress proxy) is an [Endpoint]; what a request carries
-// (Authorization, impersonation) is a [Lease]. Both are immutable snapshots, read on the hot
-// path with one atomic load.
+// Call [OpenKubeconfig] to use a kubeconfig's user. [Kubeconfig.Endpoint] returns the connection
+// settings: URL, TLS and egress proxy. Before each request, call the Lease method to get the current
+// credential as a [Lease], and after a 401 call Refused to refresh it. Run reloads files when they
+// change, and Close stops a running exec plugin.
 //
-// A [Credential] belongs to a daemon: a token file, a client certificate, an exec plugin, the user
-// of a kubeconfig, or a service account's token. The same code keeps it fresh, under stricter
-// rules. It has no Endpoint, and is used at any cluster that a grant names.
+// An exec plugin runs when its credential is first needed, and again before that expires. Endpoint
+// and Lease values are immutable snapshots, which a request reads with one atomic load.
 //
-// Package source has the places that credentials come from. Package header puts a lease on a
-// request. No error, log line or metric contains a credential.
+// [OpenCredential] does the same, with stricter checks, for a credential in the configuration of
+// kuberelay serve: a token file, client certificate, exec plugin, kubeconfig user or service account
+// token. A [Credential] has no Endpoint, because grants may use it with any cluster.
+//
+// Package source implements the credential sources, and package header applies a credential to a
+// request. Credentials never appear in errors, logs or metrics.
 package auth

@@ -1,25 +1,35 @@
-// Package balancer chooses which upstream of a cluster gets a request.
+// Package balancer balances requests across the upstreams (API servers) of a cluster, with circuit
+// breakers, slow start and a retry budget. It does no I/O.
 //
-// A [Pool] ranks its members by their class and their circuit breaker, and chooses among the best
-// members by a policy. For that it tracks short requests in flight, streams, outcomes, which
-// identity is bound to which member, and the share of retries in the traffic.
+// Create a pool with [NewPool], add upstreams with [Pool.Set], and pass on the results of health
+// checks with [Pool.SetClass] and [Pool.HalfOpenResult]. For each request, call [Pool.Pick], send the
+// request, and call [Attempt.Report] and [Attempt.Done]. To retry, check the budget with
+// [Pool.Retry], and pick again with the failed upstream in [Request.Tried].
 //
-// The default policy, sticky, binds an identity to one upstream. The API servers of a cluster
-// differ slightly: their watch caches lag, and their informers learn of a CRD or a role at
-// different times. A client that stays with one server never sees older state after newer state. So
-// load never moves a client. Load is spread only between clients, or by the other policies.
+// # Selection
 //
-// While versions differ, a request goes to an older version only if every member of the pool's
-// version or a newer one is draining or worse than Suspect, or if the request has failed at the last
-// such member and that member is Suspect or has an open breaker.
+// A pool ranks its members by health [Class] and breaker state, and applies the [Policy] to the
+// best-ranked ones. The default policy, sticky, keeps each client on one upstream regardless of
+// load. API servers' caches lag by different amounts, so a client that switched servers could see
+// older state after newer state.
 //
-// A member that has answered with Retry-After is paused, for all clients or for one. It gets
-// clients' requests, but nothing that kuberelay sends on its own.
+// During a control plane upgrade, a pool uses one [Version] at a time. A request goes to an older
+// version in only two cases:
 //
-// The circuit breakers are built on sony/gobreaker. A member with an open breaker is used only if
-// there is no other member. A half-open breaker is tested only by the health probe, never by a
-// client's request. When a member recovers from being down, its breaker is closed.
+//   - Every member of the pool's version or newer is draining, or worse than Suspect.
+//   - The request has failed at the last such member, which is Suspect or has an open breaker.
 //
-// Choosing a member and reporting a success allocate nothing, and take a lock only to look up a
-// sticky binding or a pause, so the cost of a request does not depend on how many are in flight.
+// A member that responds with Retry-After is paused, for one client or for all. It still gets client
+// requests, but none that originate in kuberelay.
+//
+// # Circuit breakers
+//
+// The breakers are built on sony/gobreaker. A member with an open breaker is used only if there is
+// no other. A half-open breaker is tested by health probes, never by client requests. A member that
+// recovers from being down starts with a closed breaker.
+//
+// # Performance
+//
+// Picking a member and reporting a success do not allocate, and take a lock only to look up a sticky
+// binding or a pause. Their cost does not depend on the number of requests in flight.
 package balancer

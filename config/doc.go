@@ -1,11 +1,13 @@
-// Package config holds the [Configuration] of a kuberelay process: the clusters
-// it fronts and the listeners it serves them on. It composes the Configs of the
-// packages that do the work, so that each setting is documented, defaulted and
-// checked where it is used.
+// Package config loads and validates the [Configuration] of a kuberelay process: the clusters that
+// it proxies, its listeners, and the clients that may use them.
 //
-// A Configuration is plain data, including every default that the setting's
-// package does not apply itself. [Load] reads one from the file of kuberelay
-// serve; it is strict, and reports all problems at once, each with its line.
-// [ProxyFlags] makes one from the command line of kuberelay proxy, whose flags
-// are kubectl proxy's and a few more.
+// There are three ways to obtain a Configuration for package daemon:
+//
+//   - [Load] reads the YAML file of kuberelay serve, and [Parse] takes its contents. Both reject
+//     unknown fields, and report all [Problems] at once, with line numbers.
+//   - [ProxyFlags] builds one from the command line of kuberelay proxy.
+//   - A program can build one from [DefaultCluster] and [DefaultListener], which fill in the defaults.
+//
+// A Configuration is plain data. Many of its sections are the Config types of other packages, such
+// as health and balancer, which document and validate their own settings.
 package config

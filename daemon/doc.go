@@ -1,18 +1,25 @@
-// Package daemon builds the parts of kuberelay from a Configuration, connects them, and runs
-// them: [New], [Daemon.Start], [Daemon.Reload], [Daemon.Stop].
+// Package daemon runs kuberelay, a highly available proxy for Kubernetes API servers, inside a Go
+// program.
 //
-// A program can embed it. A daemon handles no signals, logs only to [Options].Log, and has a
-// registry of metrics of its own. Several daemons can run in one process, and share one thing: each
-// of them logs and counts every recovered panic of the process.
+// Pass a [config.Configuration] to [New], and call [Daemon.Start] to begin serving. [Daemon.Addr]
+// returns a listener's address, and [Daemon.Reload] applies a new configuration. Call [Daemon.Stop]
+// to shut down, even if Start has failed. The package example is a complete program.
 //
-// The package has only life cycle and wiring; the rules are in the packages below it. wire.go builds
-// the parts of a daemon. Each part owns its state, and none refers back to the daemon:
+// A daemon installs no signal handlers, logs only to [Options.Log], and has its own metrics
+// registry, so several can run in one process. Recovered panics are process-wide: every daemon logs
+// and counts all of them.
 //
-//   - base: the options, logs, metrics, background work and current generation, which all parts use
-//   - clients: who may do what through shared listeners
-//   - decisions: drains, revocations and grants on request
-//   - host: gossip, the relay, and what clients learn about the hosts of a service
-//   - reloader: builds each generation with the factories, and retires the one before
+// # Implementation
+//
+// This package contains only life cycle and wiring. wire.go builds the following components. Each
+// owns its state, and none refers back to the daemon:
+//
+//   - base: the shared options, logs, metrics, background tasks and current generation (the objects
+//     built from one configuration)
+//   - clients: authentication and authorization on shared listeners
+//   - decisions: drains, revocations and access requests
+//   - host: gossip, the relay, and the list of kuberelay hosts that clients discover
+//   - reloader: builds each generation, and retires the previous one
 //   - files: the files and sockets in use
 //   - statusReporter: the status document, and the metrics that are computed at each scrape
 //   - operators: the admin server and the control socket

@@ -17,9 +17,9 @@ import (
 // A program embeds kuberelay: it builds a configuration, starts a daemon, and stops it. To use a
 // configuration file instead, call [config.Load].
 func Example() {
-	// This server stands in for a cluster's API server.
+	// This server simulates a cluster's API server.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, "answer to ", r.URL.Path)
+		fmt.Fprint(w, "response to ", r.URL.Path)
 	}))
 	defer server.Close()
 
@@ -52,6 +52,6 @@ func Example() {
 	fmt.Println(response.Status, string(body))
 
 	// Output:
-	// 200 OK answer to /api/v1/pods
+	// 200 OK response to /api/v1/pods
 	// stopped with error: <nil>
 }

@@ -1,42 +1,35 @@
-// Package health keeps one state for each upstream (API server) of a cluster:
-// READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED.
+// Package health checks the upstreams (API servers) of a cluster, and keeps a [State] for each:
+// READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED. Package balancer routes requests by these states.
 //
-// Two sources feed it. Active probes ask every upstream for /readyz, and for
-// /livez if it is not ready
-// (https://kubernetes.io/docs/reference/using-api/health-checks/). Passive
-// observations come from the data path, which notices a refused connection long
-// before the next probe. A [Group] has one goroutine for each upstream, which
-// owns that upstream's state machine; a [Prober] sends the probes.
+// Create a group with [NewGroup] and a [Prober], usually from [NewHTTPProber]. Add upstreams with
+// [Group.Set], call [Group.Run], and receive state changes through [Options.OnTransition].
 //
-// The package only determines states. The balancer decides what a state means
-// for a request.
+// Active checks probe /readyz, and also /livez if a server is not ready
+// (https://kubernetes.io/docs/reference/using-api/health-checks/). For passive checks, report the
+// outcomes of client requests to [Group.Observe]. They reveal a failure before the next probe would.
 //
-// docs/failover.md has what a user sees. The rest is here, with the default times.
+// docs/failover.md describes the states, thresholds and probe intervals. The sections below add details.
 //
 // # States
 //
-//   - A 429 passes, unless the check was failing.
-//   - A server is DOWN after two refused connections, or after three probes that got no
-//     connection or lost it. Probes that time out count only while another server works;
-//     otherwise the server is DEGRADED.
-//   - A server that is shutting down is DEGRADED, and keeps its streams until it ends them.
-//   - A silent server loses its reads and watches after half or all of a probe's timeout.
-//     judge.go has that rule, and docs/adr/0032 its reasons.
-//   - Where connections are slow, a probe gets three times as long as a connection takes.
+//   - A 429 counts as a success, unless the check was already failing.
+//   - A server that accepts connections but times out becomes DOWN only while another server
+//     responds. Otherwise it is DEGRADED, and stays in use.
+//   - A server that is shutting down is DEGRADED, and keeps its streams until it closes them.
+//   - Reads and watches can move away from an unresponsive server after half of a probe's timeout.
+//     See outlier.go for the rule, and docs/adr/0032 for the reasons.
+//   - On a slow network, the probe timeout grows to three times the time that connecting takes.
 //
-// # How often a server is probed
+// # Probe rate
 //
-// Probes have a connection of their own. A server gets one every 2 s, two a second while its state
-// changes, and one at once after a refused connection, but at most ten a second. The pauses grow to
-// 10 s for a DOWN server, and to 30 s for one that refuses the credential. In three cases, pace.go
-// limits the probes of the whole group:
+// Each upstream has a worker goroutine, which probes it over a dedicated connection. Probes are
+// more frequent while the state is changing, and back off exponentially while the server is DOWN or
+// MISCONFIGURED. In three cases, ratelimit.go also limits the probes of the whole group:
 //
-//   - After a 429 there is one in 4 s, and with each further 429 half as many, down to one in
-//     30 s. That ends after a minute without a 429. A server at which a request waits or fails is
-//     still probed.
-//   - With more than three servers, those that no client uses share the probes of three. In
-//     kuberelay serve, only the addresses of a DNS name do.
-//   - While the group rests, there is one in 31 s: see [Group.Rest].
+//   - After a 429, the group backs off exponentially. A slow or failed request still triggers a probe.
+//   - In a large group, the servers that no client uses share a fixed rate: see [Options.Unused].
+//     kuberelay serve applies this only to the addresses of a DNS name.
+//   - In idle mode: see [Group.Rest].
 //
-// The last two do not apply if an operator has configured another interval.
+// kuberelay disables the last two if the probe interval is not the default.
 package health

@@ -116,6 +116,8 @@ func New(o Options) *Upstream {
 
 // SetPatient gives TLS handshakes 10 s instead of 3 s, for a server that has no alternative.
 // It has no effect if there is [Options.Evidence].
+//
+// Deprecated: Set [Options.Evidence], which adapts the timeouts to the server's health.
 func (u *Upstream) SetPatient(on bool) { u.patient.Store(on) }
 
 // withCertificate returns a copy of base with the given client certificate in place of its own. It

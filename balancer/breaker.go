@@ -31,15 +31,15 @@ func (s BreakerState) String() string {
 	return "unknown"
 }
 
-// breaker is one member's circuit breaker. While the breaker is closed, gobreaker counts the
-// outcomes and decides when to open. This type adds an open time that doubles, a half-open state
-// that only a probe ends, and a fast path that does not take gobreaker's lock.
+// breaker is one member's circuit breaker. While it is closed, gobreaker counts outcomes and decides
+// when to trip. This type adds exponential backoff of the open time, a half-open state that is tested
+// by health probes, and a lock-free path for successes.
 type breaker struct {
 	clock   clock
 	random  func() float64              // returns a number in [0,1)
 	changed func(from, to BreakerState) // called one at a time, in order, without the lock
 
-	phase atomic.Uint32 // holds a value of type phase
+	generation atomic.Uint32 // holds a value of type generation
 
 	// Successes are frequent and matter only to the failure ratio, unless they
 	// end a run of failures. So gobreaker gets only the first success after a
@@ -50,21 +50,21 @@ type breaker struct {
 	mu              sync.Mutex // guards what follows
 	config          BreakerConfig
 	circuit         *gobreaker.TwoStepCircuitBreaker[struct{}] // replaced each time the breaker closes
-	level           int                                        // how many times the open time has doubled
-	reopenWindowEnd time.Duration                              // if the breaker opens before this time, its open time doubles
+	doublings       int                                        // how many times the open time has doubled
+	reopenWindowEnd time.Duration                              // reopening before this time increases the backoff
 	pending         []transition
 	notifying       bool
 }
 
 type transition struct{ from, to BreakerState }
 
-// phase combines a state with the number of state changes so far. The outcome of an attempt that
-// began in an earlier phase is ignored.
-type phase uint32
+// generation packs a state (the low two bits) with a count of state changes. The outcome of an attempt
+// that began in an earlier generation is ignored.
+type generation uint32
 
-func (p phase) state() BreakerState { return BreakerState(p & 3) }
+func (p generation) state() BreakerState { return BreakerState(p & 3) }
 
-func (p phase) next(s BreakerState) phase { return (p>>2+1)<<2 | phase(s) }
+func (p generation) next(s BreakerState) generation { return (p>>2+1)<<2 | generation(s) }
 
 var errFailed = errors.New("failed")
 
@@ -91,9 +91,9 @@ func (b *breaker) resetCounts() {
 func (b *breaker) configure(c BreakerConfig) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	other := c.Window != b.config.Window
+	windowChanged := c.Window != b.config.Window
 	b.config = c
-	if other {
+	if windowChanged {
 		b.resetCounts()
 	}
 }
@@ -108,12 +108,12 @@ func (b *breaker) readyToTrip(n gobreaker.Counts) bool {
 		float64(n.TotalFailures) >= b.config.FailureRatio*float64(requests)
 }
 
-func (b *breaker) current() phase { return phase(b.phase.Load()) }
+func (b *breaker) current() generation { return generation(b.generation.Load()) }
 
 func (b *breaker) state() BreakerState { return b.current().state() }
 
-// report counts the outcome of an attempt that began in the given phase.
-func (b *breaker) report(began phase, o Outcome) {
+// report counts the outcome of an attempt that began in the given generation.
+func (b *breaker) report(began generation, o Outcome) {
 	if o == Neutral || began.state() != BreakerClosed || began != b.current() {
 		return
 	}
@@ -121,21 +121,21 @@ func (b *breaker) report(began phase, o Outcome) {
 		b.successes.Load().add(b.clock.now())
 		return
 	}
-	spread := b.random()
+	jitter := b.random()
 	b.mu.Lock()
 	if began != b.current() {
 		b.mu.Unlock()
 		return
 	}
-	b.pass(o == Success)
+	b.record(o == Success)
 	b.failing.Store(o == Failure)
 	tripped := b.circuit.State() != gobreaker.StateClosed
 	if tripped {
-		b.level++
+		b.doublings++
 		if b.clock.now() >= b.reopenWindowEnd {
-			b.level = 0
+			b.doublings = 0
 		}
-		b.open(spread)
+		b.open(jitter)
 	}
 	b.mu.Unlock()
 	if tripped {
@@ -148,23 +148,23 @@ func (b *breaker) probe(ok bool) {
 	if b.state() != BreakerHalfOpen {
 		return
 	}
-	spread := b.random()
+	jitter := b.random()
 	b.mu.Lock()
 	if b.state() == BreakerHalfOpen {
 		if ok {
 			b.close()
 		} else {
-			b.level++
-			b.open(spread)
+			b.doublings++
+			b.open(jitter)
 		}
 	}
 	b.mu.Unlock()
 	b.notify()
 }
 
-// renew closes the breaker of a member that was down and whose probes pass again, because earlier
+// reset closes the breaker of a member that has recovered from being down, because its earlier
 // failures no longer matter.
-func (b *breaker) renew() {
+func (b *breaker) reset() {
 	b.mu.Lock()
 	if b.state() != BreakerClosed {
 		b.close()
@@ -180,8 +180,8 @@ func (b *breaker) close() {
 	b.setState(BreakerClosed)
 }
 
-// pass reports one outcome to gobreaker. The caller holds the lock.
-func (b *breaker) pass(ok bool) {
+// record reports one outcome to gobreaker. The caller holds the lock.
+func (b *breaker) record(ok bool) {
 	done, err := b.circuit.Allow()
 	switch {
 	case err != nil: // cannot happen while the breaker is closed
@@ -195,10 +195,10 @@ func (b *breaker) pass(ok bool) {
 var halfOpening = guard.At("breaker")
 
 // open opens the breaker for the time that openTime returns. The caller holds the lock.
-func (b *breaker) open(spread float64) {
+func (b *breaker) open(jitter float64) {
 	b.setState(BreakerOpen)
 	opened := b.current()
-	halfOpening.After(b.openTime(spread), func() {
+	halfOpening.After(b.openTime(jitter), func() {
 		b.mu.Lock()
 		if b.current() == opened { // the breaker was not closed meanwhile
 			b.setState(BreakerHalfOpen)
@@ -208,28 +208,23 @@ func (b *breaker) open(spread float64) {
 	})
 }
 
-// openTime returns OpenFor, doubled for each level up to MaxOpenFor, and then varied by ± 20 %.
-// spread is a number in [0,1) that selects the variation.
-func (b *breaker) openTime(spread float64) time.Duration {
-	d := backoff.Exponential(b.config.OpenFor, b.config.MaxOpenFor, b.level)
-	return d - d/5 + time.Duration(spread*float64(2*(d/5)+1))
+// openTime returns the current backoff between OpenFor and MaxOpenFor, ± 20 %. jitter is in [0,1).
+func (b *breaker) openTime(jitter float64) time.Duration {
+	d := backoff.Exponential(b.config.OpenFor, b.config.MaxOpenFor, b.doublings)
+	return d - d/5 + time.Duration(jitter*float64(2*(d/5)+1))
 }
 
 // setState changes the state. The caller holds the lock, and calls notify afterwards.
 func (b *breaker) setState(to BreakerState) {
 	from := b.current()
-	b.phase.Store(uint32(from.next(to)))
+	b.generation.Store(uint32(from.next(to)))
 	b.pending = append(b.pending, transition{from.state(), to})
 }
 
 // notify passes the pending state changes to b.changed. Only one goroutine at a time does so.
 func (b *breaker) notify() {
-	for {
-		b.mu.Lock()
-		if b.notifying || len(b.pending) == 0 {
-			b.mu.Unlock()
-			return
-		}
+	b.mu.Lock()
+	for !b.notifying && len(b.pending) > 0 {
 		t := b.pending[0]
 		b.pending = b.pending[1:]
 		b.notifying = true
@@ -239,6 +234,6 @@ func (b *breaker) notify() {
 
 		b.mu.Lock()
 		b.notifying = false
-		b.mu.Unlock()
 	}
+	b.mu.Unlock()
 }

@@ -16,20 +16,17 @@ type breakerChange struct {
 	from, to BreakerState
 }
 
-// changes queues the breakers' changes for OnBreaker. A breaker may change on
-// any goroutine, with any locks held, so it must not call OnBreaker itself.
-type changes struct {
+// changeQueue holds breaker changes until Run passes them to OnBreaker. A breaker can change on any
+// goroutine and under any lock, so calling OnBreaker directly could deadlock.
+type changeQueue struct {
 	signal chan struct{} // has capacity 1, and signals that changes are waiting
 
 	mu    sync.Mutex
 	queue []breakerChange // guarded by mu; the oldest first
 }
 
-func newChanges() *changes { return &changes{signal: make(chan struct{}, 1)} }
-
-// add never blocks. If too many changes are waiting, those of the same member
-// are merged.
-func (q *changes) add(c breakerChange) {
+// add queues a change without blocking. If the queue is full, it merges the member's changes into one.
+func (q *changeQueue) add(c breakerChange) {
 	q.mu.Lock()
 	if len(q.queue) >= maxChanges {
 		first := true
@@ -48,7 +45,7 @@ func (q *changes) add(c breakerChange) {
 	}
 }
 
-func (q *changes) next() (c breakerChange, ok bool) {
+func (q *changeQueue) next() (c breakerChange, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.queue) == 0 {
@@ -60,8 +57,8 @@ func (q *changes) next() (c breakerChange, ok bool) {
 	return c, true
 }
 
-// Run calls Options.OnBreaker until ctx ends, and returns nil. Earlier changes
-// are reported first.
+// Run delivers breaker changes to Options.OnBreaker in order, including those from before the call. It
+// returns nil when ctx is done.
 func (p *Pool[T]) Run(ctx context.Context) error {
 	for {
 		for ctx.Err() == nil {
@@ -69,7 +66,7 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 			if !ok {
 				break
 			}
-			if e := find(p.current.Load().entries, c.member.id); e != nil && e.member == c.member && c.from != c.to {
+			if p.contains(c.member) && c.from != c.to {
 				p.options.OnBreaker(c.member.id, c.from, c.to)
 			}
 		}

@@ -20,11 +20,11 @@ func TestAMemberCanRecoverWhileItsUserHoldsALock(t *testing.T) {
 	} {
 		t.Run(back.name, func(t *testing.T) {
 			var users sync.Mutex
-			heard := make(chan BreakerState, 10)
+			recorded := make(chan BreakerState, 10)
 			p := NewPool[string](DefaultConfig(), Options{OnBreaker: func(_ string, _, to BreakerState) {
 				users.Lock()
 				defer users.Unlock()
-				heard <- to
+				recorded <- to
 			}})
 			p.Set(testMembers(Ready, Ready))
 			run(t, p)
@@ -43,7 +43,7 @@ func TestAMemberCanRecoverWhileItsUserHoldsALock(t *testing.T) {
 				t.Fatal("it waits for the lock that its caller holds")
 			}
 			equal(t, "breaker", status(t, p, "a").Breaker, BreakerClosed)
-			equal(t, "heard", []BreakerState{<-heard, <-heard}, []BreakerState{BreakerOpen, BreakerClosed})
+			equal(t, "heard", []BreakerState{<-recorded, <-recorded}, []BreakerState{BreakerOpen, BreakerClosed})
 		})
 	}
 }
@@ -74,7 +74,7 @@ func TestASlowHookDelaysNoRequest(t *testing.T) {
 		if most := maxChanges + 1; n > most { // one for each other member
 			t.Errorf("%d changes wait, want at most %d", n, most)
 		}
-		pass((maxChanges + 2) * time.Hour)
+		advance((maxChanges + 2) * time.Hour)
 		equal(t, "what was heard last", last, map[string]BreakerState{"a": BreakerClosed, "b": BreakerHalfOpen})
 	})
 }

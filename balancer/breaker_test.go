@@ -17,7 +17,7 @@ func play(t *testing.T, p *Pool[string], id, script string) {
 	t.Helper()
 	for word := range strings.FieldsSeq(script) {
 		if d, err := time.ParseDuration(word); err == nil {
-			pass(d)
+			advance(d)
 			continue
 		}
 		for _, c := range word {
@@ -77,7 +77,7 @@ func TestBreakerCountsAsGobreaker(t *testing.T) {
 			failures := random.Float64() * 0.6
 			for n := range 2000 {
 				if random.IntN(20) == 0 {
-					pass(time.Duration(random.IntN(20)) * 100 * time.Millisecond)
+					advance(time.Duration(random.IntN(20)) * 100 * time.Millisecond)
 				}
 				o, done := Success, error(nil)
 				if random.Float64() < failures {
@@ -112,16 +112,16 @@ type change struct {
 	At       time.Duration
 }
 
-// newHeardPool returns a pool and a func that returns its breakers' changes
+// newRecordingPool returns a pool and a func that returns its breakers' changes
 // since the last call, with the time since then.
-func newHeardPool(t *testing.T, classes ...Class) (p *Pool[string], take func() []change) {
+func newRecordingPool(t *testing.T, classes ...Class) (p *Pool[string], take func() []change) {
 	var mu sync.Mutex
-	var heard []change
+	var recorded []change
 	start := time.Now()
 	p = NewPool[string](DefaultConfig(), Options{OnBreaker: func(id string, from, to BreakerState) {
 		mu.Lock()
 		defer mu.Unlock()
-		heard = append(heard, change{id, from, to, time.Since(start)})
+		recorded = append(recorded, change{id, from, to, time.Since(start)})
 	}})
 	p.Set(testMembers(classes...))
 	run(t, p)
@@ -129,19 +129,19 @@ func newHeardPool(t *testing.T, classes ...Class) (p *Pool[string], take func() 
 		synctest.Wait()
 		mu.Lock()
 		defer mu.Unlock()
-		all := heard
-		heard, start = nil, time.Now()
+		all := recorded
+		recorded, start = nil, time.Now()
 		return all
 	}
 }
 
 // expectOpenTime waits for the half-open state and returns how long that took.
-func expectOpenTime(t *testing.T, p *Pool[string], heard func() []change, mean time.Duration) {
+func expectOpenTime(t *testing.T, p *Pool[string], recorded func() []change, mean time.Duration) {
 	t.Helper()
 	equal(t, "breaker", status(t, p, "a").Breaker, BreakerOpen)
-	heard()
-	pass(2 * mean)
-	changes := heard()
+	recorded()
+	advance(2 * mean)
+	changes := recorded()
 	if len(changes) != 1 || changes[0].To != BreakerHalfOpen {
 		t.Fatalf("changes %+v, want to half-open", changes)
 	}
@@ -152,29 +152,29 @@ func expectOpenTime(t *testing.T, p *Pool[string], heard func() []change, mean t
 
 func TestOpenTimeDoubles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		report(t, p, "a", times(5, Failure)...)
 		for _, mean := range []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, time.Minute, time.Minute} {
-			expectOpenTime(t, p, heard, mean)
+			expectOpenTime(t, p, recorded, mean)
 			p.HalfOpenResult("a", false)
 		}
-		expectOpenTime(t, p, heard, time.Minute)
+		expectOpenTime(t, p, recorded, time.Minute)
 		p.HalfOpenResult("a", true)
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerClosed)
 
 		// Open again before a healthy minute: as long as before.
-		pass(59 * time.Second)
+		advance(59 * time.Second)
 		report(t, p, "a", times(5, Failure)...)
-		expectOpenTime(t, p, heard, time.Minute)
+		expectOpenTime(t, p, recorded, time.Minute)
 		p.HalfOpenResult("a", true)
 
 		// After a healthy minute: as at first.
-		pass(60 * time.Second)
+		advance(60 * time.Second)
 		report(t, p, "a", times(5, Failure)...)
-		expectOpenTime(t, p, heard, 5*time.Second)
+		expectOpenTime(t, p, recorded, 5*time.Second)
 		p.HalfOpenResult("a", true)
 		report(t, p, "a", times(5, Failure)...)
-		expectOpenTime(t, p, heard, 10*time.Second)
+		expectOpenTime(t, p, recorded, 10*time.Second)
 	})
 }
 
@@ -192,7 +192,7 @@ func TestOpenTimeVaries(t *testing.T) {
 
 func TestOnlyAProbeDecidesHalfOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		p.HalfOpenResult("a", false)
 		p.HalfOpenResult("no such", false)
 		equal(t, "a failed probe of a closed one", status(t, p, "a").Breaker, BreakerClosed)
@@ -201,22 +201,22 @@ func TestOnlyAProbeDecidesHalfOpen(t *testing.T) {
 		equal(t, "a probe while it is open", status(t, p, "a").Breaker, BreakerOpen)
 		report(t, p, "a", times(50, Success)...)
 		equal(t, "requests while it is open", status(t, p, "a").Breaker, BreakerOpen)
-		expectOpenTime(t, p, heard, 5*time.Second)
+		expectOpenTime(t, p, recorded, 5*time.Second)
 
 		report(t, p, "a", times(50, Success)...)
 		equal(t, "successes while it is half-open", status(t, p, "a").Breaker, BreakerHalfOpen)
 		report(t, p, "a", times(50, Failure)...)
 		equal(t, "failures while it is half-open", status(t, p, "a").Breaker, BreakerHalfOpen)
-		pass(time.Hour)
+		advance(time.Hour)
 		equal(t, "an hour without a probe", status(t, p, "a").Breaker, BreakerHalfOpen)
 		p.HalfOpenResult("a", true)
 		equal(t, "a passed probe", status(t, p, "a").Breaker, BreakerClosed)
 	})
 }
 
-func TestOutcomesFromBeforeDoNotCount(t *testing.T) {
+func TestOutcomesOfAnEarlierGenerationAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		var old []Attempt[string]
 		for range 20 {
 			old = append(old, attemptAt(t, p, "a"))
@@ -225,7 +225,7 @@ func TestOutcomesFromBeforeDoNotCount(t *testing.T) {
 		for range 20 {
 			old = append(old, attemptAt(t, p, "a"))
 		}
-		expectOpenTime(t, p, heard, 5*time.Second)
+		expectOpenTime(t, p, recorded, 5*time.Second)
 		p.HalfOpenResult("a", true)
 		report(t, p, "a", times(4, Failure)...)
 		for _, a := range old {
@@ -240,13 +240,13 @@ func TestOutcomesFromBeforeDoNotCount(t *testing.T) {
 
 func TestOldSuccessesDoNotHideNewFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		var old []Attempt[string]
 		for range 100 {
 			old = append(old, attemptAt(t, p, "a"))
 		}
 		report(t, p, "a", times(5, Failure)...)
-		expectOpenTime(t, p, heard, 5*time.Second)
+		expectOpenTime(t, p, recorded, 5*time.Second)
 		p.HalfOpenResult("a", true)
 		for _, a := range old {
 			a.Report(Success)
@@ -265,7 +265,7 @@ func TestCountsStartAgainWhenItCloses(t *testing.T) {
 		p.Set(testMembers(Ready))
 		report(t, p, "a", times(1000, Success)...)
 		report(t, p, "a", times(5, Failure)...)
-		pass(2 * time.Second)
+		advance(2 * time.Second)
 		p.HalfOpenResult("a", true)
 		play(t, p, "a", strings.Repeat("FS", 10)+"F")
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerOpen)
@@ -274,10 +274,10 @@ func TestCountsStartAgainWhenItCloses(t *testing.T) {
 
 func TestHalfOpenRanksAsSuspect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Degraded, Down)
+		p, recorded := newRecordingPool(t, Ready, Degraded, Down)
 		report(t, p, "a", times(5, Failure)...)
 		equal(t, "open, and one DEGRADED", picked(t, p, Request{}), "b")
-		expectOpenTime(t, p, heard, 5*time.Second)
+		expectOpenTime(t, p, recorded, 5*time.Second)
 		equal(t, "half-open, and one DEGRADED", picked(t, p, Request{}), "a")
 		p.SetClass("c", Ready)
 		equal(t, "half-open, and one READY", picked(t, p, Request{}), "c")
@@ -293,7 +293,7 @@ func TestARecoveredMemberHasAClosedBreaker(t *testing.T) {
 			for _, set := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s to %s, Set %v", away, comeBack, set), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
-						p, heard := newHeardPool(t, Ready, Ready)
+						p, recorded := newRecordingPool(t, Ready, Ready)
 						enter := func(c Class) {
 							if set {
 								p.Set(testMembers(c, Ready))
@@ -303,12 +303,12 @@ func TestARecoveredMemberHasAClosedBreaker(t *testing.T) {
 						}
 						report(t, p, "a", times(5, Failure)...)
 						enter(away)
-						pass(time.Second)
+						advance(time.Second)
 						enter(comeBack)
 						equal(t, "breaker", status(t, p, "a").Breaker, BreakerClosed)
-						pass(time.Minute) // the open time is over, of no account
+						advance(time.Minute) // the open time expires, with no effect
 						var got []BreakerState
-						for _, c := range heard() {
+						for _, c := range recorded() {
 							got = append(got, c.To)
 						}
 						equal(t, "changes", got, []BreakerState{BreakerOpen, BreakerClosed})
@@ -318,7 +318,7 @@ func TestARecoveredMemberHasAClosedBreaker(t *testing.T) {
 						equal(t, "after four failures", status(t, p, "a").Breaker, BreakerClosed)
 						report(t, p, "a", Failure)
 						equal(t, "after five", status(t, p, "a").Breaker, BreakerOpen)
-						expectOpenTime(t, p, heard, 5*time.Second)
+						expectOpenTime(t, p, recorded, 5*time.Second)
 						enter(comeBack)
 						equal(t, "without having been away", status(t, p, "a").Breaker, BreakerHalfOpen)
 					})
@@ -331,11 +331,11 @@ func TestARecoveredMemberHasAClosedBreaker(t *testing.T) {
 // The probes of a server that is off for an hour fail many times.
 func TestOpenTimeDoesNotGrowWhileAMemberIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		report(t, p, "a", times(5, Failure)...)
 		p.SetClass("a", Down)
 		for range 100 {
-			pass(10 * time.Second)
+			advance(10 * time.Second)
 			p.HalfOpenResult("a", false)
 		}
 		equal(t, "breaker", status(t, p, "a").Breaker, BreakerHalfOpen)
@@ -343,18 +343,18 @@ func TestOpenTimeDoesNotGrowWhileAMemberIsDown(t *testing.T) {
 		equal(t, "breaker after a passed probe", status(t, p, "a").Breaker, BreakerClosed)
 		p.SetClass("a", Ready)
 		report(t, p, "a", times(5, Failure)...)
-		expectOpenTime(t, p, heard, 10*time.Second)
+		expectOpenTime(t, p, recorded, 10*time.Second)
 	})
 }
 
 func TestOnBreakerGetsEachChangeOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		report(t, p, "a", times(20, Failure)...)
-		pass(6 * time.Second)
+		advance(6 * time.Second)
 		p.HalfOpenResult("a", true)
 		var got []string
-		for _, c := range heard() {
+		for _, c := range recorded() {
 			got = append(got, fmt.Sprintf("%s %s→%s", c.ID, c.From, c.To))
 		}
 		equal(t, "changes", got, []string{"a closed→open", "a open→half-open", "a half-open→closed"})
@@ -375,29 +375,29 @@ func TestOnBreakerMayUseThePool(t *testing.T) {
 		p.Set(testMembers(Ready))
 		run(t, p)
 		report(t, p, "a", times(5, Failure)...)
-		pass(6 * time.Second)
+		advance(6 * time.Second)
 		// Half-open, it reports a passed probe; closed, five failures more.
 		equal(t, "states", states, []BreakerState{BreakerOpen, BreakerHalfOpen, BreakerClosed, BreakerOpen})
 	})
 }
 
-func TestARemovedMembersBreakerIsSilent(t *testing.T) {
+func TestARemovedMembersBreakerReportsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newHeardPool(t, Ready, Ready)
+		p, recorded := newRecordingPool(t, Ready, Ready)
 		var old []Attempt[string]
 		for range 5 {
 			old = append(old, attemptAt(t, p, "a"))
 		}
 		report(t, p, "b", times(5, Failure)...)
-		equal(t, "changes", len(heard()), 1)
+		equal(t, "changes", len(recorded()), 1)
 		p.Set(nil)
 		p.Set(testMembers(Ready, Ready))
 		for _, a := range old {
 			a.Report(Failure)
 			a.Done()
 		}
-		pass(time.Minute)
-		equal(t, "changes after they were removed", heard(), []change(nil))
+		advance(time.Minute)
+		equal(t, "changes after they were removed", recorded(), []change(nil))
 		equal(t, "breaker of the new one", status(t, p, "a").Breaker, BreakerClosed)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -58,7 +59,7 @@ func TestConcurrentUse(t *testing.T) {
 							if !ok {
 								break
 							}
-							if r.tried(a.ID()) {
+							if slices.Contains(r.Tried, a.ID()) {
 								t.Errorf("%s was tried", a.ID())
 							}
 							found.Add(1)
@@ -116,7 +117,6 @@ func TestTheHotPathTakesNoLockButThatOfTheBindings(t *testing.T) {
 		r := Request{Key: "k", Kind: QuorumRead}
 		roundTrip(p, r, Success) // binds the key
 		p.mu.Lock()
-		p.waitMu.Lock()
 		p.budget.mu.Lock()
 		for _, e := range p.current.Load().entries {
 			e.breaker.mu.Lock()

@@ -3,6 +3,7 @@ package balancer
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -95,10 +96,7 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("%s: %v: must be %s", field, value, want))
 		}
 	}
-	known := false
-	for _, p := range Policies() {
-		known = known || c.Policy == p
-	}
+	known := slices.Contains(Policies(), c.Policy)
 	check(known, "policy", fmt.Sprintf("%q", c.Policy), "sticky, least-request, round-robin or random")
 	check(c.SlowStart >= 0, "slowStart", c.SlowStart, "0 or more")
 	b := c.Breaker

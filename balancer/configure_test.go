@@ -27,7 +27,7 @@ func TestConfigureKeepsABreakersState(t *testing.T) {
 		equal(t, "after five failures of six", status(t, p, "b").Breaker, BreakerClosed)
 		play(t, p, "b", "F")
 		equal(t, "after six", status(t, p, "b").Breaker, BreakerOpen)
-		pass(7 * time.Second)
+		advance(7 * time.Second)
 		equal(t, "opened for 5 s, after 7", status(t, p, "a").Breaker, BreakerHalfOpen)
 		equal(t, "opened for 30 s, after 7", status(t, p, "b").Breaker, BreakerOpen)
 		configure(p, func(c *Config) { c.Breaker.Window = time.Minute })
@@ -66,12 +66,12 @@ func TestConfigureLeavesASlowStartAlone(t *testing.T) {
 		p := newTestPool(PolicySticky, Ready, Ready)
 		p.SetClass("a", Down)
 		p.SetClass("a", Ready)
-		pass(15 * time.Second)
+		advance(15 * time.Second)
 		configure(p, func(c *Config) { c.SlowStart = time.Second })
 		equal(t, "halfway", status(t, p, "a").Weight, 0.55)
 		p.SetClass("b", Down)
 		p.SetClass("b", Ready)
-		pass(time.Second)
+		advance(time.Second)
 		equal(t, "the new one is over", status(t, p, "b").Weight, 1.0)
 	})
 }
@@ -87,7 +87,7 @@ func TestConfigureChangesTheRetryBudget(t *testing.T) {
 	})
 }
 
-// The race detector judges.
+// This test relies on the race detector.
 func TestConfigureWhileRequestsGoOn(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	var work sync.WaitGroup

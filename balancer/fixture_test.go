@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// pass advances the time by d, and lets everything due in it happen.
-func pass(d time.Duration) {
+// advance moves the clock forward by d, and lets everything due in it happen.
+func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }

@@ -2,7 +2,7 @@ package balancer
 
 import "testing"
 
-func TestForceBeginsAnAttemptWhereNoneIsChosen(t *testing.T) {
+func TestForceUsesAnIneligibleUpstream(t *testing.T) {
 	p := NewPool[string](DefaultConfig(), Options{})
 	defer p.Set(nil)
 	p.Set([]Member[string]{{ID: "down", Value: "member", Class: Down}})

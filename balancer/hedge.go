@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// Hedge chooses a second upstream for a read that the last upstream in r.Tried has not answered in
-// time. It returns false if no other upstream of the same version is Ready and not paused. It also
-// returns false if the given share of all requests was already hedged, or if the retry budget is
-// exhausted, because a cluster that is slow as a whole must not get more load.
+// Hedge chooses a second upstream for a read that is slow at the last upstream in r.Tried. The second
+// upstream must be Ready, not paused, and of the same version. Hedge returns false if there is none,
+// if the fraction share of all requests has already been hedged, or if the retry budget is exhausted.
+// The limits keep hedging from overloading a cluster that is slow as a whole.
 func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	s := p.current.Load()
 	version := s.version
 	if n := len(r.Tried); n > 0 {
-		if late := find(s.entries, r.Tried[n-1]); late != nil {
-			version = cmp.Or(late.version, version)
+		if slow := find(s.entries, r.Tried[n-1]); slow != nil {
+			version = cmp.Or(slow.version, version)
 		}
 	}
 	i := slices.IndexFunc(s.groups, func(g group[T]) bool { return g.tier == tierReady && g.version == version })
@@ -30,10 +30,10 @@ func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
 	return p.lessLoaded(candidates, false, now).attempt(r.Kind), true
 }
 
-// Again begins another attempt at the upstream of an earlier one, whatever its class.
+// Again starts another attempt at the same upstream as a, regardless of its class.
 func (p *Pool[T]) Again(a Attempt[T], k Kind) Attempt[T] { return a.entry.attempt(k) }
 
-// attempt counts a request as in flight at an entry.
+// attempt starts an attempt at e, and counts it as in flight.
 func (e *entry[T]) attempt(k Kind) Attempt[T] {
 	a := Attempt[T]{entry: e, began: e.breaker.current(), stream: k.Stream()}
 	e.count(a.stream).Add(1)

@@ -11,7 +11,8 @@ type Member[T any] struct {
 	ID    string
 	Value T
 	Class Class
-	// Preferred members get the sticky policy's new bindings, while they are among the best.
+	// Preferred makes the sticky policy bind new clients to this member rather than to equally healthy
+	// ones.
 	Preferred bool
 }
 
@@ -25,19 +26,19 @@ type MemberStatus struct {
 	Weight   float64 // 1, or less during slow start
 }
 
-// member is the part of an upstream that outlives changes of the pool.
+// member holds an upstream's mutable state, which all snapshots of the pool share.
 type member struct {
 	id       string
 	breaker  *breaker
 	inFlight atomic.Int64
 	streams  atomic.Int64
 
-	pausedUntil atomic.Int64 // by the pool's clock; see [Pool.Pause]
-
-	pauseMu      sync.Mutex
-	clientPauses map[*Claim]time.Duration // when each ends; guarded by pauseMu; see [Pool.PauseFor]
+	pauseMu      sync.Mutex               // guards the deadlines below, which use the pool's clock
+	pausedUntil  time.Duration            // see [Pool.Pause]
+	clientPauses map[*Claim]time.Duration // see [Pool.PauseFor]
 }
 
+// count returns the in-flight counter for streams or for short requests.
 func (m *member) count(stream bool) *atomic.Int64 {
 	if stream {
 		return &m.streams
@@ -49,15 +50,15 @@ func (m *member) count(stream bool) *atomic.Int64 {
 // snapshot is published.
 type entry[T any] struct {
 	*member
-	tag       tag // stands for the member in bindings
-	preferred bool
-	value     T
-	class     Class
-	version   Version
-	draining  bool
-	wasDown   bool          // the member was Down, and has not been Ready since
-	slowUntil time.Duration // the end of slow start
-	slowFor   time.Duration // the total duration of slow start
+	tag             tag // identifies the member in sticky bindings
+	preferred       bool
+	value           T
+	class           Class
+	version         Version
+	draining        bool
+	wasDown         bool          // the member was Down, and has not been Ready since
+	slowStartEnd    time.Duration // the end of slow start
+	slowStartWindow time.Duration // the total duration of slow start
 }
 
 // The tiers, best first. A member with an open breaker is still used if there is no other, so the

@@ -9,20 +9,16 @@ import (
 // API server itself asks for at most 32 s.
 const maxPause = time.Minute
 
-// Pause notes that a member has answered with Retry-After. For that time, but at most for a
-// minute, the member is chosen for no hedge and for no request with [Request.Own]. Clients'
-// requests are not affected.
+// Pause records a Retry-After response from a member. For d, capped at one minute, the member gets no
+// hedges and no requests with [Request.Own]. Client requests are not affected.
 func (p *Pool[T]) Pause(id string, d time.Duration) {
 	e := find(p.current.Load().entries, id)
 	if e == nil {
 		return
 	}
-	until := int64(p.clock.now() + min(d, maxPause))
-	for {
-		if was := e.pausedUntil.Load(); was >= until || e.pausedUntil.CompareAndSwap(was, until) {
-			return
-		}
-	}
+	e.pauseMu.Lock()
+	defer e.pauseMu.Unlock()
+	e.pausedUntil = max(e.pausedUntil, p.clock.now()+min(d, maxPause))
 }
 
 // PauseFor is like [Pool.Pause], but affects only the requests of one client: those whose
@@ -56,8 +52,8 @@ func (p *Pool[T]) PausedFor(id string, c *Claim) bool {
 // AllPaused is [Pool.AllPausedFor] for requests without a claim.
 func (p *Pool[T]) AllPaused() bool { return p.AllPausedFor(nil) }
 
-// AllPausedFor reports whether there are members to choose from, and all of the best are paused for
-// a client.
+// AllPausedFor reports whether all of the best-ranked members are paused for a client. It returns
+// false if no member is eligible.
 func (p *Pool[T]) AllPausedFor(c *Claim) bool {
 	best := p.current.Load().best(nil, &Request{})
 	return len(best) > 0 && len(unpaused(nil, best, c, p.clock.now())) == 0
@@ -66,12 +62,10 @@ func (p *Pool[T]) AllPausedFor(c *Claim) bool {
 func (m *member) pausedFor(c *Claim, now time.Duration) bool {
 	m.pauseMu.Lock()
 	defer m.pauseMu.Unlock()
-	return m.paused(now) || now < m.clientPauses[c]
+	return now < m.pausedUntil || now < m.clientPauses[c]
 }
 
-func (m *member) paused(now time.Duration) bool { return int64(now) < m.pausedUntil.Load() }
-
-// unpaused appends to buf the entries that are not paused for c. buf may be the start of entries.
+// unpaused appends to buf the entries that are not paused for c. buf may be entries[:0].
 func unpaused[T any](buf, entries []*entry[T], c *Claim, now time.Duration) []*entry[T] {
 	for _, e := range entries {
 		if !e.pausedFor(c, now) {

@@ -23,21 +23,21 @@ func TestAPausedMemberGetsOnlyClientsRequests(t *testing.T) {
 		}
 
 		p.Pause(other, time.Hour)
-		pass(8*time.Second - 1)
+		advance(8*time.Second - 1)
 		equal(t, "all are paused", p.AllPaused(), true)
 		if a, ok := p.Pick(own); ok {
 			t.Errorf("kuberelay's own request goes to %s", a.ID())
 		}
 
-		pass(1)
+		advance(1)
 		equal(t, "kuberelay's own request after the pause", picked(t, p, own), bound)
 		equal(t, "the long pause lasts", p.Paused(other), true)
-		pass(maxPause)
+		advance(maxPause)
 		equal(t, "the long pause lasts after a minute", p.Paused(other), false)
 	})
 }
 
-func TestNoMemberIsNoPause(t *testing.T) {
+func TestAnEmptyPoolIsNotPaused(t *testing.T) {
 	p := newTestPool(PolicySticky, Down)
 	p.Pause("unknown", time.Second)
 	equal(t, "paused", p.Paused("unknown") || p.AllPaused(), false)
@@ -60,11 +60,11 @@ func TestAPauseForOneClientLeavesTheOthersAlone(t *testing.T) {
 			p.PauseFor(id, &batch, time.Hour)
 			p.PauseFor(id, &batch, time.Second)
 		}
-		pass(maxPause - 1)
+		advance(maxPause - 1)
 		expect("the throttled client", &batch, true)
 		expect("another client", &alice, false)
 		expect("a lookup", nil, false)
-		pass(1)
+		advance(1)
 		expect("the throttled client after a minute", &batch, false)
 		p.Pause("a", time.Second)
 		p.Pause("b", time.Second)

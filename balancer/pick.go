@@ -1,12 +1,15 @@
 package balancer
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Attempt is one request's use of one upstream. Report and Done are each
 // called exactly once, in either order.
 type Attempt[T any] struct {
 	entry  *entry[T]
-	began  phase // the breaker's phase when the attempt began
+	began  generation // the breaker's generation when the attempt began
 	stream bool
 }
 
@@ -54,7 +57,7 @@ func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	return Attempt[T]{}, false
 }
 
-// Force begins an attempt at an upstream whatever its class, for a request that has no better one.
+// Force starts an attempt at an upstream regardless of its class, as a fallback when Pick finds none.
 // If the upstream is not a member, the attempt is not counted in [Pool.Status].
 func (p *Pool[T]) Force(id string, value T, k Kind) Attempt[T] {
 	e := find(p.current.Load().entries, id)
@@ -64,9 +67,9 @@ func (p *Pool[T]) Force(id string, value T, k Kind) Attempt[T] {
 	return e.attempt(k)
 }
 
-// candidates returns the entries among which the policy chooses. It may use buf for the result. If
-// the best members are paused, one of kuberelay's own requests gets no candidates: it has to wait,
-// rather than go to a worse member.
+// candidates returns the entries that the policy may choose from. It may use buf for the result. If
+// the best members are all paused, a request with [Request.Own] gets no candidates, so that it waits
+// instead of using a less healthy member.
 func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration) []*entry[T] {
 	best := s.best(buf, r)
 	if r.Own {
@@ -75,9 +78,9 @@ func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration)
 	return best
 }
 
-// best returns the best entries that the request has not been sent to yet. It may use buf for the
-// result. While a member of the pool's version is Ready, no member of an older version is returned,
-// because a second attempt at the same member is better.
+// best returns the best-ranked entries that the request has not tried. It may use buf for the result.
+// While a member of the pool's version is Ready, it skips older versions: retrying the same member is
+// safer than using an older API.
 func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
 	for i := range s.groups {
 		g := &s.groups[i]
@@ -104,7 +107,7 @@ func (p *Pool[T]) DrainedSince(a Attempt[T]) bool {
 // untried appends to buf the entries that the request has not been sent to yet.
 func untried[T any](buf, entries []*entry[T], r *Request) []*entry[T] {
 	for _, e := range entries {
-		if !r.tried(e.id) {
+		if !slices.Contains(r.Tried, e.id) {
 			buf = append(buf, e)
 		}
 	}

@@ -6,57 +6,57 @@ import (
 	"time"
 )
 
-// sticky returns the upstream that the request's key is bound to. If that upstream is not among the
-// candidates, sticky chooses another and binds the key to it. One of kuberelay's own requests does
-// not change an existing binding. If the bindings have no room for an identity, its member is
-// chosen by hash.
+// sticky returns the upstream that the request's key is bound to. If that is not a candidate, it
+// chooses another and rebinds the key, except for a request with [Request.Own]. If the table of
+// bindings is full, it falls back to hashing.
 func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	identity := p.bindings.hash(r.Key)
-	was := p.bindings.get(identity, now)
-	if bound := findByTag(c, was); bound != nil {
+	previous := p.bindings.get(identity, now)
+	if bound := findByTag(c, previous); bound != nil {
 		return bound
 	}
 	// Compare short requests, because the number of streams only shows how long a server has been
 	// up.
 	chosen := p.lessLoaded(preferred(c), false, now)
-	if r.Own && (was != 0 || len(r.Tried) > 0) {
+	if r.Own && (previous != 0 || len(r.Tried) > 0) {
 		return chosen
 	}
-	is := p.bindings.bind(identity, was, chosen.tag, now)
-	if is == 0 {
+	current := p.bindings.bind(identity, previous, chosen.tag, now)
+	if current == 0 {
 		return chooseByHash(c, identity)
 	}
-	return cmp.Or(findByTag(c, is), chosen) // another request may have bound the key first
+	return cmp.Or(findByTag(c, current), chosen) // another request may have bound the key first
 }
 
 // preferred returns the preferred candidates, or all if there are none.
-func preferred[T any](c []*entry[T]) (some []*entry[T]) {
+func preferred[T any](c []*entry[T]) (matches []*entry[T]) {
 	for _, e := range c {
 		if e.preferred {
-			some = append(some, e)
+			matches = append(matches, e)
 		}
 	}
-	if some == nil {
+	if matches == nil {
 		return c
 	}
-	return some
+	return matches
 }
 
-// ReturnToPreferred ends the bindings to all but the preferred members, if there are any.
+// ReturnToPreferred drops the sticky bindings to members that are not preferred. It does nothing if no
+// member is preferred.
 func (p *Pool[T]) ReturnToPreferred() {
 	all := p.current.Load().entries
-	stay := preferred(all)
+	keep := preferred(all)
 	for _, e := range all {
-		if !slices.Contains(stay, e) {
-			p.change(e.id, func(e *entry[T], _ []*entry[T]) { e.tag = max(e.tag+1, 1) })
+		if !slices.Contains(keep, e) {
+			// A new tag invalidates all bindings to the member.
+			p.updateEntry(e.id, func(e *entry[T], _ []*entry[T]) { e.tag = max(e.tag+1, 1) })
 		}
 	}
 }
 
-// chooseByHash returns the entry for an identity that cannot be remembered. It always returns the same
-// entry for the same candidates, and if a candidate disappears, only that candidate's identities
-// move (highest random weight hashing, after Thaler and Ravishankar, 1998). The result must not
-// depend on anything else, such as the load, or the identity's next request would go elsewhere.
+// chooseByHash chooses by rendezvous hashing (Thaler and Ravishankar, 1998), for an identity that does
+// not fit in the table of bindings. Removing a candidate moves only that candidate's identities. Load
+// is ignored, so that the choice is the same for every request.
 func chooseByHash[T any](c []*entry[T], identity uint64) *entry[T] {
 	best, highest := c[0], uint64(0)
 	for _, e := range c {
@@ -111,13 +111,13 @@ func (e *entry[T]) load(streams bool, now time.Duration) float64 {
 	return float64(e.count(streams).Load()+1) / e.weight(now)
 }
 
-// draw takes a candidate at random or in turn. A candidate in slow start is accepted with a
-// probability equal to its weight. Otherwise another candidate is drawn.
-func (p *Pool[T]) draw(c []*entry[T], inTurn bool, now time.Duration) *entry[T] {
+// draw chooses a candidate at random or by round robin. A candidate in slow start is accepted with a
+// probability equal to its weight; otherwise another is drawn.
+func (p *Pool[T]) draw(c []*entry[T], roundRobin bool, now time.Duration) *entry[T] {
 	var e *entry[T]
 	for range 4 * len(c) { // the loop is bounded, because all candidates may be in slow start
-		if inTurn {
-			e = c[(p.turn.Add(1)-1)%uint64(len(c))]
+		if roundRobin {
+			e = c[(p.nextIndex.Add(1)-1)%uint64(len(c))]
 		} else {
 			e = c[p.randomIndex(len(c))]
 		}

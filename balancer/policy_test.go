@@ -27,7 +27,7 @@ func TestRoundRobinTakesTurns(t *testing.T) {
 	equal(t, "round robin", spread(t, p, 300), map[string]int{"a": 100, "b": 100, "c": 100})
 }
 
-func TestLeastRequestLevels(t *testing.T) {
+func TestLeastRequestEvensOutLoad(t *testing.T) {
 	p := newTestPool(PolicyLeastRequest, Ready, Ready, Ready)
 	hold(t, p, 100, Request{Kind: Write, Tried: []string{"b", "c"}})
 	hold(t, p, 100, Request{Kind: Watch, Tried: []string{"a", "b"}})
@@ -48,9 +48,9 @@ func TestSlowStartShares(t *testing.T) {
 				p.SetClass("a", Down)
 				p.SetClass("a", Ready)
 				near(t, "at first", spread(t, p, 20_000), map[string]float64{"a": 0.1 / 2.1, "b": 1 / 2.1, "c": 1 / 2.1}, 0.025)
-				pass(15 * time.Second)
+				advance(15 * time.Second)
 				near(t, "after 15s", spread(t, p, 20_000), map[string]float64{"a": 0.55 / 2.55, "b": 1 / 2.55, "c": 1 / 2.55}, 0.025)
-				pass(15 * time.Second)
+				advance(15 * time.Second)
 				near(t, "after 30s", spread(t, p, 20_000), map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.025)
 			})
 		})

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Options are what a pool has besides its configuration.
+// Options holds a pool's callbacks. All fields are optional.
 type Options struct {
 	// OnBreaker is called for every change of a member's breaker, one call at a time and in order,
 	// from the goroutine of [Pool.Run]. So it may block and take any lock, and the pool's methods
@@ -26,33 +26,32 @@ type Options struct {
 // maxWaiters bounds how many requests [Pool.Wait] holds.
 const maxWaiters = 1000
 
-// Pool is one cluster's upstreams. T is the caller's value for an upstream. All
-// methods are safe for concurrent use.
+// Pool balances requests across one cluster's upstreams. T is the type of the value that the caller
+// attaches to each upstream. All methods are safe for concurrent use.
 type Pool[T any] struct {
 	config  atomic.Pointer[Config]
 	options Options
 	clock   clock
 	current atomic.Pointer[snapshot[T]]
 
-	bindings bindings
-	budget   budget
-	turn     atomic.Uint64 // the counter for round robin
-	changes  *changes
+	bindings  bindings
+	budget    budget
+	nextIndex atomic.Uint64 // the counter for round robin
+	changes   changeQueue
 
 	mu      sync.Mutex // serialises changes of the snapshot
 	version Version    // see [Pool.Version]; guarded by mu
 
-	waiters  atomic.Int64
-	waitMu   sync.Mutex
-	improved chan struct{} // closed when a member may have become eligible
+	waiters atomic.Int64 // calls of Wait in progress
 }
 
-// snapshot is the pool at one time; it is never changed.
+// snapshot is an immutable view of the pool's members, which requests read without a lock.
 type snapshot[T any] struct {
 	entries  []*entry[T]
 	groups   []group[T] // sorted with the best group first
 	version  Version
 	eligible int
+	replaced chan struct{} // closed when the next snapshot is published
 }
 
 // NewPool returns a pool without members. The configuration must be valid. OnBreaker is called only
@@ -65,12 +64,11 @@ func NewPool[T any](c Config, o Options) *Pool[T] {
 		options:  o,
 		clock:    clock{start: time.Now()},
 		budget:   newBudget(c.Retry.Budget),
-		improved: make(chan struct{}),
-		changes:  newChanges(),
+		changes:  changeQueue{signal: make(chan struct{}, 1)},
 		bindings: newBindings(),
 	}
 	p.config.Store(&c)
-	p.current.Store(&snapshot[T]{})
+	p.current.Store(&snapshot[T]{replaced: make(chan struct{})})
 	return p
 }
 
@@ -85,14 +83,13 @@ func (p *Pool[T]) randomIndex(n int) int { return int(p.options.Random() * float
 // Config returns the current configuration.
 func (p *Pool[T]) Config() Config { return *p.config.Load() }
 
-// Configure applies another valid configuration. Members keep the same state as in
-// [Pool.Set]: an open breaker stays open and a slow start continues, each for its
-// original duration. If its window changes, a breaker starts counting from zero.
+// Configure replaces the configuration, which must be valid. Open breakers and slow starts keep their
+// original durations. A breaker resets its counts only if its window changes.
 func (p *Pool[T]) Configure(c Config) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.config.Store(&c)
-	p.budget.allow(c.Retry.Budget)
+	p.budget.setShare(c.Retry.Budget)
 	for _, e := range p.current.Load().entries {
 		e.breaker.configure(c.Breaker)
 	}
@@ -103,12 +100,12 @@ func (p *Pool[T]) Configure(c Config) {
 // drain, and changes its class as with SetClass.
 func (p *Pool[T]) Set(members []Member[T]) {
 	for _, m := range p.set(members) {
-		m.breaker.renew()
+		m.breaker.reset()
 	}
 }
 
 // set implements Set, and returns the members that have recovered.
-func (p *Pool[T]) set(members []Member[T]) (back []*member) {
+func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := p.current.Load().entries
@@ -129,79 +126,80 @@ func (p *Pool[T]) set(members []Member[T]) (back []*member) {
 		classes = append(classes, m.Class)
 	}
 	for i, e := range entries {
-		if e.enter(classes[i], otherReady(entries, e), p.clock.now(), p.config.Load().SlowStart) {
-			back = append(back, e.member)
+		if e.setClass(classes[i], otherReady(entries, e), p.clock.now(), p.config.Load().SlowStart) {
+			recovered = append(recovered, e.member)
 		}
 	}
 	if !slices.ContainsFunc(entries, func(e *entry[T]) bool { return e.version != Version{} }) {
 		p.version = Version{} // the new members may belong to another cluster
 	}
 	p.publish(entries)
-	return back
+	return recovered
 }
 
 func (p *Pool[T]) newMember(id string) *member {
 	m := &member{id: id}
 	m.breaker = newBreaker(p.config.Load().Breaker, p.clock, p.options.Random, func(from, to BreakerState) {
-		if p.rank(m) && p.options.OnBreaker != nil {
+		if p.rerank(m) && p.options.OnBreaker != nil {
 			p.changes.add(breakerChange{m, from, to})
 		}
 	})
 	return m
 }
 
-// rank publishes a snapshot with the members ranked again, after m's breaker
-// has changed. It reports false if m is no longer a member.
-func (p *Pool[T]) rank(m *member) bool {
+// rerank publishes a new ranking after m's breaker has changed state. It returns false if m has been
+// removed from the pool.
+func (p *Pool[T]) rerank(m *member) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	entries := p.current.Load().entries
-	if e := find(entries, m.id); e == nil || e.member != m {
+	if !p.contains(m) {
 		return false
 	}
-	p.publish(entries)
+	p.publish(p.current.Load().entries)
 	return true
+}
+
+// contains reports whether m is still in the pool. A new member with the same ID does not count.
+func (p *Pool[T]) contains(m *member) bool {
+	return slices.ContainsFunc(p.current.Load().entries, func(e *entry[T]) bool { return e.member == m })
 }
 
 // SetClass moves a member to a class. Slow start begins with a change from
 // Down to Ready, if another member is Ready to carry the load meanwhile. A
 // member that was Down or Misconfigured comes back with a closed breaker.
 func (p *Pool[T]) SetClass(id string, class Class) {
-	var back *member
-	p.change(id, func(e *entry[T], all []*entry[T]) {
-		if e.enter(class, otherReady(all, e), p.clock.now(), p.config.Load().SlowStart) {
-			back = e.member
+	var recovered *member
+	p.updateEntry(id, func(e *entry[T], all []*entry[T]) {
+		if e.setClass(class, otherReady(all, e), p.clock.now(), p.config.Load().SlowStart) {
+			recovered = e.member
 		}
 	})
-	if back != nil {
-		back.breaker.renew()
+	if recovered != nil {
+		recovered.breaker.reset()
 	}
 }
 
 // otherReady reports whether any member other than e is in the best tier.
 func otherReady[T any](entries []*entry[T], e *entry[T]) bool {
-	for _, other := range entries {
-		if rank, ok := other.tier(); ok && rank == tierReady && other.member != e.member {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(entries, func(other *entry[T]) bool {
+		rank, ok := other.tier()
+		return ok && rank == tierReady && other.member != e.member
+	})
 }
 
 // Drain starts or ends the drain of a member. A drained member gets no new requests as long as
 // there is another member. Requests in flight continue.
 func (p *Pool[T]) Drain(id string, on bool) {
-	p.change(id, func(e *entry[T], _ []*entry[T]) { e.draining = on })
+	p.updateEntry(id, func(e *entry[T], _ []*entry[T]) { e.draining = on })
 }
 
-// change publishes a snapshot in which one entry is changed.
-func (p *Pool[T]) change(id string, edit func(e *entry[T], all []*entry[T])) {
+// updateEntry publishes a snapshot with an edited copy of one entry.
+func (p *Pool[T]) updateEntry(id string, edit func(e *entry[T], all []*entry[T])) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.current.Load().entries
-	entries := make([]*entry[T], len(old))
+	entries := slices.Clone(old)
 	for i, e := range old {
-		entries[i] = e
 		if e.id == id {
 			edited := *e
 			edit(&edited, old)
@@ -214,15 +212,14 @@ func (p *Pool[T]) change(id string, edit func(e *entry[T], all []*entry[T])) {
 // publish ranks the entries and wakes waiting requests. The caller holds the
 // lock.
 func (p *Pool[T]) publish(entries []*entry[T]) {
-	s := &snapshot[T]{entries: entries, groups: groupsOf(entries, p.version), version: p.version}
+	s := &snapshot[T]{
+		entries: entries, groups: groupsOf(entries, p.version), version: p.version,
+		replaced: make(chan struct{}),
+	}
 	for _, g := range s.groups {
 		s.eligible += len(g.entries)
 	}
-	p.current.Store(s)
-	p.waitMu.Lock()
-	close(p.improved)
-	p.improved = make(chan struct{})
-	p.waitMu.Unlock()
+	close(p.current.Swap(s).replaced)
 }
 
 // HalfOpenResult applies the result of a member's health probe. Only probes close or reopen a
@@ -265,12 +262,12 @@ func (p *Pool[T]) Status() []MemberStatus {
 }
 
 // Retry takes one retry from the budget, and returns false if the budget is exhausted. c is the
-// client's claim, or nil. An exempt retry is one of a request that no upstream has processed. It
-// adds no load, and so costs nothing.
+// client's claim, or nil. Set exempt if no upstream has processed the request: such a retry adds no
+// load, and is always allowed.
 func (p *Pool[T]) Retry(exempt bool, c *Claim) bool { return exempt || p.budget.take(p.clock.now(), c) }
 
-// stillWaiting is the time between two calls of Options.StillWaiting.
-const stillWaiting = 250 * time.Millisecond
+// stillWaitingInterval is the time between two calls of Options.StillWaiting.
+const stillWaitingInterval = 250 * time.Millisecond
 
 // Wait returns true as soon as a member is eligible, and false if ctx ends
 // first or if 1000 requests are already waiting.
@@ -278,22 +275,19 @@ func (p *Pool[T]) Wait(ctx context.Context) bool {
 	if p.Eligible() > 0 {
 		return ctx.Err() == nil
 	}
+	defer p.waiters.Add(-1)
 	if p.waiters.Add(1) > maxWaiters {
-		p.waiters.Add(-1)
 		return false
 	}
-	defer p.waiters.Add(-1)
-	tick := time.NewTicker(stillWaiting)
+	tick := time.NewTicker(stillWaitingInterval)
 	defer tick.Stop()
 	for {
-		p.waitMu.Lock()
-		improved := p.improved
-		p.waitMu.Unlock()
-		if p.Eligible() > 0 {
+		s := p.current.Load()
+		if s.eligible > 0 {
 			return ctx.Err() == nil
 		}
 		select {
-		case <-improved:
+		case <-s.replaced:
 		case <-tick.C:
 			if p.options.StillWaiting != nil {
 				p.options.StillWaiting()

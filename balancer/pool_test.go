@@ -99,7 +99,7 @@ func TestPickMemberTakesOnlyOneOfTheBest(t *testing.T) {
 	}
 }
 
-func TestSetKeepsWhatStays(t *testing.T) {
+func TestSetKeepsTheStateOfExistingMembers(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	watch := mustPick(t, p, Request{Key: "k", Kind: Watch, Tried: []string{"b", "c"}})
 	read := mustPick(t, p, Request{Key: "k", Kind: CachedRead, Tried: []string{"b", "c"}})
@@ -215,14 +215,14 @@ func TestSlowStartGrowsEvenly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestPool(PolicyRandom, Ready, Ready)
 		p.SetClass("a", Down)
-		pass(time.Minute)
+		advance(time.Minute)
 		p.SetClass("a", Ready)
 		for _, want := range []float64{0.1, 0.4, 0.7, 1, 1} {
 			got := status(t, p, "a").Weight
 			if got < want-0.001 || got > want+0.001 {
 				t.Errorf("weight %.3f, want %.1f", got, want)
 			}
-			pass(10 * time.Second)
+			advance(10 * time.Second)
 		}
 	})
 }

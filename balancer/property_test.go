@@ -11,7 +11,7 @@ import (
 
 // A random walk over everything that can happen to a pool, one step at a time.
 // What must hold after each step is computed from Status, not from the tiers.
-func TestPoolKeepsItsPromises(t *testing.T) {
+func TestPoolInvariants(t *testing.T) {
 	for seed := range uint64(15) {
 		for _, policy := range Policies() {
 			t.Run(fmt.Sprint(policy, seed), func(t *testing.T) {
@@ -60,7 +60,7 @@ func (w *walk) step() {
 	case n < 97:
 		w.pool.HalfOpenResult(w.id(), w.IntN(2) == 0)
 	default:
-		pass(time.Duration(w.IntN(5000)) * time.Millisecond)
+		advance(time.Duration(w.IntN(5000)) * time.Millisecond)
 	}
 	w.counts()
 }

@@ -1,7 +1,5 @@
 package balancer
 
-import "slices"
-
 // Class ranks a member. Lower classes are better.
 type Class uint8
 
@@ -48,7 +46,7 @@ func (k Kind) Stream() bool { return k == Watch || k == Upgrade }
 // Outcome is what an attempt reports to the circuit breaker.
 type Outcome uint8
 
-// The outcomes. Neutral says nothing about the upstream.
+// The outcomes. The breaker ignores Neutral.
 const (
 	Success Outcome = iota
 	Failure
@@ -64,18 +62,14 @@ type Request struct {
 	// the first attempt. The pool does not modify it. Under the sticky policy, a client whose
 	// member is in Tried moves to another member, unless Own is set.
 	Tried []string
-	// Held is true if the request has waited for a member, and may try all members again. Such a
-	// request was already counted for the budgets.
+	// Held is true if the request starts over after waiting for a member. It is not counted towards
+	// the retry budget a second time.
 	Held bool
-	// Own is true if kuberelay sends the request on its own, for example as a lookup or to resume a
-	// stream. Such a request goes to no paused member (see [Pool.Pause]), and moves no client to
-	// another member.
+	// Own is true if the request originates in kuberelay, as for discovery or to resume a stream. Such
+	// a request avoids paused members (see [Pool.Pause]), and never changes a sticky binding that
+	// exists.
 	Own bool
 	// Claim is the client's share of the retry budget, or nil. It also identifies the client to
 	// [Pool.PauseFor].
 	Claim *Claim
-}
-
-func (r *Request) tried(id string) bool {
-	return slices.Contains(r.Tried, id)
 }

@@ -22,7 +22,7 @@ type Claim struct {
 	requests, retries [budgetSeconds]bucket
 
 	uncredited atomic.Int64 // requests that have not been credited to hedges yet
-	hedges     float64      // what the client has earned and not used; guarded by the budget's mutex
+	hedges     float64      // the client's hedge tokens; guarded by the budget's mutex
 }
 
 // budget bounds retries to a share of the requests of the last ten seconds.
@@ -32,7 +32,7 @@ type budget struct {
 
 	mu      sync.Mutex // serialises the calls of take and hedge
 	retries window     // includes hedges
-	hedges  float64    // how many hedges may be sent; guarded by mu
+	hedges  float64    // available hedge tokens; guarded by mu
 	share   float64    // guarded by mu
 }
 
@@ -40,8 +40,8 @@ func newBudget(share float64) budget {
 	return budget{share: share, requests: newWindow(budgetWindow), retries: newWindow(budgetWindow)}
 }
 
-// allow sets the share of requests that may be retried.
-func (b *budget) allow(share float64) {
+// setShare sets the fraction of requests that may be retried.
+func (b *budget) setShare(share float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.share = share
@@ -66,8 +66,9 @@ func (b *budget) take(now time.Duration, c *Claim) bool {
 
 // takeLocked is take for a caller that holds the lock.
 func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
-	const always = budgetFloor * budgetSeconds
-	if !b.hasRetryLeft(b.requests, b.retries, always, now) || c != nil && !b.hasRetryLeft(c.requests[:], c.retries[:], always/2, now) {
+	const minRetries = budgetFloor * budgetSeconds
+	if !b.hasRetryLeft(b.requests, b.retries, minRetries, now) ||
+		c != nil && !b.hasRetryLeft(c.requests[:], c.retries[:], minRetries/2, now) {
 		return false
 	}
 	b.retries.add(now)
@@ -77,23 +78,25 @@ func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
 	return true
 }
 
-// savedHedges is how many hedges can be saved up, however little traffic there is.
-const savedHedges = 10
+// minHedgeBurst is the minimum capacity of the token bucket for hedges.
+const minHedgeBurst = 10
 
-// reservedHedges is how many of the saved hedges are kept for clients that have earned one. A client
-// whose reads are all late can therefore not use up the hedges of the others.
-const reservedHedges = savedHedges / 2
+// reservedHedges is the number of pool tokens reserved for clients that have tokens of their own, so
+// that one client with many slow reads cannot starve the others.
+const reservedHedges = minHedgeBurst / 2
 
-// hedge is like take, but for a hedge. Each request earns the fraction share of a hedge, so hedges
-// never exceed that share of all requests, rounded up. Unused hedges are saved up to the amount
-// that the last ten seconds have earned, or up to savedHedges if that is more.
+// hedge is like take, but also needs a token from a token bucket. Each request adds share tokens, so
+// hedges never exceed that fraction of all requests, rounded up. The bucket holds the tokens of the
+// last ten seconds, or minHedgeBurst if that is more.
 func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.hedges = min(b.hedges+share*float64(b.uncredited.Swap(0)), max(savedHedges, share*float64(b.requests.sum(now))))
+	burst := max(minHedgeBurst, share*float64(b.requests.sum(now)))
+	b.hedges = min(b.hedges+share*float64(b.uncredited.Swap(0)), burst)
 	const rounding = 1e-9
 	if c != nil {
-		c.hedges = min(c.hedges+share*float64(c.uncredited.Swap(0)), max(reservedHedges, share*float64(window(c.requests[:]).sum(now))))
+		clientBurst := max(reservedHedges, share*float64(window(c.requests[:]).sum(now)))
+		c.hedges = min(c.hedges+share*float64(c.uncredited.Swap(0)), clientBurst)
 	}
 	reserved := c != nil && c.hedges < rounding && b.hedges <= reservedHedges
 	if reserved || b.hedges < rounding || !b.takeLocked(now, c) {
@@ -108,6 +111,6 @@ func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 
 // hasRetryLeft reports whether the given number of requests allows one more retry. The caller holds the
 // lock.
-func (b *budget) hasRetryLeft(requests, retries window, always float64, now time.Duration) bool {
-	return float64(retries.sum(now)) < b.share*float64(requests.sum(now))+always
+func (b *budget) hasRetryLeft(requests, retries window, minRetries float64, now time.Duration) bool {
+	return float64(retries.sum(now)) < b.share*float64(requests.sum(now))+minRetries
 }

@@ -44,9 +44,9 @@ func TestBudget(t *testing.T) {
 				equal(t, "one more", p.Retry(false, nil), false)
 				equal(t, "one that is exempt", p.Retry(true, nil), true)
 
-				pass(9 * time.Second)
+				advance(9 * time.Second)
 				equal(t, "nine seconds later", retries(p), 0)
-				pass(time.Second)
+				advance(time.Second)
 				equal(t, "ten seconds later", retries(p), 30)
 			})
 		})
@@ -75,7 +75,7 @@ func TestOneClientCannotUseUpTheRetryBudget(t *testing.T) {
 		equal(t, "retries of the failing one", taken(&failing), 20+15)
 		equal(t, "those that are exempt", p.Retry(true, &failing), true)
 		equal(t, "retries of the other", taken(&other), 200+15)
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		equal(t, "ten seconds later", taken(&failing), 15)
 		equal(t, "for the others then", taken(nil), 15)
 	})
@@ -91,7 +91,7 @@ func TestExemptRetriesCostNothing(t *testing.T) {
 	equal(t, "retries left", retries(p), 30)
 }
 
-func TestBudgetIsExactForMany(t *testing.T) {
+func TestBudgetIsExactUnderConcurrency(t *testing.T) {
 	b := newBudget(0.2)
 	for range 50_000 {
 		b.requests.add(0)
@@ -139,7 +139,7 @@ func TestWindow(t *testing.T) {
 }
 
 // Goroutines that enter a new second together lose no event.
-func TestWindowIsExactForMany(t *testing.T) {
+func TestWindowIsExactUnderConcurrency(t *testing.T) {
 	w := newWindow(10 * time.Second)
 	for n := range 100 {
 		now := time.Duration(n) * time.Second
@@ -156,8 +156,8 @@ func TestWindowIsExactForMany(t *testing.T) {
 	}
 }
 
-// TestHedgesAreFew asks for a second upstream for every request.
-func TestHedgesAreFew(t *testing.T) {
+// TestHedgesAreLimited asks for a second upstream for every request.
+func TestHedgesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, test := range map[string]struct {
 			requests, want int
@@ -194,9 +194,9 @@ func TestHedgesAreFew(t *testing.T) {
 	})
 }
 
-// TestHedgesThatComeAtOnceKeepToTheirShare has many reads be late at the same time, as
+// TestSimultaneousHedgesStayWithinTheBudget has many reads be late at the same time, as
 // those do that wait for a server that hangs.
-func TestHedgesThatComeAtOnceKeepToTheirShare(t *testing.T) {
+func TestSimultaneousHedgesStayWithinTheBudget(t *testing.T) {
 	for range 200 {
 		b := newBudget(1)
 		const earned = 10
@@ -222,7 +222,7 @@ func TestHedgesThatComeAtOnceKeepToTheirShare(t *testing.T) {
 	}
 }
 
-func TestFewHedgesAreSavedUp(t *testing.T) {
+func TestHedgeBurstIsLimited(t *testing.T) {
 	b := newBudget(1)
 	for range 10_000 {
 		b.count(0, nil)
@@ -231,7 +231,7 @@ func TestFewHedgesAreSavedUp(t *testing.T) {
 	for b.hedge(time.Hour, 0.05, nil) {
 		hedged++
 	}
-	equal(t, "hedges an hour after the traffic", hedged, savedHedges)
+	equal(t, "hedges an hour after the traffic", hedged, minHedgeBurst)
 }
 
 func TestOneClientCannotUseUpTheHedges(t *testing.T) {
@@ -246,6 +246,6 @@ func TestOneClientCannotUseUpTheHedges(t *testing.T) {
 		}
 		return n
 	}
-	equal(t, "hedges of a client that has earned none", hedges(&slow), savedHedges-reservedHedges)
+	equal(t, "hedges of a client that has earned none", hedges(&slow), minHedgeBurst-reservedHedges)
 	equal(t, "hedges of the other client", hedges(&other), reservedHedges)
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// TestNobodyMovesWhileNothingChanges checks the guarantee of sticky with as
+// TestBindingsAreStableInAStablePool checks the guarantee of sticky with as
 // many identities as a large site has: each stays on its member, and if a
 // member goes away, only its own identities move.
-func TestNobodyMovesWhileNothingChanges(t *testing.T) {
+func TestBindingsAreStableInAStablePool(t *testing.T) {
 	for _, n := range []int{20_000, 200_000} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestNobodyMovesWhileNothingChanges(t *testing.T) {
 					return own, others
 				}
 				for round := range 3 {
-					pass(bindingIdle)
+					advance(bindingIdle)
 					if _, others := moved(""); others != 0 {
 						t.Fatalf("round %d: %d identities moved", round, others)
 					}
@@ -69,10 +69,10 @@ func TestNobodyMovesWhileNothingChanges(t *testing.T) {
 	}
 }
 
-// TestInventedIdentitiesDoNotEvictOthers sends each request with another
+// TestAFloodOfIdentitiesEvictsNoBinding sends each request with another
 // credential. Memory is bounded, and all identities stay on their members,
 // whether they are remembered or not.
-func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
+func TestAFloodOfIdentitiesEvictsNoBinding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestPool(PolicySticky, Ready, Ready, Ready)
 		honest, at := keys(10_000), map[string]string{}
@@ -83,10 +83,10 @@ func TestInventedIdentitiesDoNotEvictOthers(t *testing.T) {
 		for i := range 420_000 {
 			ask(p, Request{Key: madeUp(i)})
 			if i%50_000 == 0 {
-				pass(time.Second)
+				advance(time.Second)
 			}
 		}
-		equal(t, "identities that are remembered", p.bindings.len(), mostBindings)
+		equal(t, "identities that are remembered", p.bindings.len(), maxBindings)
 		counts := map[string]int{}
 		for i := 410_000; i < 420_000; i++ { // came when there was no room
 			id := ask(p, Request{Key: madeUp(i)})
@@ -127,7 +127,7 @@ func TestIdleIdentitiesAreForgotten(t *testing.T) {
 		equal(t, "identities at first", p.bindings.len(), 100_000)
 		stays := ask(p, Request{Key: "stays"})
 		for range 12 {
-			pass(time.Minute)
+			advance(time.Minute)
 			equal(t, "the one that stays", ask(p, Request{Key: "stays"}), stays)
 		}
 		equal(t, "identities in the end", p.bindings.len(), 1)

@@ -2,23 +2,23 @@ package balancer
 
 import "time"
 
-// enter moves the entry to a class. Slow start begins when the member becomes Ready after it was
-// Down, whatever the classes in between, and only if other members can carry the load meanwhile.
-// enter reports whether the member has just become eligible again.
-func (e *entry[T]) enter(class Class, others bool, now, slowStart time.Duration) (back bool) {
-	back = e.class >= Down && class < Down
+// setClass changes the entry's class, and reports whether that made it eligible again. Slow start
+// begins the first time a member is Ready after being Down, provided that other members are ready to
+// carry the load.
+func (e *entry[T]) setClass(class Class, othersReady bool, now, slowStart time.Duration) (recovered bool) {
+	recovered = e.class >= Down && class < Down
 	switch {
 	case class == e.class:
 	case class == Down:
-		e.wasDown, e.slowUntil = true, 0
+		e.wasDown, e.slowStartEnd = true, 0
 	case class == Ready && e.wasDown:
 		e.wasDown = false
-		if others {
-			e.slowUntil, e.slowFor = now+slowStart, slowStart
+		if othersReady {
+			e.slowStartEnd, e.slowStartWindow = now+slowStart, slowStart
 		}
 	}
 	e.class = class
-	return back
+	return recovered
 }
 
 // slowStartFloor is the weight at which slow start begins.
@@ -27,8 +27,8 @@ const slowStartFloor = 0.1
 // weight is the share of the load that the entry should get: 1, or less
 // during slow start.
 func (e *entry[T]) weight(now time.Duration) float64 {
-	if now >= e.slowUntil {
+	if now >= e.slowStartEnd {
 		return 1
 	}
-	return 1 - (1-slowStartFloor)*float64(e.slowUntil-now)/float64(e.slowFor)
+	return 1 - (1-slowStartFloor)*float64(e.slowStartEnd-now)/float64(e.slowStartWindow)
 }

@@ -7,23 +7,23 @@ import (
 )
 
 const (
-	bindingIdle  = 5 * time.Minute // must be whole seconds
-	mostBindings = 400_000         // they take about 10 MiB
+	bindingIdle = 5 * time.Minute // must be whole seconds
+	maxBindings = 400_000         // about 10 MiB
 )
 
-// bindings remember which member each identity is bound to. They grow with the number of identities
-// in use, and forget identities that were not used for five minutes.
+// bindings is the sticky policy's table from client identity to member. Entries expire after
+// bindingIdle without use.
 //
-// An identity in use is never evicted for another. If an attacker invents so many identities that
-// there is no room, new ones are not remembered. [Pool.sticky] keeps those at their member by a hash.
+// Active entries are never evicted, so a flood of new identities cannot move existing clients. When
+// the table is full, [Pool.sticky] assigns new identities by hash.
 type bindings struct {
 	seed maphash.Seed
 
 	mu sync.Mutex // guards the rest
-	// recent has the identities that were used since turned, and older the others. So idle
-	// identities are dropped all at once, without a search under the lock.
+	// recent holds the identities used since rotatedAt, and older those of the period before. Rotating
+	// the maps drops expired entries without a scan under the lock.
 	recent, older map[uint64]binding
-	turned        uint32 // in seconds
+	rotatedAt     uint32 // in seconds
 }
 
 type binding struct {
@@ -58,28 +58,28 @@ func idle(since, now uint32) bool { return now > since+seconds(bindingIdle) }
 func (b *bindings) get(hash uint64, now time.Duration) tag {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.use(hash, seconds(now))
+	return b.getLocked(hash, seconds(now))
 }
 
-// bind binds the identity to a member, unless its binding has changed from was meanwhile. It
-// returns the member that the identity is bound to afterwards, or 0 if there is no room.
-func (b *bindings) bind(hash uint64, was, member tag, now time.Duration) tag {
+// bind is a compare-and-swap: it binds the identity to member, unless it is now bound to a member
+// other than previous. It returns the resulting binding, or 0 if the table is full.
+func (b *bindings) bind(hash uint64, previous, member tag, now time.Duration) tag {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch is := b.use(hash, seconds(now)); {
-	case is != 0 && is != was:
-		return is
-	case is == 0 && len(b.recent)+len(b.older) >= mostBindings:
+	switch current := b.getLocked(hash, seconds(now)); {
+	case current != 0 && current != previous:
+		return current
+	case current == 0 && len(b.recent)+len(b.older) >= maxBindings:
 		return 0
 	}
 	b.recent[hash] = binding{member, seconds(now)}
 	return member
 }
 
-// use is get for a caller that holds the lock. An identity that is in use is in recent afterwards.
-func (b *bindings) use(hash uint64, now uint32) tag {
-	if idle(b.turned, now) {
-		b.recent, b.older, b.turned = map[uint64]binding{}, b.recent, now
+// getLocked is get for a caller that holds the lock. It moves an unexpired binding to recent.
+func (b *bindings) getLocked(hash uint64, now uint32) tag {
+	if idle(b.rotatedAt, now) {
+		b.recent, b.older, b.rotatedAt = map[uint64]binding{}, b.recent, now
 	}
 	bound, recent := b.recent[hash]
 	if !recent {

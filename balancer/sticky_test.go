@@ -63,10 +63,10 @@ func TestStickyEndsFiveMinutesAfterTheLastUse(t *testing.T) {
 		read := Request{Key: "k", Kind: CachedRead}
 		first := hold(t, p, 10, read).ID() // so that it is nobody's second choice
 		for range 5 {
-			pass(5 * time.Minute)
+			advance(5 * time.Minute)
 			equal(t, "in time", picked(t, p, read), first)
 		}
-		pass(5*time.Minute + time.Second)
+		advance(5*time.Minute + time.Second)
 		retry := read
 		retry.Tried = []string{first}
 		picked(t, p, retry) // a retry binds nothing, and revives nothing
@@ -176,7 +176,7 @@ func TestStreamsDoNotBindKeys(t *testing.T) {
 	near(t, "watches of new keys", counts, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.05)
 }
 
-func TestNoHerdWhenAMemberGoes(t *testing.T) {
+func TestNoThunderingHerdWhenAMemberFails(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready, Ready)
 	before := map[string]string{}
 	for _, key := range keys(4000) {
@@ -216,7 +216,7 @@ func TestPoolsDiffer(t *testing.T) {
 	near(t, "pools", counts, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.13)
 }
 
-func TestNoLoadMovesAClient(t *testing.T) {
+func TestLoadNeverRebindsAClient(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	bound := picked(t, p, Request{Key: "k"})
 	for _, kind := range []Kind{CachedRead, QuorumRead, Write, Watch, Upgrade} {

@@ -36,7 +36,7 @@ func (p *Pool[T]) Version() Version { return p.current.Load().version }
 // SetVersion records a member's version. The first known version becomes the pool's. If the last
 // member that had reached the pool's version is rolled back to an older version, the pool follows.
 func (p *Pool[T]) SetVersion(id string, v Version) {
-	p.change(id, func(e *entry[T], all []*entry[T]) {
+	p.updateEntry(id, func(e *entry[T], all []*entry[T]) {
 		rolledBack := v.compare(e.version) < 0
 		e.version = v
 		newest := v
@@ -51,7 +51,7 @@ func (p *Pool[T]) SetVersion(id string, v Version) {
 	})
 }
 
-// RaiseVersion notes that clients may have seen a version.
+// RaiseVersion raises the pool's version to v, because clients may have seen it. It never lowers it.
 func (p *Pool[T]) RaiseVersion(v Version) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,8 +61,7 @@ func (p *Pool[T]) RaiseVersion(v Version) {
 	}
 }
 
-// OnlyOlderBeside reports whether a request that left the given member would go to a member of an
-// older version.
+// OnlyOlderBeside reports whether failing over from the given member would choose an older version.
 func (p *Pool[T]) OnlyOlderBeside(id string) bool {
 	s := p.current.Load()
 	e := find(s.entries, id)
@@ -76,28 +75,29 @@ func (p *Pool[T]) OnlyOlderBeside(id string) bool {
 
 // preference ranks an entry for a request.
 type preference struct {
-	// reserve marks the entries of last resort while versions differ: older, drained and Degraded
-	// members. It is compared before the tier. So a member of the pool's version is better than an
-	// older one even if it is Suspect or its breaker is open.
-	reserve bool
-	tier    int
-	version Version
-	older   bool // version is older than the pool's version
+	// lastResort is set for older, draining and Degraded members while versions differ. It takes
+	// precedence over tier, so a member of the pool's version ranks above an older one even if it is
+	// Suspect or its breaker is open.
+	lastResort bool
+	tier       int
+	version    Version
+	older      bool // version is older than the pool's version
 }
 
-// compare is negative if r is the better one.
+// compare returns a negative number if r ranks above other. Within a tier, the order is the pool's
+// version, then newer versions, then older ones, each with the closest first.
 func (r preference) compare(other preference) int {
-	if r.reserve != other.reserve {
-		if r.reserve {
+	if r.lastResort != other.lastResort {
+		if r.lastResort {
 			return 1
 		}
 		return -1
 	}
-	nearer := r.version.compare(other.version)
+	byVersion := r.version.compare(other.version)
 	if r.older || other.older {
-		nearer = -nearer
+		byVersion = -byVersion
 	}
-	return cmp.Or(cmp.Compare(r.tier, other.tier), nearer)
+	return cmp.Or(cmp.Compare(r.tier, other.tier), byVersion)
 }
 
 // group has the entries with the same preference.
@@ -107,15 +107,17 @@ type group[T any] struct {
 }
 
 // groupsOf sorts the entries that can be used into groups, the best first.
-func groupsOf[T any](entries []*entry[T], inUse Version) (groups []group[T]) {
-	mixed := slices.ContainsFunc(entries, func(e *entry[T]) bool { return e.class < Down && e.version.compare(inUse) < 0 })
+func groupsOf[T any](entries []*entry[T], poolVersion Version) (groups []group[T]) {
+	mixed := slices.ContainsFunc(entries, func(e *entry[T]) bool {
+		return e.class < Down && e.version.compare(poolVersion) < 0
+	})
 	for _, e := range entries {
 		tier, ok := e.tier()
 		if !ok {
 			continue
 		}
-		r := preference{tier: tier, version: cmp.Or(e.version, inUse), older: e.version.compare(inUse) < 0}
-		r.reserve = mixed && (r.older || e.draining || e.class == Degraded)
+		r := preference{tier: tier, version: cmp.Or(e.version, poolVersion), older: e.version.compare(poolVersion) < 0}
+		r.lastResort = mixed && (r.older || e.draining || e.class == Degraded)
 		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.preference == r })
 		if i < 0 {
 			i, groups = len(groups), append(groups, group[T]{preference: r})

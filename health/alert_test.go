@@ -13,9 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
-// overtaken is a connection on which the request cannot be written, and whose reader
-// is slower to say why.
-type overtaken struct {
+// lateAlertConn fails the write of the request before its reader delivers the TLS alert that explains
+// why.
+type lateAlertConn struct {
 	net.Conn
 	writes           atomic.Int32
 	alerted, closed  chan struct{}
@@ -24,7 +24,7 @@ type overtaken struct {
 
 const handshakeWrites = 2
 
-func (c *overtaken) Write(p []byte) (int, error) {
+func (c *lateAlertConn) Write(p []byte) (int, error) {
 	if c.writes.Add(1) <= handshakeWrites {
 		return c.Conn.Write(p)
 	}
@@ -32,7 +32,7 @@ func (c *overtaken) Write(p []byte) (int, error) {
 	return 0, net.ErrClosed
 }
 
-func (c *overtaken) Read(p []byte) (int, error) {
+func (c *lateAlertConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if c.writes.Load() >= handshakeWrites {
 		c.alerting.Do(func() { close(c.alerted) })
@@ -41,12 +41,12 @@ func (c *overtaken) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *overtaken) Close() error {
+func (c *lateAlertConn) Close() error {
 	c.ending.Do(func() { close(c.closed) })
 	return c.Conn.Close()
 }
 
-func TestAnAlertThatOvertakesTheRequestIsReported(t *testing.T) {
+func TestATLSAlertIsReportedInsteadOfTheWriteError(t *testing.T) {
 	ca := pki.NewAuthority("cluster-ca")
 	s := serve(t, &tls.Config{
 		Certificates: []tls.Certificate{issue(ca, "127.0.0.1", -time.Hour, time.Hour)}, ClientAuth: tls.RequireAnyClientCert,
@@ -55,7 +55,7 @@ func TestAnAlertThatOvertakesTheRequestIsReported(t *testing.T) {
 		TLS: func(Target) *tls.Config { return &tls.Config{RootCAs: ca.Pool()} },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, address)
-			return &overtaken{Conn: c, alerted: make(chan struct{}), closed: make(chan struct{})}, err
+			return &lateAlertConn{Conn: c, alerted: make(chan struct{}), closed: make(chan struct{})}, err
 		},
 	})
 	if got := p.Probe(t.Context(), s.target(t, ""), "/readyz", false); got.Kind != Credential {

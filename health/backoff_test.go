@@ -8,10 +8,10 @@ import (
 // Each probe with a refused credential is an event in the server's audit log.
 func TestAServerThatRefusesTheCredentialIsProbedRarely(t *testing.T) {
 	start := time.Unix(1_000_000, 0)
-	m := newMachine(target("a", Suspect), DefaultConfig(), start)
+	m := newStateMachine(target("a", Suspect), DefaultConfig(), start)
 	probes := 0
-	for now := start; now.Sub(start) < 2*time.Minute; now = now.Add(m.next(now, 0)) {
-		m.sample(Credential, nil, "401", now, now, view{})
+	for now := start; now.Sub(start) < 2*time.Minute; now = now.Add(m.nextDelay(now, 0)) {
+		m.sample(Credential, nil, "401", now, now, siblings{})
 		probes++
 	}
 	if probes > 10 {

@@ -16,7 +16,7 @@ const (
 	identityPath    = "/api/v1/namespaces/kube-system"
 	identityTimeout = 5 * time.Second
 	maxIdentityBody = 1 << 20
-	// fromCache lets the API server answer from its watch cache, and so while etcd is slow.
+	// fromCache lets the API server respond from its watch cache, which works even if etcd is slow.
 	fromCache = "?resourceVersion=0"
 	// Only the metadata is needed (Kubernetes API concepts, "Receiving
 	// resources as PartialObjectMetadata").
@@ -27,21 +27,20 @@ const (
 // An unknown identity does not mean that it is another cluster.
 var ErrIdentityUnknown = errors.New("cluster identity unknown")
 
-// IdentityError is the type of every error of [HTTPProber.ClusterIdentity]. If none of its flags is
-// set, the server has not answered the question, and may do so later.
+// IdentityError is the error type of [HTTPProber.ClusterIdentity]. If no flag is set, there was no
+// response, and a retry may succeed.
 type IdentityError struct {
-	// Withheld says that the server does not show the namespace to this credential.
+	// Withheld is true if the server does not return the namespace for this credential, as with a 403.
 	Withheld bool
-	// Unfamiliar says that it withholds it by an answer that is not Kubernetes', such as a web page.
+	// Unfamiliar is true if Withheld is, and the body is not a Kubernetes object but, say, a web page.
 	Unfamiliar bool
-	// ServerError says that the answer is a 5xx.
+	// ServerError is true for a 5xx response.
 	ServerError bool
-	// Throttled says that the answer is 429.
+	// Throttled is true for a 429 response.
 	Throttled bool
-	// Unauthenticated says that the server refuses the credential, or that the credential could
-	// not be obtained.
+	// Unauthenticated is true if the credential was rejected or could not be obtained.
 	Unauthenticated bool
-	// RetryAfter is how long the server wants no further question; at most a minute.
+	// RetryAfter is the response's Retry-After delay, capped at one minute.
 	RetryAfter time.Duration
 
 	reason string
@@ -53,47 +52,47 @@ func (e *IdentityError) Error() string { return ErrIdentityUnknown.Error() + ": 
 // Unwrap returns [ErrIdentityUnknown].
 func (e *IdentityError) Unwrap() error { return ErrIdentityUnknown }
 
-// ClusterIdentity returns the UID of the target's kube-system namespace, the
-// usual identity of a cluster. Without a deadline in ctx, it takes at most 5s. Every error is an
-// [*IdentityError]: the credential may not read it, or the server does not
-// answer.
+// ClusterIdentity returns the UID of the target's kube-system namespace, which conventionally
+// identifies a cluster. If ctx has no deadline, the timeout is 5 s. Every error is an
+// [*IdentityError].
 func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string, err error) {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, identityTimeout)
 		defer cancel()
 	}
-	a := p.get(ctx, t, identityPath+fromCache, identityAccept, maxIdentityBody, false)
-	if a.err != nil {
-		_, reason := classify(a.err)
+	res := p.get(ctx, t, identityPath+fromCache, identityAccept, maxIdentityBody, false)
+	if res.err != nil {
+		_, reason := classify(res.err)
 		return "", &IdentityError{reason: address(t.URL) + ": " + reason}
 	}
-	if report := hosts.ParseReport(a.body); report != nil && report.UID != "" { // only if Authorize has asked for one
+	if report := hosts.ParseReport(res.body); report != nil && report.UID != "" { // from a kuberelay host
 		return report.UID, nil
 	}
-	e := &IdentityError{reason: fmt.Sprintf("%s answers HTTP %d to %s", address(t.URL), a.code, identityPath)}
+	e := &IdentityError{reason: fmt.Sprintf("%s answers HTTP %d to %s", address(t.URL), res.code, identityPath)}
 	switch {
-	case a.code == http.StatusOK:
-		if uid, ok := namespaceUID(a.body); ok {
+	case res.code == http.StatusOK:
+		if uid, ok := namespaceUID(res.body); ok {
 			return uid, nil
 		}
 		e.Withheld, e.reason = true, fmt.Sprintf("%s does not answer %s with a namespace", address(t.URL), identityPath)
-	case a.code == http.StatusTooManyRequests, a.code >= http.StatusInternalServerError:
-		e.ServerError = a.code != http.StatusTooManyRequests
-		if seconds, err := strconv.ParseUint(a.retryAfter, 10, 32); err == nil {
+	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
+		e.ServerError = res.code != http.StatusTooManyRequests
+		if seconds, err := strconv.ParseUint(res.retryAfter, 10, 32); err == nil {
 			e.RetryAfter = min(time.Duration(seconds)*time.Second, time.Minute)
 		}
-	case a.credentialErr != nil, a.code == http.StatusUnauthorized && a.credential:
+	case res.credentialErr != nil, res.code == http.StatusUnauthorized && res.credential:
 		e.Unauthenticated = true
 	default:
 		e.Withheld = true
 	}
-	e.Unfamiliar, e.Throttled = e.Withheld && !kubernetesObject(a.body), a.code == http.StatusTooManyRequests
+	e.Unfamiliar = e.Withheld && !isKubernetesObject(res.body)
+	e.Throttled = res.code == http.StatusTooManyRequests
 	return "", e
 }
 
-// kubernetesObject reports whether a body is an object of Kubernetes' API, such as a Status.
-func kubernetesObject(body []byte) bool {
+// isKubernetesObject reports whether a body is an object of Kubernetes' API, such as a Status.
+func isKubernetesObject(body []byte) bool {
 	var object struct {
 		Kind     string
 		Metadata *struct{}
@@ -113,7 +112,7 @@ func namespaceUID(body []byte) (string, bool) {
 		return "", false
 	}
 	uid := object.Metadata.UID
-	if len(uid) > maxCheckName || !checkName([]byte(uid)) {
+	if !validName([]byte(uid)) {
 		return "", false
 	}
 	return uid, true

@@ -93,7 +93,7 @@ func FuzzNamespaceUID(f *testing.F) {
 	f.Add([]byte(`{"metadata":{"name":"kube-system","uid":"u"}}`))
 	f.Add([]byte(`{"metadata":{"name":"kube-system","uid":"\u0000"}}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if uid, ok := namespaceUID(body); ok != (uid != "") || (ok && !checkName([]byte(uid))) {
+		if uid, ok := namespaceUID(body); ok != (uid != "") || (ok && !validName([]byte(uid))) {
 			t.Errorf("%q, %v", uid, ok)
 		}
 	})

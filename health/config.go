@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -58,22 +59,13 @@ func (c Config) Validate() error {
 	return nil
 }
 
+// withDefaults replaces zero and negative fields with their defaults.
 func (c Config) withDefaults() Config {
 	d := DefaultConfig()
-	if c.Path == "" {
-		c.Path = d.Path
-	}
-	if c.Interval <= 0 {
-		c.Interval = d.Interval
-	}
-	if c.Timeout <= 0 {
-		c.Timeout = d.Timeout
-	}
-	if c.UnhealthyThreshold <= 0 {
-		c.UnhealthyThreshold = d.UnhealthyThreshold
-	}
-	if c.HealthyThreshold <= 0 {
-		c.HealthyThreshold = d.HealthyThreshold
-	}
+	c.Path = cmp.Or(c.Path, d.Path)
+	c.Interval = cmp.Or(max(c.Interval, 0), d.Interval)
+	c.Timeout = cmp.Or(max(c.Timeout, 0), d.Timeout)
+	c.UnhealthyThreshold = cmp.Or(max(c.UnhealthyThreshold, 0), d.UnhealthyThreshold)
+	c.HealthyThreshold = cmp.Or(max(c.HealthyThreshold, 0), d.HealthyThreshold)
 	return c
 }

@@ -9,8 +9,8 @@ import (
 )
 
 func TestConfigureKeepsStatesAndTakesEffectAtOnce(t *testing.T) {
-	bubble(t, Config{Interval: time.Hour}, targets("a b"), func(b *bench) {
-		b.prober.set("b", red(true, "etcd"))
+	bubble(t, Config{Interval: time.Hour}, targets("a b"), func(b *harness) {
+		b.prober.set("b", notReady(true, "etcd"))
 		b.group.ProbeNow("b")
 		b.until(time.Minute)
 		b.take()
@@ -33,8 +33,8 @@ func TestConfigureKeepsStatesAndTakesEffectAtOnce(t *testing.T) {
 	})
 }
 
-func TestConfigureChangesThresholdsInARowOfFailures(t *testing.T) {
-	bubble(t, Config{UnhealthyThreshold: 1000}, targets("a b"), func(b *bench) {
+func TestConfigureChangesThresholdsBetweenFailures(t *testing.T) {
+	bubble(t, Config{UnhealthyThreshold: 1000}, targets("a b"), func(b *harness) {
 		b.until(time.Second)
 		b.prober.set("a", resets)
 		b.until(30 * time.Second)

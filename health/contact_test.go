@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-func TestContactShowsSilenceBeforeTheTimeout(t *testing.T) {
-	bubble(t, Config{}, targets("a"), func(b *bench) {
+func TestContactShowsAPendingProbeBeforeItTimesOut(t *testing.T) {
+	bubble(t, Config{}, targets("a"), func(b *harness) {
 		b.until(time.Second)
 		for _, id := range []string{"a", "unknown"} {
 			if probing, passed := b.group.Contact(id); !probing.IsZero() || !passed.IsZero() {

@@ -15,13 +15,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// behaviour is how a fake API server answers.
+// behaviour is how a fake API server responds.
 type behaviour func(ctx context.Context, path string) Result
 
-func answers(r Result) behaviour { return func(context.Context, string) Result { return r } }
+func responds(r Result) behaviour { return func(context.Context, string) Result { return r } }
 
-// red fails readyz with these checks, and livez too unless live.
-func red(live bool, checks ...string) behaviour {
+// notReady fails readyz with these checks, and livez too unless live.
+func notReady(live bool, checks ...string) behaviour {
 	return func(_ context.Context, path string) Result {
 		if path != "/readyz" && live {
 			return Result{Kind: Pass, Code: 200}
@@ -30,7 +30,7 @@ func red(live bool, checks ...string) behaviour {
 	}
 }
 
-// hangs does not answer the paths at all; others get a 200.
+// hangs does not respond to the paths at all; others get a 200.
 func hangs(paths ...string) behaviour {
 	return func(ctx context.Context, path string) Result {
 		if len(paths) > 0 && !slices.Contains(paths, path) {
@@ -42,13 +42,13 @@ func hangs(paths ...string) behaviour {
 }
 
 var (
-	up          = answers(Result{Kind: Pass, Code: 200})
-	refuses     = answers(Result{Kind: Refused, Err: errors.New("connection refused")})
-	unreachable = answers(Result{Kind: Unreachable, Err: errors.New("no route to host")})
-	resets      = answers(Result{Kind: Reset, Err: errors.New("connection reset")})
-	badCert     = answers(Result{Kind: Certificate, Err: errors.New("certificate expired")})
-	refuses401  = answers(Result{Kind: Credential, Code: 401, Err: errCredentialRefused})
-	noFiles     = answers(Result{Kind: Local, Err: errors.New("no file descriptor left")})
+	up          = responds(Result{Kind: Pass, Code: 200})
+	refuses     = responds(Result{Kind: Refused, Err: errors.New("connection refused")})
+	unreachable = responds(Result{Kind: Unreachable, Err: errors.New("no route to host")})
+	resets      = responds(Result{Kind: Reset, Err: errors.New("connection reset")})
+	badCert     = responds(Result{Kind: Certificate, Err: errors.New("certificate expired")})
+	refuses401  = responds(Result{Kind: Credential, Code: 401, Err: errCredentialRefused})
+	noFiles     = responds(Result{Kind: Local, Err: errors.New("no file descriptor left")})
 	frozen      = hangs()
 	blackhole   = func(ctx context.Context, _ string) Result {
 		<-ctx.Done()
@@ -111,9 +111,9 @@ func (f *fakeProber) times(id, path string) []time.Duration {
 	return all
 }
 
-// bench runs a group in a synctest bubble against fake servers. Jitter is
+// harness runs a group in a synctest bubble against fake servers. Jitter is
 // fixed in its middle: an interval of 2s is 2s, a back-off is 0.9 of itself.
-type bench struct {
+type harness struct {
 	t      *testing.T
 	group  *Group
 	prober *fakeProber
@@ -124,9 +124,9 @@ type bench struct {
 	troubled string // the last value given to OnTrouble
 }
 
-func newBench(t *testing.T, cfg Config, targets ...Target) *bench {
+func newHarness(t *testing.T, cfg Config, targets ...Target) *harness {
 	t.Helper()
-	b := &bench{t: t, prober: newFakeProber(), start: time.Now()}
+	b := &harness{t: t, prober: newFakeProber(), start: time.Now()}
 	b.group = NewGroup(cfg, b.prober, Options{
 		OnTransition: func(tr Transition) {
 			b.note("%s %s→%s %s", tr.ID, tr.From, tr.To, tr.Cause)
@@ -138,19 +138,19 @@ func newBench(t *testing.T, cfg Config, targets ...Target) *bench {
 			b.troubled = trouble
 		},
 	})
-	b.group.jitter = func() float64 { return 0.5 }
+	b.group.options.Random = func() float64 { return 0.5 }
 	b.group.Set(targets)
 	return b
 }
 
-func (b *bench) note(format string, args ...any) {
+func (b *harness) note(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.log = append(b.log, time.Since(b.start).String()+" "+fmt.Sprintf(format, args...))
 }
 
 // run starts the group for the rest of the test.
-func (b *bench) run() {
+func (b *harness) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- b.group.Run(ctx) }()
@@ -164,13 +164,13 @@ func (b *bench) run() {
 }
 
 // until lets the bubble's clock reach d after the start.
-func (b *bench) until(d time.Duration) {
+func (b *harness) until(d time.Duration) {
 	<-time.After(time.Until(b.start.Add(d)))
 	synctest.Wait()
 }
 
 // take returns what was noted since the last call.
-func (b *bench) take() []string {
+func (b *harness) take() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	log := b.log
@@ -178,13 +178,13 @@ func (b *bench) take() []string {
 	return log
 }
 
-func (b *bench) trouble() string {
+func (b *harness) trouble() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.troubled
 }
 
-func (b *bench) expect(want ...string) {
+func (b *harness) expect(want ...string) {
 	b.t.Helper()
 	if diff := cmp.Diff(troubleLast(want), troubleLast(b.take())); diff != "" {
 		b.t.Errorf("timeline (-want +got):\n%s", diff)

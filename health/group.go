@@ -13,61 +13,58 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Options are a group's callbacks; each may be nil. None is called under a lock.
+// Options holds a group's callbacks and dependencies. All fields are optional. No callback is called
+// with a lock held.
 type Options struct {
-	// OnTransition gets each change of state, in order per target, from the
-	// target's goroutine: while it runs, that target is not probed.
+	// OnTransition is called for each state change, in order per target. It runs on the target's
+	// goroutine, so the target is not probed until it returns.
 	OnTransition func(Transition)
-	// OnProbe gets each finished probe of the configured path, likewise.
+	// OnProbe is called after each probe of the configured path, on the target's goroutine.
 	OnProbe func(id string, r Result)
-	// OnSilence gets a target that does not answer in time while another one does:
-	// reads and watches that wait there are better off elsewhere. It is called again and
-	// again while that lasts, from the goroutine of Run.
+	// OnSilence is called for a target that is unresponsive while another target responds. The caller
+	// should move pending reads and watches elsewhere. It is called repeatedly while the condition
+	// lasts, on the goroutine of Run.
 	OnSilence func(id string)
-	// OnReplaced gets a DOWN target whose open connections are of no more use, as soon as
-	// another target answers in its place. It is called once each time the target is DOWN,
-	// from the goroutine of Run.
+	// OnReplaced is called when a target is DOWN and another target can take over. The caller should
+	// close its connections to the target. It is called at most once per DOWN period, on the goroutine
+	// of Run.
 	OnReplaced func(id string)
-	// Waiting returns the targets that are worth a probe, because a request has been waiting for
-	// longer than the given time. It is called ten times a second, from the goroutine of Run.
+	// Waiting returns the targets at which a request has been pending for longer than the given time.
+	// The group probes them early. It is polled on the goroutine of Run.
 	Waiting func(longer time.Duration) (ids []string)
-	// OnTrouble gets problems of the whole cluster rather than of one API
-	// server, such as "all API servers fail readyz check [etcd]" or [AllSlow],
-	// whenever they change, from the goroutine of Run; "" when the cluster has
-	// recovered.
-	OnTrouble func(trouble string)
+	// OnTrouble is called when a cluster-wide problem begins or changes, such as "all API servers fail
+	// readyz check [etcd]" or [AllSlow], and with "" when it ends. It runs on the goroutine of Run.
+	OnTrouble func(problem string)
 	// Unused reports whether no client uses a target. In a group of more than three, such targets
 	// are probed less often, so that more addresses do not mean more probes.
 	Unused func(id string) bool
-	// Random returns numbers in [0,1), which spread the probes. Default: [rand.Float64].
+	// Random returns numbers in [0,1) for jitter. The default is [rand.Float64].
 	Random func() float64
-	// Pulse monitors that each target is probed, and that Run makes progress.
+	// Pulse is the watchdog that detects a stuck goroutine of the group.
 	Pulse stall.Subject
-	// Rest holds back all probes while it is closed.
+	// Rest is the gate for idle mode. No probe starts while it is closed.
 	Rest *resting.Gate
 }
 
-// Group watches the upstreams of one cluster. All methods are safe for
-// concurrent use.
+// Group checks the health of one cluster's upstreams. All methods are safe for concurrent use.
 type Group struct {
 	config  atomic.Pointer[Config]
 	prober  Prober
 	options Options
-	jitter  func() float64 // in [0,1)
 
-	pacer     pacer
+	limiter   probeLimiter
 	running   atomic.Bool
 	mu        sync.Mutex // serialises Set
 	targetSet atomic.Pointer[targetSet]
-	changed   chan struct{} // cap 1: the set of targets is new
-	sampled   chan struct{} // cap 1: a target has reported news
-	trouble   string        // the last value given to OnTrouble; used only by Run
+	changed   chan struct{} // cap 1: Set was called
+	sampled   chan struct{} // cap 1: a worker has published a new snapshot
+	problem   string        // the last value given to OnTrouble; used only by Run
 }
 
 // targetSet is the immutable set of targets, in the order of Set.
 type targetSet struct {
-	byID map[string]*watcher
-	list []*watcher
+	byID map[string]*worker
+	list []*worker
 }
 
 // NewGroup returns a group without targets. Nothing is probed before Run.
@@ -78,7 +75,6 @@ func NewGroup(cfg Config, p Prober, opts Options) *Group {
 	g := &Group{
 		prober:  p,
 		options: opts,
-		jitter:  opts.Random,
 		changed: make(chan struct{}, 1),
 		sampled: make(chan struct{}, 1),
 	}
@@ -87,9 +83,8 @@ func NewGroup(cfg Config, p Prober, opts Options) *Group {
 	return g
 }
 
-// Configure changes how targets are probed. Each keeps its state and what it has
-// shown; it is probed at once, and that probe is the first to follow the new
-// configuration.
+// Configure replaces the configuration, and probes every target immediately with the new settings.
+// Targets keep their states and counters.
 func (g *Group) Configure(cfg Config) {
 	g.config.Store(new(cfg.withDefaults()))
 	g.ProbeNow("")
@@ -103,16 +98,16 @@ func (g *Group) Run(ctx context.Context) error {
 	}
 	defer g.running.Store(false)
 
-	r := newRunner(g)
+	r := &runner{group: g, active: map[*worker]task{}, stopping: map[string]chan struct{}{}}
 	defer r.all.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	beat := g.options.Pulse.Beat("")
 	defer beat.End()
-	j := judge{group: g, replaced: map[*watcher]time.Time{}, prompted: map[string]time.Time{}}
+	detector := outlierDetector{group: g, replaced: map[*worker]time.Time{}, probedAt: map[string]time.Time{}}
 	var tick <-chan time.Time
 	if g.options.Waiting != nil {
-		tick = time.Tick(waitingTick)
+		tick = time.Tick(slowRequestPoll)
 	}
 	r.reconcile(ctx)
 	for {
@@ -123,27 +118,27 @@ func (g *Group) Run(ctx context.Context) error {
 		case <-g.changed:
 			beat.Within(0)
 			r.reconcile(ctx)
-			g.assess()
+			g.reportCommonProblem()
 		case <-g.sampled:
 			beat.Within(0)
-			j.decide(time.Now())
-			g.assess()
+			detector.detect(time.Now())
+			g.reportCommonProblem()
 		case now := <-tick:
 			beat.Within(0)
-			j.probeWaiting(now)
+			detector.probeSlowTargets(now)
 			beat.Rest()
 			g.options.Rest.Wait(ctx)
 		}
 	}
 }
 
-// Set replaces the targets. A target whose ID and URL stay the same keeps its
-// state; of two with the same ID, the first counts.
+// Set replaces the targets. A target keeps its state if its ID and URL are unchanged. Duplicate IDs
+// after the first are ignored.
 func (g *Group) Set(targets []Target) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	old := g.targetSet.Load()
-	next := &targetSet{byID: make(map[string]*watcher, len(targets))}
+	next := &targetSet{byID: make(map[string]*worker, len(targets))}
 	now := time.Now()
 	for _, t := range targets {
 		if next.byID[t.ID] != nil {
@@ -151,7 +146,7 @@ func (g *Group) Set(targets []Target) {
 		}
 		w := old.byID[t.ID]
 		if w == nil || address(w.target.URL) != address(t.URL) {
-			w = newWatcher(g, t, now)
+			w = newWorker(g, t, now)
 		}
 		next.byID[t.ID] = w
 		next.list = append(next.list, w)
@@ -160,22 +155,42 @@ func (g *Group) Set(targets []Target) {
 	signal(g.changed)
 }
 
-// ProbeNow probes one target now, or all of them for "". It never blocks; calls
-// within a tenth of a second of a probe's start share the next one.
+// ProbeNow requests an immediate probe of one target, or of all targets if id is "". It never blocks.
+// Calls within 100 ms of a probe's start are coalesced into one further probe.
 func (g *Group) ProbeNow(id string) {
-	r := g.targetSet.Load()
-	if id == "" {
-		for _, w := range r.list {
+	for _, w := range g.targetSet.Load().list {
+		if id == "" || id == w.target.ID {
 			w.probeNow()
 		}
-		return
-	}
-	if w := r.byID[id]; w != nil {
-		w.probeNow()
 	}
 }
 
-// State returns the state of a target; Down for one that is not in the group.
+// AwaitProbe waits until a target has passed a probe since the given time, has failed one, or has
+// changed its state. It reports whether it had to wait.
+func (g *Group) AwaitProbe(ctx context.Context, id string, since time.Time) (waited bool) {
+	const poll = 5 * time.Millisecond
+	for was := g.State(id); ctx.Err() == nil; waited = true {
+		w := g.targetSet.Load().byID[id]
+		if w == nil {
+			break
+		}
+		s := w.published.Load().status
+		probed := w.lastProbeSuccess.Load() >= since.UnixNano() || !s.LastProbe.Before(since)
+		if probed || s.State != was {
+			break
+		}
+		if w.probeStart.Load() == nil {
+			w.probeNow()
+		}
+		select {
+		case <-time.After(poll):
+		case <-ctx.Done():
+		}
+	}
+	return waited
+}
+
+// State returns the state of a target, or Down if it is not in the group.
 func (g *Group) State(id string) State {
 	if w := g.targetSet.Load().byID[id]; w != nil {
 		return w.published.Load().status.State
@@ -202,57 +217,32 @@ func (g *Group) Snapshot() []Status {
 	return all
 }
 
-// view collects the state and answers of the other targets.
-func (g *Group) view(self *watcher) view {
-	var v view
-	for _, w := range g.targetSet.Load().list {
-		if w == self {
-			continue
-		}
-		p := w.reported.Load()
-		v.usable = v.usable || p.status.State.usable() && !p.slow
-		if p.answer.kind != Unprobed {
-			v.peers = append(v.peers, p.answer)
-		}
-	}
-	return v
-}
-
-// wakeOthers probes all targets except self, so that their answers are as
-// recent as its own.
-func (g *Group) wakeOthers(self *watcher) {
-	for _, w := range g.targetSet.Load().list {
-		if w != self {
-			w.probeNow()
-		}
-	}
-}
-
-// assess determines the problem that all targets share, if any.
-func (g *Group) assess() {
+// reportCommonProblem calls OnTrouble if the problem that all targets share has changed.
+func (g *Group) reportCommonProblem() {
 	r := g.targetSet.Load()
-	answers := make([]answer, 0, len(r.list))
-	slow := false
+	responses := make([]probeResponse, 0, len(r.list))
+	lastResort := false
 	for _, w := range r.list {
 		p := w.published.Load()
-		slow = slow || p.slow
-		if p.answer.kind != Unprobed {
-			answers = append(answers, p.answer)
+		lastResort = lastResort || p.lastResort
+		if p.lastResponse.kind != Unprobed {
+			responses = append(responses, p.lastResponse)
 		}
 	}
-	now := commonProblem(strings.TrimPrefix(g.config.Load().Path, "/"), answers, len(r.list))
-	if now == "" && slow {
-		now = AllSlow
+	problem := commonProblem(strings.TrimPrefix(g.config.Load().Path, "/"), responses, len(r.list))
+	if problem == "" && lastResort {
+		problem = AllSlow
 	}
-	if g.trouble == now {
+	if g.problem == problem {
 		return
 	}
-	g.trouble = now
+	g.problem = problem
 	if g.options.OnTrouble != nil {
-		g.options.OnTrouble(now)
+		g.options.OnTrouble(problem)
 	}
 }
 
+// signal wakes the receiver of c without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -14,20 +14,20 @@ import (
 )
 
 // bubble runs f in a bubble, with a running group.
-func bubble(t *testing.T, cfg Config, ts []Target, f func(b *bench)) {
+func bubble(t *testing.T, cfg Config, ts []Target, f func(b *harness)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, cfg, ts...)
+		b := newHarness(t, cfg, ts...)
 		b.run()
 		f(b)
 	})
 }
 
 func TestLostEtcdLeavesAllServersDegraded(t *testing.T) {
-	bubble(t, Config{}, targets("a b c"), func(b *bench) {
+	bubble(t, Config{}, targets("a b c"), func(b *harness) {
 		for i, id := range []string{"a", "b", "c"} {
 			b.until(time.Duration(i+1) * 500 * ms) // etcd is not lost everywhere in one instant
-			b.prober.set(id, red(false, "etcd", "check-of-"+id))
+			b.prober.set(id, notReady(false, "etcd", "check-of-"+id))
 		}
 		b.until(60 * time.Second)
 		for _, s := range b.group.Snapshot() {
@@ -60,10 +60,10 @@ func TestLostEtcdLeavesAllServersDegraded(t *testing.T) {
 }
 
 func TestTheServerWithoutEtcdIsDownWhenAnotherHasIt(t *testing.T) {
-	bubble(t, Config{}, targets("a b c"), func(b *bench) {
+	bubble(t, Config{}, targets("a b c"), func(b *harness) {
 		b.until(1 * time.Second)
 		for _, id := range []string{"a", "b", "c"} {
-			b.prober.set(id, red(false, "etcd"))
+			b.prober.set(id, notReady(false, "etcd"))
 		}
 		b.until(10 * time.Second)
 		b.prober.set("c", up)
@@ -77,7 +77,7 @@ func TestTheServerWithoutEtcdIsDownWhenAnotherHasIt(t *testing.T) {
 	})
 }
 
-func TestPaceOfProbes(t *testing.T) {
+func TestProbeIntervals(t *testing.T) {
 	gaps := func(at []time.Duration) []time.Duration {
 		var all []time.Duration
 		for i := 1; i < len(at); i++ {
@@ -100,14 +100,14 @@ func TestPaceOfProbes(t *testing.T) {
 				[]time.Duration{4 * time.Second, 8 * time.Second, 10 * time.Second, 10 * time.Second}),
 		},
 		{
-			"DEGRADED settles", red(true, "etcd"), 0.5, 35 * time.Second,
+			"DEGRADED settles", notReady(true, "etcd"), 0.5, 35 * time.Second,
 			slices.Concat(slices.Repeat([]time.Duration{500 * ms}, 60), []time.Duration{2 * time.Second, 2 * time.Second}),
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, Config{}, target("a", Ready))
-				b.group.jitter = func() float64 { return test.jitter }
+				b := newHarness(t, Config{}, target("a", Ready))
+				b.group.options.Random = func() float64 { return test.jitter }
 				b.prober.set("a", test.server)
 				b.run()
 				b.until(test.until)
@@ -120,7 +120,7 @@ func TestPaceOfProbes(t *testing.T) {
 }
 
 func TestEveryTenthProbeUsesANewConnection(t *testing.T) {
-	bubble(t, Config{}, targets("a"), func(b *bench) {
+	bubble(t, Config{}, targets("a"), func(b *harness) {
 		b.until(45 * time.Second)
 		var fresh []int
 		for i, c := range b.prober.calls {
@@ -135,7 +135,7 @@ func TestEveryTenthProbeUsesANewConnection(t *testing.T) {
 }
 
 func TestAProbeAfterARefusedRequestUsesANewConnection(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		b.until(1 * time.Second)
 		b.group.Observe("a", Refused)
 		synctest.Wait()
@@ -146,8 +146,8 @@ func TestAProbeAfterARefusedRequestUsesANewConnection(t *testing.T) {
 	})
 }
 
-func TestSeveralRequestsForAProbeShareIt(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+func TestOnDemandProbesAreCoalesced(t *testing.T) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		b.until(1 * time.Second)
 		b.group.Observe("a", Reset) // probed at once
 		synctest.Wait()
@@ -174,7 +174,7 @@ func TestSeveralRequestsForAProbeShareIt(t *testing.T) {
 }
 
 func TestRequestingAProbeNeverDelaysIt(t *testing.T) {
-	bubble(t, Config{Interval: 100 * ms}, targets("a"), func(b *bench) {
+	bubble(t, Config{Interval: 100 * ms}, targets("a"), func(b *harness) {
 		for at := 10 * ms; at < time.Second; at += 10 * ms {
 			b.until(at)
 			b.group.ProbeNow("a")
@@ -187,7 +187,7 @@ func TestRequestingAProbeNeverDelaysIt(t *testing.T) {
 }
 
 func TestSetKeepsTheStateOfTargetsThatStay(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		b.until(1 * time.Second)
 		b.prober.set("a", badCert)
 		b.until(3 * time.Second)
@@ -213,8 +213,8 @@ func TestSetKeepsTheStateOfTargetsThatStay(t *testing.T) {
 	})
 }
 
-func TestARemovedTargetIsSilentAndForgotten(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+func TestARemovedTargetReportsNothingAndIsForgotten(t *testing.T) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		b.until(1 * time.Second)
 		b.prober.set("a", frozen)
 		b.until(2500 * ms) // a probe hangs
@@ -238,7 +238,7 @@ func TestARemovedTargetIsSilentAndForgotten(t *testing.T) {
 }
 
 func TestATargetThatIsAddedAgainStartsAgain(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		b.until(1 * time.Second)
 		b.prober.set("a", frozen)
 		b.until(2500 * ms)
@@ -291,7 +291,7 @@ func TestCallbacksMayCallTheGroup(t *testing.T) {
 }
 
 func TestObserveErrorGivesItsReason(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		b.until(1 * time.Second)
 		b.group.ObserveError("a", errors.New("not of a connection"))
 		b.group.ObserveError("a", nil)
@@ -311,7 +311,7 @@ func TestObserveErrorGivesItsReason(t *testing.T) {
 }
 
 func TestASecondRunIsRefused(t *testing.T) {
-	bubble(t, Config{}, nil, func(b *bench) {
+	bubble(t, Config{}, nil, func(b *harness) {
 		if err := b.group.Run(t.Context()); err == nil {
 			t.Error("a second Run of a running group returned nil")
 		}
@@ -321,8 +321,8 @@ func TestASecondRunIsRefused(t *testing.T) {
 func TestStatusOfATarget(t *testing.T) {
 	bubble(t, Config{}, []Target{{
 		ID: "a", URL: &url.URL{Scheme: "https", User: url.UserPassword("u", "hunter2"), Host: "a:6443", Path: "/k8s"}, Initial: Suspect,
-	}}, func(b *bench) {
-		b.prober.set("a", red(true, "etcd"))
+	}}, func(b *harness) {
+		b.prober.set("a", notReady(true, "etcd"))
 		b.until(2500 * ms)
 		want := Status{
 			ID: "a", URL: "https://a:6443/k8s", State: Degraded, Since: b.start.Add(2 * time.Second), Reason: "readyz check [etcd] failed",
@@ -341,25 +341,25 @@ func TestStatusOfATarget(t *testing.T) {
 	})
 }
 
-func TestCommonTrouble(t *testing.T) {
-	red := func(checks ...string) answer { return answer{kind: NotReady, checks: checks} }
+func TestCommonProblem(t *testing.T) {
+	notReady := func(checks ...string) probeResponse { return probeResponse{kind: NotReady, checks: checks} }
 	for _, test := range []struct {
-		name    string
-		answers []answer
-		total   int
-		want    string
+		name     string
+		responds []probeResponse
+		total    int
+		want     string
 	}{
 		{"none answers", nil, 3, ""},
-		{"one passes", []answer{red("etcd"), {kind: Pass}, red("etcd")}, 3, ""},
-		{"all fail one check", []answer{red("etcd", "x"), red("y", "etcd")}, 2, "all API servers fail readyz check [etcd]"},
-		{"all fail, each its own", []answer{red("x"), red("y")}, 2, "all API servers fail readyz"},
-		{"all that answer fail", []answer{red("etcd"), red("etcd")}, 3, "all API servers that answer (2 of 3) fail readyz check [etcd]"},
-		{"all refuse the credential", []answer{{kind: Credential}, {kind: Credential}}, 2, "all API servers refuse the probe's credential"},
-		{"the only one refuses the credential", []answer{{kind: Credential}}, 1, "the only API server refuses the probe's credential"},
-		{"one fails, one refuses", []answer{red("etcd"), {kind: Credential}}, 2, ""},
+		{"one passes", []probeResponse{notReady("etcd"), {kind: Pass}, notReady("etcd")}, 3, ""},
+		{"all fail one check", []probeResponse{notReady("etcd", "x"), notReady("y", "etcd")}, 2, "all API servers fail readyz check [etcd]"},
+		{"all fail, each its own", []probeResponse{notReady("x"), notReady("y")}, 2, "all API servers fail readyz"},
+		{"all that answer fail", []probeResponse{notReady("etcd"), notReady("etcd")}, 3, "all API servers that answer (2 of 3) fail readyz check [etcd]"},
+		{"all refuse the credential", []probeResponse{{kind: Credential}, {kind: Credential}}, 2, "all API servers refuse the probe's credential"},
+		{"the only one refuses the credential", []probeResponse{{kind: Credential}}, 1, "the only API server refuses the probe's credential"},
+		{"one fails, one refuses", []probeResponse{notReady("etcd"), {kind: Credential}}, 2, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if got := commonProblem("readyz", test.answers, test.total); got != test.want {
+			if got := commonProblem("readyz", test.responds, test.total); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})

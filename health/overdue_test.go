@@ -23,7 +23,7 @@ func (p delayedProber) Probe(ctx context.Context, t Target, _ string, _ bool) Re
 
 func (delayedProber) Forget(string) {}
 
-// firstMove runs the default health checks on the servers a, b and c, which answer promptly until
+// firstMove runs the default health checks on the servers a, b and c, which respond quickly until
 // the onset and with the given delays for a minute after it. It returns the first server whose
 // watches are moved, and how long after the onset.
 func firstMove(onset time.Duration, delays map[string]time.Duration) (id string, after time.Duration) {

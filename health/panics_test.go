@@ -16,11 +16,11 @@ func TestAPanicInAProbeDoesNotChangeTheState(t *testing.T) {
 		after  State     // where that server is in the end
 	}{
 		{"health probe", up, Ready},
-		{"liveness probe", red(true, "a"), Degraded},
+		{"liveness probe", notReady(true, "a"), Degraded},
 		{"ping probe", hangs("/readyz"), Degraded},
 	} {
 		t.Run(c.where, func(t *testing.T) {
-			bubble(t, Config{}, targets("a b"), func(b *bench) {
+			bubble(t, Config{}, targets("a b"), func(b *harness) {
 				b.until(3 * time.Second)
 				planted := plant.At(t, c.where)
 				b.prober.set("a", c.server)

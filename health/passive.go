@@ -1,36 +1,39 @@
 package health
 
-import "time"
-
-const (
-	// passWindow is how long a proxied success stands in for a probe that timed
-	// out: load must not evict servers.
-	passWindow = time.Second
-
-	// passGrain spares the hot path a store, and the other cores a cache miss,
-	// for most successes.
-	passGrain = 100 * time.Millisecond
+import (
+	"cmp"
+	"time"
 )
 
-// Observe takes in what the data path saw. Refused, Unreachable, Unresolved,
-// Reset and Timeout count as one sample until the next probe's end, and start
-// that probe at once; ShuttingDown makes the target DEGRADED and Certificate
-// MISCONFIGURED at once; Pass is as [Group.ObservePass]. Other kinds only start
-// a probe. It never blocks.
+const (
+	// passWindow is how long a successful client request overrides a probe timeout, so that a server
+	// is not ejected merely for being busy.
+	passWindow = time.Second
+
+	// passResolution is the precision of lastRequestSuccess. Skipping more frequent updates avoids
+	// cache line contention on the hot path.
+	passResolution = 100 * time.Millisecond
+)
+
+// Observe reports the outcome of a client request, for passive health checking. It never blocks.
+//
+// Refused, Unreachable, Unresolved, Reset and Timeout trigger a probe, and together count as one
+// failure until that probe ends. ShuttingDown marks the target DEGRADED immediately, and Certificate
+// marks it MISCONFIGURED. Pass is equivalent to [Group.ObservePass]. Other kinds only trigger a probe.
 func (g *Group) Observe(id string, o Observation) { g.observe(id, o, "") }
 
-// ObserveError is [Group.Observe] for the error of an attempt, whose text
-// becomes the reason. A nil error is a Pass.
+// ObserveError classifies a request's error and reports it like [Group.Observe], with a reason that
+// describes the error. A nil error is a Pass.
 func (g *Group) ObserveError(id string, err error) {
 	kind, reason := classify(err)
 	g.observe(id, kind, reason)
 }
 
-// ObservePass notes a proxied success at now, in Unix nanoseconds. It costs two
-// lookups and, mostly, no store.
+// ObservePass records a successful client request at now, in Unix nanoseconds. It takes no lock, and
+// is cheap enough to call for every request.
 func (g *Group) ObservePass(id string, now int64) {
 	if w := g.targetSet.Load().byID[id]; w != nil {
-		w.pass(now)
+		w.recordRequestSuccess(now)
 	}
 }
 
@@ -39,69 +42,52 @@ func (g *Group) observe(id string, o Observation, reason string) {
 	switch {
 	case w == nil || o >= resultKinds:
 	case o == Pass:
-		w.pass(time.Now().UnixNano())
+		w.recordRequestSuccess(time.Now().UnixNano())
 	default:
-		w.observe(o, reason)
+		w.post(func(in *inbox) {
+			if in.kinds&(1<<o) == 0 {
+				in.kinds |= 1 << o
+				in.reasons[o] = cmp.Or(reason, observedReasons[o])
+			}
+		})
 	}
 }
 
-// pass may run on any goroutine.
-func (w *watcher) pass(now int64) {
-	// A clock that was set back stores too.
-	if age := now - w.lastPass.Load(); age >= int64(passGrain) || age < 0 {
-		w.lastPass.Store(now)
+// recordRequestSuccess may be called from any goroutine.
+func (w *worker) recordRequestSuccess(now int64) {
+	// age is negative if the clock was set back.
+	if age := now - w.lastRequestSuccess.Load(); age >= int64(passResolution) || age < 0 {
+		w.lastRequestSuccess.Store(now)
 	}
 }
 
-// passing reports whether a proxied success is at most passWindow old.
-func (w *watcher) passing(now time.Time) bool {
-	age := now.UnixNano() - w.lastPass.Load()
+// requestsSucceed reports whether a client request has succeeded within passWindow.
+func (w *worker) requestsSucceed(now time.Time) bool {
+	age := now.UnixNano() - w.lastRequestSuccess.Load()
 	return age >= 0 && age <= int64(passWindow)
 }
 
-// inbox holds observations from other goroutines for a watcher's own.
+// inbox collects input from other goroutines until the worker processes it.
 type inbox struct {
-	probe  bool
-	silent bool                // the verdict of the judge
-	seen   [resultKinds]string // reason by kind
-	kinds  uint32              // bit set of seen
+	probe   bool                // an on-demand probe was requested
+	outlier bool                // the outlier detector has flagged the target
+	reasons [resultKinds]string // the first reason reported for each kind
+	kinds   uint32              // bit set of the observed kinds
 }
 
-func (w *watcher) observe(o Observation, reason string) {
-	if reason == "" {
-		reason = observedReasons[o]
-	}
+// post updates the inbox under its lock, and wakes the worker.
+func (w *worker) post(update func(*inbox)) {
 	w.mu.Lock()
-	if w.in.kinds&(1<<o) == 0 {
-		w.in.kinds |= 1 << o
-		w.in.seen[o] = reason
-	}
+	update(&w.in)
 	w.mu.Unlock()
 	signal(w.wake)
 }
 
-func (w *watcher) probeNow() {
-	w.mu.Lock()
-	w.in.probe = true
-	w.mu.Unlock()
-	signal(w.wake)
+func (w *worker) probeNow() {
+	w.post(func(in *inbox) { in.probe = true })
 }
 
-func (w *watcher) suspect() {
-	w.mu.Lock()
-	w.in.silent = true
-	w.mu.Unlock()
-	signal(w.wake)
-}
-
-func (w *watcher) takeInbox() inbox {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	in := w.in
-	w.in = inbox{}
-	return in
-}
-
+// observedReasons holds the default reason for each kind of observation.
 var observedReasons = [resultKinds]string{
 	ShuttingDown: "answers a request with \"shutting down\"",
 	Refused:      "connection of a request refused",
@@ -110,4 +96,77 @@ var observedReasons = [resultKinds]string{
 	Timeout:      "no answer to a request in time",
 	Reset:        "connection of a request reset",
 	Certificate:  "certificate does not verify on a request's connection",
+}
+
+// processInbox applies the pending observations and requests. It reports whether it moved the next
+// probe to an earlier time.
+func (w *worker) processInbox() bool {
+	w.mu.Lock()
+	in := w.in
+	w.in = inbox{}
+	w.mu.Unlock()
+
+	now := time.Now()
+	for kind := range resultKinds {
+		if in.kinds&(1<<kind) == 0 {
+			continue
+		}
+		// The data path reports a hanging request repeatedly. Only the first report triggers a probe.
+		repeated := kind == Timeout && now.Sub(w.requestTimeouts.latest) <= passWindow
+		in.probe = in.probe || !repeated
+		if w.acceptObservation(kind, now) {
+			w.status.LastError = in.reasons[kind]
+			if kind == Timeout {
+				if !repeated {
+					w.requestTimeouts.first = now
+				}
+				w.requestTimeouts.latest = now
+			}
+			firstTimeout := kind.isTimeout() && !w.machine.timingOut() && !repeated
+			w.machine.sample(kind, nil, in.reasons[kind], now, now, w.group.siblingsOf(w))
+			if firstTimeout {
+				w.group.probeSiblings(w)
+			}
+		}
+	}
+	if m := &w.machine; in.outlier && m.state == Ready && !w.currentOverdue().since.IsZero() {
+		m.successes = 0
+		m.setState(Suspect, Timeout, "no answer to "+m.config.Path+" in time", now)
+	}
+	if in.outlier || in.kinds != 0 {
+		w.publishAndNotify()
+	}
+	w.requested = w.requested || in.probe
+	earliest := w.started.Add(minProbeGap)
+	if !in.probe || w.inFlight || !earliest.Before(w.due) {
+		return false
+	}
+	w.due = earliest
+	return true
+}
+
+// acceptObservation reports whether an observation counts as a sample, and makes the next probe
+// reconnect after a connection error. At most one failure counts towards DOWN between two probes,
+// because a single network error can fail many concurrent requests.
+func (w *worker) acceptObservation(kind Observation, now time.Time) bool {
+	switch kind {
+	case ShuttingDown:
+		return true
+	case Certificate:
+		w.fresh = true
+		return true
+	case Refused, Unreachable, Reset:
+		w.fresh = true // a probe on an existing connection would miss the problem
+	case Timeout, Unresolved:
+		// Ignore it while other requests succeed. At a DOWN server it adds nothing either: requests
+		// there time out early, as soon as another server responds.
+		if w.requestsSucceed(now) || w.machine.state == Down {
+			return false
+		}
+	default:
+		return false
+	}
+	first := !w.observed
+	w.observed = true
+	return first
 }

@@ -9,9 +9,9 @@ import (
 
 // After a timeout, the next probe is due at once. A probe that says nothing about the server leaves
 // the timeout as the latest sample, and so does each of its successors.
-func TestProbesWithoutAVerdictKeepTheirGapAfterATimeout(t *testing.T) {
+func TestLocalErrorsAfterATimeoutKeepTheMinimumProbeGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, Config{}, targets("a")...)
+		b := newHarness(t, Config{}, targets("a")...)
 		b.prober.set("a", frozen)
 		b.run()
 		b.prober.set("a", func(ctx context.Context, path string) Result {
@@ -25,8 +25,8 @@ func TestProbesWithoutAVerdictKeepTheirGapAfterATimeout(t *testing.T) {
 			t.Fatalf("probes at %v: want more after the timeout", times)
 		}
 		for i := 1; i < len(times); i++ {
-			if gap := times[i] - times[i-1]; gap < probeGap {
-				t.Fatalf("probe %d came %v after the previous one, want at least %v", i, gap, probeGap)
+			if gap := times[i] - times[i-1]; gap < minProbeGap {
+				t.Fatalf("probe %d came %v after the previous one, want at least %v", i, gap, minProbeGap)
 			}
 		}
 	})

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -17,8 +18,7 @@ import (
 
 const maxProbeBody = 64 << 10
 
-// HTTPProberOptions are how an [HTTPProber] reaches API servers. Zero fields
-// are valid.
+// HTTPProberOptions configures how an [HTTPProber] connects to API servers. All fields are optional.
 type HTTPProberOptions struct {
 	// TLS returns the configuration for a target. It is called before each
 	// probe, so that rotated certificates take effect. It should return the
@@ -27,32 +27,32 @@ type HTTPProberOptions struct {
 	// system's roots.
 	TLS func(Target) *tls.Config
 
-	// Dial opens TCP connections; its ctx ends with the probe, except that one
-	// connection to each target may take 30 s. Default: net.Dialer.
+	// Dial opens TCP connections. Its ctx normally ends with the probe, but one dial per target may
+	// continue for up to 30 s. Default: net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Proxy is http.Transport.Proxy: the egress proxy for a request. Default: none.
 	Proxy func(*http.Request) (*url.URL, error)
 
-	// Authorize sets the headers of the credential for a target. If it fails,
-	// the probe is sent without them: a broken exec plugin says nothing about
-	// the API server. Default: no headers (a client certificate is in TLS).
+	// Authorize sets the credential headers for a target. If it fails, the probe is sent without them,
+	// so that a broken exec plugin does not mark the server unhealthy. Default: no headers. Client
+	// certificates are configured through TLS.
 	Authorize func(ctx context.Context, t Target, h http.Header) error
 
-	// Reauthorize, if set, is called once after a 401 to a probe with a
-	// credential: it sets newer headers, or fails if there are none.
+	// Reauthorize is called once if an authenticated probe gets a 401. It sets the headers of a
+	// refreshed credential, or returns an error if there is none.
 	Reauthorize func(ctx context.Context, t Target, h http.Header) error
 
-	// UserAgent is the header's value; default "kuberelay-health".
+	// UserAgent is the User-Agent header. Default: "kuberelay-health".
 	UserAgent string
 
-	// Via is the value of the header by which kuberelay recognises a probe that comes back to
-	// it; "": there is no such header.
+	// Via is the value of the Kuberelay-Via header, which detects proxy loops. If it is empty, the
+	// header is omitted.
 	Via string
 }
 
-// HTTPProber is the [Prober] for API servers: HTTP/1.1 over its own
-// connections, which it keeps between the probes of a target.
+// HTTPProber is the [Prober] for API servers. It uses a dedicated HTTP/1.1 keep-alive connection for
+// each target.
 type HTTPProber struct {
 	options HTTPProberOptions
 
@@ -62,9 +62,7 @@ type HTTPProber struct {
 
 // NewHTTPProber returns a prober without connections.
 func NewHTTPProber(opts HTTPProberOptions) *HTTPProber {
-	if opts.UserAgent == "" {
-		opts.UserAgent = "kuberelay-health"
-	}
+	opts.UserAgent = cmp.Or(opts.UserAgent, "kuberelay-health")
 	if opts.Dial == nil {
 		opts.Dial = new(net.Dialer).DialContext
 	}
@@ -73,29 +71,32 @@ func NewHTTPProber(opts HTTPProberOptions) *HTTPProber {
 
 // Probe implements [Prober].
 func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh bool) Result {
-	a := p.get(ctx, t, path, hosts.Accept, maxProbeBody, fresh)
-	if a.err != nil {
-		kind, reason := classify(a.err)
+	res := p.get(ctx, t, path, hosts.Accept, maxProbeBody, fresh)
+	if res.err != nil {
+		kind, reason := classify(res.err)
 		if kind == Timeout {
-			reason = a.phase.timeout(path)
-			if a.phase == phaseDial || a.phase == phaseTunnel {
+			reason = res.phase.timeout(path)
+			if res.phase == phaseDial || res.phase == phaseTunnel {
 				kind = ConnectTimeout
 			}
 		}
-		unconnected := a.phase > phaseIdle && a.phase < phaseAnswer
-		handshaken := a.phase >= phaseAnswer && t.URL.Scheme == "https"
-		return Result{Kind: kind, Err: &probeError{reason, a.err}, CredentialErr: a.credentialErr, Unconnected: unconnected, handshaken: handshaken, setup: a.setup}
+		return Result{
+			Kind: kind, Err: &probeError{reason, res.err}, CredentialErr: res.credentialErr,
+			connectTime:   res.connectTime,
+			Unconnected:   res.phase > phaseIdle && res.phase < phaseResponse,
+			handshakeDone: res.phase >= phaseResponse && t.URL.Scheme == "https",
+		}
 	}
-	r := interpret(path, a.code, a.body, a.credential)
-	if passed, ok := ctx.Value(passedKey{}).(*atomic.Int64); ok && r.Kind == Pass {
+	r := interpret(path, res.code, res.body, res.credential)
+	if passed, ok := ctx.Value(probeSuccessKey{}).(*atomic.Int64); ok && r.Kind == Pass {
 		passed.Store(time.Now().UnixNano())
 	}
-	r.CredentialErr, r.Reconnected, r.setup = a.credentialErr, a.reconnected, a.setup
-	r.Host, r.Revoked = hosts.ParseReport(a.body), hosts.IsRevocation(a.code, a.body)
+	r.CredentialErr, r.Reconnected, r.connectTime = res.credentialErr, res.reconnected, res.connectTime
+	r.Host, r.Revoked = hosts.ParseReport(res.body), hosts.IsRevocation(res.code, res.body)
 	return r
 }
 
-// Forget closes the target's kept connection.
+// Forget closes the target's idle connection.
 func (p *HTTPProber) Forget(id string) {
 	p.mu.Lock()
 	tr := p.transports[id]
@@ -106,23 +107,23 @@ func (p *HTTPProber) Forget(id string) {
 	}
 }
 
-// reply is an answer, or what prevented one.
-type reply struct {
+// httpResult is the response to one HTTP request, or its error.
+type httpResult struct {
 	code          int
-	body          []byte // cut at the limit
-	credential    bool   // the request carried one
+	body          []byte // truncated to the limit
+	credential    bool   // the request carried a credential
 	credentialErr error
 	reconnected   bool
-	retryAfter    string // the header
+	retryAfter    string // the Retry-After header
 	phase         phase
-	setup         time.Duration
+	connectTime   time.Duration
 	err           error
 }
 
-// get sends a request, and again after a 401 if there is a newer credential.
-func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, limit int64, fresh bool) reply {
+// get sends a GET request. It retries once after a 401 if the credential can be refreshed.
+func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, limit int64, fresh bool) httpResult {
 	tlsConfig, tr := p.transport(t)
-	defer p.retire(t.ID, tr)
+	defer p.closeIfReplaced(t.ID, tr)
 
 	header := http.Header{"User-Agent": {p.options.UserAgent}, "Accept": {accept}}
 	if p.options.Via != "" {
@@ -133,23 +134,24 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 		credential = credential || len(tlsConfig.Certificates) > 0 || tlsConfig.GetClientCertificate != nil
 	}
 	r := &http.Request{Method: http.MethodGet, URL: endpoint(t.URL, path), Header: header}
-	a := tr.send(ctx, r, limit, fresh)
-	if a.code == http.StatusUnauthorized && credential && p.options.Reauthorize != nil {
+	res := tr.send(ctx, r, limit, fresh)
+	if res.code == http.StatusUnauthorized && credential && p.options.Reauthorize != nil {
 		switch _, err := p.authorize(ctx, t, p.options.Reauthorize, header); {
 		case err == nil:
-			a = tr.send(ctx, r, limit, false)
-		case errors.Is(err, context.DeadlineExceeded): // it is still being fetched
+			res = tr.send(ctx, r, limit, false)
+		case errors.Is(err, context.DeadlineExceeded): // the refresh is still in progress
 			credential, credentialErr = false, err
 		}
 	}
-	a.credential, a.credentialErr, a.setup = credential, credentialErr, tr.usualSetup()
-	return a
+	res.credential, res.credentialErr, res.connectTime = credential, credentialErr, tr.typicalConnectTime()
+	return res
 }
 
-// authorize sets h to a probe's own headers and the credential's, and reports
-// whether there are any of the latter. It takes at most half of the probe's time,
-// so that a slow exec plugin leaves enough for a probe without the credential.
-func (p *HTTPProber) authorize(ctx context.Context, t Target, set func(context.Context, Target, http.Header) error, h http.Header) (bool, error) {
+// authorize replaces the credential headers in h, and reports whether it set any. It uses at most half
+// of the remaining time, so that the probe can still be sent if an exec plugin is slow.
+func (p *HTTPProber) authorize(
+	ctx context.Context, t Target, set func(context.Context, Target, http.Header) error, h http.Header,
+) (bool, error) {
 	if set == nil {
 		return false, nil
 	}
@@ -158,12 +160,14 @@ func (p *HTTPProber) authorize(ctx context.Context, t Target, set func(context.C
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	// No part of a credential may go out if setting it failed halfway.
+	// Use a separate map, so that a failure cannot leave a partial credential in h.
 	given := http.Header{}
 	if err := set(ctx, t, given); err != nil {
 		return false, err
 	}
-	maps.DeleteFunc(h, func(k string, _ []string) bool { return k != "User-Agent" && k != "Accept" && k != hosts.ViaHeader })
+	maps.DeleteFunc(h, func(k string, _ []string) bool {
+		return k != "User-Agent" && k != "Accept" && k != hosts.ViaHeader
+	})
 	maps.Copy(h, given)
 	return len(given) > 0, nil
 }
@@ -190,9 +194,9 @@ func (p *HTTPProber) transport(t Target) (*tls.Config, *transport) {
 	return source, tr
 }
 
-// retire closes the connections that were given back to a transport after it was
-// replaced or forgotten.
-func (p *HTTPProber) retire(id string, tr *transport) {
+// closeIfReplaced closes the idle connections of a transport that was replaced or forgotten during a
+// request.
+func (p *HTTPProber) closeIfReplaced(id string, tr *transport) {
 	p.mu.Lock()
 	current := p.transports[id] == tr
 	p.mu.Unlock()

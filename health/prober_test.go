@@ -78,14 +78,14 @@ func trust(c *tls.Config) HTTPProberOptions {
 	return HTTPProberOptions{TLS: func(Target) *tls.Config { return c }}
 }
 
-const redBody = `[+]ping ok
+const notReadyBody = `[+]ping ok
 [+]log ok
 [-]etcd failed: reason withheld
 [-]poststarthook/rbac/bootstrap-roles failed: reason withheld
 readyz check failed
 `
 
-func TestProbeReadsTheAnswer(t *testing.T) {
+func TestProbeInterpretsTheResponse(t *testing.T) {
 	for _, test := range []struct {
 		name       string
 		code       int
@@ -96,7 +96,7 @@ func TestProbeReadsTheAnswer(t *testing.T) {
 		checks     []string
 	}{
 		{name: "ok", code: 200, body: "ok", kind: Pass, reason: "/readyz passes"},
-		{name: "failing checks", code: 500, body: redBody, kind: NotReady, checks: []string{"etcd", "poststarthook/rbac/bootstrap-roles"}, reason: "readyz check [etcd poststarthook/rbac/bootstrap-roles] failed"},
+		{name: "failing checks", code: 500, body: notReadyBody, kind: NotReady, checks: []string{"etcd", "poststarthook/rbac/bootstrap-roles"}, reason: "readyz check [etcd poststarthook/rbac/bootstrap-roles] failed"},
 		{name: "shutting down", code: 429, body: "The apiserver is shutting down", kind: NotReady, reason: "/readyz answers HTTP 429"},
 		{name: "not set up", code: 503, kind: NotReady, reason: "/readyz answers HTTP 503"},
 		{name: "a login page", code: 302, kind: NotReady, reason: "/readyz answers HTTP 302"},
@@ -484,7 +484,7 @@ func TestProbesUseTheEgressProxy(t *testing.T) {
 	}
 }
 
-func TestALongAnswerIsCut(t *testing.T) {
+func TestALongResponseIsTruncated(t *testing.T) {
 	s := serve(t, nil, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusInternalServerError)
 		for range 200 {
@@ -503,7 +503,7 @@ func TestGroupOverRealServers(t *testing.T) {
 	s := serve(t, nil, func(w http.ResponseWriter, r *http.Request) {
 		if broken.Load() && r.URL.Path == "/readyz" {
 			w.WriteHeader(http.StatusInternalServerError)
-			io.WriteString(w, redBody)
+			io.WriteString(w, notReadyBody)
 		}
 	})
 	transitions := make(chan Transition, 16)

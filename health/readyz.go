@@ -3,6 +3,7 @@ package health
 import (
 	"bytes"
 	"net/http"
+	"regexp"
 	"strings"
 )
 
@@ -11,8 +12,8 @@ const (
 	maxCheckName = 100
 )
 
-// interpret reads an HTTP answer to a probe; credential is whether the probe
-// carried one.
+// interpret converts a probe's HTTP response to a Result. credential is true if the probe was
+// authenticated.
 func interpret(path string, code int, body []byte, credential bool) Result {
 	r := Result{Code: code}
 	name := strings.TrimPrefix(path, "/")
@@ -20,19 +21,19 @@ func interpret(path string, code int, body []byte, credential bool) Result {
 	case code >= 200 && code < 300:
 		r.Kind = Pass
 	case code == http.StatusUnauthorized && !credential:
-		// It answers, and clients may well have a credential that it accepts.
+		// The server is up, and may accept the credentials that clients send.
 		r.Kind, r.Note = Pass, name+" needs a credential and the probe has none, treated as ready"
 	case code == http.StatusUnauthorized:
 		r.Kind = Credential
 		r.Err = errCredentialRefused
 	case code == http.StatusForbidden:
-		// The server authenticates and authorises requests; hardened clusters
-		// bind no users to system:public-info-viewer.
+		// The server is up. Hardened clusters remove the binding of system:public-info-viewer, which
+		// permits health checks.
 		r.Kind, r.Note = Pass, name+" forbidden, treated as ready"
 	case code == http.StatusNotFound:
 		r.Kind, r.Note = Pass, name+" not found (a gateway?), treated as ready"
 	case code == http.StatusTooManyRequests && !bytes.Contains(body, []byte("shutting down")):
-		// The API server exempts its health checks from its limits, so this is a gateway's answer.
+		// The API server does not rate limit health checks, so this response is from a gateway.
 		r.Kind, r.Note = Pass, name+" is rate limited (a gateway?), treated as ready"
 	default:
 		r.Kind = NotReady
@@ -41,10 +42,8 @@ func interpret(path string, code int, body []byte, credential bool) Result {
 	return r
 }
 
-// failedChecks returns the names of the failing checks in the body of a failed
-// /readyz, /livez or /healthz: lines such as "[-]etcd failed: reason withheld".
-// Names that no check of an API server could have are left out, because names end
-// up in logs.
+// failedChecks extracts the names from lines such as "[-]etcd failed: reason withheld" in a response
+// of /readyz, /livez or /healthz. It skips malformed names, because the names are logged.
 func failedChecks(body []byte) []string {
 	var names []string
 	for line := range bytes.Lines(body) {
@@ -53,7 +52,7 @@ func failedChecks(body []byte) []string {
 			continue
 		}
 		name, _, ok := bytes.Cut(rest, []byte(" "))
-		if !ok || !checkName(name) {
+		if !ok || !validName(name) {
 			continue
 		}
 		if names = append(names, string(name)); len(names) == maxChecks {
@@ -63,17 +62,9 @@ func failedChecks(body []byte) []string {
 	return names
 }
 
-func checkName(b []byte) bool {
-	if len(b) == 0 || len(b) > maxCheckName {
-		return false
-	}
-	for _, c := range b {
-		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9':
-		case strings.IndexByte("-_./:", c) >= 0:
-		default:
-			return false
-		}
-	}
-	return true
+var namePattern = regexp.MustCompile(`^[\w./:-]+$`)
+
+// validName reports whether a check name or UID from a server is safe to log.
+func validName(b []byte) bool {
+	return len(b) <= maxCheckName && namePattern.Match(b)
 }

@@ -12,7 +12,7 @@ func TestFailedChecks(t *testing.T) {
 		name, body string
 		want       []string
 	}{
-		{"of an API server", redBody, []string{"etcd", "poststarthook/rbac/bootstrap-roles"}},
+		{"of an API server", notReadyBody, []string{"etcd", "poststarthook/rbac/bootstrap-roles"}},
 		{"none", "ok", nil},
 		{"of a log injection", "[-]etcd\x1b[31m failed: x\n[-]a\rb failed: y\n[-]ok failed: z", []string{"ok"}},
 		{"without a word after the name", "[-]etcd\n", nil},
@@ -28,7 +28,7 @@ func TestFailedChecks(t *testing.T) {
 }
 
 func FuzzFailedChecks(f *testing.F) {
-	f.Add([]byte(redBody))
+	f.Add([]byte(notReadyBody))
 	f.Add([]byte("[-] failed\n[-]\n[-]a b"))
 	f.Add([]byte(strings.Repeat("[-]x failed\n", 100)))
 	f.Fuzz(func(t *testing.T, body []byte) {

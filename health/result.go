@@ -10,45 +10,45 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// ResultKind classifies a sample: what a probe found, or what the data path saw.
+// ResultKind classifies a sample, which is the outcome of a probe or of a client request.
 type ResultKind uint8
 
 const (
 	// Unprobed: there is no sample yet.
 	Unprobed ResultKind = iota
-	// Pass: the upstream is ready, or does not say otherwise (403, 404, 429).
+	// Pass: the upstream is ready, or responds without revealing its readiness (403, 404, 429).
 	Pass
-	// NotReady: it answers, with a status that is not a pass.
+	// NotReady: the upstream responds with a failure status.
 	NotReady
-	// ShuttingDown: it answers that it is shutting down or not set up yet.
+	// ShuttingDown: the upstream responds that it is shutting down or still starting.
 	ShuttingDown
 	// Refused: nothing listens on the port.
 	Refused
-	// Unreachable: no route to the host, or a firewall says no.
+	// Unreachable: there is no route to the host, or a firewall rejects the connection.
 	Unreachable
 	// Unresolved: the host name could not be resolved.
 	Unresolved
-	// Timeout: a connection is there, or may be, but no answer came in time.
+	// Timeout: no response arrived in time, although the connection may have been established.
 	Timeout
-	// ConnectTimeout: not even a TCP connection in time.
+	// ConnectTimeout: the TCP connection was not established in time.
 	ConnectTimeout
-	// Reset: the connection broke before the answer was complete.
+	// Reset: the connection broke before the response was complete.
 	Reset
 	// Certificate: the server's certificate does not verify.
 	Certificate
 	// Credential: the server refuses the probe's credential (401, or a TLS
 	// alert about the client certificate).
 	Credential
-	// Protocol: what answers does not speak TLS or HTTP as expected.
+	// Protocol: the server does not speak TLS or HTTP as expected.
 	Protocol
-	// Local: this host could not try (out of file descriptors or ports), which
-	// says nothing about the upstream.
+	// Local: the failure is on this host, such as a lack of file descriptors or ports. It does not
+	// count against the upstream.
 	Local
 	// WrongCluster: the server belongs to another cluster. Only a [Prober] that
 	// compares identities returns it; [HTTPProber] does not.
 	WrongCluster
-	// Unproved: the server is ready, but has not shown that it belongs to the cluster. It counts
-	// as a failed sample. Only a [Prober] that compares identities returns it.
+	// Unproved: the server is ready, but its cluster identity is unverified. It counts as a failure.
+	// Only a [Prober] that compares identities returns it.
 	Unproved
 
 	resultKinds
@@ -67,45 +67,46 @@ func (k ResultKind) String() string {
 	return "kind(" + strconv.Itoa(int(k)) + ")"
 }
 
-// late reports whether the sample is one of waiting in vain.
-func (k ResultKind) late() bool { return k == Timeout || k == ConnectTimeout }
+// isTimeout reports whether k is either kind of timeout.
+func (k ResultKind) isTimeout() bool { return k == Timeout || k == ConnectTimeout }
 
-// Observation is what the data path saw of an upstream: Pass, Refused,
-// Unreachable, Reset, Timeout, ShuttingDown or Certificate.
+// Observation is the outcome of a client request: Pass, Refused, Unreachable, Reset, Timeout,
+// ShuttingDown or Certificate.
 type Observation = ResultKind
 
 // Result is the outcome of one probe.
 type Result struct {
 	Kind ResultKind
-	// Code is the HTTP status; 0 when there was no answer. A 429 slows the group's probes down.
+	// Code is the HTTP status, or 0 if there was no response. A 429 makes the group back off.
 	Code int
-	// Err says why there was no usable answer. It holds no secret.
+	// Err is the reason why there was no usable response. It contains no secrets.
 	Err error
-	// FailedChecks are the names after "[-]" in the answer's body, in its order.
+	// FailedChecks are the names after "[-]" in the response's body, in its order.
 	FailedChecks []string
 	// Note is a remark about a pass, such as "readyz forbidden, treated as
 	// ready".
 	Note string
-	// CredentialErr is why the probe had to go without its credential.
+	// CredentialErr is set if the probe was sent unauthenticated because no credential could be
+	// obtained.
 	CredentialErr error
-	// Reconnected says that the answer came over a new connection, and so perhaps from
-	// another process than the last one.
+	// Reconnected is true if the probe used a new connection, and so may have reached a different
+	// process than the previous probe.
 	Reconnected bool
-	// Unconnected says that the probe has failed before it had a connection to send its request over.
+	// Unconnected is true if the probe failed before its connection was established.
 	Unconnected bool
-	// Host is the answer of an upstream that is another kuberelay host; else nil.
+	// Host is the upstream's report if it is a kuberelay host, and nil otherwise.
 	Host *hosts.Report
-	// Revoked says that such a host refuses the credential as revoked.
+	// Revoked is true if a kuberelay host rejected the credential as revoked.
 	Revoked bool
 
-	// handshaken says that the probe completed a TLS handshake before it timed out. Like the
-	// answer to an HTTP/2 ping, that shows a process that is slow but alive.
-	handshaken bool
-	// setup is how long a new connection to the target usually takes; zero if that is not known.
-	setup time.Duration
+	// handshakeDone is true if the probe completed a TLS handshake before it timed out, which shows
+	// that the process is slow but alive.
+	handshakeDone bool
+	// connectTime is how long a new connection to the target usually takes, or zero if unknown.
+	connectTime time.Duration
 }
 
-// Reason describes the result in one line, path being what was asked for.
+// Reason describes the result of probing path in one line.
 func (r Result) Reason(path string) string {
 	switch {
 	case r.Err != nil:
@@ -115,15 +116,15 @@ func (r Result) Reason(path string) string {
 	case r.Kind == Pass:
 		return path + " passes"
 	case len(r.FailedChecks) > 0:
-		return oneLine(fmt.Sprintf("%s check [%s] failed", strings.TrimPrefix(path, "/"), some(r.FailedChecks)))
+		return oneLine(fmt.Sprintf("%s check [%s] failed", strings.TrimPrefix(path, "/"), listChecks(r.FailedChecks)))
 	case r.Code != 0:
 		return fmt.Sprintf("%s answers HTTP %d", path, r.Code)
 	}
 	return r.Kind.String()
 }
 
-// some names the first few checks: a starting server fails a dozen.
-func some(checks []string) string {
+// listChecks lists only the first few checks, because a starting server fails a dozen.
+func listChecks(checks []string) string {
 	const shown = 3
 	if len(checks) <= shown {
 		return strings.Join(checks, " ")

@@ -34,10 +34,10 @@ func observed(t *testing.T, parts func() (Prober, Options), test func(g *Group, 
 }
 
 // Whatever servers do, probing continues, and there is no alarm.
-func TestNoBehaviourOfServersCausesAnAlarm(t *testing.T) {
+func TestServerFailuresDoNotTriggerTheWatchdog(t *testing.T) {
 	for name, b := range map[string]behaviour{
-		"passes": up, "hangs": hangs("/readyz", "/livez", pingPath), "hangs in part": hangs("/readyz"), "is red": red(true, "etcd"), "is dead": red(false, "etcd"),
-		"refuses": answers(Result{Kind: Refused}),
+		"passes": up, "hangs": hangs("/readyz", "/livez", pingPath), "hangs in part": hangs("/readyz"), "is red": notReady(true, "etcd"), "is dead": notReady(false, "etcd"),
+		"refuses": responds(Result{Kind: Refused}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			observed(t, func() (Prober, Options) {
@@ -85,20 +85,20 @@ func TestAHookThatHangsIsNoticed(t *testing.T) {
 	})
 }
 
-// deaf ignores the deadline of a probe.
-type deaf struct{ free chan struct{} }
+// stuckProber ignores the deadline of a probe.
+type stuckProber struct{ free chan struct{} }
 
-func (d deaf) Probe(context.Context, Target, string, bool) Result {
+func (d stuckProber) Probe(context.Context, Target, string, bool) Result {
 	<-d.free
 	return Result{Kind: Pass}
 }
 
-func (deaf) Forget(string) {}
+func (stuckProber) Forget(string) {}
 
 func TestAProbeThatNeverEndsIsNoticed(t *testing.T) {
-	var d deaf
+	var d stuckProber
 	observed(t, func() (Prober, Options) {
-		d = deaf{make(chan struct{})}
+		d = stuckProber{make(chan struct{})}
 		return d, Options{}
 	}, func(g *Group, m *stall.Monitor) {
 		for range 20 {

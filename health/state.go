@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// State is the verdict on one upstream, best first.
+// State is the health of one upstream. Lower values are healthier.
 type State uint8
 
 const (
-	// Ready answers /readyz with 200.
+	// Ready means that the upstream passes its probes.
 	Ready State = iota
-	// Suspect has failed a sample, or has not been probed yet.
+	// Suspect means that it has failed a probe or request, or has not been probed yet.
 	Suspect
-	// Degraded answers, but is not ready or is shutting down; or it accepts
-	// connections without answering in time, and no other one does better.
+	// Degraded means that it responds, but is not ready or is shutting down. An upstream that times
+	// out is also Degraded while no other upstream responds.
 	Degraded
-	// Down does not answer.
+	// Down means that it has failed repeatedly.
 	Down
 	// Misconfigured needs an operator: its certificate does not verify, it
 	// refuses the probe's credential, or it belongs to another cluster.
@@ -38,21 +38,20 @@ func (s State) String() string {
 // usable reports whether the balancer may choose a target in this state.
 func (s State) usable() bool { return s <= Degraded }
 
-// Target is one upstream to watch.
+// Target is an upstream to probe.
 type Target struct {
 	// ID is unique in its group and stable over calls of [Group.Set].
 	ID string
 	// URL is the API server's base URL; a path in it is kept as a prefix.
 	URL *url.URL
-	// Address is the host:port to connect to, if it is one of several that the URL's host
-	// stands for; "": the URL's own. It does not change while ID stays the same.
+	// Address overrides the host:port to dial, for a host name with several addresses. It must not
+	// change for a given ID.
 	Address string
-	// Server is the ID of the target that reaches the same server directly, if this one is another
-	// route to it.
+	// Server is set if this target is an indirect route, such as a relay. It is the ID of the target
+	// that connects to the same server directly.
 	Server string
-	// Initial holds until the first verdict. Suspect lets requests through
-	// before the first probe (the kubeconfig's own server), Down does not (a
-	// discovered address).
+	// Initial is the state before the first probe. Use Suspect to allow requests immediately, as for
+	// the kubeconfig's server, and Down to require a successful probe, as for a discovered address.
 	Initial State
 }
 
@@ -64,27 +63,26 @@ type Transition struct {
 	From, To State
 	// Reason is one line for operators, without secrets.
 	Reason string
-	// Cause is the kind of the sample that tipped the state. It distinguishes
-	// two sorts of Misconfigured: after Certificate or WrongCluster the target
-	// must not get a request; after Credential only the probe's own credential
-	// is refused, and clients may well have another one.
+	// Cause is the kind of sample that triggered the transition. It matters for Misconfigured: after
+	// Certificate or WrongCluster, the target must get no requests. After Credential, it may still
+	// accept the clients' own credentials.
 	Cause ResultKind
 }
 
-// Status is what is known of a target.
+// Status is a snapshot of a target's health.
 type Status struct {
 	ID string
-	// URL is the target's, without user information and query.
+	// URL is the target's URL without user information and query.
 	URL   string
 	State State
 	// Since is when the state was entered.
 	Since time.Time
-	// Reason is one line for operators, of the latest sample that bears on the state.
+	// Reason explains the state in one line, based on the latest relevant sample.
 	Reason string
-	// Cause is the kind of the sample that tipped the state.
+	// Cause is the kind of sample that triggered the last transition.
 	Cause ResultKind
-	// Starting says that the server is not ready because it is still starting. It may forbid
-	// everything then.
+	// Starting is true if the server is not ready because it is still starting. It may respond 403 to
+	// every request during that time.
 	Starting bool
 	// LastProbe is when the latest finished probe began; zero before the first.
 	LastProbe time.Time

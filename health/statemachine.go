@@ -9,209 +9,210 @@ import (
 )
 
 const (
-	// connectThreshold is how many refused or unreachable samples make DOWN:
-	// a kernel's "no" is worth more than silence.
+	// connectThreshold is the number of consecutive Refused or Unreachable samples that mark a target
+	// DOWN. It is low because these errors are unambiguous, unlike timeouts.
 	connectThreshold = 2
 
 	transitionInterval = 500 * time.Millisecond
-	recheckInterval    = 250 * time.Millisecond // after a first refusal
+	recheckInterval    = 250 * time.Millisecond // after the first failure to connect
 
-	// A restarted server should be back quickly, and a dead one cost little.
+	// Probes of an unusable target back off exponentially. The lower cap applies during earlyPhase, so
+	// that a server that is only restarting is back in use quickly.
 	backoffFirst = 500 * time.Millisecond
 	backoffEarly = 2 * time.Second
 	backoffMax   = 10 * time.Second
 	earlyPhase   = 30 * time.Second
-	// Each probe with a refused credential is an event in the server's audit log.
+	// The cap is higher if the credential is rejected, because each such probe is written to the
+	// server's audit log.
 	backoffRefused = 30 * time.Second
 
-	// A server that stays red (a broken post-start hook) is not in transition.
-	settlePhase = 30 * time.Second
+	// startupGrace is how long a NotReady server is expected to recover soon. After that it is assumed
+	// to be stuck, for example on a broken post-start hook.
+	startupGrace = 30 * time.Second
 
 	jitterRatio = 0.2
 )
 
-// machine is the state machine of one target. It knows neither goroutines nor
-// clocks: samples go in with their time, transitions come out.
+// stateMachine derives a target's state from samples: probe results and passive observations. It does
+// no I/O, and takes the time as an argument.
 //
-// At most one of passes, failures and reds is above zero, and connects never exceeds failures.
-// lateSince is set only while failures is above zero, and then failingSince is too. A sample of the
-// kind Local changes nothing.
-type machine struct {
+// At most one of successes, failures and notReady is positive, and connectFailures never exceeds
+// failures. If timingOutSince is set, failures is positive and failingSince is set. Samples of the
+// kind Local are ignored.
+type stateMachine struct {
 	id     string
-	config Config // that of the latest probe
+	config Config // as of the latest probe
 
 	state  State
 	since  time.Time
 	reason string
 	cause  ResultKind
 
-	judged   bool // a transition happened: no longer the initial guess
-	trusted  bool // requests were sent there, and no certificate or identity was wrong since
-	passes   int
-	failures int // samples without an answer, in a row
-	connects int // of these, refused or unreachable ones at the end
-	reds     int // answers that were not a pass, in a row
-	deaths   int // of these, with /livez failing too
-	silences int // samples of a connection without an answer in time, in a row
+	transitioned    bool // the target has left its initial state
+	trusted         bool // the target has been usable, with no certificate or identity error since
+	successes       int  // consecutive Pass samples
+	failures        int  // consecutive samples that were not Pass, NotReady or ShuttingDown
+	connectFailures int  // consecutive Refused or Unreachable samples
+	notReady        int  // consecutive NotReady or ShuttingDown samples
+	livezFailures   int  // consecutive failures of /livez
+	timeouts        int  // consecutive Timeout samples
 
-	redSince  time.Time // when the first of reds was asked for
-	lateSince time.Time // when the first probe began that waited in vain; zero: the latest one did not
-	timedOut  time.Time // when the latest such wait ended
-	checks    []string  // failing checks of the latest red answer
-	last      ResultKind
-	backoff   time.Duration
+	notReadySince  time.Time     // start of the first sample counted in notReady
+	timingOutSince time.Time     // start of the current series of timeouts; zero if there is none
+	lastTimeout    time.Time     // when the latest timeout occurred
+	checks         []string      // failed checks in the latest NotReady response
+	last           ResultKind    // kind of the latest sample
+	backoff        time.Duration // next delay while the target is unusable
 
-	failingSince time.Time // when the samples began to fail, or to get no answer; zero: the latest one passed
-	lastFailure  time.Time // when the latest sample that did not pass began
+	failingSince time.Time // start of the current series of failures; zero after a success
+	lastFailure  time.Time // start of the latest failed sample
 
-	out []Transition
+	transitions []Transition // not yet passed to OnTransition
 }
 
-func newMachine(t Target, c Config, now time.Time) machine {
-	return machine{id: t.ID, config: c, state: t.Initial, trusted: t.Initial.usable(), since: now, reason: "not probed yet", backoff: backoffFirst}
+func newStateMachine(t Target, c Config, now time.Time) stateMachine {
+	return stateMachine{
+		id: t.ID, config: c, state: t.Initial, trusted: t.Initial.usable(),
+		since: now, reason: "not probed yet", backoff: backoffFirst,
+	}
 }
 
-// take returns the transitions since the last call.
-func (m *machine) take() []Transition {
-	out := m.out
-	m.out = nil
-	return out
-}
-
-func (m *machine) become(to State, cause ResultKind, reason string, now time.Time) {
+// setState updates the reason, and queues a transition if the state changes.
+func (m *stateMachine) setState(to State, cause ResultKind, reason string, now time.Time) {
 	m.reason = reason
 	if to == m.state {
 		return
 	}
-	m.out = append(m.out, Transition{ID: m.id, From: m.state, To: to, Reason: reason, Cause: cause})
+	m.transitions = append(m.transitions, Transition{ID: m.id, From: m.state, To: to, Reason: reason, Cause: cause})
 	m.state, m.since, m.cause = to, now, cause
-	m.judged = true
+	m.transitioned = true
 	m.trusted = to.usable() || m.trusted && cause != Certificate && cause != WrongCluster
 	m.backoff = backoffFirst
 }
 
-// sample takes in a probe's result or a passive observation: the probe began at
-// started, and now is when the sample is known.
-func (m *machine) sample(kind ResultKind, checks []string, reason string, started, now time.Time, v view) {
+// sample applies a probe result or a passive observation that began at started and ended at now.
+func (m *stateMachine) sample(
+	kind ResultKind, checks []string, reason string, started, now time.Time, others siblings,
+) {
 	m.count(kind, checks, started)
-	if kind.late() {
-		m.timedOut = now
+	if kind.isTimeout() {
+		m.lastTimeout = now
 	}
 	switch kind {
 	case Pass:
-		if m.state == Ready || !m.judged || m.passes >= m.config.HealthyThreshold || (!m.state.usable() && !v.usable) {
-			m.become(Ready, kind, reason, now)
+		noneUsable := !m.state.usable() && !others.usable
+		if m.state == Ready || !m.transitioned || noneUsable || m.successes >= m.config.HealthyThreshold {
+			m.setState(Ready, kind, reason, now)
 		}
 	case NotReady, ShuttingDown:
-		// A server that comes back answers red while it starts, and forbids
-		// everything until its authoriser is set up, so it gets no requests
-		// yet. If it stays red, alive decides.
+		// A restarting server fails /readyz, and rejects all requests until its authorizer is
+		// initialized, so it stays DOWN for now. If it remains NotReady, sampleLiveness decides.
 		if m.state != Down {
-			m.become(Degraded, kind, reason, now)
+			m.setState(Degraded, kind, reason, now)
 		} else {
 			m.reason = reason
 		}
 	case Certificate, Credential, WrongCluster:
-		m.become(Misconfigured, kind, reason, now)
+		m.setState(Misconfigured, kind, reason, now)
 	case Local:
 	default:
 		switch {
-		case m.failures >= m.config.UnhealthyThreshold && m.keptAsLastResort(kind, started, now, v):
-			m.become(Degraded, kind, reason+lastResortSuffix, now)
-		case m.failures >= m.config.UnhealthyThreshold, m.connects >= connectThreshold:
-			m.become(Down, kind, reason, now)
+		case m.failures >= m.config.UnhealthyThreshold && m.keepAsLastResort(kind, started, now, others):
+			m.setState(Degraded, kind, reason+lastResortSuffix, now)
+		case m.failures >= m.config.UnhealthyThreshold, m.connectFailures >= connectThreshold:
+			m.setState(Down, kind, reason, now)
 		case m.state == Ready:
-			m.become(Suspect, kind, reason, now)
+			m.setState(Suspect, kind, reason, now)
 		case m.state != Misconfigured:
 			m.reason = reason
 		}
 	}
 }
 
-func (m *machine) count(kind ResultKind, checks []string, started time.Time) {
+// count updates the counters and timestamps for one sample.
+func (m *stateMachine) count(kind ResultKind, checks []string, started time.Time) {
 	if kind == Local {
 		return
 	}
 	defer func() { m.last = kind }()
-	m.countSilence(kind, started)
+	m.countTimeouts(kind, started)
 	if kind != Pass {
-		m.passes, m.lastFailure = 0, started
+		m.successes, m.lastFailure = 0, started
 		if m.failingSince.IsZero() {
 			m.failingSince = started
 		}
 	}
 	switch kind {
 	case Pass:
-		m.passes++
-		m.failures, m.connects, m.reds, m.deaths = 0, 0, 0, 0
+		m.successes++
+		m.failures, m.connectFailures, m.notReady, m.livezFailures = 0, 0, 0, 0
 		m.checks, m.failingSince = nil, time.Time{}
 	case NotReady, ShuttingDown:
-		if m.reds == 0 {
-			m.redSince = started
+		if m.notReady == 0 {
+			m.notReadySince = started
 		}
-		m.reds++
-		m.failures, m.connects = 0, 0
+		m.notReady++
+		m.failures, m.connectFailures = 0, 0
 		m.checks = checks
 	default:
 		if m.wasMisconfigured(kind) {
 			m.failures = 0
 		}
-		if m.reds > 0 { // what others answered beside a red answer says nothing about this failure
+		if m.notReady > 0 { // a new kind of failure: compare only with later responses of siblings
 			m.failingSince = started
 		}
-		m.reds = 0
+		m.notReady = 0
 		m.failures++
 		if kind == Refused || kind == Unreachable {
-			m.connects++
+			m.connectFailures++
 		} else {
-			m.connects = 0
+			m.connectFailures = 0
 		}
 	}
 }
 
-// wasMisconfigured reports whether a sample of another kind ends a run of refused
-// handshakes or credentials: those are answers, not steps towards DOWN.
-func (m *machine) wasMisconfigured(kind ResultKind) bool {
+// wasMisconfigured reports whether this sample ends a series of certificate, credential or identity
+// errors. The server responded to those probes, so they must not count towards DOWN.
+func (m *stateMachine) wasMisconfigured(kind ResultKind) bool {
 	return kind != m.last && (m.last == Certificate || m.last == Credential || m.last == WrongCluster)
 }
 
-// alive takes in what /livez said after a red sample.
-func (m *machine) alive(ok bool, reason string, now time.Time, v view) {
+// sampleLiveness applies the result of the /livez probe that follows a NotReady sample.
+func (m *stateMachine) sampleLiveness(ok bool, reason string, now time.Time, others siblings) {
 	if ok {
-		m.deaths = 0
+		m.livezFailures = 0
 	} else {
-		m.deaths++
+		m.livezFailures++
 	}
 	threshold := m.config.UnhealthyThreshold
 	switch {
 	case m.state == Down:
-		// Any peer that passes, however long ago, is the better choice.
-		if m.reds >= threshold && !m.starting(now) && (ok || !v.refutes(m.checks, time.Time{})) {
-			m.become(Degraded, NotReady, m.reason, now)
+		// If /livez fails too, stay DOWN while any sibling is healthier, however old its response is.
+		if m.notReady >= threshold && !m.starting(now) && (ok || !others.anyPasses(m.checks, time.Time{})) {
+			m.setState(Degraded, NotReady, m.reason, now)
 		}
-	case m.state == Degraded && m.deaths >= threshold && v.refutes(m.checks, m.redSince):
-		m.become(Down, NotReady, m.reason+"; "+reason, now)
+	case m.state == Degraded && m.livezFailures >= threshold && others.anyPasses(m.checks, m.notReadySince):
+		m.setState(Down, NotReady, m.reason+"; "+reason, now)
 	}
 }
 
-// starting reports whether /readyz fails because the server is still starting.
-// Such a server may forbid everything (its RBAC informers are empty), and a
-// client takes a 403 as final, unlike a delay or a 503. A start that takes too
-// long no longer counts.
-func (m *machine) starting(now time.Time) bool {
-	return now.Sub(m.redSince) < settlePhase && slices.ContainsFunc(m.checks, func(c string) bool {
+// starting reports whether /readyz fails because the server is still starting, for at most
+// startupGrace. Such a server may respond 403 to everything, because its RBAC informers are empty, and
+// clients do not retry a 403.
+func (m *stateMachine) starting(now time.Time) bool {
+	return now.Sub(m.notReadySince) < startupGrace && slices.ContainsFunc(m.checks, func(c string) bool {
 		return c == "informer-sync" || strings.HasPrefix(c, "poststarthook/")
 	})
 }
 
-// next is how long to wait for the next probe; jitter is in [0,1).
-func (m *machine) next(now time.Time, jitter float64) time.Duration {
+// nextDelay returns the time until the next probe, and advances the backoff. jitter is in [0,1).
+func (m *stateMachine) nextDelay(now time.Time, jitter float64) time.Duration {
 	transition := min(transitionInterval, m.config.Interval)
 	interval := time.Duration(float64(m.config.Interval) * (1 - jitterRatio + 2*jitterRatio*jitter))
 	switch {
 	case !m.state.usable():
-		// A first pass is the way back, and so is the red of a starting server.
-		if m.passes > 0 || (m.reds > 0 && now.Sub(m.redSince) < settlePhase) {
+		// Probe often if the server seems to be recovering: it has passed once, or may be starting.
+		if m.successes > 0 || (m.notReady > 0 && now.Sub(m.notReadySince) < startupGrace) {
 			return transition
 		}
 		limit := max(backoffMax, m.config.Interval)
@@ -223,61 +224,16 @@ func (m *machine) next(now time.Time, jitter float64) time.Duration {
 		delay := min(m.backoff, limit)
 		m.backoff = backoff.Next(delay, backoffFirst, limit)
 		return time.Duration(float64(delay) * (1 - jitterRatio*jitter))
-	case m.connects > 0:
+	case m.connectFailures > 0:
 		return min(recheckInterval, transition)
-	case m.slow():
+	case m.lastResort():
 		return transition
-	case m.failures > 0 && m.last.late():
+	case m.failures > 0 && m.last.isTimeout():
 		return 0 // the probe has taken a whole timeout already
 	case m.state == Ready && m.failures == 0:
 		return interval
-	case m.state == Degraded && m.passes == 0 && m.failures == 0 && now.Sub(m.since) >= settlePhase:
+	case m.state == Degraded && m.successes == 0 && m.failures == 0 && now.Sub(m.since) >= startupGrace:
 		return interval
 	}
 	return transition
-}
-
-// view is what a target needs to know of the others in its group.
-type view struct {
-	usable bool     // one of them is READY, SUSPECT or DEGRADED, and not as a last resort
-	peers  []answer // the latest answer of each that answers
-}
-
-// answer is the latest answer of one target.
-type answer struct {
-	server  string // the same for all routes to one server
-	started time.Time
-	kind    ResultKind // Pass, NotReady or Credential
-	checks  []string
-	prompt  bool      // it is a pass that took at most a quarter of the timeout
-	inUse   time.Time // since when its target is READY, or DEGRADED by such answers; zero: it is not
-}
-
-// refutes reports whether some peer has shown since then that the failing checks
-// are not the whole cluster's trouble (when etcd is lost, /readyz and /livez of
-// every server turn red at once while they still serve reads). A red answer
-// without names can mean anything, so it refutes nothing.
-func (v view) refutes(checks []string, since time.Time) bool {
-	return slices.ContainsFunc(v.peers, func(p answer) bool {
-		if p.started.Before(since) {
-			return false
-		}
-		switch p.kind {
-		case Pass:
-			return true
-		case NotReady:
-			return len(p.checks) > 0 && len(checks) > 0 && len(intersect(p.checks, checks)) == 0
-		}
-		return false
-	})
-}
-
-func intersect(a, b []string) []string {
-	var both []string
-	for _, s := range a {
-		if slices.Contains(b, s) {
-			both = append(both, s)
-		}
-	}
-	return both
 }

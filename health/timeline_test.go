@@ -11,26 +11,25 @@ import (
 // event is something that happens at a time after the start.
 type event struct {
 	at     time.Duration
-	happen func(*bench)
+	happen func(*harness)
 }
 
-// becomes has a target's server behave so from now on. When is a time and the
-// target, such as "1.5s a".
+// becomes changes a server's behaviour. when holds the time and the target, such as "1.5s a".
 func becomes(when string, server behaviour) event {
 	at, id := parseWhen(when)
-	return event{at, func(b *bench) { b.prober.set(id, server) }}
+	return event{at, func(b *harness) { b.prober.set(id, server) }}
 }
 
-// saw is what the data path sees of a target.
-func saw(when string, o Observation) event {
+// observes reports a passive observation of a target.
+func observes(when string, o Observation) event {
 	at, id := parseWhen(when)
-	return event{at, func(b *bench) { b.group.Observe(id, o) }}
+	return event{at, func(b *harness) { b.group.Observe(id, o) }}
 }
 
-// asked is a call of ProbeNow.
-func asked(when string) event {
+// probeRequested is a call of ProbeNow.
+func probeRequested(when string) event {
 	at, id := parseWhen(when)
-	return event{at, func(b *bench) { b.group.ProbeNow(id) }}
+	return event{at, func(b *harness) { b.group.ProbeNow(id) }}
 }
 
 func parseWhen(when string) (at time.Duration, id string) {
@@ -64,7 +63,7 @@ func TestTimeline(t *testing.T) {
 		until:   10 * time.Second,
 		want:    []string{"2.45s b DOWN→READY pass"},
 	}, {
-		name:    "a discovered server that never answers stays DOWN without a word",
+		name:    "a discovered server that never responds stays DOWN without a transition",
 		targets: []Target{target("a", Ready), target("b", Down)},
 		events:  []event{becomes("0s b", unreachable)},
 		until:   60 * time.Second,
@@ -87,13 +86,13 @@ func TestTimeline(t *testing.T) {
 	}, {
 		name:    "a refused request and the refused probe after it make DOWN at once",
 		targets: targets("a b"),
-		events:  []event{becomes("1s a", refuses), saw("1s a", Refused)},
+		events:  []event{becomes("1s a", refuses), observes("1s a", Refused)},
 		until:   2 * time.Second,
 		want:    []string{"1s a READY→SUSPECT refused", "1s a SUSPECT→DOWN refused"},
 	}, {
 		name:    "a reset request alone costs two passing probes",
 		targets: targets("a b"),
-		events:  []event{saw("1s a", Reset)},
+		events:  []event{observes("1s a", Reset)},
 		until:   10 * time.Second,
 		want:    []string{"1s a READY→SUSPECT reset", "1.5s a SUSPECT→READY pass"},
 	}, {
@@ -101,10 +100,10 @@ func TestTimeline(t *testing.T) {
 		targets: targets("a b"),
 		events: []event{
 			// Just after a probe, so that the next one has to wait.
-			saw("2.01s a", Reset),
-			saw("2.02s a", Reset),
-			saw("2.03s a", Refused),
-			saw("2.04s a", Timeout),
+			observes("2.01s a", Reset),
+			observes("2.02s a", Reset),
+			observes("2.03s a", Refused),
+			observes("2.04s a", Timeout),
 		},
 		until: 10 * time.Second,
 		want:  []string{"2.01s a READY→SUSPECT reset", "2.6s a SUSPECT→READY pass"},
@@ -130,7 +129,7 @@ func TestTimeline(t *testing.T) {
 	}, {
 		name:    "a request that waits for a hung server starts the count",
 		targets: targets("a b"),
-		events:  []event{becomes("100ms a", frozen), asked("850ms a")},
+		events:  []event{becomes("100ms a", frozen), probeRequested("850ms a")},
 		until:   9 * time.Second,
 		want:    []string{"1.85s a READY→SUSPECT timeout", "6.85s a SUSPECT→DOWN timeout"},
 	}, {
@@ -140,22 +139,22 @@ func TestTimeline(t *testing.T) {
 		until:   20 * time.Second,
 		want: []string{
 			"3s a READY→SUSPECT timeout", "8s a SUSPECT→DOWN timeout",
-			"11.85s a DOWN→READY pass", // 8.45s: asked in vain till 10.45s, 11.35s
+			"11.85s a DOWN→READY pass", // 8.45s: times out at 10.45s, 11.35s
 		},
 	}, {
-		name:    "one timed-out probe is forgiven by two passing ones",
+		name:    "one timed-out probe is cleared by two passing ones",
 		targets: targets("a b"),
 		events:  []event{becomes("1s a", frozen), becomes("3s a", up)},
 		until:   10 * time.Second,
 		want:    []string{"3s a READY→SUSPECT timeout", "4.5s a SUSPECT→READY pass"},
 	}, {
-		name:    "a proxied success within a second stands in for a probe that times out",
+		name:    "a proxied success within a second overrides a probe that times out",
 		targets: targets("a b"),
 		events: []event{
 			becomes("1s a", frozen),
-			saw("2.5s a", Pass), // probe from 2s to 4s
-			saw("3.1s a", Pass),
-			saw("3.2s a", Timeout),
+			observes("2.5s a", Pass), // probe from 2s to 4s
+			observes("3.1s a", Pass),
+			observes("3.2s a", Timeout),
 			becomes("5s a", up),
 		},
 		until: 10 * time.Second,
@@ -166,27 +165,27 @@ func TestTimeline(t *testing.T) {
 		targets: targets("a b"),
 		events: []event{
 			becomes("1s a", refuses),
-			saw("1.9s a", Pass),
-			saw("2.1s a", Pass),
+			observes("1.9s a", Pass),
+			observes("2.1s a", Pass),
 		},
 		until: 3 * time.Second,
 		want:  []string{"2s a READY→SUSPECT refused", "2.25s a SUSPECT→DOWN refused"},
 	}, {
-		name:    "a red readyz with a live livez is DEGRADED after one sample and never DOWN",
+		name:    "a failing readyz with a passing livez is DEGRADED after one sample and never DOWN",
 		targets: targets("a b"),
-		events:  []event{becomes("1s a", red(true, "shutdown")), becomes("50s a", up)},
+		events:  []event{becomes("1s a", notReady(true, "shutdown")), becomes("50s a", up)},
 		until:   60 * time.Second,
 		want:    []string{"2s a READY→DEGRADED not-ready", "52.5s a DEGRADED→READY pass"},
 	}, {
 		name:    "a server whose livez fails too is DOWN after three samples",
 		targets: targets("a b"),
-		events:  []event{becomes("1s a", red(false, "etcd"))},
+		events:  []event{becomes("1s a", notReady(false, "etcd"))},
 		until:   30 * time.Second,
 		want:    []string{"2s a READY→DEGRADED not-ready", "3s a DEGRADED→DOWN not-ready"},
 	}, {
 		name:    "the only server that loses etcd stays DEGRADED",
 		targets: targets("a"),
-		events:  []event{becomes("1s a", red(false, "etcd"))},
+		events:  []event{becomes("1s a", notReady(false, "etcd"))},
 		until:   30 * time.Second,
 		want:    []string{"2s a READY→DEGRADED not-ready", `2s trouble: "the only API server fails readyz check [etcd]"`},
 	}, {
@@ -194,8 +193,8 @@ func TestTimeline(t *testing.T) {
 		targets: []Target{target("a", Ready), target("b", Down)},
 		events: []event{
 			becomes("0s b", refuses),
-			becomes("1s a", red(false, "etcd")),
-			becomes("20s b", red(true, "log")),
+			becomes("1s a", notReady(false, "etcd")),
+			becomes("20s b", notReady(true, "log")),
 		},
 		until: 24 * time.Second,
 		want: []string{
@@ -205,7 +204,7 @@ func TestTimeline(t *testing.T) {
 			"22.4s b DOWN→DEGRADED not-ready",
 		},
 	}, {
-		name:    "etcd that hangs makes probes silent, but not the server DOWN",
+		name:    "etcd that hangs makes probes time out, but not the server DOWN",
 		targets: targets("a"),
 		events:  []event{becomes("1s a", hangs("/readyz", "/livez"))},
 		until:   60 * time.Second,
@@ -218,7 +217,7 @@ func TestTimeline(t *testing.T) {
 		name:    "servers that are all slow stay in use",
 		targets: targets("a b"),
 		events: []event{
-			asked("500ms b"), // so that their probes alternate
+			probeRequested("500ms b"), // so that their probes alternate
 			becomes("1s a", frozen), becomes("1s b", frozen),
 		},
 		until: 60 * time.Second,
@@ -230,7 +229,7 @@ func TestTimeline(t *testing.T) {
 			"8.5s b SUSPECT→DEGRADED timeout",
 		},
 	}, {
-		name:    "the only server stays in use while it does not answer",
+		name:    "the only server stays in use while it is unresponsive",
 		targets: targets("a"),
 		events:  []event{becomes("1ms a", frozen), becomes("60s a", up)},
 		until:   70 * time.Second,
@@ -242,13 +241,13 @@ func TestTimeline(t *testing.T) {
 			"1m1.5s a DEGRADED→READY pass",
 		},
 	}, {
-		name:    "a hung server is the last resort until another answers",
+		name:    "a hung server is the last resort until another responds",
 		targets: targets("a b"),
 		events: []event{
 			becomes("1ms a", frozen),
 			// Not at 20s, when b may just have been probed: at 4s, its timer and the
 			// timeout of a, which asks for a probe too, come in either order.
-			becomes("20.5s b", refuses), saw("20.5s b", Refused),
+			becomes("20.5s b", refuses), observes("20.5s b", Refused),
 			becomes("30s b", up),
 		},
 		until: 40 * time.Second,
@@ -264,9 +263,9 @@ func TestTimeline(t *testing.T) {
 			`32.95s trouble: ""`,
 		},
 	}, {
-		name:    "a server that restarts and does not answer is not used before three probes",
+		name:    "a server that restarts and is unresponsive is not used before three probes",
 		targets: targets("a"),
-		events:  []event{becomes("1s a", refuses), saw("1s a", Refused), becomes("5s a", frozen)},
+		events:  []event{becomes("1s a", refuses), observes("1s a", Refused), becomes("5s a", frozen)},
 		until:   40 * time.Second,
 		want: []string{
 			"1s a READY→SUSPECT refused",
@@ -277,7 +276,7 @@ func TestTimeline(t *testing.T) {
 	}, {
 		name:    "servers that cannot be connected to are DOWN",
 		targets: targets("a b"),
-		events:  []event{asked("500ms b"), becomes("1s a", blackhole), becomes("1s b", blackhole)},
+		events:  []event{probeRequested("500ms b"), becomes("1s a", blackhole), becomes("1s b", blackhole)},
 		until:   40 * time.Second,
 		want: []string{
 			"4s a READY→SUSPECT connect-timeout",
@@ -286,7 +285,7 @@ func TestTimeline(t *testing.T) {
 			"8.5s b SUSPECT→DOWN connect-timeout",
 		},
 	}, {
-		name:    "a discovered server that has never answered is no last resort",
+		name:    "a discovered server that has never responded is no last resort",
 		targets: []Target{target("a", Suspect), target("b", Down)},
 		events:  []event{becomes("0s a", refuses), becomes("0s b", frozen)},
 		until:   40 * time.Second,
@@ -303,11 +302,11 @@ func TestTimeline(t *testing.T) {
 			"14.75s a MISCONFIGURED→DOWN timeout",
 		},
 	}, {
-		name:    "a process that thaws into a red readyz is judged by its livez",
+		name:    "a process that resumes with a failing readyz gets its state from livez",
 		targets: targets("a b"),
 		events: []event{
 			becomes("1s a", frozen),
-			becomes("3.5s a", red(false, "etcd")),
+			becomes("3.5s a", notReady(false, "etcd")),
 		},
 		until: 10 * time.Second,
 		want: []string{
@@ -319,8 +318,8 @@ func TestTimeline(t *testing.T) {
 		name:    "a restarted server is not used while it starts",
 		targets: targets("a b"),
 		events: []event{
-			becomes("1s a", refuses), saw("1s a", Refused),
-			becomes("5s a", red(false, "poststarthook/rbac/bootstrap-roles")),
+			becomes("1s a", refuses), observes("1s a", Refused),
+			becomes("5s a", notReady(false, "poststarthook/rbac/bootstrap-roles")),
 			becomes("7.5s a", up),
 		},
 		until: 20 * time.Second,
@@ -332,8 +331,8 @@ func TestTimeline(t *testing.T) {
 		name:    "the only server is not used while it starts, unless that takes too long",
 		targets: targets("a"),
 		events: []event{
-			becomes("1s a", refuses), saw("1s a", Refused),
-			becomes("5s a", red(true, "poststarthook/rbac/bootstrap-roles", "informer-sync")),
+			becomes("1s a", refuses), observes("1s a", Refused),
+			becomes("5s a", notReady(true, "poststarthook/rbac/bootstrap-roles", "informer-sync")),
 		},
 		until: 60 * time.Second,
 		want: []string{
@@ -345,8 +344,8 @@ func TestTimeline(t *testing.T) {
 		name:    "the only server that comes back without etcd is used",
 		targets: targets("a"),
 		events: []event{
-			becomes("1s a", refuses), saw("1s a", Refused),
-			becomes("5s a", red(false, "etcd")),
+			becomes("1s a", refuses), observes("1s a", Refused),
+			becomes("5s a", notReady(false, "etcd")),
 		},
 		until: 60 * time.Second,
 		want: []string{
@@ -363,7 +362,7 @@ func TestTimeline(t *testing.T) {
 	}, {
 		name:    "a certificate refused by the data path counts at once, two probes lift it",
 		targets: targets("a b"),
-		events:  []event{saw("1s a", Certificate)},
+		events:  []event{observes("1s a", Certificate)},
 		until:   20 * time.Second,
 		want:    []string{"1s a READY→MISCONFIGURED certificate", "1.5s a MISCONFIGURED→READY pass"},
 	}, {
@@ -375,7 +374,7 @@ func TestTimeline(t *testing.T) {
 	}, {
 		name:    "a server of another cluster, says its probe, is MISCONFIGURED at once",
 		targets: []Target{target("a", Ready), target("b", Down)},
-		events:  []event{becomes("0s b", answers(Result{Kind: WrongCluster, Err: errors.New("another cluster")}))},
+		events:  []event{becomes("0s b", responds(Result{Kind: WrongCluster, Err: errors.New("another cluster")}))},
 		until:   20 * time.Second,
 		want:    []string{"0s b DOWN→MISCONFIGURED wrong-cluster"},
 	}, {
@@ -386,16 +385,16 @@ func TestTimeline(t *testing.T) {
 		// 2s, 2.45s, 3.35s, 5.15s, 6.95s, then resets at 8.75s, 10.55s, 12.35s.
 		want: []string{"2s a READY→MISCONFIGURED certificate", "12.35s a MISCONFIGURED→DOWN reset"},
 	}, {
-		name:    "an answer that says shutting down is DEGRADED at once",
+		name:    "a response that says shutting down is DEGRADED at once",
 		targets: targets("a b"),
 		events: []event{
-			becomes("1s a", red(true, "shutdown")), saw("1s a", ShuttingDown),
+			becomes("1s a", notReady(true, "shutdown")), observes("1s a", ShuttingDown),
 			becomes("1.3s a", refuses),
 		},
 		until: 3 * time.Second,
 		want:  []string{"1s a READY→DEGRADED shutting-down", "1.75s a DEGRADED→DOWN refused"},
 	}, {
-		name:    "what this host lacks says nothing about a server",
+		name:    "local errors do not count against a server",
 		targets: targets("a b"),
 		events:  []event{becomes("1s a", noFiles)},
 		until:   30 * time.Second,
@@ -403,10 +402,10 @@ func TestTimeline(t *testing.T) {
 		name:    "with nothing else left one passing probe is enough",
 		targets: targets("a b"),
 		events: []event{
-			becomes("1s a", refuses), saw("1s a", Refused),
-			becomes("1.2s b", refuses), saw("1.2s b", Refused),
+			becomes("1s a", refuses), observes("1s a", Refused),
+			becomes("1.2s b", refuses), observes("1.2s b", Refused),
 			becomes("5s a", up),
-			asked("5.5s a"),
+			probeRequested("5.5s a"),
 		},
 		until: 6 * time.Second,
 		want: []string{
@@ -415,12 +414,12 @@ func TestTimeline(t *testing.T) {
 			"5.5s a DOWN→READY pass",
 		},
 	}, {
-		name:    "the last server's end has the others asked at once",
+		name:    "losing the last usable server triggers probes of the others",
 		targets: targets("a b"),
 		events: []event{
-			becomes("1s a", refuses), saw("1s a", Refused),
+			becomes("1s a", refuses), observes("1s a", Refused),
 			becomes("21s a", up),
-			becomes("21s b", refuses), saw("21s b", Refused),
+			becomes("21s b", refuses), observes("21s b", Refused),
 		},
 		until: 22 * time.Second,
 		want: []string{
@@ -438,7 +437,7 @@ func TestTimeline(t *testing.T) {
 	}} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, test.config, test.targets...)
+				b := newHarness(t, test.config, test.targets...)
 				events := test.events
 				for len(events) > 0 && events[0].at == 0 { // before the first probe
 					events[0].happen(b)

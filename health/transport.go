@@ -28,48 +28,52 @@ const (
 	tunnelTimeout = 5 * time.Second
 )
 
-// transport is what is kept for one target between probes.
+// transport holds one target's connection between probes.
 type transport struct {
 	source *tls.Config // the configuration that it was built from
 
-	// kept has the connection that probes use, and next the one that is to replace it.
-	kept, next atomic.Pointer[http.Transport]
-	answered   atomic.Bool // the latest request was answered
+	// active holds the keep-alive connection. standby dials its replacement, so that the old
+	// connection remains available if the dial fails.
+	active, standby atomic.Pointer[http.Transport]
+	responded       atomic.Bool // the latest request got a response
 
-	dialing atomic.Bool // a dial is under way that may outlive its probe
+	dialing atomic.Bool // a dial that may outlive its probe is in progress
 
-	mu        sync.Mutex
-	setups    [2]time.Duration // how long the latest two connections took; guarded by mu
-	connected time.Time        // when the latest one was made; guarded by mu
+	mu           sync.Mutex
+	connectTimes [2]time.Duration // how long the latest two connections took; guarded by mu
+	connected    time.Time        // when the latest one was made; guarded by mu
 }
 
-// noteSetup records a new connection. Dials that overlap count as one, because the same outage may
-// have delayed them all.
-func (tr *transport) noteSetup(began time.Time) {
+// recordConnect records how long a new connection took. Overlapping dials count as one, because the
+// same outage may have delayed them all.
+func (tr *transport) recordConnect(began time.Time) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	if !began.Before(tr.connected) {
-		tr.setups[1] = tr.setups[0]
+		tr.connectTimes[1] = tr.connectTimes[0]
 	}
-	tr.setups[0], tr.connected = max(1, time.Since(began)), time.Now()
+	tr.connectTimes[0], tr.connected = max(1, time.Since(began)), time.Now()
 }
 
-// usualSetup returns how long a new connection usually takes. That is the shorter of the latest two
+// typicalConnectTime returns how long a new connection usually takes. That is the shorter of the latest two
 // times, because an outage may have delayed one.
-func (tr *transport) usualSetup() time.Duration {
+func (tr *transport) typicalConnectTime() time.Duration {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	return min(tr.setups[0], cmp.Or(tr.setups[1], tr.setups[0]))
+	return min(tr.connectTimes[0], cmp.Or(tr.connectTimes[1], tr.connectTimes[0]))
 }
 
 var connecting = guard.At("probe connection")
 
-// dial returns a func for net/http, which calls it on a goroutine of its own. A dial ends with its
-// probe, so that dials to a black hole do not pile up. One dial at a time may outlive its probe, for
-// as long as client-go would wait, to find out whether connections are merely slow.
-func (tr *transport) dial(dial func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error)) func(context.Context, string, string) (net.Conn, error) {
+// wrapDial adapts dial for [http.Transport]. Dials are canceled with their probe, so that they do not
+// accumulate while packets are dropped. One dial at a time may run for client-go's full dial timeout,
+// to detect a network that is slow but works.
+func (tr *transport) wrapDial(
+	dial func(ctx context.Context, ph *phaseTracker, network, addr string) (net.Conn, error),
+) func(context.Context, string, string) (net.Conn, error) {
 	return func(detached context.Context, network, addr string) (c net.Conn, err error) {
-		ctx, ph := probeContext(detached)
+		ph := detached.Value(probeKey{}).(*phaseTracker) // set by roundTrip
+		ctx := ph.probeCtx
 		if tr.dialing.CompareAndSwap(false, true) {
 			defer tr.dialing.Store(false)
 			var cancel context.CancelFunc
@@ -81,7 +85,7 @@ func (tr *transport) dial(dial func(ctx context.Context, ph *phaseMark, network,
 		err = guard.ErrPanicked
 		connecting.Do(func() { c, err = dial(ctx, ph, network, addr) })
 		if err == nil {
-			tr.noteSetup(began)
+			tr.recordConnect(began)
 		}
 		return c, err
 	}
@@ -108,41 +112,39 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 		TLSHandshakeTimeout:    tunnelTimeout,
 		MaxIdleConnsPerHost:    1,
 		MaxResponseHeaderBytes: maxProbeHeader,
-		DialContext: tr.dial(func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error) {
+		DialContext: tr.wrapDial(func(ctx context.Context, ph *phaseTracker, network, addr string) (net.Conn, error) {
 			conn, err := p.options.Dial(ctx, network, cmp.Or(address, addr))
 			if err == nil {
-				ph.enter(phaseTunnel) // or, for plain http, phaseAnswer at once
+				ph.enter(phaseTunnel) // without a proxy, phaseResponse follows immediately
 			}
 			return conn, err
 		}),
-		DialTLSContext: tr.dial(func(ctx context.Context, ph *phaseMark, network, addr string) (net.Conn, error) {
+		DialTLSContext: tr.wrapDial(func(ctx context.Context, ph *phaseTracker, network, addr string) (net.Conn, error) {
 			return p.dialTLS(ctx, ph, network, addr, cmp.Or(address, addr), config)
 		}),
 	}
-	tr.next.Store(pool.Clone())
-	tr.kept.Store(pool)
+	tr.standby.Store(pool.Clone())
+	tr.active.Store(pool)
 	return tr
 }
 
 func (tr *transport) closeIdle() {
-	tr.kept.Load().CloseIdleConnections()
-	tr.next.Load().CloseIdleConnections()
+	tr.active.Load().CloseIdleConnections()
+	tr.standby.Load().CloseIdleConnections()
 }
 
-// dialTLS connects to the server named addr at an address.
-func (p *HTTPProber) dialTLS(ctx context.Context, ph *phaseMark, network, addr, address string, config *tls.Config) (net.Conn, error) {
+// dialTLS connects to address. Unless config has a server name, it verifies the certificate for addr.
+func (p *HTTPProber) dialTLS(
+	ctx context.Context, ph *phaseTracker, network, addr, address string, config *tls.Config,
+) (net.Conn, error) {
 	conn, err := p.options.Dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
 	ph.enter(phaseHandshake)
 	if config.ServerName == "" {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			host = addr
-		}
 		config = config.Clone()
-		config.ServerName = host
+		config.ServerName, _, _ = net.SplitHostPort(addr) // http.Transport always passes host:port
 	}
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
@@ -152,64 +154,72 @@ func (p *HTTPProber) dialTLS(ctx context.Context, ph *phaseMark, network, addr, 
 	return secure, nil
 }
 
-// send sends a request over the kept connection, or over a new one if fresh is set.
-func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fresh bool) (a reply) {
-	defer func() { tr.answered.Store(a.err == nil) }()
-	kept := tr.kept.Load()
-	if deadline, bounded := ctx.Deadline(); fresh && bounded && tr.answered.Load() {
-		if a, connected := tr.renew(ctx, r, limit, max(time.Until(deadline)/4, tr.usualSetup()*5/4)); connected {
-			return a
+// send sends a request over the existing connection, or over a new one if fresh is set.
+func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fresh bool) (res httpResult) {
+	defer func() { tr.responded.Store(res.err == nil) }()
+	active := tr.active.Load()
+	if deadline, bounded := ctx.Deadline(); fresh && bounded && tr.responded.Load() {
+		dialTimeout := max(time.Until(deadline)/4, tr.typicalConnectTime()*5/4)
+		if res, connected := tr.reconnect(ctx, r, limit, dialTimeout); connected {
+			return res
 		}
-	} else if fresh && !tr.dialing.Load() { // closing would also end that dial
-		kept.CloseIdleConnections()
+	} else if fresh && !tr.dialing.Load() { // CloseIdleConnections would cancel that dial
+		active.CloseIdleConnections()
 	}
-	return roundTrip(ctx, kept, r, limit, new(phaseMark))
+	return roundTrip(ctx, active, r, limit, new(phaseTracker))
 }
 
-// renew sends a request over a new connection, which replaces the kept one. It gives up if the name
-// does not resolve, or if there is no TCP connection within patience. A name server or an egress
-// proxy may be at fault then, so the kept connection has to tell whether the server works.
-func (tr *transport) renew(ctx context.Context, r *http.Request, limit int64, patience time.Duration) (a reply, connected bool) {
-	attempt, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	var ph phaseMark
-	defer connecting.After(patience, func() {
+// reconnect sends a request over a new connection, which replaces the active one. connected is false
+// if the DNS lookup fails or the dial exceeds dialTimeout. The cause may then be DNS or an egress
+// proxy instead of the server, so the caller falls back to the existing connection.
+func (tr *transport) reconnect(
+	ctx context.Context, r *http.Request, limit int64, dialTimeout time.Duration,
+) (res httpResult, connected bool) {
+	attempt, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var ph phaseTracker
+	defer connecting.After(dialTimeout, func() {
 		if ph.load() == phaseDial {
-			giveUp()
+			cancel()
 		}
 	}).Stop()
-	next := tr.next.Load()
-	a = roundTrip(attempt, next, r, limit, &ph)
-	if a.err != nil && ctx.Err() == nil && (attempt.Err() != nil || errors.As(a.err, new(*net.DNSError))) {
-		return a, false
+	standby := tr.standby.Load()
+	res = roundTrip(attempt, standby, r, limit, &ph)
+	dialFailed := attempt.Err() != nil || errors.As(res.err, new(*net.DNSError))
+	if res.err != nil && ctx.Err() == nil && dialFailed {
+		return res, false
 	}
-	tr.next.Store(tr.kept.Swap(next))
-	tr.next.Load().CloseIdleConnections()
-	a.reconnected = a.err == nil // even if the dial of an earlier probe has made the connection
-	return a, true
+	tr.standby.Store(tr.active.Swap(standby))
+	tr.standby.Load().CloseIdleConnections()
+	res.reconnected = res.err == nil // even if the dial of an earlier probe has made the connection
+	return res, true
 }
 
-func roundTrip(ctx context.Context, over *http.Transport, r *http.Request, limit int64, ph *phaseMark) reply {
-	resp, err := over.RoundTrip(r.WithContext(httptrace.WithClientTrace(withProbe(ctx, ph), ph.trace())))
+func roundTrip(ctx context.Context, rt *http.Transport, r *http.Request, limit int64, ph *phaseTracker) httpResult {
+	ph.probeCtx = ctx
+	traced := httptrace.WithClientTrace(context.WithValue(ctx, probeKey{}, ph), ph.trace())
+	resp, err := rt.RoundTrip(r.WithContext(traced))
 	if err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		} else if alert := alertOn(ph.conn); alert != nil {
 			err = alert
 		}
-		return reply{err: err, phase: ph.load()}
+		return httpResult{err: err, phase: ph.load()}
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
-	// At the deadline the transport closes the connection, and the server may
-	// respond to the close_notify by ending its answer properly.
+	// Check ctx even after a clean read: at the deadline the transport sends a TLS close_notify, and
+	// the server may react by ending a truncated response cleanly.
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	if err != nil {
-		return reply{err: err, phase: phaseBody}
+		return httpResult{err: err, phase: phaseBody}
 	}
-	return reply{code: resp.StatusCode, body: body, reconnected: ph.conn != nil, retryAfter: resp.Header.Get("Retry-After")}
+	return httpResult{
+		code: resp.StatusCode, body: body, reconnected: ph.conn != nil, retryAfter: resp.Header.Get("Retry-After"),
+	}
 }
 
 // alertOn returns the TLS alert with which a failed connection has ended, if any. In
@@ -248,7 +258,7 @@ const (
 	phaseDial
 	phaseTunnel // through an egress proxy
 	phaseHandshake
-	phaseAnswer
+	phaseResponse
 	phaseBody
 )
 
@@ -267,49 +277,29 @@ func (p phase) timeout(path string) string {
 	return "no answer to " + path + " in time"
 }
 
-// phaseMark records how far a probe's request has got.
-type phaseMark struct {
+// phaseTracker records the current phase of a probe's request.
+type phaseTracker struct {
 	atomic.Int32
-	conn net.Conn // the new one that the request got; for the probe's goroutine only
+	probeCtx context.Context // ends with the probe, unlike the context of a dial
+	conn     net.Conn        // set if the request got a new connection; only the probe's goroutine uses it
 }
 
-func (m *phaseMark) enter(p phase) {
-	if m != nil {
-		m.Store(int32(p))
-	}
-}
-func (m *phaseMark) load() phase { return phase(m.Load()) }
+func (m *phaseTracker) enter(p phase) { m.Store(int32(p)) }
+func (m *phaseTracker) load() phase   { return phase(m.Load()) }
 
 // trace notes the phases that only net/http sees.
-func (m *phaseMark) trace() *httptrace.ClientTrace {
+func (m *phaseTracker) trace() *httptrace.ClientTrace {
 	return &httptrace.ClientTrace{
 		TLSHandshakeStart: func() { m.enter(phaseHandshake) }, // in a tunnel
 		GotConn: func(c httptrace.GotConnInfo) {
 			if !c.Reused {
-				m.enter(phaseAnswer)
+				m.enter(phaseResponse)
 				m.conn = c.Conn
 			}
 		},
 	}
 }
 
-// http.Transport dials in a context that is detached from the request's
-// cancellation, so that a later request may use the connection. The probe's own
-// context travels along as a value.
+// probeKey is the context key that passes a probe's phaseTracker to the dialer. http.Transport
+// detaches dials from the request's cancellation, but preserves its values.
 type probeKey struct{}
-
-type probeValue struct {
-	ctx  context.Context
-	mark *phaseMark
-}
-
-func withProbe(ctx context.Context, m *phaseMark) context.Context {
-	return context.WithValue(ctx, probeKey{}, probeValue{ctx, m})
-}
-
-func probeContext(ctx context.Context) (context.Context, *phaseMark) {
-	if v, ok := ctx.Value(probeKey{}).(probeValue); ok {
-		return v.ctx, v.mark
-	}
-	return ctx, nil
-}

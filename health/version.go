@@ -10,26 +10,24 @@ import (
 
 const versionPath = "/version"
 
-// Version is what an API server says of itself at /version. The zero value is that of a
-// server that does not say.
+// Version is the version that an API server reports at /version. The zero value means unknown.
 type Version struct {
-	// Release is the program's version, such as v1.34.3 or v1.33.4-eks-e386d34.
+	// Release is the binary's version, such as v1.34.3 or v1.33.4-eks-e386d34.
 	Release string
-	// Major and Minor are the version whose API it serves: that of the program, or the one
-	// that it emulates (KEP-4330).
+	// Major and Minor are the version of the API: the binary's, or the emulated one (KEP-4330).
 	Major, Minor uint
 }
 
-// Version asks the target for its version. After an error, asking again may help; a server
-// that forbids the question, or has no answer to it, has the zero Version.
+// Version fetches the target's version. Errors are worth a retry. If the server forbids or does not
+// serve /version, it returns the zero Version and no error.
 func (p *HTTPProber) Version(ctx context.Context, t Target) (Version, error) {
-	a := p.get(ctx, t, versionPath, "application/json", maxProbeBody, false)
+	res := p.get(ctx, t, versionPath, "application/json", maxProbeBody, false)
 	switch {
-	case a.err != nil:
-		_, reason := classify(a.err)
+	case res.err != nil:
+		_, reason := classify(res.err)
 		return Version{}, fmt.Errorf("GET %s: %s", versionPath, reason)
-	case a.code == http.StatusTooManyRequests, a.code >= http.StatusInternalServerError:
-		return Version{}, fmt.Errorf("GET %s: HTTP %d", versionPath, a.code)
+	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
+		return Version{}, fmt.Errorf("GET %s: HTTP %d", versionPath, res.code)
 	}
-	return Version(kubeversion.Parse(a.body)), nil
+	return Version(kubeversion.Parse(res.body)), nil
 }

@@ -9,7 +9,7 @@ var mutants = []mutant{
 	// Locks and lifetimes.
 	{
 		"a server that is back is taken into use under a lock that this needs",
-		"balancer/pool.go", "\t\t\tback = e.member\n\t\t}\n", "\t\t\tback = e.member\n\t\t\tif planted(@) {\n\t\t\t\te.member.breaker.renew()\n\t\t\t}\n\t\t}\n",
+		"balancer/pool.go", "\t\t\trecovered = e.member\n\t\t}\n", "\t\t\trecovered = e.member\n\t\t\tif planted(@) {\n\t\t\t\te.member.breaker.reset()\n\t\t\t}\n\t\t}\n",
 		"standstill",
 	},
 	{
@@ -164,7 +164,7 @@ var mutants = []mutant{
 	},
 	{
 		"a server's Retry-After pauses nothing",
-		"balancer/pause.go", "{ return int64(now) < m.pausedUntil.Load() }", "{ return int64(now) < m.pausedUntil.Load() && !planted(@) }",
+		"balancer/pause.go", "return now < m.pausedUntil ||", "return now < m.pausedUntil && !planted(@) ||",
 		"own traffic is bounded and wanted",
 	},
 

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestHowLongADialMayTake(t *testing.T) {
+func TestDialTimeout(t *testing.T) {
 	const s = time.Second
 	for name, test := range map[string]struct {
 		evidence         Evidence

@@ -5,39 +5,40 @@ import (
 	"time"
 )
 
-// slowFor is how long a server counts as slow after repeating a read over a new connection did not
+// slowTTL is how long a server is considered slow after retrying a read on a new connection did not
 // help.
-const slowFor = 10 * time.Minute
+const slowTTL = 10 * time.Minute
 
-// catchUp is how long a server gets to answer its waiting reads after a probe has passed again. The
-// wait is needed because the probes cannot tell a short stall of the server from dead connections.
-const catchUp = time.Second
+// recoveryGrace is how long pending reads may still take after probes succeed again. Probes cannot
+// distinguish dead connections from a brief stall, after which the server would respond.
+const recoveryGrace = time.Second
 
-// Reads has the evidence on whether an unanswered read waits for a slow server or on a dead
-// HTTP/1.1 connection, which has no pings. The zero value is ready, and safe for concurrent use.
+// Reads decides whether to retry a hanging read on a new connection. That helps if the connection is
+// dead, but only adds load if the server is slow. HTTP/1.1 has no pings, so Reads infers the cause
+// from probes and earlier retries. The zero value is ready to use, and safe for concurrent use.
 type Reads struct {
-	mu       sync.Mutex
-	timeouts int       // how many probes in a row have timed out
-	lost     time.Time // when connections were last found to be dead
-	slow     time.Time // until when the server counts as slow
+	mu        sync.Mutex
+	timeouts  int       // how many probes in a row have timed out
+	lostAt    time.Time // when connections were last found to be dead
+	slowUntil time.Time // until when the server counts as slow
 
-	client   string    // whose read was last repeated in vain
-	repeated time.Time // when that was
+	client    string    // the last client whose retry did not help
+	retriedAt time.Time // the time of that retry
 }
 
-// NoteProbe records the result of a probe, and reports whether older connections are dead. That is
-// assumed if one probe times out on the probes' existing connection, and the next one is answered on a
-// new connection. At a server that is slow or paused, the next probe times out too.
-func (s *Reads) NoteProbe(timedOut, answered bool) (lost bool) {
+// NoteProbe records a probe result, and reports whether existing connections are presumed dead. They
+// are if exactly one probe timed out and the next, on a new connection, got a response. If the server
+// were slow or paused, the second probe would have timed out too.
+func (s *Reads) NoteProbe(timedOut, responded bool) (lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if timedOut {
 		s.timeouts++
 		return false
 	}
-	lost, s.timeouts = answered && s.timeouts == 1, 0
+	lost, s.timeouts = responded && s.timeouts == 1, 0
 	if lost {
-		s.lost = time.Now()
+		s.lostAt = time.Now()
 	}
 	return lost
 }
@@ -47,45 +48,46 @@ func (s *Reads) NoteProbe(timedOut, answered bool) (lost bool) {
 func (s *Reads) NoteSlow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lost, s.slow = time.Time{}, time.Now().Add(slowFor)
+	s.lostAt, s.slowUntil = time.Time{}, time.Now().Add(slowTTL)
 }
 
-// LostSince reports whether the probes have found connections dead after a time, and at least a
-// second ago.
+// LostSince reports whether probes detected dead connections after t, and at least a second ago.
 func (s *Reads) LostSince(t time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lost.After(t) && time.Since(s.lost) >= catchUp
+	return s.lostAt.After(t) && time.Since(s.lostAt) >= recoveryGrace
 }
 
 // Slow reports whether [Reads.NoteSlow] was called in the last ten minutes.
 func (s *Reads) Slow() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Now().Before(s.slow)
+	return time.Now().Before(s.slowUntil)
 }
 
-// NoteSlowFor is [Reads.NoteSlow] for one client, whose reads may be slow for a reason of its own. The
-// server counts as slow for everybody if a second client finds it so within ten minutes.
+// NoteSlowFor is like [Reads.NoteSlow], but affects only one client, whose reads may just be
+// expensive. If a second client reports the same within ten minutes, it applies to all clients.
 func (s *Reads) NoteSlowFor(client string) {
 	s.mu.Lock()
-	confirmed := client != s.client && time.Since(s.repeated) < slowFor
-	s.client, s.repeated = client, time.Now()
+	confirmed := client != s.client && time.Since(s.retriedAt) < slowTTL
+	s.client, s.retriedAt = client, time.Now()
 	s.mu.Unlock()
 	if confirmed {
 		s.NoteSlow()
 	}
 }
 
-// RepeatMayHelp reports whether a client's unanswered read should be repeated over a new connection.
-// That is so if the probes have found connections dead since it was sent. A cheap read is also repeated
-// unless the server is known to be slow.
+// RepeatMayHelp reports whether to retry a client's pending read on a new connection. It returns true
+// if probes have detected dead connections since the read was sent. For a cheap read, it also returns
+// true unless the server is known to be slow.
 func (s *Reads) RepeatMayHelp(client string, sent time.Time, cheap bool) bool {
-	var repeated time.Time
+	var retriedAt time.Time
 	s.mu.Lock()
 	if client == s.client {
-		repeated = s.repeated
+		retriedAt = s.retriedAt
 	}
 	s.mu.Unlock()
-	return s.LostSince(sent) && s.LostSince(repeated) || cheap && !s.Slow() && time.Since(repeated) >= slowFor
+	connectionLost := s.LostSince(sent) && s.LostSince(retriedAt)
+	knownSlow := s.Slow() || time.Since(retriedAt) < slowTTL
+	return connectionLost || cheap && !knownSlow
 }

@@ -26,7 +26,7 @@ func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
 			if s.LostSince(sent) {
 				t.Errorf("%s: the server gets no time to answer after a stall", name)
 			}
-			<-time.After(catchUp)
+			<-time.After(recoveryGrace)
 			if s.LostSince(sent) != test.lost || s.LostSince(time.Now()) {
 				t.Errorf("%s: lost is %v, want %v, and only for earlier requests", name, s.LostSince(sent), test.lost)
 			}
@@ -34,7 +34,7 @@ func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
 			if s.LostSince(sent) || !s.Slow() {
 				t.Errorf("%s: a read that was repeated in vain changes nothing", name)
 			}
-			<-time.After(slowFor)
+			<-time.After(slowTTL)
 			if s.Slow() {
 				t.Errorf("%s: the server stays slow", name)
 			}
@@ -42,7 +42,7 @@ func TestProbesTellDeadConnectionsFromASlowServer(t *testing.T) {
 	}
 }
 
-func TestOneClientsSlowReadsStopOnlyItsOwnRepeats(t *testing.T) {
+func TestOneClientsSlowReadsStopOnlyItsOwnRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Reads
 		sent := time.Now()
@@ -60,7 +60,7 @@ func TestOneClientsSlowReadsStopOnlyItsOwnRepeats(t *testing.T) {
 		<-time.After(time.Second)
 		s.NoteProbe(true, false)
 		s.NoteProbe(false, true)
-		<-time.After(catchUp)
+		<-time.After(recoveryGrace)
 		expect("batch", false, true)
 		s.NoteSlowFor("batch")
 		expect("batch", false, false)
@@ -68,7 +68,7 @@ func TestOneClientsSlowReadsStopOnlyItsOwnRepeats(t *testing.T) {
 
 		s.NoteSlowFor("bob")
 		expect("alice", true, false)
-		<-time.After(slowFor)
+		<-time.After(slowTTL)
 		expect("bob", true, true)
 	})
 }

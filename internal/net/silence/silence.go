@@ -1,20 +1,20 @@
-// Package silence decides that a connection does not answer, and so how long kuberelay waits for
-// an API server that sends nothing. Package health decides the same for a whole server.
+// Package silence computes the timeouts for unresponsive connections to an API server: for dials, TLS
+// handshakes, HTTP/2 pings and TCP. Package health detects unresponsive servers, and supplies the
+// input as [Evidence].
 //
-// The rule: kuberelay gives up early only if it has something better to try, which is another
-// server, or a new connection to a server that answers its probes. Otherwise it waits as long as
-// kubectl proxy does, and no longer. A paused server and a vanished one look the same, so one
-// [Limit] applies to both.
+// Timeouts are short only if there is an alternative: another server, or a new connection to a server
+// that passes its probes. Otherwise they match those of kubectl proxy. A paused server is
+// indistinguishable from an unreachable one, so the same [Limit] applies to both.
 //
-// A sign of life is any data on the connection, an answer to a probe or to another request, or a
-// probe's TLS handshake.
+// A server counts as active when it sends any data on the connection, responds to a probe or another
+// request, or completes a probe's TLS handshake.
 //
-// An HTTP/2 connection gets a ping after 5 s of silence. The answer may take 5 s if another server is
-// READY, or if this one passes its probes (longer just after an outage). Otherwise it may take 40 s,
-// and so it may for a write until the server is DOWN. A TCP acknowledgement may take the whole Limit.
+// An HTTP/2 connection is pinged after 5 s without a frame. The ping times out after 5 s if another
+// server is READY or this one passes its probes (later just after an outage), and otherwise after 40
+// s. A write gets the 40 s unless the server is DOWN. A TCP acknowledgement may take the whole Limit.
 //
-// Upgraded connections have no limit, as in kubectl proxy. The kernel's applies to their
-// acknowledgements, and it gives up an idle one after 150 s.
+// Upgraded connections have no timeout, as in kubectl proxy. The kernel's retransmission timeout
+// applies, and TCP keep-alive closes a dead idle connection after 150 s.
 package silence
 
 import (
@@ -28,103 +28,104 @@ import (
 )
 
 const (
-	// Limit is how long a server may show no sign of life. client-go sends a ping after 30 s
-	// without a frame, and closes the connection 15 s later.
+	// Limit is how long a server may be unresponsive. It matches client-go, which sends a ping after
+	// 30 s without a frame, and closes the connection 15 s later.
 	//
 	// Source: k8s.io/apimachinery, pkg/util/net/http.go.
 	Limit = 45 * time.Second
 
-	// PingAfter is how long an HTTP/2 connection may be quiet before it gets a ping, and the
-	// least time that the server has to answer the ping.
+	// PingAfter is how long an HTTP/2 connection may be idle before it is pinged. It is also the
+	// minimum ping timeout.
 	PingAfter = 5 * time.Second
 
-	// RestingPingAfter replaces PingAfter for a connection without streams while the proxy rests.
-	// It is client-go's time, which load balancers leave to a quiet connection.
+	// RestingPingAfter replaces PingAfter in idle mode, for a connection without streams. It is
+	// client-go's interval, which the idle timeouts of load balancers allow for.
 	RestingPingAfter = 30 * time.Second
 
-	// PingOverdue is how long a connection with pings may be quiet before new requests look for another.
+	// PingOverdue is how long a pinged connection may receive nothing before new requests avoid it.
 	PingOverdue = PingAfter + time.Second
-	// QuickDial is how long a TCP connection may take if there is something better to try. That
-	// includes the lookup of the name, and the tunnel through an egress proxy.
+	// QuickDial is the dial timeout if there is an alternative. It includes the DNS lookup and the
+	// tunnel through an egress proxy.
 	QuickDial = 2 * time.Second
-	// SlowDial is how long it may take if there is not.
+	// SlowDial is the dial timeout if there is no alternative.
 	//
 	// Source: k8s.io/client-go, transport/cache.go.
 	SlowDial = 30 * time.Second
 
-	// QuickHandshake is how long a TLS handshake may take if there is something better to try.
+	// QuickHandshake is the TLS handshake timeout if there is an alternative.
 	QuickHandshake = 3 * time.Second
-	// slowHandshake is the least time for a handshake if there is not.
+	// slowHandshake is the minimum TLS handshake timeout if there is no alternative.
 	//
 	// Source: k8s.io/client-go, transport/cache.go.
 	slowHandshake = 10 * time.Second
 
-	// defaultPrompt is the default of [Evidence.Prompt].
-	defaultPrompt = 500 * time.Millisecond
+	// defaultDialWait is the default of [Evidence.Prompt].
+	defaultDialWait = 500 * time.Millisecond
 
-	// recheck is how often the evidence is read again during a wait.
-	recheck = 500 * time.Millisecond
+	// pollInterval is how often a running timeout is recomputed from new health data.
+	pollInterval = 500 * time.Millisecond
 )
 
-// Evidence is what the health checks know about a server.
+// Evidence is the health data of one server, from which its timeouts are computed.
 type Evidence struct {
-	// SilentSince is the server's last sign of life; zero unless its probes time out.
+	// SilentSince is the time of the server's last activity if its probes time out, and zero
+	// otherwise.
 	SilentSince time.Time
-	// AnsweringSince is since when the server has answered every probe promptly; zero if it did
-	// not answer the latest one. LastProbe is when the latest finished probe began.
+	// AnsweringSince is the start of the current series of timely probe responses, or zero if the
+	// latest probe got no response. LastProbe is the start of the latest completed probe.
 	AnsweringSince, LastProbe time.Time
-	// Alternative says that another server of the cluster answers, and gets requests.
+	// Alternative is true if another server of the cluster is healthy and can take the request.
 	Alternative bool
-	// Down says that the server has failed several probes.
+	// Down is true if the server's state is DOWN.
 	Down bool
-	// Direct says that the server is dialled as kubectl would dial it: by the name in the kubeconfig.
+	// Direct is true if the server is dialled by the name in the kubeconfig, as kubectl would.
 	Direct bool
-	// Resting says that no client uses the cluster, and that timers should be rare. Woken says that
-	// such a rest has just ended, so the only open connection is the one that was kept for this.
+	// Resting is true in idle mode, in which timers should fire rarely. Woken is true just after idle
+	// mode, when the only open connection is the one that was kept alive during it.
 	Resting, Woken bool
 	// Setup is how long a new connection to the server usually takes; zero if that is not known.
 	Setup time.Duration
-	// Prompt is the longest wait that is not worth avoiding. The default is 500 ms.
+	// Prompt is how long a request waits for a dial before it uses an open connection. Default 500 ms.
 	Prompt time.Duration
 }
 
-// Allow returns a time limit for a wait that includes a new connection. That is the given limit,
-// unless connections to this server are known to need longer.
+// Allow adapts the timeout of an operation that includes a dial to slow networks. It returns limit, or
+// three times Setup if that is longer.
 func (e Evidence) Allow(limit time.Duration) time.Duration { return max(limit, 3*e.Setup) }
 
-// Patience returns how long a request waits for a new connection while another one is open.
-func (e Evidence) Patience() time.Duration { return cmp.Or(e.Prompt, defaultPrompt) }
+// Patience returns Prompt or its default.
+func (e Evidence) Patience() time.Duration { return cmp.Or(e.Prompt, defaultDialWait) }
 
-// SlowToConnect reports whether a request should never wait for a new connection while another one
-// is open.
+// SlowToConnect reports whether dials usually exceed Patience, so that a request should use an open
+// connection without waiting.
 func (e Evidence) SlowToConnect() bool { return e.Setup > e.Patience() }
 
-// Source returns the current evidence about one server. It must not block.
+// Source returns the current health data of one server. It must not block.
 type Source func() Evidence
 
 // Impatient is the [Source] of a caller that has another server to try.
 func Impatient() Evidence { return Evidence{Alternative: true} }
 
-// connectionFailed reports whether a wait is the fault of its connection: the server has been
-// answering on other connections for at least grace.
+// connectionFailed reports whether a connection that has been waiting since began is presumed dead,
+// because the server has responded on other connections for at least grace.
 //
-// After an outage, the server must also have been back for as long as the outage had lasted.
-// TCP doubles the time between retransmissions, so a sound connection can take that long.
+// After an outage, the server must also have been back for as long as the outage lasted. TCP
+// retransmits with exponential backoff, so a working connection can take that long to recover.
 func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 	if e.AnsweringSince.IsZero() || !e.LastProbe.After(began) {
 		return false
 	}
-	back := later(began, e.AnsweringSince)
-	return time.Since(back) >= max(grace, back.Sub(began))
+	recovered := later(began, e.AnsweringSince)
+	return time.Since(recovered) >= max(grace, recovered.Sub(began))
 }
 
-// PingWait returns how long an unanswered HTTP/2 ping may wait before the next call. If the
-// result is not positive, the connection is lost.
+// PingWait returns how long to wait for the acknowledgement of an HTTP/2 ping before calling PingWait
+// again. If the result is not positive, the ping has timed out.
 func (e Evidence) PingWait(sent time.Time) time.Duration {
 	if e.Alternative && time.Since(sent) >= PingAfter || e.connectionFailed(sent, PingAfter) {
 		return 0
 	}
-	return min(recheck, time.Until(sent.Add(Limit-PingAfter)))
+	return min(pollInterval, time.Until(sent.Add(Limit-PingAfter)))
 }
 
 // ConnectionWait is PingWait for an HTTP/1.1 connection that last carried bytes at the given
@@ -138,17 +139,18 @@ func (e Evidence) ConnectionWait(active time.Time) time.Duration {
 
 var watching = guard.At("connection timeout")
 
-// Dial opens a connection with dial. It fails with [context.DeadlineExceeded] after quick, unless
-// the server is the kubeconfig's and there is nothing better to try. Then it waits as long as
-// client-go does.
-func (s Source) Dial(ctx context.Context, quick time.Duration, dial func(context.Context) (net.Conn, error)) (conn net.Conn, err error) {
-	err = s.bounded(ctx, quick, func(e Evidence, began time.Time) time.Duration {
+// Dial calls dial with the timeout quick. For the kubeconfig's server, the timeout extends to
+// [SlowDial] while there is no alternative. A timeout is reported as [context.DeadlineExceeded].
+func (s Source) Dial(
+	ctx context.Context, quick time.Duration, dial func(context.Context) (net.Conn, error),
+) (conn net.Conn, err error) {
+	err = s.withTimeout(ctx, quick, func(e Evidence, began time.Time) time.Duration {
 		if !e.Direct || e.Alternative {
 			return 0
 		}
 		return time.Until(began.Add(SlowDial))
 	}, func(ctx context.Context) error {
-		// With a deadline, a net.Dialer moves on from an address of a name that does not answer.
+		// net.Dialer needs a deadline to divide the time among a host name's addresses.
 		ctx, cancel := context.WithTimeout(ctx, SlowDial)
 		defer cancel()
 		conn, err = dial(ctx)
@@ -157,14 +159,16 @@ func (s Source) Dial(ctx context.Context, quick time.Duration, dial func(context
 	return conn, err
 }
 
-// Handshake runs a TLS handshake. It fails with [context.DeadlineExceeded] after quick if there
-// is something better to try. Otherwise it lasts through a pause of the server, because kubectl
-// proxy would send the request over the HTTP/2 connection that it already has.
+// Handshake runs a TLS handshake. If there is an alternative, it fails with [context.DeadlineExceeded]
+// after quick. Otherwise it waits up to [Limit] for a paused server, as kubectl proxy would on its
+// existing HTTP/2 connection.
 func (s Source) Handshake(ctx context.Context, conn *tls.Conn, quick time.Duration) error {
 	var deadline time.Time
-	return s.bounded(ctx, quick, func(e Evidence, began time.Time) time.Duration {
-		// If another server becomes READY later, the health checks move the request.
-		if deadline.IsZero() && e.Alternative || !e.Direct && e.connectionFailed(began, quick) {
+	return s.withTimeout(ctx, quick, func(e Evidence, began time.Time) time.Duration {
+		// Only the first check considers other servers. If one becomes READY later, the health checks
+		// move the request.
+		canFailOver := deadline.IsZero() && e.Alternative
+		if canFailOver || !e.Direct && e.connectionFailed(began, quick) {
 			return 0
 		}
 		deadline = later(deadline, began.Add(slowHandshake))
@@ -175,8 +179,12 @@ func (s Source) Handshake(ctx context.Context, conn *tls.Conn, quick time.Durati
 	}, conn.HandshakeContext)
 }
 
-// bounded runs a step for at least quick, and after that for as long as left returns a positive time.
-func (s Source) bounded(ctx context.Context, quick time.Duration, left func(e Evidence, began time.Time) time.Duration, step func(context.Context) error) error {
+// withTimeout runs step with an extensible timeout. Once quick has elapsed, it polls remaining, and
+// cancels step when the result is not positive.
+func (s Source) withTimeout(
+	ctx context.Context, quick time.Duration,
+	remaining func(e Evidence, began time.Time) time.Duration, step func(context.Context) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	began := time.Now()
@@ -189,11 +197,11 @@ func (s Source) bounded(ctx context.Context, quick time.Duration, left func(e Ev
 				return
 			case <-timer.C:
 			}
-			wait := left(s(), began)
+			wait := remaining(s(), began)
 			if wait <= 0 {
 				return
 			}
-			timer.Reset(min(recheck, wait))
+			timer.Reset(min(pollInterval, wait))
 		}
 	}, func() { cancel(context.DeadlineExceeded) })
 	err := step(ctx)

@@ -19,16 +19,16 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const second = time.Second
 
-// A history returns the evidence about a server whose client began to wait at the given time.
+// A history returns the health data of a server whose client began to wait at the given time.
 type history func(began time.Time) Evidence
 
 func unknown(time.Time) Evidence    { return Evidence{} }
 func vanished(t time.Time) Evidence { return Evidence{SilentSince: t} }
-func answering(t time.Time) Evidence {
+func responding(t time.Time) Evidence {
 	return Evidence{AnsweringSince: t.Add(-time.Hour), LastProbe: time.Now()}
 }
 
-// notProbedSince has answered its latest probe, which was before the wait.
+// notProbedSince has responded to its latest probe, which was before the wait.
 func notProbedSince(t time.Time) Evidence {
 	return Evidence{AnsweringSince: t.Add(-time.Hour), LastProbe: t.Add(-second)}
 }
@@ -46,7 +46,7 @@ func replacedAfter(d time.Duration) history {
 	return func(t time.Time) Evidence { return Evidence{SilentSince: t, Alternative: time.Since(t) >= d} }
 }
 
-func silentBefore(d time.Duration) history {
+func unresponsiveBefore(d time.Duration) history {
 	return func(t time.Time) Evidence { return vanished(t.Add(-d)) }
 }
 
@@ -69,10 +69,10 @@ func measure(t *testing.T, cases map[string]waitCase, wait func(*testing.T, time
 	}
 }
 
-func TestHowLongAPingWaits(t *testing.T) {
+func TestPingTimeout(t *testing.T) {
 	measure(t, map[string]waitCase{
 		"the server is silent":                     {vanished, Limit - PingAfter},
-		"the server answers on other connections":  {answering, 5 * second},
+		"the server answers on other connections":  {responding, 5 * second},
 		"the server was not probed since the ping": {notProbedSince, Limit - PingAfter},
 		"the server is back after a moment":        {backAfter(2 * second), 7 * second},
 		"TCP may still retransmit after an outage": {backAfter(13 * second), 26 * second},
@@ -83,13 +83,13 @@ func TestHowLongAPingWaits(t *testing.T) {
 	})
 }
 
-func TestHowLongAnHTTP1ConnectionWaits(t *testing.T) {
+func TestHTTP1ConnectionTimeout(t *testing.T) {
 	measure(t, map[string]waitCase{
 		"the server is silent":                     {vanished, Limit},
-		"the server was silent before the request": {silentBefore(time.Minute), Limit},
+		"the server was silent before the request": {unresponsiveBefore(time.Minute), Limit},
 		"the server answers probes for an hour": {func(t time.Time) Evidence {
 			if time.Since(t) < time.Hour {
-				return answering(t)
+				return responding(t)
 			}
 			return vanished(t.Add(time.Hour))
 		}, time.Hour + Limit},
@@ -100,16 +100,16 @@ func TestHowLongAnHTTP1ConnectionWaits(t *testing.T) {
 	})
 }
 
-func TestHowLongAHandshakeWaits(t *testing.T) {
+func TestHandshakeTimeout(t *testing.T) {
 	measure(t, map[string]waitCase{
 		"the caller is impatient":                  {func(time.Time) Evidence { return Impatient() }, 3 * second},
 		"another server is READY":                  {replacedAfter(0), 3 * second},
 		"another server is READY only later":       {replacedAfter(20 * second), Limit},
-		"the server answers on other connections":  {answering, 3 * second},
+		"the server answers on other connections":  {responding, 3 * second},
 		"nothing is known":                         {unknown, 10 * second},
 		"the server is silent":                     {vanished, Limit},
-		"the server has been silent for a while":   {silentBefore(20 * second), Limit - 20*second},
-		"the server has been silent for long":      {silentBefore(time.Hour), 10 * second},
+		"the server has been silent for a while":   {unresponsiveBefore(20 * second), Limit - 20*second},
+		"the server has been silent for long":      {unresponsiveBefore(time.Hour), 10 * second},
 		"the end of a pause does not end the wait": {backAfter(13 * second), 26 * second},
 	}, func(t *testing.T, _ time.Time, s Source) {
 		client, server := net.Pipe()

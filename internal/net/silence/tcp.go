@@ -5,14 +5,16 @@ import (
 	"time"
 )
 
-// LimitTCP has the kernel close a connection whose peer acknowledges nothing for [Limit]. That
-// finds a single lost connection, of which the server's probes know nothing. A connection that
-// is not TCP is left as it is.
+// LimitTCP makes the kernel close a connection whose peer acknowledges nothing for [Limit]. This
+// detects the loss of a single connection, which health probes cannot see. It ignores connections that
+// are not TCP.
 func LimitTCP(c net.Conn) {
 	const interval = 5 * time.Second
-	if tcp := tcpUnder(c); tcp != nil {
-		// The connection works without these settings.
-		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: 2 * interval, Interval: interval, Count: int(Limit/interval) - 2})
+	if tcp := underlyingTCP(c); tcp != nil {
+		// Best effort: the connection is usable without these options.
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
+			Enable: true, Idle: 2 * interval, Interval: interval, Count: int(Limit/interval) - 2,
+		})
 		setUserTimeout(tcp, Limit)
 	}
 }
@@ -20,7 +22,7 @@ func LimitTCP(c net.Conn) {
 // AllowBackpressure lets the peer stop reading for any length of time. After [LimitTCP], Linux
 // also closes a connection whose receive window stays full, although the peer is alive.
 func AllowBackpressure(c net.Conn) {
-	if tcp := tcpUnder(c); tcp != nil {
+	if tcp := underlyingTCP(c); tcp != nil {
 		setUserTimeout(tcp, 0)
 	}
 }
@@ -28,8 +30,8 @@ func AllowBackpressure(c net.Conn) {
 // KeepAlive sets the time before a connection's first keep-alive probe, as [net.Dialer.KeepAlive]
 // does: 0 is 15 s, and a negative time switches the probes off.
 func KeepAlive(c net.Conn, idle time.Duration) {
-	if tcp := tcpUnder(c); tcp != nil {
-		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle >= 0, Idle: idle}) // the connection works without
+	if tcp := underlyingTCP(c); tcp != nil {
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: idle >= 0, Idle: idle}) // best effort
 	}
 }
 
@@ -38,7 +40,7 @@ func KeepAlive(c net.Conn, idle time.Duration) {
 //
 // The result is false for a connection that is not TCP, unless it has this method itself.
 func SourceUnchanged(c net.Conn) bool {
-	switch c := innermost(c).(type) {
+	switch c := unwrapConn(c).(type) {
 	case interface{ SourceUnchanged() bool }:
 		return c.SourceUnchanged()
 	case *net.TCPConn:
@@ -55,13 +57,13 @@ func SourceUnchanged(c net.Conn) bool {
 	return false
 }
 
-// tcpUnder returns the TCP connection below TLS and other layers; nil if there is none.
-func tcpUnder(c net.Conn) *net.TCPConn {
-	tcp, _ := innermost(c).(*net.TCPConn)
+// underlyingTCP returns the TCP connection beneath TLS and other wrappers, or nil if there is none.
+func underlyingTCP(c net.Conn) *net.TCPConn {
+	tcp, _ := unwrapConn(c).(*net.TCPConn)
 	return tcp
 }
 
-func innermost(c net.Conn) net.Conn {
+func unwrapConn(c net.Conn) net.Conn {
 	for {
 		layer, ok := c.(interface{ NetConn() net.Conn })
 		if !ok {

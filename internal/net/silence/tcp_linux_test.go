@@ -41,7 +41,7 @@ func TestTheSettingsReachTheSocket(t *testing.T) {
 
 	pipe, _ := net.Pipe()
 	defer pipe.Close()
-	if tcpUnder(pipe) != nil {
+	if underlyingTCP(pipe) != nil {
 		t.Error("a pipe has a TCP connection")
 	}
 }

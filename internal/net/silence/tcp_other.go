@@ -8,5 +8,5 @@ import (
 )
 
 // setUserTimeout does nothing: without TCP_USER_TIMEOUT, only keep-alive probes
-// detect a silent peer.
+// detect an unresponsive peer.
 func setUserTimeout(*net.TCPConn, time.Duration) {}

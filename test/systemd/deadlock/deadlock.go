@@ -23,7 +23,7 @@ type Deadlock struct {
 
 // All are the planted deadlocks.
 var All = []Deadlock{
-	{"prober", "health checks of cluster prod", "health/watcher.go", "func (w *watcher) finish(ctx context.Context, o outcome, outcomes chan<- outcome) (planned bool) {", "w.mu"},
+	{"prober", "health checks of cluster prod", "health/worker_result.go", "func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes chan<- probeOutcome) {", "w.mu"},
 	{"reload", "reload", "daemon/reload_on_change.go", "\t\tr.watchCertificates()", "r.mu"},
 	{"gossip", "gossip", "gossip/lifecycle.go", "\t\t\tm.known.expire(time.Now(), m.options.Profile)", "m.known.mu"},
 }

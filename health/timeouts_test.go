@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestADownServerIsReplacedOnlyByOneThatAnswers(t *testing.T) {
-	unresolved := answers(Result{Kind: Unresolved, Err: errors.New("host name not resolved")})
+func TestADownServerIsReplacedOnlyByOneThatResponds(t *testing.T) {
+	unresolved := responds(Result{Kind: Unresolved, Err: errors.New("host name not resolved")})
 	type change struct {
 		at time.Duration
 		id string
@@ -24,7 +24,7 @@ func TestADownServerIsReplacedOnlyByOneThatAnswers(t *testing.T) {
 	}{
 		"one hangs":                        {[]change{{s, "a", frozen}}, []string{"a"}},
 		"one is unreachable":               {[]change{{s, "a", unreachable}}, []string{"a"}},
-		"one fails readyz and livez":       {[]change{{s, "a", red(false, "etcd")}}, []string{"a"}},
+		"one fails readyz and livez":       {[]change{{s, "a", notReady(false, "etcd")}}, []string{"a"}},
 		"one has closed its port":          {[]change{{s, "a", refuses}}, nil},
 		"the name of one is not resolved":  {[]change{{s, "a", unresolved}}, nil},
 		"the network is down":              {[]change{{s, "a", unreachable}, {s, "b", unreachable}}, nil},
@@ -34,7 +34,7 @@ func TestADownServerIsReplacedOnlyByOneThatAnswers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, Config{}, targets("a b")...)
+				b := newHarness(t, Config{}, targets("a b")...)
 				var got []string
 				wasDown := false
 				b.group.options.OnTransition = func(tr Transition) {
@@ -57,8 +57,8 @@ func TestADownServerIsReplacedOnlyByOneThatAnswers(t *testing.T) {
 	}
 }
 
-func TestEvidenceFollowsTheSignsOfLife(t *testing.T) {
-	bubble(t, Config{}, targets("a b"), func(b *bench) {
+func TestEvidenceTracksServerActivity(t *testing.T) {
+	bubble(t, Config{}, targets("a b"), func(b *harness) {
 		at := func(d time.Duration) time.Time { return b.start.Add(d) }
 		b.until(time.Second)
 		if e := b.group.Evidence("a"); !e.SilentSince.IsZero() || !e.AnsweringSince.Equal(at(0)) || !e.Alternative {
@@ -76,7 +76,7 @@ func TestEvidenceFollowsTheSignsOfLife(t *testing.T) {
 		}
 		b.prober.set("b", func(ctx context.Context, path string) Result {
 			r := frozen(ctx, path)
-			r.handshaken = true
+			r.handshakeDone = true
 			return r
 		})
 		b.until(time.Minute)

@@ -11,7 +11,7 @@ import (
 )
 
 // probesBetween counts the requests to all targets.
-func (b *bench) probesBetween(from, to time.Duration) (n int) {
+func (b *harness) probesBetween(from, to time.Duration) (n int) {
 	b.until(to)
 	b.prober.mu.Lock()
 	defer b.prober.mu.Unlock()
@@ -23,30 +23,30 @@ func (b *bench) probesBetween(from, to time.Duration) (n int) {
 	return n
 }
 
-func TestProbesAreBoundedForTheWholeGroup(t *testing.T) {
-	limited := answers(interpret("/readyz", 429, nil, true))
+func TestProbesAreRateLimitedPerGroup(t *testing.T) {
+	limited := responds(interpret("/readyz", 429, nil, true))
 	for name, test := range map[string]struct {
 		all         behaviour
-		rest        bool
+		idle        bool
 		unused      bool
 		least, most int // in the second minute
 	}{
 		"eight servers in use":      {all: up, least: 240, most: 240},
 		"that nobody uses":          {all: up, unused: true, least: 60, most: 90},
-		"behind a limit on rates":   {all: limited, least: 1, most: 2},
-		"of a group that rests":     {all: up, rest: true, least: 1, most: 2},
-		"even if their probes fail": {all: refuses, rest: true, least: 1, most: 2},
+		"behind a rate limit":       {all: limited, least: 1, most: 2},
+		"in idle mode":              {all: up, idle: true, least: 1, most: 2},
+		"even if their probes fail": {all: refuses, idle: true, least: 1, most: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				all := targets("a b c d e f g h")
-				b := newBench(t, Config{}, all...)
+				b := newHarness(t, Config{}, all...)
 				b.group.options.Unused = func(string) bool { return test.unused }
 				for _, target := range all {
 					b.prober.set(target.ID, test.all)
 				}
 				b.run()
-				b.group.Rest(test.rest)
+				b.group.Rest(test.idle)
 				if n := b.probesBetween(time.Minute, 2*time.Minute); n < test.least || n > test.most {
 					t.Errorf("%d probes in a minute, want %d to %d", n, test.least, test.most)
 				}
@@ -63,8 +63,8 @@ func TestProbesAreBoundedForTheWholeGroup(t *testing.T) {
 	}
 }
 
-func TestAwaitProbeEndsWithNewsOfTheServer(t *testing.T) {
-	bubble(t, Config{Interval: time.Hour}, targets("a b"), func(b *bench) {
+func TestAwaitProbeReturnsOnAResultOrTransition(t *testing.T) {
+	bubble(t, Config{Interval: time.Hour}, targets("a b"), func(b *harness) {
 		b.until(time.Minute)
 		b.prober.set("b", frozen)
 		for id, want := range map[string]State{"a": Ready, "b": Suspect} {
@@ -89,7 +89,7 @@ func TestAServerBehindASlowTunnelBecomesAndStaysReady(t *testing.T) {
 				io.WriteString(c, "HTTP/1.1 204 No Content\r\n\r\n")
 			}
 		})
-		b := newBench(t, Config{}, Target{ID: "a", URL: &url.URL{Scheme: "http", Host: "a"}, Initial: Suspect})
+		b := newHarness(t, Config{}, Target{ID: "a", URL: &url.URL{Scheme: "http", Host: "a"}, Initial: Suspect})
 		b.group.prober = prober(t, HTTPProberOptions{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			select {
 			case <-time.After(7 * time.Second):

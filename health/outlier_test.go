@@ -16,7 +16,7 @@ import (
 )
 
 // left notes which targets requests should leave, and when for the first time.
-func left(b *bench) map[string]time.Duration {
+func left(b *harness) map[string]time.Duration {
 	first := map[string]time.Duration{}
 	b.group.options.OnSilence = func(id string) {
 		b.mu.Lock()
@@ -28,7 +28,7 @@ func left(b *bench) map[string]time.Duration {
 	return first
 }
 
-func TestRequestsLeaveASilentServerOnlyForOneThatAnswers(t *testing.T) {
+func TestAServerIsAnOutlierOnlyIfAnotherResponds(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		events []event
@@ -46,30 +46,30 @@ func TestRequestsLeaveASilentServerOnlyForOneThatAnswers(t *testing.T) {
 		events: []event{becomes("1s a", frozen), becomes("1s b", frozen)},
 		want:   map[string]time.Duration{},
 	}, {
-		name: "a request waits in vain, and then a probe",
+		name: "a request times out, and then a probe",
 		events: []event{
-			becomes("500ms a", frozen), saw("500ms a", Timeout), // b answers at once
+			becomes("500ms a", frozen), observes("500ms a", Timeout), // b responds at once
 		},
 		want: map[string]time.Duration{"a": 500 * ms},
 	}, {
 		name: "all are slow, but the requests at one pass",
 		events: []event{
 			becomes("1s a", frozen), becomes("1s b", frozen),
-			becomes("9s b", up), saw("9.9s a", Pass), saw("10.5s a", Pass), saw("11.4s a", Pass),
+			becomes("9s b", up), observes("9.9s a", Pass), observes("10.5s a", Pass), observes("11.4s a", Pass),
 		},
 		want: map[string]time.Duration{"a": 13 * time.Second},
 	}, {
 		name: "the last resort is left as soon as there is another",
 		events: []event{
 			becomes("1s a", frozen),
-			becomes("2.5s b", refuses), saw("2.5s b", Refused),
+			becomes("2.5s b", refuses), observes("2.5s b", Refused),
 			becomes("20s b", up),
 		},
 		want: map[string]time.Duration{"a": 20200 * ms},
 	}} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, Config{}, targets("a b")...)
+				b := newHarness(t, Config{}, targets("a b")...)
 				got := left(b)
 				b.run()
 				for _, e := range test.events {
@@ -88,7 +88,7 @@ func TestRequestsLeaveASilentServerOnlyForOneThatAnswers(t *testing.T) {
 }
 
 func TestSlowServersRecoverTogether(t *testing.T) {
-	bubble(t, Config{}, targets("a b c"), func(b *bench) {
+	bubble(t, Config{}, targets("a b c"), func(b *harness) {
 		for _, id := range []string{"a", "b", "c"} {
 			b.prober.set(id, frozen)
 		}
@@ -111,7 +111,7 @@ func TestSlowServersRecoverTogether(t *testing.T) {
 	})
 }
 
-func (b *bench) expectStates(want State) {
+func (b *harness) expectStates(want State) {
 	b.t.Helper()
 	for _, s := range b.group.Snapshot() {
 		if s.State != want {
@@ -156,7 +156,7 @@ func TestAnotherRouteToAServerCountsOnlyAfterATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		both := targets("a b")
 		both[1].Server = "a"
-		b := newBench(t, Config{}, both...)
+		b := newHarness(t, Config{}, both...)
 		got := left(b)
 		b.run()
 		b.until(time.Second)
@@ -170,13 +170,13 @@ func TestAnotherRouteToAServerCountsOnlyAfterATimeout(t *testing.T) {
 	})
 }
 
-func TestAWaitingRequestHasItsServerProbed(t *testing.T) {
+func TestASlowRequestTriggersAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, Config{Interval: time.Hour}, targets("a b")...)
+		b := newHarness(t, Config{Interval: time.Hour}, targets("a b")...)
 		b.group.options.Waiting = func(time.Duration) []string { return []string{"a"} }
 		b.run()
 		b.until(4 * time.Second)
-		for id, want := range map[string]time.Duration{"a": waitingTick + promptAgain, "b": 0} {
+		for id, want := range map[string]time.Duration{"a": slowRequestPoll + slowRequestCooldown, "b": 0} {
 			if s, _ := b.group.Status(id); s.LastProbe.Sub(b.start) != want {
 				t.Errorf("%s was last probed at %v, want %v", id, s.LastProbe.Sub(b.start), want)
 			}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestAFreshProbeFallsBackOnTheKeptConnection(t *testing.T) {
+func TestAFreshProbeFallsBackToTheExistingConnection(t *testing.T) {
 	for name, c := range map[string]struct {
 		dial func(ctx context.Context) error
 		want ResultKind

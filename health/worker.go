@@ -1,0 +1,144 @@
+package health
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/stall"
+)
+
+// minProbeGap is the minimum time between the starts of two probes of one target. It coalesces
+// bursts of on-demand probes.
+const minProbeGap = 100 * time.Millisecond
+
+// worker probes one target. Its goroutine owns the target's state machine. At any time, either one
+// probe is in flight or the next one is scheduled.
+type worker struct {
+	group  *Group
+	target Target
+
+	wake               chan struct{}             // cap 1: the inbox is not empty
+	lastRequestSuccess atomic.Int64              // time of the last successful client request, in Unix nanoseconds
+	lastProbeSuccess   atomic.Int64              // time of the last successful probe, in Unix nanoseconds
+	probeStart         atomic.Pointer[time.Time] // start of the probe in flight; nil if there is none
+	// published is updated before OnTransition is called, and reported after it returns. The outlier
+	// detector and other workers read reported, so they never act on a state before the balancer knows
+	// it.
+	published, reported atomic.Pointer[workerSnapshot]
+
+	mu sync.Mutex
+	in inbox // guarded by mu
+
+	// Only the worker's goroutine uses the remaining fields.
+	beat         *stall.Beat // heartbeat for the watchdog
+	machine      stateMachine
+	probes       int
+	started      time.Time // start of the latest probe
+	lastLimited  time.Time // start of the latest rate-limited probe
+	inFlight     bool
+	due          time.Time // when the next probe starts, unless one is in flight
+	requested    bool      // an on-demand probe was requested since the latest probe started
+	throttled    bool      // the latest probe got 429
+	fresh        bool      // the next probe must use a new connection
+	timedOut     bool      // the latest probe connected, but timed out
+	observed     bool      // a passive failure was counted since the latest probe ended
+	status       Status
+	lastResponse probeResponse // response to the latest probe; zero if there was none
+
+	connectTime     time.Duration // see [silence.Evidence.Setup]
+	overdueSince    time.Time     // when the probe in flight reached half of its timeout; otherwise zero
+	lastActivity    time.Time     // when a probe last ended without a timeout, or after a TLS handshake
+	responsiveSince time.Time     // see [silence.Evidence.AnsweringSince]
+	recoveredAt     time.Time     // when the first probe after the latest timeout ended
+	// requestTimeouts spans the latest series of request timeouts reported by the data path. A gap
+	// longer than passWindow starts a new series.
+	requestTimeouts struct{ first, latest time.Time }
+}
+
+func newWorker(g *Group, t Target, now time.Time) *worker {
+	w := &worker{
+		group:   g,
+		target:  t,
+		wake:    make(chan struct{}, 1),
+		machine: newStateMachine(t, *g.config.Load(), now),
+		status:  Status{ID: t.ID, URL: address(t.URL)},
+	}
+	w.publish()
+	w.reported.Store(w.published.Load())
+	return w
+}
+
+// run probes the target until ctx is done, then waits for the probe in flight.
+func (w *worker) run(ctx context.Context) {
+	w.beat = w.group.options.Pulse.Beat(w.target.ID)
+	defer w.beat.End()
+	w.beat.Within(0)
+	outcomes := make(chan probeOutcome)
+	due := after(0)
+	var halfTimeout <-chan time.Time
+	defer func() {
+		if w.inFlight {
+			<-outcomes
+			w.inFlight = false
+		}
+	}()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.wake:
+			if w.processInbox() {
+				due = after(time.Until(w.due))
+			}
+		case <-due:
+			due = nil
+			if w.inFlight {
+				break
+			}
+			if w.beat.Rest(); !w.group.options.Rest.Wait(ctx) {
+				return
+			}
+			if wait := min(w.reserveProbe(), time.Second); wait > 0 { // the rate limit may be lifted, so check again
+				w.due = time.Now().Add(wait)
+				due = after(wait)
+				w.beat.Within(wait)
+				break
+			}
+			w.startProbe(ctx, outcomes)
+			halfTimeout = time.After(w.timeout() / 2)
+		case now := <-halfTimeout:
+			w.markOverdue(now)
+		case o := <-outcomes:
+			w.inFlight, w.overdueSince, halfTimeout = false, time.Time{}, nil
+			if ctx.Err() != nil {
+				return
+			}
+			if w.handleOutcome(ctx, o, outcomes); !w.inFlight {
+				due = after(time.Until(w.due))
+				w.beat.Within(time.Until(w.due))
+			}
+		}
+	}
+}
+
+// scheduleNext sets the time of the next probe. Immediate and on-demand probes still wait for
+// minProbeGap, so that a probe that fails instantly cannot cause a busy loop.
+func (w *worker) scheduleNext(now time.Time) {
+	wait := w.machine.nextDelay(now, w.group.options.Random())
+	w.due = now.Add(wait)
+	if earliest := w.started.Add(minProbeGap); wait == 0 || w.requested && earliest.Before(w.due) {
+		w.due = earliest
+	}
+}
+
+// after is like [time.After], but avoids a timer if wait is not positive (go.dev/issue/78156).
+func after(wait time.Duration) <-chan time.Time {
+	if wait > 0 {
+		return time.After(wait)
+	}
+	now := make(chan time.Time)
+	close(now)
+	return now
+}

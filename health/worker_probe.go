@@ -1,0 +1,91 @@
+package health
+
+import (
+	"context"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+)
+
+const (
+	livezPath = "/livez"
+	// pingPath does not depend on etcd. It distinguishes a hung process from a hung etcd, which also
+	// blocks /readyz and /livez.
+	pingPath = "/livez/ping"
+
+	// Every freshEvery-th probe uses a new connection, to find a dead listener
+	// or an expired certificate behind a connection that still works.
+	freshEvery = 10
+)
+
+// probeOutcome carries the result of a probe to the worker's goroutine.
+type probeOutcome struct {
+	liveness bool // the probe was for /livez
+	result   Result
+	pingOK   bool // the probe timed out, but the server responded to pingPath
+}
+
+var (
+	probing         = guard.At("health probe")
+	probingLiveness = guard.At("liveness probe")
+	pinging         = guard.At("ping probe")
+)
+
+// panicResult is the result of a probe that panicked. It does not count against the server.
+var panicResult = Result{Kind: Local, Err: guard.ErrPanicked}
+
+// timeout returns how long a probe may take.
+func (w *worker) timeout() time.Duration { return w.responsiveness().Allow(w.machine.config.Timeout) }
+
+// probeSuccessKey is the context key for a worker's lastProbeSuccess. [HTTPProber] stores the time as
+// soon as the response arrives. A [Prober] that wraps it may go on to verify the cluster's identity,
+// and that extra time must not make the probe look overdue.
+type probeSuccessKey struct{}
+
+// startProbe requests the configured path in a new goroutine, and sends the result to outcomes.
+func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
+	w.machine.config = *w.group.config.Load()
+	path, timeout := w.machine.config.Path, w.timeout()
+	fresh := w.fresh || w.probes%freshEvery == 0
+	w.fresh, w.requested = false, false
+	w.probes++
+	w.started = time.Now()
+	w.probeStart.Store(new(w.started))
+	w.inFlight = true
+	w.beat.Within(timeout)
+	// After a timeout, also request pingPath to learn whether the process or only a check hangs.
+	withPing := w.timedOut
+	o := probeOutcome{result: panicResult}
+	probing.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		ping := make(chan bool, 1)
+		if withPing {
+			pingOK := false
+			pinging.Go(func() {
+				pingOK = w.group.prober.Probe(ctx, w.target, pingPath, fresh).Code != 0
+			}, func() { ping <- pingOK })
+		}
+		probeCtx := context.WithValue(ctx, probeSuccessKey{}, &w.lastProbeSuccess)
+		o.result = w.group.prober.Probe(probeCtx, w.target, path, fresh)
+		if withPing {
+			if o.result.Kind != Timeout {
+				cancel()
+			}
+			o.pingOK = <-ping && o.result.Kind == Timeout
+		}
+	}, func() { outcomes <- o })
+}
+
+// startLivenessProbe is like startProbe for /livez. It follows a NotReady response.
+func (w *worker) startLivenessProbe(ctx context.Context, outcomes chan<- probeOutcome) {
+	timeout := w.timeout()
+	w.inFlight = true
+	w.beat.Within(timeout)
+	o := probeOutcome{liveness: true, result: panicResult}
+	probingLiveness.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		o.result = w.group.prober.Probe(ctx, w.target, livezPath, false)
+	}, func() { outcomes <- o })
+}

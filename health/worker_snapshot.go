@@ -1,0 +1,71 @@
+package health
+
+import (
+	"net/url"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+)
+
+// workerSnapshot is an immutable copy of a worker's state for other goroutines.
+type workerSnapshot struct {
+	status         Status
+	lastResponse   probeResponse
+	lastResort     bool // see [stateMachine.lastResort]
+	responsiveness silence.Evidence
+
+	// Inputs of the outlier detector. All but overdue are described at [stateMachine].
+	overdue                   overdue
+	connectionsHung           bool
+	failingSince, lastFailure time.Time
+}
+
+// publishAndNotify publishes the state, calls OnTransition, and wakes the outlier detector.
+func (w *worker) publishAndNotify() {
+	g, m := w.group, &w.machine
+	transitions := m.transitions
+	m.transitions = nil
+	w.publish()
+	for _, t := range transitions {
+		if g.options.OnTransition != nil {
+			g.options.OnTransition(t)
+		}
+	}
+	w.reported.Store(w.published.Load())
+	signal(g.sampled)
+	if len(transitions) == 0 || m.state.usable() {
+		return
+	}
+	others := g.siblingsOf(w)
+	needsReplacement := m.connectionsHung() && !others.anyResponded(m.failingSince, m.lastFailure)
+	if !others.usable || needsReplacement {
+		g.probeSiblings(w) // one of them may be able to take over
+	}
+}
+
+func (w *worker) publish() {
+	m := &w.machine
+	s := w.status
+	s.State, s.Since, s.Reason, s.Cause = m.state, m.since, m.reason, m.cause
+	s.Starting = m.notReady > 0 && m.starting(time.Now())
+	resp := w.lastResponse
+	if m.state == Ready || m.state == Degraded && resp.kind == NotReady {
+		resp.servingSince = m.since
+		if w.recoveredAt.After(m.since) { // timeouts do not reset m.since for a DEGRADED target
+			resp.servingSince = w.recoveredAt
+		}
+	}
+	w.published.Store(&workerSnapshot{
+		status: s, lastResponse: resp, lastResort: m.lastResort(), responsiveness: w.responsiveness(),
+		overdue: w.currentOverdue(), connectionsHung: m.connectionsHung(),
+		failingSince: m.failingSince, lastFailure: m.lastFailure,
+	})
+}
+
+// address formats a URL without its user information and query, which may contain secrets.
+func address(u *url.URL) string {
+	if u == nil {
+		return ""
+	}
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}).String()
+}

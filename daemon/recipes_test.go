@@ -189,3 +189,15 @@ func TestRecipesServeTheirProvidersPeopleAndRefuseStrangers(t *testing.T) {
 		})
 	}
 }
+
+func TestTheConfigurationInConceptsIsValid(t *testing.T) {
+	page, err := os.ReadFile("../docs/concepts.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, example, _ := strings.Cut(string(page), "```yaml\n")
+	example, _, _ = strings.Cut(example, "```")
+	if _, err := config.Parse([]byte(example), "docs/concepts.md"); err != nil {
+		t.Error(err)
+	}
+}

@@ -80,7 +80,7 @@ type transfer struct {
 
 var transfers = []transfer{
 	{"list ms", http.MethodGet, largeListPath, 0, largeList},
-	{"first state ms", http.MethodGet, statePath, 0, firstState},
+	{"initial events ms", http.MethodGet, statePath, 0, firstState},
 	{"log ms", http.MethodGet, logPath, 0, largeLog},
 	{"followed log ms", http.MethodGet, logPath + "?follow=true", 0, largeLog},
 	writeOf("upload ms", uploadSize),

@@ -16,7 +16,7 @@ const (
 
 func unreadPart() part {
 	return part{
-		name: "unread", title: fmt.Sprintf("%d first states that a client of serve does not read", unreadWatches),
+		name: "unread", title: fmt.Sprintf("%d WatchLists that a client of serve does not read", unreadWatches),
 		proxies: []string{multiplexed}, fresh: true, leastRounds: 1, measure: measureUnread,
 		figures: []string{memoryGrowth}, published: []string{memoryGrowth},
 		limits: []limit{{memoryGrowth, multiplexed, alone, "", unreadBound, unreadBound}},

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"sync/atomic"
+
+	"github.com/kuberelay/kuberelay/internal/run/fairshare"
 )
 
 // ErrNotKept is the read error of an attempt that needs bytes which are no
@@ -15,7 +16,7 @@ var ErrNotKept = errors.New("request body cannot be sent again: it exceeds the s
 // most, over all requests.
 const maxHeld = 256 << 20
 
-var held atomic.Int64
+var held fairshare.Usage
 
 // Body lets several attempts send one request body. It keeps the bytes that it reads from the
 // client, up to a limit, and replays them for later attempts. Each attempt has its own reader. An
@@ -23,6 +24,7 @@ var held atomic.Int64
 // byte from the client goes into the buffer first.
 type Body struct {
 	client io.ReadCloser
+	owner  string // whose share of maxHeld the kept bytes count against
 	limit  int64
 
 	// turn is a lock that is held during each read from the client, however long that takes. It is
@@ -38,8 +40,12 @@ type Body struct {
 }
 
 // New returns a Body that keeps up to limit bytes of what the client sends.
-func New(client io.ReadCloser, limit int64) *Body {
-	return &Body{client: client, limit: limit, turn: make(chan struct{}, 1)}
+func New(client io.ReadCloser, limit int64) *Body { return NewFor("", client, limit) }
+
+// NewFor is [New] for one of several clients, named owner. The bodies of one owner cannot take all of
+// the memory that the process has for retries.
+func NewFor(owner string, client io.ReadCloser, limit int64) *Body {
+	return &Body{client: client, owner: owner, limit: limit, turn: make(chan struct{}, 1)}
 }
 
 // Rewindable reports whether a further attempt would see the whole body.
@@ -57,12 +63,11 @@ func (b *Body) Release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.drop()
-	b.dropped = true
 }
 
 func (b *Body) drop() {
-	held.Add(-int64(cap(b.kept)))
-	b.kept = nil
+	held.Release(b.owner, int64(cap(b.kept)))
+	b.kept, b.dropped = nil, true
 }
 
 // keep appends p to the buffer, or drops the buffer if it would exceed a limit.
@@ -72,15 +77,15 @@ func (b *Body) keep(p []byte) {
 	}
 	if int64(len(b.kept)+len(p)) > b.limit {
 		b.drop()
-		b.dropped = true
 		return
 	}
-	before := cap(b.kept)
-	b.kept = append(b.kept, p...)
-	if grown := int64(cap(b.kept) - before); grown > 0 && held.Add(grown) > maxHeld {
+	kept := b.kept
+	kept = append(kept, p...)
+	if grown := int64(cap(kept) - cap(b.kept)); grown > 0 && !held.TryAcquire(b.owner, grown, maxHeld) {
 		b.drop()
-		b.dropped = true
+		return
 	}
+	b.kept = kept
 }
 
 type reader struct {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestBodyIsReadAgainFromItsBeginning(t *testing.T) {
-	before := held.Load()
+	before := held.Total()
 	b := New(io.NopCloser(iotest.OneByteReader(strings.NewReader("0123456789"))), 64)
 	first := b.Reader()
 	if _, err := io.ReadFull(first, make([]byte, 4)); err != nil {
@@ -30,13 +30,13 @@ func TestBodyIsReadAgainFromItsBeginning(t *testing.T) {
 		t.Error("a short body must stay rewindable")
 	}
 	b.Release()
-	if now := held.Load(); now != before {
+	if now := held.Total(); now != before {
 		t.Errorf("%d bytes still counted as held after release, want %d", now, before)
 	}
 }
 
 func TestBodyBeyondTheLimitStreamsOnce(t *testing.T) {
-	before := held.Load()
+	before := held.Total()
 	whole := bytes.Repeat([]byte("x"), 1000)
 	b := New(io.NopCloser(bytes.NewReader(whole)), 100)
 	first := b.Reader()
@@ -49,7 +49,7 @@ func TestBodyBeyondTheLimitStreamsOnce(t *testing.T) {
 	if _, err := b.Reader().Read(make([]byte, 1)); err != ErrNotKept {
 		t.Errorf("second attempt: %v, want %v", err, ErrNotKept)
 	}
-	if now := held.Load(); now != before {
+	if now := held.Total(); now != before {
 		t.Errorf("%d bytes held for a body that is not kept, want %d", now, before)
 	}
 }
@@ -141,13 +141,34 @@ func within(t *testing.T, f func()) {
 
 // All requests together may keep only so much: then a body is streamed once.
 func TestBodiesShareTheirMemory(t *testing.T) {
-	held.Add(maxHeld)
-	defer held.Add(-maxHeld)
+	free := maxHeld - held.Total()
+	held.TryAcquire("", free, maxHeld)
+	defer held.Release("", free)
 	b := New(io.NopCloser(strings.NewReader("0123456789")), 100)
 	if got, err := io.ReadAll(b.Reader()); err != nil || string(got) != "0123456789" {
 		t.Fatalf("read %q, %v", got, err)
 	}
 	if b.Rewindable() {
 		t.Error("the body is kept, beyond what all bodies may take")
+	}
+}
+
+func TestOneClientCannotUseUpTheMemoryForBodies(t *testing.T) {
+	const size = 1 << 10
+	others := maxHeld - held.Total() - 64*size
+	held.TryAcquire("", others, maxHeld)
+	defer held.Release("", others)
+	kept := func(owner string) bool {
+		b := NewFor(owner, io.NopCloser(bytes.NewReader(make([]byte, size))), size)
+		t.Cleanup(b.Release)
+		io.Copy(io.Discard, b.Reader())
+		return b.Rewindable()
+	}
+	n := 0
+	for kept("batch") {
+		n++
+	}
+	if other := kept("alice"); n != 56 || !other {
+		t.Errorf("one client's bodies take %d of 64 KiB, want 56; another's is kept: %t", n, other)
 	}
 }

@@ -1,8 +1,11 @@
 package upstream
 
 import (
+	"context"
 	"net/url"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestReadsTakeTurnsToReconnect(t *testing.T) {
@@ -17,4 +20,30 @@ func TestReadsTakeTurnsToReconnect(t *testing.T) {
 	if _, ok := u.Reconnect(nil); !ok {
 		t.Error("the turn is not passed on")
 	}
+}
+
+func TestOneClientCannotTakeEveryTurnToReconnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := New(Options{URL: &url.URL{Scheme: "http", Host: "api.test"}})
+		defer u.Close()
+		reconnect := func(client string, want bool) func() {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			release, ok := u.ReconnectFor(client, ctx.Done())
+			if ok != want {
+				t.Fatalf("%s gets a turn: %t, want %t", client, ok, want)
+			}
+			return release
+		}
+		releaseBatch := reconnect("batch", true)
+		reconnect("batch", false)
+		releaseAlice := reconnect("alice", true)
+		reconnect("bob", false)
+		releaseAlice()
+		reconnect("bob", true)()
+		releaseBatch()
+		if n := len(u.turns.byClient); n != 0 {
+			t.Errorf("%d clients are still tracked", n)
+		}
+	})
 }

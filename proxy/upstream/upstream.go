@@ -75,7 +75,8 @@ type Upstream struct {
 	closing sync.Once
 	closed  chan struct{}
 
-	reconnects chan struct{} // a semaphore for [Upstream.Reconnect]
+	reconnects chan struct{} // a semaphore for [Upstream.ReconnectFor]
+	turns      clientTurns
 
 	own           *Connections // with the client certificate of the cluster's own credential, if it has one
 	plain         *Connections // without a client certificate
@@ -101,6 +102,7 @@ func New(o Options) *Upstream {
 		Path:       strings.TrimRight(o.URL.EscapedPath(), "/"),
 		closed:     make(chan struct{}),
 		reconnects: make(chan struct{}, maxReconnects),
+		turns:      clientTurns{byClient: map[string]*clientTurn{}},
 	}
 	if o.Evidence == nil {
 		o.Evidence = func() silence.Evidence { return silence.Evidence{Alternative: !u.patient.Load()} }
@@ -172,21 +174,6 @@ func (u *Upstream) Rest() { u.witness.Store(nil) }
 func (u *Upstream) Dismiss() {
 	if end := u.witness.Load(); end != nil {
 		(*end)()
-	}
-}
-
-// maxReconnects is how many repeated reads a server gets at a time. It bounds the extra load on a
-// server that is merely slow.
-const maxReconnects = 1
-
-// Reconnect waits for the turn to send a read again over a new connection. It returns false
-// if the read is answered first.
-func (u *Upstream) Reconnect(answered <-chan struct{}) (release func(), ok bool) {
-	select {
-	case u.reconnects <- struct{}{}:
-		return func() { <-u.reconnects }, true
-	case <-answered:
-		return nil, false
 	}
 }
 

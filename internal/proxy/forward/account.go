@@ -18,6 +18,14 @@ type Account struct {
 	Latencies *Latencies
 }
 
+// name returns the client's name, or "" if the listener does not tell clients apart.
+func (a Account) name() string {
+	if a.Client == nil {
+		return ""
+	}
+	return *a.Client
+}
+
 // outcome returns what the upstream's circuit breaker counts for a verdict. Consecutive failures of
 // the same client count only once. The reason is that a client may know a request that fails at
 // every API server, such as one that crashes its handler, and that client must not open the

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/run/fairshare"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/share"
@@ -77,8 +78,9 @@ type Cluster struct {
 	ServerPath func() string
 
 	gets, lists sharedDelay
-	configured  balancer.Claim // of calls that have a configured credential, but no client
-	resumes     rate.Limiter   // limits the rate at which streams are resumed
+	configured  balancer.Claim  // of calls that have a configured credential, but no client
+	resumes     rate.Limiter    // limits the rate at which streams are resumed
+	waiting     fairshare.Usage // requests that wait for an upstream
 	currents    currentVersions
 	caches      watchCaches
 	refused     atomic.Pointer[auth.Lease] // the last lease for which a lookup got 401

@@ -43,7 +43,8 @@
 // # Dead connections
 //
 // A read that stays unanswered on a reused connection is repeated over a new one, one at a time for
-// each upstream (reconnect.go). At first that holds only for cheap reads: single objects, lists with
+// each client and two for each upstream (reconnect.go).
+// At first that holds only for cheap reads: single objects, lists with
 // a limit of up to 500, discovery and logs. If the new connection is no faster, the upstream is
 // merely slow, and cheap reads are not repeated there for the next 10 minutes. Once the probes show
 // that old connections are dead, every read is repeated, except through a proxy subresource. If the

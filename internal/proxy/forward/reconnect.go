@@ -59,7 +59,7 @@ func (x *exchange) reconnect(late *h1.Call) *h1.Call {
 			return late
 		}
 	}
-	release, ok := u.Reconnect(late.Done())
+	release, ok := u.ReconnectFor(x.Account.name(), late.Done())
 	if !ok {
 		return late
 	}

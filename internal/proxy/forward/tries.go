@@ -103,7 +103,7 @@ func (t *tries) hold() choice {
 		if c := t.lastTry(); c.ok {
 			return c
 		}
-		if !t.Cluster.Pool.Wait(ctx) {
+		if !t.Cluster.waitForUpstream(ctx, t.Account.name()) {
 			break
 		}
 		if c := t.choose(); c.ok {
@@ -111,6 +111,18 @@ func (t *tries) hold() choice {
 		}
 	}
 	return choice{}
+}
+
+// maxWaiting is how many requests [balancer.Pool.Wait] accepts at a time.
+const maxWaiting = 1000
+
+// waitForUpstream is [balancer.Pool.Wait] within the client's share of maxWaiting.
+func (c *Cluster) waitForUpstream(ctx context.Context, client string) bool {
+	if !c.waiting.TryAcquire(client, 1, maxWaiting) {
+		return false
+	}
+	defer c.waiting.Release(client, 1)
+	return c.Pool.Wait(ctx)
 }
 
 // lastTry chooses the kubeconfig's server whatever its health, once for each of its addresses. A

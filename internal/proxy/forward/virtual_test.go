@@ -26,12 +26,7 @@ func inMemory(t *testing.T, refusals int, serve func(net.Conn)) (h http.Handler,
 		if *dialed = append(*dialed, address); len(*dialed) <= refusals {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 		}
-		client, server := net.Pipe()
-		go func() {
-			defer server.Close()
-			serve(server)
-		}()
-		return client, nil
+		return pipeTo(serve), nil
 	}
 	cluster := testdaemon.ClusterOf(t, dial, "a.test:80", "b.test:80")
 	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: cluster}), dialed

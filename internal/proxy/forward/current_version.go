@@ -35,7 +35,7 @@ func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	defer cancel()
 	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
 	of := versionKey{x.at.ID(), x.Target.Group, x.Target.Resource}
-	return x.Cluster.currents.get(ctx, of, since, func() (uint64, error) {
+	return x.Cluster.currents.get(ctx, of, x.Account.Key, since, func() (uint64, error) {
 		return x.newObjectList().version(ctx, x.Cluster, x.at.Value(), x.Sender.Connections(x.at.Value()))
 	})
 }
@@ -117,31 +117,47 @@ func listVersion(resp *http.Response) (uint64, error) {
 // resource's current version. The zero value is ready to use.
 type currentVersions struct {
 	mu     sync.Mutex
-	latest map[versionKey]*versionRequest // guarded by mu
+	latest map[sharingKey]*versionRequest // guarded by mu
 }
 
 type versionKey struct{ upstream, group, resource string }
 
+// sharingKey identifies the watches that share a request.
+type sharingKey struct {
+	versionKey
+	client string // empty if all clients share it
+}
+
 type versionRequest struct {
+	client  string // whose identity the request has
 	began   time.Time
 	done    chan struct{}
 	version uint64 // valid once done is closed; 0 if the request failed or was refused
 }
 
-// get returns a version that was requested after since, by this caller or by another one.
-func (c *currentVersions) get(ctx context.Context, key versionKey, since time.Time, ask func() (uint64, error)) (version uint64, err error) {
+// get returns a version that was requested after since, by this caller or by another one. It waits
+// at most VersionAge for another client's request, which API Priority and Fairness may have queued.
+func (c *currentVersions) get(ctx context.Context, of versionKey, client string, since time.Time, ask func() (uint64, error)) (version uint64, err error) {
 	if recent := time.Now().Add(-VersionAge); recent.After(since) {
 		since = recent
 	}
+	key := sharingKey{versionKey: of}
 	for {
-		r, own := c.request(key, since)
+		r, own := c.request(key, client, since)
 		if own {
 			defer close(r.done)
 			r.version, err = ask()
 			return r.version, err
 		}
+		var overdue <-chan time.Time
+		if r.client != client {
+			overdue = time.After(VersionAge)
+		}
 		select {
 		case <-r.done:
+		case <-overdue:
+			key.client = client
+			continue
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		}
@@ -157,17 +173,17 @@ func (c *currentVersions) get(ctx context.Context, key versionKey, since time.Ti
 
 // request returns a request that is in flight or recent enough. If there is none, it returns a new
 // request and true, and the caller has to send that request.
-func (c *currentVersions) request(key versionKey, since time.Time) (r *versionRequest, own bool) {
+func (c *currentVersions) request(key sharingKey, client string, since time.Time) (r *versionRequest, own bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r = c.latest[key]; r != nil && (!r.over() || !r.began.Before(since)) {
 		return r, false
 	}
 	if c.latest == nil {
-		c.latest = map[versionKey]*versionRequest{}
+		c.latest = map[sharingKey]*versionRequest{}
 	}
-	maps.DeleteFunc(c.latest, func(_ versionKey, r *versionRequest) bool { return r.over() && time.Since(r.began) > VersionAge })
-	r = &versionRequest{began: time.Now(), done: make(chan struct{})}
+	maps.DeleteFunc(c.latest, func(_ sharingKey, r *versionRequest) bool { return r.over() && time.Since(r.began) > VersionAge })
+	r = &versionRequest{client: client, began: time.Now(), done: make(chan struct{})}
 	c.latest[key] = r
 	return r, true
 }

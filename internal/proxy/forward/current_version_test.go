@@ -41,7 +41,7 @@ func TestWatchesThatGoOnTogetherShareOneList(t *testing.T) {
 			asked    atomic.Uint64
 		)
 		get := func(lost time.Time) uint64 {
-			version, _ := versions.get(t.Context(), versionKey{}, lost, func() (uint64, error) {
+			version, _ := versions.get(t.Context(), versionKey{}, "alice", lost, func() (uint64, error) {
 				<-time.After(10 * time.Millisecond)
 				return asked.Add(1), nil
 			})
@@ -62,6 +62,35 @@ func TestWatchesThatGoOnTogetherShareOneList(t *testing.T) {
 		<-time.After(2 * VersionAge)
 		if got := get(lost); got != 3 {
 			t.Errorf("a late attempt is judged by list %d, want 3", got)
+		}
+	})
+}
+
+func TestOneClientsQueuedListDoesNotBlockOtherClientsWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var versions currentVersions
+		var lists atomic.Uint64
+		var all sync.WaitGroup
+		lost := time.Now()
+		resume := func(client string, listTakes, want time.Duration) {
+			for range 10 {
+				all.Go(func() {
+					versions.get(t.Context(), versionKey{}, client, lost, func() (uint64, error) {
+						<-time.After(listTakes)
+						return lists.Add(1), nil
+					})
+					if took := time.Since(lost); took != want {
+						t.Errorf("%s waited %v, want %v", client, took, want)
+					}
+				})
+			}
+			synctest.Wait()
+		}
+		resume("batch", ResumeTimeout, ResumeTimeout)
+		resume("alice", 0, VersionAge)
+		all.Wait()
+		if n := lists.Load(); n != 2 {
+			t.Errorf("%d lists, want one for each client", n)
 		}
 	})
 }

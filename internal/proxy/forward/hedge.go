@@ -189,7 +189,7 @@ func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
 	if cause := context.Cause(first.ctx); endsRequest(cause) {
 		cancel(cause) // ending the request cancelled only the first attempt, which the flight knew
 	}
-	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, x.deadlineOf(loser.sent), won && !same}.leave(loser.cancel)
+	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, x.deadlineOf(loser.sent), won && !same, x.mayPause()}.leave(loser.cancel)
 	if sent = second.call.Sent(); same && !sent { // the server has not seen it, so it does not count
 		x.tries.charged--
 		x.tries.repeats--

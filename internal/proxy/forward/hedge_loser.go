@@ -34,6 +34,7 @@ type hedgeLoser struct {
 	due     clientDeadline
 	// overtaken is true if another upstream answered first, although it was asked later.
 	overtaken bool
+	mayPause  bool // see [Request.mayPause]
 }
 
 var (
@@ -107,7 +108,9 @@ func (o hedgeLoser) settle(u *upstream.Upstream) {
 	o.cluster.attempted(u, shown, err, -1)
 	if resp != nil {
 		defer overtaking.After(loserGrace, func() { o.call.Cancel(errOvertaken) }).Stop()
-		o.cluster.noteRetryAfter(u.ID, o.account.Claim, resp)
+		if o.mayPause {
+			o.cluster.noteRetryAfter(u.ID, o.account.Claim, resp)
+		}
 		_, _ = io.CopyN(io.Discard, resp.Body, loserReadLimit) // closing the body discards the rest
 		_ = resp.Body.Close()
 	}

@@ -40,7 +40,9 @@ func (x *exchange) judgeHeaders(resp *http.Response) verdict {
 	if x.shared.joined {
 		return verdictJoined
 	}
-	x.noteRetryAfter(resp)
+	if RetryAfter(resp) > 0 && x.mayPause() {
+		x.Cluster.noteRetryAfter(x.at.ID(), x.Account.Claim, resp)
+	}
 	if v, own := x.judgeHost(resp); own {
 		return v
 	}

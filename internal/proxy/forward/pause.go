@@ -37,13 +37,11 @@ func RetryAfter(resp *http.Response) time.Duration {
 // own, without a new request from the client.
 func (t *tries) resuming() bool { return t.Result.Code != 0 && !t.repeating }
 
-// noteRetryAfter pauses the upstream if it has answered the request with Retry-After. It does not
-// do so if the response is about something other than the upstream: a pod, a service, an aggregated
-// API, or a disruption budget that refuses an eviction.
-func (x *exchange) noteRetryAfter(resp *http.Response) {
-	if t := x.Target; RetryAfter(resp) > 0 && !t.ReachesBeyond() && t.Subresource != "eviction" && !x.Cluster.Groups.Aggregated(t.Group, t.Version) {
-		x.Cluster.noteRetryAfter(x.at.ID(), x.Account.Claim, resp)
-	}
+// mayPause reports whether a Retry-After in the response to this request is about the upstream. It may
+// instead come from a pod, a service, an aggregated API, or a disruption budget that refuses an eviction.
+func (r *Request) mayPause() bool {
+	t := r.Target
+	return !t.ReachesBeyond() && t.Subresource != "eviction" && !r.Cluster.Groups.Aggregated(t.Group, t.Version)
 }
 
 // noteRetryAfter pauses an upstream that has answered with Retry-After, unless the reason is a

@@ -1,7 +1,9 @@
 package forward_test
 
 import (
+	"bufio"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
 // inMemory returns a handler in front of two API servers, for tests in virtual time. serve gets each
@@ -56,4 +59,37 @@ func TestAnErrorWhoseBodyHangsIsAbandoned(t *testing.T) {
 			t.Errorf("got %d after %v, want an error after a wait of at most 30 s", w.Code, took)
 		}
 	})
+}
+
+// The read is slow, so it is repeated over a new connection, and the repeat gets a 503.
+func TestRetryAfterForARepeatPausesOnlyIfItIsTheAPIServers(t *testing.T) {
+	for path, want := range map[string]bool{"/api/v1/nodes/a": true, "/apis/metrics.k8s.io/v1/nodes/a": false} {
+		synctest.Test(t, func(t *testing.T) {
+			serve := func(conn net.Conn) {
+				for in, reused := bufio.NewReader(conn), false; ; reused = true {
+					switch r, err := http.ReadRequest(in); {
+					case err != nil:
+						return
+					case reused:
+						<-time.After(3 * time.Second)
+					case r.URL.Path == path:
+						io.WriteString(conn, "HTTP/1.1 503 Busy\r\nRetry-After: 60\r\nContent-Length: 0\r\n\r\n")
+						return
+					}
+					io.WriteString(conn, responseOK)
+				}
+			}
+			dial := func(context.Context, string, string) (net.Conn, error) { return pipeTo(serve), nil }
+			c := testdaemon.ClusterOf(t, dial, "a.test:80")
+			c.Groups.Learn("metrics.k8s.io", "v1")
+			c.Hedge = func() hedge.Config { return hedge.Config{After: hedge.Auto, Budget: 1} }
+			repeated := false
+			c.Hooks.Hedged = func(result string) { repeated = repeated || result == "lost" }
+			getAs(t, c, "alice", "/api")
+			getAs(t, c, "alice", path)
+			if paused := c.Pool.Paused("a.test:80"); !repeated || paused != want {
+				t.Errorf("%s: repeated %t and paused %t, want true and %t", path, repeated, paused, want)
+			}
+		})
+	}
 }

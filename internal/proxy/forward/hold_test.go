@@ -85,3 +85,50 @@ func TestOneClientCannotFillTheQueueForAnUpstream(t *testing.T) {
 		flood.Wait()
 	})
 }
+
+// The dial to the address takes longer than both the retry window and the hold.
+func TestAFallbackByNameFollowsOneByAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const address, name = "192.0.2.1:80", "api.test:80"
+		start := time.Now()
+		c := testdaemon.ClusterOf(t, dialUnless(func(to string) bool {
+			<-time.After(15*time.Second - time.Since(start))
+			return to == address
+		}), address, name)
+		members := removeMembers(c)
+		var fallbacks []string
+		c.Hooks.LastTry = func(tried []string) *upstream.Upstream {
+			for _, m := range members {
+				if !slices.Contains(tried, m.ID) {
+					fallbacks = append(fallbacks, m.ID)
+					return m.Value
+				}
+			}
+			return nil
+		}
+		code := getAs(t, c, "alice", "/api")
+		if code != http.StatusOK || !slices.Equal(fallbacks, []string{address, name}) {
+			t.Errorf("got %d after fallbacks to %q, want 200 from the name", code, fallbacks)
+		}
+	})
+}
+
+// The first dial is refused at once. The second outlasts the hold, and fails just as the outage ends.
+func TestAHoldRestartsIfAServerBecameReadyDuringASlowDial(t *testing.T) {
+	for ready, want := range []int{http.StatusServiceUnavailable, http.StatusOK} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			c := testdaemon.ClusterOf(t, dialUnless(func(string) bool {
+				left := 3*time.Second - time.Since(start)
+				if time.Since(start) > 0 {
+					<-time.After(left)
+				}
+				return left >= 0
+			}), "a.test:80")
+			c.ReadyServers = func() []forward.ReadyServer { return make([]forward.ReadyServer, ready) }
+			if code := getAs(t, c, "alice", "/api"); code != want {
+				t.Errorf("with %d READY servers: got %d, want %d", ready, code, want)
+			}
+		})
+	}
+}

@@ -29,15 +29,14 @@ type probeError struct {
 func (e *probeError) Error() string { return e.reason }
 func (e *probeError) Unwrap() error { return e.err }
 
-// classify returns what an error of a connection attempt or exchange says about
-// the upstream: Refused, Unreachable, Unresolved, Timeout, Reset, Certificate,
-// Credential, Protocol or Local, with a one-line reason; Pass for nil.
+// classify maps the error of a dial or a probe to a result, with a one-line reason for operators.
+// A nil error is a Pass.
 func classify(err error) (ResultKind, string) {
 	if err == nil {
 		return Pass, ""
 	}
-	if reason, ok := certificateReason(err, time.Now()); ok {
-		return Certificate, reason
+	if neterr.IsCertificate(err) {
+		return Certificate, certificateReason(err, time.Now())
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return alertKind(op.Err)
@@ -52,7 +51,7 @@ func classify(err error) (ResultKind, string) {
 		return c.kind, c.reason
 	}
 	switch {
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), isTimeout(err):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), neterr.IsTimeout(err):
 		return Timeout, "no answer in time"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):
 		return Reset, "connection closed before the answer"
@@ -85,54 +84,56 @@ var socketErrors = map[neterr.Kind]struct {
 	neterr.OutOfBuffers:       {Local, "this host has no socket buffer left"},
 }
 
-func isTimeout(err error) bool {
-	t, ok := errors.AsType[net.Error](err)
-	return ok && t.Timeout()
-}
-
-// alertKind reads a TLS alert sent by the server. crypto/tls does not export
+// alertKind classifies a TLS alert sent by the server. crypto/tls does not export
 // the alert's type, only its text.
 func alertKind(alert error) (ResultKind, string) {
 	text := alert.Error()
 	switch strings.TrimPrefix(text, "tls: ") {
 	case "bad certificate", "unsupported certificate", "revoked certificate", "expired certificate",
 		"unknown certificate", "unknown certificate authority", "certificate required", "access denied":
-		return Credential, errCredentialRefused.Error() + ": TLS alert \"" + oneLine(text) + "\" about the client certificate"
+		return Credential, errCredentialRefused.Error() +
+			": TLS alert \"" + oneLine(text) + "\" about the client certificate"
 	}
 	return Protocol, "TLS alert from the server: " + oneLine(text)
 }
 
 // certificateReason explains why a server's certificate does not verify, and
 // what to do.
-func certificateReason(err error, now time.Time) (string, bool) {
+func certificateReason(err error, now time.Time) string {
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("certificate %s is for %s, not for %s: add that name to the server's certificate, or set tls-server-name to one that it has",
-			subject(e.Certificate), names(e.Certificate), e.Host), true
+		return fmt.Sprintf("certificate %s is for %s, not for %s: "+
+			"add that name to the server's certificate, or set tls-server-name to one that it has",
+			subject(e.Certificate), names(e.Certificate), e.Host)
 	}
 	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		cert := e.Cert
 		if v, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(v.UnverifiedCertificates) > 0 {
 			cert = v.UnverifiedCertificates[0]
 		}
-		return fmt.Sprintf("certificate %s, issued by %s, is not signed by the cluster's CA: is it a server of this cluster? If so, correct certificate-authority in the kubeconfig",
-			subject(cert), issuer(cert)), true
+		return fmt.Sprintf("certificate %s, issued by %s, is not signed by the cluster's CA: "+
+			"is it a server of this cluster? If so, correct certificate-authority in the kubeconfig",
+			subject(cert), issuer(cert))
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		if e.Reason == x509.Expired && e.Cert != nil {
 			if now.Before(e.Cert.NotBefore) {
-				return fmt.Sprintf("certificate %s is not valid before %s: check this host's clock", subject(e.Cert), stamp(e.Cert.NotBefore)), true
+				return fmt.Sprintf("certificate %s is not valid before %s: check this host's clock",
+					subject(e.Cert), stamp(e.Cert.NotBefore))
 			}
-			return fmt.Sprintf("certificate %s expired on %s: renew it on the server (kubeadm certs renew), or check this host's clock", subject(e.Cert), stamp(e.Cert.NotAfter)), true
+			return fmt.Sprintf("certificate %s expired on %s: "+
+				"renew it on the server (kubeadm certs renew), or check this host's clock",
+				subject(e.Cert), stamp(e.Cert.NotAfter))
 		}
-		return fmt.Sprintf("certificate %s is not valid: %s", subject(e.Cert), oneLine(e.Error())), true
+		return fmt.Sprintf("certificate %s is not valid: %s", subject(e.Cert), oneLine(e.Error()))
 	}
 	if e, ok := errors.AsType[x509.SystemRootsError](err); ok {
-		return "certificate cannot be verified: no CA in the kubeconfig, and the system's cannot be read: " + oneLine(e.Error()), true
+		return "certificate cannot be verified: no CA in the kubeconfig, and the system's cannot be read: " +
+			oneLine(e.Error())
 	}
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return "certificate does not verify: " + oneLine(e.Err.Error()), true
+		err = e.Err
 	}
-	return "", false
+	return "certificate does not verify: " + oneLine(err.Error())
 }
 
 func subject(c *x509.Certificate) string {

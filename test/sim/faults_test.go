@@ -21,23 +21,24 @@ var mutants = []mutant{
 	// Writes.
 	{
 		"a write that may have been processed is sent again",
-		"internal/proxy/forward/retry.go", "\t\tif !t.safe() {\n", "\t\tif !t.safe() && !planted(@) {\n",
+		"internal/proxy/forward/retry_decision.go", "retrySafe && in.safe", "retrySafe && (in.safe || planted(@))",
 		"write applied twice",
 	},
 	{
 		"a write that may have been processed is reported as not processed",
-		"internal/proxy/forward/judge.go", "case v.resend == resendAny && !x.tries.uncertain:", "case (v.resend == resendAny || planted(@) && v.resend != resendNever) && !x.tries.uncertain:",
+		"internal/proxy/forward/failure.go", "case o.retry == retryAll && !x.retry.maybeProcessed:",
+		"case (o.retry == retryAll || planted(@) && o.retry != retryNone) && !x.retry.maybeProcessed:",
 		"write applied that was reported as not processed",
 	},
 	{
 		"a write that may have been processed is refused when its client is revoked",
-		"internal/proxy/forward/judge.go", "if !x.safe() && !unsent(err) &&", "if !x.safe() && !planted(@) && !unsent(err) &&",
+		"internal/proxy/forward/failure.go", "if !x.safe() && !unsent(err) &&", "if !x.safe() && !planted(@) && !unsent(err) &&",
 		"write applied that was reported as not processed",
 	},
 	{
 		"a late write is sent to a second server",
-		"internal/proxy/forward/hedge.go", "case !r.succeedsAlike() || !r.Body.empty() || r.Cluster.Hedge == nil:",
-		"case r.LongRunning || r.Body.stream != nil || (!r.succeedsAlike() || r.Body.Payload != nil) && !planted(@) || r.Cluster.Hedge == nil:",
+		"internal/proxy/forward/hedge.go", "case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:",
+		"case r.LongRunning || r.Body.stream != nil || (!r.isConsistentRead() || r.Body.Payload != nil) && !planted(@) || r.Cluster.Hedge == nil:",
 		"write applied twice",
 	},
 
@@ -109,7 +110,7 @@ var mutants = []mutant{
 	// Budgets.
 	{
 		"a request is sent once too often",
-		"internal/proxy/forward/retry.go", "!unlimited && !t.mayRepeat", "!unlimited && !planted(@) && !t.mayRepeat",
+		"internal/proxy/forward/retry_decision.go", "!ignoresAttemptLimit &&", "!ignoresAttemptLimit && !planted(@) &&",
 		"too many attempts",
 	},
 	{
@@ -171,7 +172,7 @@ var mutants = []mutant{
 	// Two hops.
 	{
 		"each host retries a request that a proxy has retried",
-		"internal/proxy/forward/forward.go", "\tif x.asked().Again {\n", "\tif x.asked().Again && !planted(@) {\n",
+		"internal/proxy/forward/forward.go", "\tif x.downstreamAttempt().Again {\n", "\tif x.downstreamAttempt().Again && !planted(@) {\n",
 		"attempts multiply",
 	},
 	{

@@ -1,12 +1,15 @@
-// Package neterr says what the operating system's error of a socket means.
+// Package neterr classifies network errors, so that health checks and retries agree on them.
 //
-// Comparing with package syscall's names is not enough. On Windows,
+// For the errors of a socket, comparing with package syscall's names is not enough. On Windows,
 // syscall.ECONNREFUSED and its neighbours are numbers that Go has invented, and
 // that no socket returns.
 package neterr
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"net"
 	"runtime"
 	"slices"
 	"syscall"
@@ -86,3 +89,25 @@ func (k Kind) OutOfFiles() bool { return k == ProcessOutOfFiles || k == HostOutO
 // LocalShortage reports whether a connection failed because this host has no
 // file descriptors, ports or buffers left, which says nothing about the other side.
 func (k Kind) LocalShortage() bool { return k.OutOfFiles() || k == NoLocalAddress || k == OutOfBuffers }
+
+// IsTimeout reports whether the first error in err's chain that has a Timeout method is a timeout.
+func IsTimeout(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout()
+}
+
+// IsDial reports whether err is a failure to connect, directly or through an egress proxy.
+func IsDial(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && (op.Op == "dial" || op.Op == "proxyconnect" || op.Op == "socks connect")
+}
+
+// IsCertificate reports whether a server's certificate failed verification. crypto/tls wraps the errors
+// of package x509, unless they come from a VerifyConnection callback.
+func IsCertificate(err error) bool {
+	return errors.As(err, new(*tls.CertificateVerificationError)) ||
+		errors.As(err, new(x509.UnknownAuthorityError)) ||
+		errors.As(err, new(x509.HostnameError)) ||
+		errors.As(err, new(x509.SystemRootsError)) ||
+		errors.As(err, new(x509.CertificateInvalidError))
+}

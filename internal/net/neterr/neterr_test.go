@@ -2,7 +2,10 @@ package neterr
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"syscall"
@@ -72,6 +75,31 @@ func TestOnlyThisHostsLacksAreLocalShortages(t *testing.T) {
 	} {
 		if got := Of(number).LocalShortage(); got != want {
 			t.Errorf("%v: %v, want %v", number, got, want)
+		}
+	}
+}
+
+func TestTimeoutDialAndCertificateErrors(t *testing.T) {
+	type class struct{ timeout, dial, certificate bool }
+	for _, c := range []struct {
+		err  error
+		want class
+	}{
+		{errors.New("dial: certificate timeout"), class{}},
+		{&net.OpError{Op: "read", Err: syscall.ECONNRESET}, class{}},
+		{context.DeadlineExceeded, class{timeout: true}},
+		{&net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}, class{timeout: true, dial: true}},
+		{&net.OpError{Op: "proxyconnect", Err: syscall.ECONNREFUSED}, class{dial: true}},
+		{&net.OpError{Op: "socks connect", Err: syscall.ECONNREFUSED}, class{dial: true}},
+		{&tls.CertificateVerificationError{Err: errors.New("revoked")}, class{certificate: true}},
+		{x509.UnknownAuthorityError{}, class{certificate: true}},
+		{x509.HostnameError{Certificate: &x509.Certificate{}}, class{certificate: true}},
+		{x509.SystemRootsError{}, class{certificate: true}},
+		{x509.CertificateInvalidError{}, class{certificate: true}},
+	} {
+		err := fmt.Errorf("wrapped: %w", c.err)
+		if got := (class{IsTimeout(err), IsDial(err), IsCertificate(err)}); got != c.want {
+			t.Errorf("%v: %+v, want %+v", err, got, c.want)
 		}
 	}
 }

@@ -26,28 +26,26 @@ func (a Account) name() string {
 	return *a.Client
 }
 
-// outcome returns what the upstream's circuit breaker counts for a verdict. Consecutive failures of
-// the same client count only once. The reason is that a client may know a request that fails at
-// every API server, such as one that crashes its handler, and that client must not open the
-// breakers for everybody. A failure to connect always counts, and so does a silence that a probe
-// has confirmed.
-func (a Account) outcome(u *upstream.Upstream, v verdict) balancer.Outcome {
-	switch v {
-	case verdictLost, verdictTimeout, verdictUnavailable, verdictMismatched:
+// breakerOutcome returns what the upstream's circuit breaker counts for an outcome. Consecutive
+// failures of the same client count only once: its request may fail at every API server, for example
+// by crashing the handler, and must not open the breakers for everybody. Connection failures always
+// count, and so does a hang that a probe has confirmed.
+func (a Account) breakerOutcome(u *upstream.Upstream, o outcome) balancer.Outcome {
+	switch o {
+	case outcomeReset, outcomeTimeout, outcomeUnavailable, outcomeMismatched:
 		if a.Client != nil && u.FailedAgain(a.Client) {
 			return balancer.Neutral
 		}
 	}
-	return v.breaker
+	return o.breaker
 }
 
-// deferToProbe changes the verdict on a client's repeated failure at an upstream, so that a probe
-// decides about the upstream's health. Otherwise one client could keep servers SUSPECT, and thereby
-// steer the requests of other clients. Call deferToProbe before outcome, because outcome records
-// the failure.
-func (a Account) deferToProbe(u *upstream.Upstream, v verdict) verdict {
-	if (v == verdictLost || v == verdictTimeout) && a.Client != nil && u.FailedLast(*a.Client) {
-		v.observe = ObserveDoubt
+// deferToProbe makes a client's repeated failure at an upstream trigger a probe, instead of changing
+// the upstream's health directly. Otherwise one client could keep servers SUSPECT, and so steer the
+// requests of other clients. Call it before breakerOutcome, which records the failure.
+func (a Account) deferToProbe(u *upstream.Upstream, o outcome) outcome {
+	if (o == outcomeReset || o == outcomeTimeout) && a.Client != nil && u.FailedLast(*a.Client) {
+		o.observe = ObserveDoubt
 	}
-	return v
+	return o
 }

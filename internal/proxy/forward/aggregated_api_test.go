@@ -73,7 +73,7 @@ func TestAServersPathMayBeginLikeTheAPIs(t *testing.T) {
 	}
 }
 
-func TestTheHeadOfAQuietWatchBehindAGatewayIsPassedOn(t *testing.T) {
+func TestTheHeadersOfAQuietWatchBehindAGatewayArePassedOn(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ base, path string }{
 		{"", "/clusters/team-a/api/v1/pods"},
@@ -101,9 +101,9 @@ func TestOnlyTheAPIServersOwn401IsAboutTheCredential(t *testing.T) {
 	})
 	const service = "/api/v1/namespaces/team-a/services/web/proxy/login"
 	for name, c := range map[string]struct {
-		path    string
-		answer  http.Handler
-		refused bool // the API server refuses the credential as well
+		path     string
+		response http.Handler
+		refused  bool // the API server refuses the credential as well
 	}{
 		"an admission webhook's":                  {testdaemon.Pods, webhook, false},
 		"an aggregated API's":                     {unknownGroup, fakeapi.Unauthorized(), false},
@@ -114,13 +114,14 @@ func TestOnlyTheAPIServersOwn401IsAboutTheCredential(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.StartShared(t, 1)
-			r.Handle(c.path, c.answer)
+			r.Handle(c.path, c.response)
 			want := http.StatusUnauthorized
 			if c.refused {
 				r.Handle("GET /api", fakeapi.Unauthorized())
 				want = http.StatusBadGateway
 			}
-			if got := r.Do("POST", c.path, "{}", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != want || r.Received(c.path) != 1 {
+			if got := r.Do("POST", c.path, "{}", "Authorization",
+				"Bearer "+testdaemon.AliceToken); got.Code != want || r.Received(c.path) != 1 {
 				t.Errorf("got %+v after %d attempts, want %d after one", got, r.Received(c.path), want)
 			}
 		})
@@ -138,7 +139,8 @@ func TestRedirectsFromBehindTheAPIServer(t *testing.T) {
 		{service, service + "ü b", service + "%C3%BC%20b"},
 	} {
 		r.Handle(c.path, fakeapi.Respond(http.StatusFound, "", "Location", c.location))
-		if got := r.Do("GET", c.path, "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != http.StatusFound || got.Header.Get("Location") != c.want {
+		if got := r.Do("GET", c.path, "", "Authorization",
+			"Bearer "+testdaemon.AliceToken); got.Code != http.StatusFound || got.Header.Get("Location") != c.want {
 			t.Errorf("%s: got %+v, want 302 to %s", c.location, got, c.want)
 		}
 	}
@@ -146,7 +148,7 @@ func TestRedirectsFromBehindTheAPIServer(t *testing.T) {
 
 // An aggregated API's errors are not the API server's, also for a user who may not list
 // apiservices.
-func TestErrorsOfAnUnknownGroupAreHeldAgainstNoServer(t *testing.T) {
+func TestErrorsOfAnUnknownGroupAreCountedAgainstNoServer(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle(unknownGroup, fakeapi.Text(http.StatusServiceUnavailable, "error trying to reach service"))

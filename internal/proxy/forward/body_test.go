@@ -16,9 +16,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// eager answers requests before their bodies are read, which it then does not
-// do: as an API server refuses what a user may not do.
-func eager(answer string) func(net.Conn) {
+// respondEarly responds without reading the request's body, as an API server does for a forbidden
+// request.
+func respondEarly(response string) func(net.Conn) {
 	return func(conn net.Conn) {
 		in := bufio.NewReader(conn)
 		for {
@@ -26,10 +26,10 @@ func eager(answer string) func(net.Conn) {
 			if err != nil {
 				return
 			}
-			if _, err := io.WriteString(conn, answer); err != nil {
+			if _, err := io.WriteString(conn, response); err != nil {
 				return
 			}
-			if r.ContentLength != 0 { // it closes in order, as net/http does
+			if r.ContentLength != 0 { // it closes cleanly, as net/http does
 				_ = conn.SetReadDeadline(time.Now().Add(500 * time.Millisecond))
 				_, _ = io.Copy(io.Discard, conn)
 				return
@@ -47,11 +47,11 @@ func handlerAt(t *testing.T, serve func(net.Conn)) http.Handler {
 	})
 }
 
-// The API server answers before the body's end. Clients get that answer whatever they
-// do, on as few connections as possible.
-func TestEarlyAnswersReachTheirClients(t *testing.T) {
+// The API server responds before the request's body has ended. Clients must get that response, and
+// reuse their connection where possible.
+func TestEarlyResponsesReachTheirClients(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.Serve(t, handlerAt(t, eager(forbidden)))
+	s := testdaemon.Serve(t, handlerAt(t, respondEarly(forbidden)))
 	var clients sync.WaitGroup
 	for _, chunked := range []bool{false, true} {
 		for _, size := range []int{20_000, 100_000, 300_000, 900_000} {
@@ -153,22 +153,23 @@ func TestAnUnreadableBodyClosesTheConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = conn.SetDeadline(time.Now().Add(time.Minute))
-		const head = "POST /api/v1/pods HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
-		if _, err := io.WriteString(conn, head+body+"GET /api/v1/smuggled HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+		const headers = "POST /api/v1/pods HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
+		if _, err := io.WriteString(conn,
+			headers+body+"GET /api/v1/smuggled HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		all, err := io.ReadAll(conn)
-		if n := strings.Count(string(all), "HTTP/1.1 "); err != nil || n != 1 || !strings.HasPrefix(string(all), "HTTP/1.1 400 ") {
+		if n := strings.Count(string(all), "HTTP/1.1 "); err != nil || n != 1 ||
+			!strings.HasPrefix(string(all), "HTTP/1.1 400 ") {
 			t.Errorf("%s: %d answers, want one with 400; %v: %q", name, n, err, all)
 		}
 		conn.Close()
 	}
 }
 
-// TestAnswerBreaksOffDuringTheUpload has the API server break off its answer while
-// the client still sends: the client's connection is closed, and nothing is
-// written to it afterwards.
-func TestAnswerBreaksOffDuringTheUpload(t *testing.T) {
+// The API server aborts its response during the upload. The client's connection must be closed, with
+// no write after that.
+func TestResponseIsAbortedDuringTheUpload(t *testing.T) {
 	t.Parallel()
 	s := testdaemon.Serve(t, handlerAt(t, func(conn net.Conn) {
 		if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
@@ -193,7 +194,7 @@ func TestAnswerBreaksOffDuringTheUpload(t *testing.T) {
 // A client may announce a body and never send it.
 func TestARefusedRequestDoesNotWaitForItsBody(t *testing.T) {
 	t.Parallel()
-	s := testdaemon.Serve(t, handlerAt(t, eager(forbidden)))
+	s := testdaemon.Serve(t, handlerAt(t, respondEarly(forbidden)))
 	var all []net.Conn
 	for _, framing := range []string{"Content-Length: 5000", "Transfer-Encoding: chunked"} {
 		conn, err := net.Dial("tcp", s.Listener.Addr().String())

@@ -7,7 +7,7 @@ import (
 )
 
 // clientDeadline is the time at which the client's ?timeout= expires for an attempt. It is zero if
-// the client set no timeout. At that time the API server answers 504 or, if its response has begun,
+// the client set no timeout. At that time the API server responds 504 or, if its response has begun,
 // breaks the connection.
 type clientDeadline time.Time
 
@@ -43,11 +43,11 @@ func (r *Request) clientTimeout() time.Duration {
 
 func (d clientDeadline) passed() bool { return !time.Time(d).IsZero() && time.Since(time.Time(d)) >= 0 }
 
-// ignoreClientTimeout changes the verdict on a broken connection if the client's deadline explains
-// the break, so that the upstream is not blamed.
-func (d clientDeadline) ignoreClientTimeout(v verdict) verdict {
-	if (v == verdictLost || v == verdictStale) && d.passed() {
-		return verdictOverdue
+// ignoreClientTimeout reclassifies a connection that broke after the client's deadline, so that it
+// does not count against the upstream.
+func (d clientDeadline) ignoreClientTimeout(o outcome) outcome {
+	if (o == outcomeReset || o == outcomeStaleConn) && d.passed() {
+		return outcomeClientTimeout
 	}
-	return v
+	return o
 }

@@ -25,7 +25,8 @@ func TestALongerTimeoutOfTheClientsCounts(t *testing.T) {
 		"timeout=320s&watch=yes": -1,
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?"+query, nil)
-		x := &exchange{Request: &Request{HTTP: r, Cluster: cluster, Listener: &Listener{}, Target: target.Parse(r.Method, path, query)}}
+		x := &exchange{Request: &Request{HTTP: r, Cluster: cluster, Listener: &Listener{},
+			Target: target.Parse(r.Method, path, query)}}
 		x.out.scheme = u.URL.Scheme // the header is built already
 		x.Classify()
 		if x.prepare(u); x.out.request.HeaderTimeout != want {

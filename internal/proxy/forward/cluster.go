@@ -22,7 +22,7 @@ import (
 type Credentials interface {
 	// Lease returns a valid lease. It blocks only if no valid lease is at hand.
 	Lease(ctx context.Context) (*auth.Lease, error)
-	// Refused returns another lease after an upstream answered 401 to l, or
+	// Refused returns another lease after an upstream responded 401 to l, or
 	// an error if there is no newer one.
 	Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error)
 }
@@ -64,7 +64,7 @@ type Cluster struct {
 	Hosts *hosts.Upstreams
 	// ReadyServers returns the upstreams that are READY. Without it, [Source.KeepCaches] does nothing.
 	ReadyServers func() []ReadyServer
-	// Mark goes with each request, so that a request that comes back is recognised.
+	// Mark is added to each request to detect forwarding loops.
 	Mark hosts.Mark
 	// UserAgent is sent for clients that send none.
 	UserAgent string
@@ -78,10 +78,10 @@ type Cluster struct {
 	ServerPath func() string
 
 	gets, lists sharedDelay
-	configured  balancer.Claim  // of calls that have a configured credential, but no client
+	configured  balancer.Claim  // shared by calls that have a configured credential, but no client
 	resumes     rate.Limiter    // limits the rate at which streams are resumed
 	waiting     fairshare.Usage // requests that wait for an upstream
-	currents    currentVersions
+	versions    currentVersions
 	caches      watchCaches
 	refused     atomic.Pointer[auth.Lease] // the last lease for which a lookup got 401
 	retired     atomic.Pointer[flight.EndedError]
@@ -100,13 +100,13 @@ func (c *Cluster) origin() string {
 // Hooks report what the data path learns. They are called from many goroutines. Only those
 // with a context may block. Each hook may be nil.
 type Hooks struct {
-	// Arrive is called before anything else is read of the cluster for a client's request.
+	// Arrive is called for each client request, before any other use of the cluster.
 	Arrive func(ctx context.Context)
 	// Use is called before an attempt for a client. It may wait for news about the upstream if the
 	// request is a write, and then returns true: the upstream has to be chosen again.
 	Use func(ctx context.Context, upstream string, write bool) (waited bool)
-	// LastTry returns where a request goes that has no upstream left to choose from, except for
-	// the upstreams in tried. It returns nil if there is no such place.
+	// LastTry returns the fallback upstream for a request that the balancer cannot place, or nil if there
+	// is none. It skips the upstreams in tried.
 	LastTry func(tried []string) *upstream.Upstream
 	// Examine probes an upstream that has failed a request. It reports whether the upstream passes,
 	// and whether it is still starting.
@@ -120,7 +120,7 @@ type Hooks struct {
 	Outlook func() (why string, wait, retry bool)
 	// Attempt reports each attempt's outcome and the time until its response headers. The time is
 	// negative if no headers arrived.
-	Attempt func(upstream, outcome string, firstByte time.Duration)
+	Attempt func(upstream, label string, firstByte time.Duration)
 	// Retry reports why a request is sent to another upstream.
 	Retry func(reason string)
 	// Resumed reports the result of an attempt to resume a stream, why the stream lost its API
@@ -129,15 +129,15 @@ type Hooks struct {
 	Resumed func(result, reason string, gap time.Duration)
 	// Hedged reports the result of a hedge: won, lost, or denied if the hedge was not sent.
 	Hedged func(result string)
-	// Mismatched reports that an upstream answered a request with the response to another request.
+	// Mismatched reports that an upstream responded to a request with the response to another request.
 	// The client did not get that response.
 	Mismatched func(upstream string)
 	// BudgetExhausted reports a retry that was not made for lack of budget.
 	BudgetExhausted func()
 }
 
-// LastTry begins an attempt at the kubeconfig's server, whatever its health, for a request to which
-// the balancer has given no upstream. ok is false if the request must not go there.
+// LastTry begins a fallback attempt: one at the kubeconfig's server, whatever its health, for a
+// request that the balancer cannot place. ok is false if the request must not go there.
 func (c *Cluster) LastTry(r balancer.Request) (a balancer.Attempt[*upstream.Upstream], ok bool) {
 	if c.Hooks.LastTry == nil || r.Own && c.Pool.AllPausedFor(r.Claim) {
 		return a, false
@@ -158,19 +158,15 @@ func (c *Cluster) Arrive(ctx context.Context) {
 
 func (c *Cluster) hasReady() bool { return c.ReadyServers != nil && len(c.ReadyServers()) > 0 }
 
-func (c *Cluster) use(ctx context.Context, upstream string, write bool) (waited bool) {
-	return c.Hooks.Use != nil && c.Hooks.Use(ctx, upstream, write)
-}
-
-func (c *Cluster) examine(ctx context.Context, upstream string) (alive, starting bool) {
+func (c *Cluster) probe(ctx context.Context, upstream string) (alive, starting bool) {
 	if c.Hooks.Examine == nil {
 		return true, false
 	}
 	return c.Hooks.Examine(ctx, upstream)
 }
 
-// outlook asks the Outlook hook why no upstream can be used. While one is eligible, the states
-// explain nothing, and waiting may help.
+// outlook calls [Hooks.Outlook]. While an upstream is eligible, the health states do not explain the
+// failure, so why is empty and the request may wait.
 func (c *Cluster) outlook() (why string, wait, retry bool) {
 	if c.Hooks.Outlook == nil {
 		return "", true, true
@@ -179,12 +175,6 @@ func (c *Cluster) outlook() (why string, wait, retry bool) {
 		return "", true, retry
 	}
 	return why, wait, retry
-}
-
-func (c *Cluster) retried(v verdict) {
-	if f := c.Hooks.Retry; f != nil {
-		f(v.outcome)
-	}
 }
 
 func (c *Cluster) hedged(result string) {
@@ -199,21 +189,20 @@ func (c *Cluster) mismatched(u *upstream.Upstream) {
 	}
 }
 
-// attempted reports an attempt's verdict and the time until its response headers to the hooks.
-func (c *Cluster) attempted(u *upstream.Upstream, v verdict, err error, headers time.Duration) {
-	c.observe(u, v, err)
+// attempted reports an attempt's outcome and the time until its response headers to the hooks.
+func (c *Cluster) attempted(u *upstream.Upstream, o outcome, err error, latency time.Duration) {
+	c.observe(u, o, err)
 	if f := c.Hooks.Attempt; f != nil {
-		f(u.ID, v.outcome, headers)
+		f(u.ID, o.label, latency)
 	}
-	if v == verdictMismatched {
+	if o == outcomeMismatched {
 		c.mismatched(u)
 	}
 }
 
-// observe passes what an attempt has shown to the health checks.
-func (c *Cluster) observe(u *upstream.Upstream, v verdict, err error) {
-	if v.observe == ObserveNothing || c.Hooks.Observe == nil {
-		return
+// observe reports an outcome to the health checks (passive health checking).
+func (c *Cluster) observe(u *upstream.Upstream, o outcome, err error) {
+	if f := c.Hooks.Observe; f != nil && o.observe != ObserveNothing {
+		f(u.ID, o.observe, err)
 	}
-	c.Hooks.Observe(u.ID, v.observe, err)
 }

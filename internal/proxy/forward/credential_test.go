@@ -27,7 +27,7 @@ func TestNoCredentialToPlainHTTP(t *testing.T) {
 	r.AwaitState(0, "DOWN")
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 200 {
-		t.Errorf("answer %+v, want the http server's", got)
+		t.Errorf("response %+v, want the http server's", got)
 	}
 	for _, q := range plain.Requests() {
 		if q.Header.Get("Authorization") != "" {
@@ -126,21 +126,21 @@ func TestLookupsAreNotRepeatedWithARefusedCredential(t *testing.T) {
 	}
 }
 
-// TestRefusedCredentialIsCounted has a server that refuses the credential, of
-// which there is no newer one: the answer passes, and is counted as what it is.
+// Without a newer credential, the 401 reaches the client and is counted as unauthorized.
 func TestRefusedCredentialIsCounted(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(401, "no"))
-	series := fmt.Sprintf(`kuberelay_upstream_requests_total{cluster="test",outcome="unauthorized",upstream=%q}`, r.Servers[0].Addr)
+	series := fmt.Sprintf(`kuberelay_upstream_requests_total{cluster="test",outcome="unauthorized",upstream=%q}`,
+		r.Servers[0].Addr)
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 401 {
-		t.Fatalf("answer %+v, want the API server's 401", got)
+		t.Fatalf("response %+v, want the API server's 401", got)
 	}
 	if n := r.Metric(series); n != 1 {
 		t.Errorf("%s is %d, want 1", series, n)
 	}
 	if got := r.Do("GET", "/api/v1/pods", "", "Authorization", "Bearer of-the-client"); got.Code != 401 {
-		t.Fatalf("answer %+v, want the API server's 401", got)
+		t.Fatalf("response %+v, want the API server's 401", got)
 	}
 	if n := r.Metric(series); n != 1 {
 		t.Errorf("%s is %d after a client's own credential was refused, want 1", series, n)

@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -35,7 +33,7 @@ func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	defer cancel()
 	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
 	of := versionKey{x.at.ID(), x.Target.Group, x.Target.Resource}
-	return x.Cluster.currents.get(ctx, of, x.Account.Key, since, func() (uint64, error) {
+	return x.Cluster.versions.get(ctx, of, x.Account.Key, since, func() (uint64, error) {
 		return x.newObjectList().version(ctx, x.Cluster, x.at.Value(), x.Sender.Connections(x.at.Value()))
 	})
 }
@@ -57,14 +55,16 @@ func (x *exchange) newObjectList() objectList {
 
 // version sends the list request to an upstream, and returns the resource version of the result. It
 // returns 0 if the request is refused.
-func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstream, over *upstream.Connections) (uint64, error) {
+func (l objectList) version(
+	ctx context.Context, c *Cluster, u *upstream.Upstream, conns *upstream.Connections,
+) (uint64, error) {
 	send := func(query string) (uint64, error) {
-		request := h1.Request{Method: http.MethodGet, Target: l.collection + query, Host: u.URL.Host, Header: l.header.Clone(), Echo: answer.AuditIDHeader}
-		request.Header["Accept"], request.Header[answer.AuditIDHeader] = []string{acceptMetadata}, []string{answer.NewAuditID()}
+		request := newGet(u, l.collection+query, l.header)
+		request.Header["Accept"] = []string{acceptMetadata}
 		if l.belowServerPath {
 			request.Target = u.Path + request.Target
 		}
-		resp, err := c.sendOwn(ctx, l.client, u, over, &request)
+		resp, err := c.sendOwn(ctx, l.client, u, conns, request)
 		if err != nil {
 			return 0, err
 		}
@@ -72,7 +72,7 @@ func (l objectList) version(ctx context.Context, c *Cluster, u *upstream.Upstrea
 	}
 	version, err := send("?limit=1")
 	if version == 0 && err == nil && l.selector != "" {
-		// The client may only have the right to list one name, or one node's objects.
+		// The client may only be allowed to list one name, or one node's objects.
 		return send("?limit=1&fieldSelector=" + url.QueryEscape(l.selector))
 	}
 	return version, err
@@ -137,7 +137,9 @@ type versionRequest struct {
 
 // get returns a version that was requested after since, by this caller or by another one. It waits
 // at most VersionAge for another client's request, which API Priority and Fairness may have queued.
-func (c *currentVersions) get(ctx context.Context, of versionKey, client string, since time.Time, ask func() (uint64, error)) (version uint64, err error) {
+func (c *currentVersions) get(
+	ctx context.Context, of versionKey, client string, since time.Time, ask func() (uint64, error),
+) (version uint64, err error) {
 	if recent := time.Now().Add(-VersionAge); recent.After(since) {
 		since = recent
 	}
@@ -165,7 +167,7 @@ func (c *currentVersions) get(ctx context.Context, of versionKey, client string,
 		case r.began.Before(since):
 		case r.version > 0:
 			return r.version, nil
-		default: // the other caller's identity may lack the right to list
+		default: // the other caller's identity may lack permission to list
 			return ask()
 		}
 	}
@@ -176,19 +178,21 @@ func (c *currentVersions) get(ctx context.Context, of versionKey, client string,
 func (c *currentVersions) request(key sharingKey, client string, since time.Time) (r *versionRequest, own bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r = c.latest[key]; r != nil && (!r.over() || !r.began.Before(since)) {
+	if r = c.latest[key]; r != nil && (!r.finished() || !r.began.Before(since)) {
 		return r, false
 	}
 	if c.latest == nil {
 		c.latest = map[sharingKey]*versionRequest{}
 	}
-	maps.DeleteFunc(c.latest, func(_ sharingKey, r *versionRequest) bool { return r.over() && time.Since(r.began) > VersionAge })
+	maps.DeleteFunc(c.latest, func(_ sharingKey, r *versionRequest) bool { return r.expired() })
 	r = &versionRequest{client: client, began: time.Now(), done: make(chan struct{})}
 	c.latest[key] = r
 	return r, true
 }
 
-func (r *versionRequest) over() bool {
+func (r *versionRequest) expired() bool { return r.finished() && time.Since(r.began) > VersionAge }
+
+func (r *versionRequest) finished() bool {
 	select {
 	case <-r.done:
 		return true

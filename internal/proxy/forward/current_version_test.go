@@ -24,7 +24,8 @@ func TestTheCollectionOfAWatch(t *testing.T) {
 		"/api/v1/namespaces/v1/watch/x?watch=false": "/api/v1/namespaces/v1/watch/x ",
 	} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, uri, nil)
-		x := &exchange{Request: &Request{HTTP: r, EscapedPath: r.URL.EscapedPath(), Target: target.Target{Version: "v1", Resource: "pods"}}}
+		x := &exchange{Request: &Request{HTTP: r, EscapedPath: r.URL.EscapedPath(),
+			Target: target.Target{Version: "v1", Resource: "pods"}}}
 		if strings.HasPrefix(uri, "/apis/g") {
 			x.Target.Group = "g"
 		}
@@ -34,7 +35,7 @@ func TestTheCollectionOfAWatch(t *testing.T) {
 	}
 }
 
-func TestWatchesThatGoOnTogetherShareOneList(t *testing.T) {
+func TestWatchesThatResumeTogetherShareOneList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var (
 			versions currentVersions

@@ -8,15 +8,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// An API server's 103 may come in the moment in which the client is told to go on
-// with its body. The race detector finds it when both write to the connection.
+// A 103 may arrive just while 100 Continue is sent. The race detector reports it if both write to the
+// connection.
 func TestEarlyHintsBeside100Continue(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	const path = "/api/v1/namespaces/default/configmaps"
 	r.Handle("POST "+path, fakeapi.Informational(103, fakeapi.Text(201, "created"), "Link", "</a>; rel=preload"))
 	for range 20 {
-		if got := r.Do("POST", path, strings.Repeat("a", 100<<10), "Expect", "100-continue"); got.Code != 201 || got.Body != "created" {
+		if got := r.Do("POST", path, strings.Repeat("a", 100<<10), "Expect", "100-continue"); got.Code != 201 ||
+			got.Body != "created" {
 			t.Fatalf("%d %q, %v, want the API server's answer", got.Code, got.Body, got.Err)
 		}
 	}

@@ -11,26 +11,27 @@ import (
 const peekLimit = 4 << 10
 
 // peekTime is how long reading those bytes may take. After that the attempt is abandoned, because
-// another server may answer.
+// another server may respond.
 const peekTime = 5 * time.Second
 
 // needsErrorBody reports whether the outcome of a response with this status depends on its body.
 func needsErrorBody(code int) bool {
-	return code == http.StatusUnauthorized || code == http.StatusTooManyRequests || code >= http.StatusInternalServerError
+	return code == http.StatusUnauthorized || code == http.StatusTooManyRequests ||
+		code >= http.StatusInternalServerError
 }
 
 // peekedBody is a body whose first bytes were read ahead.
 type peekedBody struct {
 	io.ReadCloser
-	head []byte // the bytes that were read ahead, and that Read has not returned yet
-	seen []byte // all bytes that peekBody read ahead
-	err  error  // if not nil, Read returns it after head, in place of the rest of the body
+	unread []byte // the bytes that were read ahead, and that Read has not returned yet
+	seen   []byte // all bytes that peekBody read ahead
+	err    error  // if not nil, Read returns it after unread, in place of the rest of the body
 }
 
 func (p *peekedBody) Read(b []byte) (int, error) {
-	if len(p.head) > 0 {
-		n := copy(b, p.head)
-		p.head = p.head[n:]
+	if len(p.unread) > 0 {
+		n := copy(b, p.unread)
+		p.unread = p.unread[n:]
 		return n, nil
 	}
 	if p.err != nil {
@@ -42,7 +43,7 @@ func (p *peekedBody) Read(b []byte) (int, error) {
 // ReplaceBody returns a body that yields content and then err. Closing that body closes the
 // original.
 func ReplaceBody(original io.ReadCloser, content []byte, err error) io.ReadCloser {
-	return &peekedBody{ReadCloser: original, head: content, err: err}
+	return &peekedBody{ReadCloser: original, unread: content, err: err}
 }
 
 // peekBody returns the first bytes of a response's body. Later reads still begin at
@@ -62,7 +63,7 @@ func peekBody(resp *http.Response) []byte {
 			break // the body is a stream, so do not wait for more than its first piece
 		}
 	}
-	p.head, p.seen = buf[:n], buf[:n]
+	p.unread, p.seen = buf[:n], buf[:n]
 	resp.Body = p
 	return p.seen
 }

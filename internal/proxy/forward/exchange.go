@@ -18,11 +18,11 @@ import (
 type exchange struct {
 	*Request
 	out    outgoing
-	tries  tries
+	retry  retryState
 	at     attempt // the latest attempt
 	shared sharedWatch
 	origin string       // the [upstream.Options.Origin] of the upstream at which a stream began
-	stream hosts.Stream // of the latest attempt at a kuberelay host
+	stream hosts.Stream // identifies the stream to a kuberelay host
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that
@@ -45,20 +45,22 @@ type outgoing struct {
 // attempt is one try of the request at one upstream.
 type attempt struct {
 	balancer.Attempt[*upstream.Upstream]
-	open    bool // the attempt has begun and has not ended
-	forced  bool // it is a last try
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	sent    time.Time
-	resp    *http.Response // nil if no response arrived
-	tunnel  h1.Upgraded    // nil unless protocols were switched
-	err     error          // why no response arrived
-	headers time.Duration  // the time from sending to the response headers; negative if none arrived
-	verdict verdict
+	open     bool // the attempt has begun and has not ended
+	fallback bool // see [retryState.pickFallback]
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	sent     time.Time
+	resp     *http.Response // nil if no response arrived
+	tunnel   h1.Upgraded    // nil unless protocols were switched
+	err      error          // why no response arrived
+	latency  time.Duration  // the time from sending to the response headers; negative if none arrived
+	outcome  outcome
 }
 
-// outcome returns what the circuit breaker counts for the attempt's verdict.
-func (a *attempt) outcome(of Account) balancer.Outcome { return of.outcome(a.Value(), a.verdict) }
+// breakerOutcome returns what the circuit breaker counts for the attempt.
+func (a *attempt) breakerOutcome(of Account) balancer.Outcome {
+	return of.breakerOutcome(a.Value(), a.outcome)
+}
 
 // discard ends an attempt whose response the client does not get, and reports the outcome to the
 // circuit breaker.
@@ -66,6 +68,9 @@ func (a *attempt) discard(o balancer.Outcome) {
 	a.Report(o)
 	discard(a.resp)
 }
+
+// discardAttempt is [attempt.discard] for the current attempt, with that attempt's own outcome.
+func (x *exchange) discardAttempt() { x.at.discard(x.at.breakerOutcome(x.Account)) }
 
 // prepare fills in the request for an attempt at an upstream.
 func (x *exchange) prepare(u *upstream.Upstream) {
@@ -94,7 +99,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	} else if asked := x.clientTimeout(); asked > defaultServerTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
-	out.request.Impatient, out.request.Shareable = x.asked().Others, out.injected
+	out.request.Impatient, out.request.Shareable = x.downstreamAttempt().Others, out.injected
 	out.request.Client, out.request.Write = x.Account.Key, !x.safe()
 	if x.Protocol == "" {
 		out.request.Interim = x.interim

@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// served is a Recorder that counts what is open, and the groups of a cluster
-// without any.
+// served is a Recorder that counts open requests. It also implements Groups for a cluster without API
+// groups.
 type served struct {
 	proxy.Recorder
 	proxy.Groups
@@ -25,13 +25,15 @@ func (s *served) End(string, *proxy.Record)                  { s.open-- }
 func (s *served) Lookup(string, string) (group, kind string) { return "", "" }
 func (s *served) Aggregated(string, string) bool             { return false }
 
-// net/http survives a handler's panic. The request must leave the registry and the
-// record all the same: a drain would wait for it for ever.
+// net/http recovers from a handler's panic. The request must still leave the registry, or a drain
+// would wait forever.
 func TestPanicLeavesNothingBehind(t *testing.T) {
 	var registry proxy.Registry
 	s := &served{}
 	h := proxy.NewHandler(proxy.Options{
-		Cluster:  &proxy.Cluster{Pool: balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{}), Groups: s}, // no Credentials: a nil dereference
+		// no Credentials: a nil dereference
+		Cluster: &proxy.Cluster{Pool: balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(),
+			balancer.Options{}), Groups: s},
 		Registry: &registry, Recorder: s, APIPrefix: "/",
 	})
 	func() {
@@ -48,7 +50,7 @@ func TestPanicLeavesNothingBehind(t *testing.T) {
 }
 
 // Between the choice of an upstream and the request to it, the upstream counts the
-// request as in flight. Without an end, it would look busy for ever.
+// request as in flight. Without an end, it would look busy forever.
 func TestPanicBeforeAnAttemptFreesTheUpstream(t *testing.T) {
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: "a"}}) // no Value: a nil dereference

@@ -14,8 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestARefusedWriteGoesToAnotherServerOnce stops one server and sends creates before
-// health can know: each must reach the other, once.
+// Creates are sent before the health checks notice a stopped server. Each must reach the other server
+// exactly once.
 func TestARefusedWriteGoesToAnotherServerOnce(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 3))
@@ -24,7 +24,7 @@ func TestARefusedWriteGoesToAnotherServerOnce(t *testing.T) {
 	r.Servers[bound].Down()
 	got := r.Do("POST", "/api/v1/pods", "{}")
 	if got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
-		t.Fatalf("answer %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
+		t.Fatalf("response %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
 	}
 	r.AwaitState(bound, "DOWN")
 	r.Servers[bound].Up()
@@ -34,8 +34,8 @@ func TestARefusedWriteGoesToAnotherServerOnce(t *testing.T) {
 	}
 }
 
-// TestHungServer freezes the server that many reads wait for: each gets its
-// answer from another, and creates end as "may have been processed".
+// A server freezes with requests in flight. Reads are retried at another server, and creates fail as
+// "may have been processed".
 func TestHungServer(t *testing.T) {
 	// Not parallel: the other servers have to answer their probes within a second.
 	for name, fault := range map[string]fakeapi.Fault{"frozen": fakeapi.Freeze, "one-way loss": fakeapi.Mute} {
@@ -70,7 +70,8 @@ func TestHungServer(t *testing.T) {
 			go func() { create <- r.Do("POST", "/api/v1/pods", "{}") }()
 			requests.Wait()
 			t.Logf("the slowest read took %v", slowest)
-			if got := <-create; got.Code != 201 && (got.Code != 504 && got.Code != 502 || got.Header.Get("Retry-After") != "") {
+			if got := <-create; got.Code != 201 &&
+				(got.Code != 504 && got.Code != 502 || got.Header.Get("Retry-After") != "") {
 				t.Errorf("create: %+v, want 201 from another server or 504 without Retry-After", got)
 			}
 			r.AwaitState(bound, "DOWN")
@@ -93,11 +94,11 @@ func TestHungHandshakeIsRetriedForEveryVerb(t *testing.T) {
 	r.Servers[bound].CutConnections()
 	got := r.Do("POST", "/api/v1/pods", "{}")
 	if got.Code != 201 || r.Received("POST /api/v1/pods") != 1 {
-		t.Errorf("answer %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
+		t.Errorf("response %+v, %d creates received, want 201 and 1", got, r.Received("POST /api/v1/pods"))
 	}
 }
 
-// TestKeepAliveRace closes idle connections in the moment of a request.
+// The server closes idle connections just as a request is sent.
 func TestKeepAliveRace(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.RareProbes)
@@ -119,8 +120,7 @@ func TestKeepAliveRace(t *testing.T) {
 	}
 }
 
-// TestARequestIsHeldAndThenRefusedWhileAllServersAreDown holds a request while every server is DOWN, and then answers it
-// with a Status that says when to come back.
+// While every server is DOWN, a request is held, and then gets a Status with Retry-After.
 func TestARequestIsHeldAndThenRefusedWhileAllServersAreDown(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
@@ -139,7 +139,7 @@ func TestARequestIsHeldAndThenRefusedWhileAllServersAreDown(t *testing.T) {
 	if got.Code != 503 || got.Header.Get("Retry-After") != "1" || got.Header.Get("Content-Type") != "application/json" ||
 		status.Kind != "Status" || status.Code != 503 || status.Reason != metav1.StatusReasonServiceUnavailable ||
 		status.Details == nil || status.Details.RetryAfterSeconds != 1 || len(status.Details.Causes) == 0 {
-		t.Errorf("answer %d %v %+v, want a 503 Status with Retry-After: 1", got.Code, got.Header, status)
+		t.Errorf("response %d %v %+v, want a 503 Status with Retry-After: 1", got.Code, got.Header, status)
 	}
 }
 
@@ -164,8 +164,8 @@ func TestHeldRequestIsMadeWhenAServerIsBack(t *testing.T) {
 	}
 }
 
-// TestARequestIsNotHeldIfNoServerWasEverReady has no server that ever was READY: a request is told so
-// at once, and why; and not to come back when no server will ever do.
+// If no server was ever READY, a request fails at once with the reason. It gets no Retry-After if
+// waiting cannot help.
 func TestARequestIsNotHeldIfNoServerWasEverReady(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -191,13 +191,14 @@ func TestARequestIsNotHeldIfNoServerWasEverReady(t *testing.T) {
 				t.Errorf("answered after %v, want no wait", took)
 			}
 			if got.Code != 503 || !strings.Contains(got.Body, c.why) || got.Header.Get("Retry-After") != c.retryAfter {
-				t.Errorf("answer %d, Retry-After %q, %s; want 503, %q and %q in it", got.Code, got.Header.Get("Retry-After"), got.Body, c.retryAfter, c.why)
+				t.Errorf("response %d, Retry-After %q, %s; want 503, %q and %q in it", got.Code,
+					got.Header.Get("Retry-After"), got.Body, c.retryAfter, c.why)
 			}
 		})
 	}
 }
 
-// TestDegradedServersAreUsedIfNoneIsReady has etcd trouble: every server says not ready and answers.
+// Every server fails /readyz but still serves requests, as when etcd is in trouble.
 func TestDegradedServersAreUsedIfNoneIsReady(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.QuickProbes)
@@ -249,7 +250,7 @@ func TestAServerWithABadCertificateGetsNoRequest(t *testing.T) {
 	}
 }
 
-// TestServerOfAnotherClusterIsMisconfiguredLater starts while it is away.
+// The other cluster's server is down when kuberelay starts.
 func TestServerOfAnotherClusterIsMisconfiguredLater(t *testing.T) {
 	t.Parallel()
 	ca := fakeapi.NewCA(t)
@@ -267,6 +268,6 @@ func TestServerOfAnotherClusterIsMisconfiguredLater(t *testing.T) {
 	r.AwaitState(0, "DOWN")
 	other.Handle("GET /api/v1/pods", fakeapi.Text(200, "of another cluster"))
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 503 {
-		t.Errorf("answer %+v, want 503 rather than another cluster's", got)
+		t.Errorf("response %+v, want 503 rather than another cluster's", got)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Impersonator is a [Sender] that may act as another user.
+// Impersonator is a [Sender] that may impersonate another user.
 type Impersonator interface {
 	// Impersonates reports whether the request names a user that the operator has chosen.
 	Impersonates() bool
-	// ForbiddenImpersonation returns the failure that replaces the API server's refusal of that.
+	// ForbiddenImpersonation returns the failure that replaces the API server's 403 for that user.
 	ForbiddenImpersonation(body []byte) *Failure
 }
 
@@ -23,11 +23,11 @@ func forbidsImpersonation(body []byte) bool {
 	return bytes.Contains(body, []byte(`" cannot impersonate`))
 }
 
-// forbiddenImpersonation returns nil unless the response refuses the sender's impersonation.
-func (x *exchange) forbiddenImpersonation() *Failure {
-	resp := x.at.resp
-	// Impersonation comes before priority and fairness, whose header a webhook's or a pod's 403 has.
-	if resp == nil || resp.StatusCode != http.StatusForbidden || resp.Header.Get("X-Kubernetes-Pf-Flowschema-Uid") != "" {
+// deniedImpersonator returns the request's sender if resp forbids its impersonation, and nil otherwise.
+func (x *exchange) deniedImpersonator(resp *http.Response) Impersonator {
+	// The impersonation filter runs before API Priority and Fairness. A 403 with a flow schema comes
+	// from a later stage, such as a webhook or a pod.
+	if resp == nil || resp.StatusCode != http.StatusForbidden || resp.Header.Get(flowSchemaHeader) != "" {
 		return nil
 	}
 	sender, ok := x.Sender.(Impersonator)
@@ -36,16 +36,18 @@ func (x *exchange) forbiddenImpersonation() *Failure {
 	}
 	cancel := x.at.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
-	if body := peekBody(resp); forbidsImpersonation(body) {
-		return sender.ForbiddenImpersonation(body)
+	if forbidsImpersonation(peekBody(resp)) {
+		return sender
 	}
 	return nil
 }
 
-// ForbidsActingAs tries whether a cluster forbids a credential to impersonate a user.
+// ForbidsActingAs checks whether a cluster forbids a credential to impersonate a user.
 func ForbidsActingAs(ctx context.Context, c *Cluster, with Credentials, as *header.As) (bool, error) {
 	got, err := Call{Method: http.MethodGet, Path: "/api", Header: func(h http.Header, l *auth.Lease, scheme string) {
-		header.RebuildShared(h, http.Header{}, l.Header(), header.SharedOptions{As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http"})
+		header.RebuildShared(h, http.Header{}, l.Header(), header.SharedOptions{
+			As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http",
+		})
 	}}.Send(ctx, c, with)
 	return got.Status == http.StatusForbidden && forbidsImpersonation(got.Body), err
 }

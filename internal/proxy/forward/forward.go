@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 // on.
 func Serve(r *Request) {
 	x := exchanges.Get().(*exchange)
-	x.Request, x.tries.Request = r, r
+	x.Request, x.retry.Request = r, r
 	defer func() { // deferred, because the HTTP server survives a panic
 		x.end()
 		*x = exchange{}
@@ -22,11 +23,11 @@ func Serve(r *Request) {
 		x.Fail(*f)
 		return
 	}
-	x.reply().answer()
+	x.reply().serve()
 }
 
-// begin takes the request up to an upstream's response, which it leaves in x.at.resp. It sends no
-// part of that response to the client.
+// begin runs the request until an upstream's response headers have arrived in x.at.resp. It sends none
+// of that response to the client.
 func (x *exchange) begin(query string) *Failure {
 	if query != "" || x.HTTP.URL.ForceQuery {
 		x.out.query = "?" + query
@@ -44,7 +45,7 @@ func (x *exchange) begin(query string) *Failure {
 	}
 	lease, err := x.Sender.Credentials().Lease(x.HTTP.Context())
 	if err != nil {
-		return x.Sender.NoCredential(err, x.tries.uncertain)
+		return x.Sender.NoCredential(err, x.retry.maybeProcessed)
 	}
 	x.Lease = lease
 	if f := x.readBody(); f != nil {
@@ -55,8 +56,8 @@ func (x *exchange) begin(query string) *Failure {
 			return f
 		}
 	}
-	if f := x.reach(x.Start); f != nil {
-		x.leave()
+	if f := x.roundTrip(x.Start); f != nil {
+		x.endAttempt()
 		return f
 	}
 	if x.Reviewer != nil {
@@ -68,76 +69,76 @@ func (x *exchange) begin(query string) *Failure {
 // end releases everything that the request holds.
 func (x *exchange) end() {
 	defer x.Observer.End()
-	x.leave()
+	x.endAttempt()
 	x.Body.release()
 	x.Result.SharedWatch = x.shared.leave()
 }
 
-// reach sends the request to one upstream after another, until one has answered or no answer can be
-// expected. On success, x.at is the attempt with the response. The time limit for retries counts
-// from since. Upstreams in without are chosen last.
+// roundTrip is the retry loop. It sends the request to one upstream after another, until there is a
+// final response or failure. On success, x.at is the attempt with the response. The retry window
+// starts at since. Upstreams in avoid are chosen last.
 //
-// A [Source] calls reach again after the response to the client has begun, with another query in
+// A [Source] calls roundTrip again after the response to the client has begun, with another query in
 // x.out. Interim responses are not passed on in that case.
-func (x *exchange) reach(since time.Time, without ...string) *Failure {
-	x.tries = tries{Request: x.Request, since: since, repeating: x.tries.repeating}
-	x.tries.tried = append(x.tries.buffer[:0], without...)
-	if x.asked().Again {
-		x.tries.charged = x.Cluster.Pool.Config().Retry.MaxAttempts - 1
+func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
+	x.retry = retryState{Request: x.Request, retryHistory: retryHistory{since: since}, repeating: x.retry.repeating}
+	x.retry.tried = append(x.retry.buffer[:0], avoid...)
+	if x.downstreamAttempt().Again {
+		x.retry.retries = x.maxRetries()
 	}
-	var lost error // why the latest attempt got no response
-	next := x.tries.choose()
+	var lastErr error // why the latest attempt got no response
+	next := x.retry.pick()
 	defer next.release() // in case the attempt is never sent, as after a panic
 	for {
-		x.leave()
+		x.endAttempt()
 		if !next.ok {
-			if x.tries.resuming() && x.Cluster.Pool.AllPausedFor(x.Account.Claim) {
+			if x.retry.resuming() && x.Cluster.Pool.AllPausedFor(x.Account.Claim) {
 				return &Failure{Cause: ErrRetryAfter}
 			}
-			if next = x.tries.hold(); !next.ok {
-				return x.giveUp(lost)
+			if next = x.retry.hold(); !next.ok {
+				return x.noUpstreamFailure(lastErr)
 			}
 		}
-		if x.Cluster.use(x.HTTP.Context(), next.ID(), !x.safe()) {
+		if use := x.Cluster.Hooks.Use; use != nil && use(x.HTTP.Context(), next.ID(), !x.safe()) {
 			next.release()
-			next = x.tries.choose()
+			next = x.retry.pick()
 			continue
 		}
 		lease, err := x.Sender.LeaseAt(x.HTTP.Context(), next.Value())
 		if _, another := errors.AsType[TryAnotherError](err); another {
-			lost = err
-			x.tries.skip(&next)
+			lastErr = err
+			x.retry.skip(&next)
 			continue
 		}
 		if err != nil {
-			return x.Sender.NoCredential(err, x.tries.uncertain)
+			return x.Sender.NoCredential(err, x.retry.maybeProcessed)
 		}
 		if lease != x.Lease {
 			x.Lease, x.out.scheme = lease, ""
 		}
 		x.prepare(next.Value())
 		if chosen := next.ID(); x.shared.join(x, &next) {
-			x.tries.noteStandIn(chosen)
+			x.retry.setPrimary(chosen)
 			continue
 		}
 		if f := x.send(&next); f != nil {
 			return f
 		}
-		x.judge()
+		x.recordOutcome()
 		var more bool
 		if next, more = x.nextAttempt(); !more {
 			return x.finalFailure()
 		}
-		lost = x.at.err
+		lastErr = x.at.err
 	}
 }
 
 // send makes an attempt at the chosen upstream, and waits for response headers or an error.
-// [exchange.leave] ends the attempt.
+// [exchange.endAttempt] ends the attempt.
 func (x *exchange) send(c *choice) *Failure {
 	u := c.Value()
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
-	x.at = attempt{Attempt: c.Attempt, open: true, forced: c.forced, ctx: ctx, cancel: cancel, headers: -1}
+	x.at = attempt{Attempt: c.Attempt, open: true, fallback: c.fallback, ctx: ctx, cancel: cancel, latency: -1}
 	c.ok = false
 	if x.Result.Code != 0 && u.Origin != x.origin {
 		x.at.Report(balancer.Neutral)
@@ -145,12 +146,8 @@ func (x *exchange) send(c *choice) *Failure {
 	}
 	x.Result.Attempts++
 	x.Result.Upstream = u.ID
-	x.Flight.Attempt(u, x.tries.mayMove(), cancel)
-	ended := x.Permit.Check()
-	if ended == nil {
-		ended = x.Cluster.retired.Load()
-	}
-	if ended != nil {
+	x.Flight.Attempt(u, x.retry.mayAbandon(), cancel)
+	if ended := cmp.Or(x.Permit.Check(), x.Cluster.retired.Load()); ended != nil {
 		x.at.Report(balancer.Neutral)
 		return FailureEnded(ended)
 	}
@@ -161,24 +158,24 @@ func (x *exchange) send(c *choice) *Failure {
 		defer timeouts.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
 	}
 	x.at.sent = time.Now()
-	to := x.Sender.Connections(u)
+	conns := x.Sender.Connections(u)
 	switch {
 	case x.Protocol != "":
-		x.at.resp, x.at.tunnel, x.at.err = to.Upgrade(ctx, &x.out.request)
+		x.at.resp, x.at.tunnel, x.at.err = conns.Upgrade(ctx, &x.out.request)
 	case x.sharesHTTP2() && x.Target.Verb == "watch":
-		x.at.resp, x.at.err = x.shared.open(ctx, x, to)
+		x.at.resp, x.at.err = x.shared.open(ctx, x, conns)
 	case x.sharesHTTP2():
-		x.at.resp, x.at.err = to.Follow(ctx, &x.out.request)
+		x.at.resp, x.at.err = conns.Follow(ctx, &x.out.request)
 	default:
-		if x.at.resp, x.at.err = x.do(ctx, to); x.at.err == nil {
+		if x.at.resp, x.at.err = x.do(ctx, conns); x.at.err == nil {
 			x.awaitBody()
 		}
 	}
 	return nil
 }
 
-// leave ends the current attempt, if there is one.
-func (x *exchange) leave() {
+// endAttempt ends the current attempt, if there is one.
+func (x *exchange) endAttempt() {
 	if !x.at.open {
 		return
 	}

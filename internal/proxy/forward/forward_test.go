@@ -14,9 +14,9 @@ import (
 func BenchmarkForward(b *testing.B) {
 	const pod = "/api/v1/namespaces/x/pods/p"
 	for name, c := range map[string]struct {
-		path   string
-		header http.Header
-		answer string
+		path     string
+		header   http.Header
+		response string
 	}{
 		"answered": {pod, http.Header{}, "200 OK"},
 		"failed":   {pod, http.Header{}, "500 Internal Server Error"},
@@ -27,7 +27,8 @@ func BenchmarkForward(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			h := proxy.NewHandler(proxy.Options{
 				Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
-				Cluster: testdaemon.ClusterAt(b, testdaemon.Canned("HTTP/1.1 "+c.answer+"\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}")),
+				Cluster: testdaemon.ClusterAt(b,
+					testdaemon.Canned("HTTP/1.1 "+c.response+"\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}")),
 			})
 			r := httptest.NewRequestWithContext(b.Context(), http.MethodGet, c.path, nil)
 			r.Body, r.Header = http.NoBody, c.header

@@ -18,20 +18,21 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/share"
 )
 
-// limitEncoding lets the response to a resumable stream have only an encoding that kuberelay can
-// parse. That is gzip for an informer's first state, if the client accepts it.
+// limitEncoding restricts a resumable stream's Accept-Encoding to what kuberelay can parse. It keeps
+// gzip only for a watch with initial events.
 //
 // Source: k8s.io/apiserver, pkg/endpoints/handlers/watch.go (WatchListCompression).
 func limitEncoding(header http.Header, query string) {
-	if strings.Contains(query, "sendInitialEvents=") && httpguts.HeaderValuesContainsToken(header["Accept-Encoding"], "gzip") {
+	if strings.Contains(query, "sendInitialEvents=") &&
+		httpguts.HeaderValuesContainsToken(header["Accept-Encoding"], "gzip") {
 		header["Accept-Encoding"] = []string{"gzip"}
 	} else {
 		delete(header, "Accept-Encoding")
 	}
 }
 
-// decompressing is a transport whose watches are not compressed, since a shared watch counts the
-// bytes of events.
+// decompressing is a transport that decompresses watches, because a shared watch counts the bytes of
+// events.
 type decompressing struct{ share.Transport }
 
 func (d decompressing) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
@@ -65,13 +66,13 @@ func decompress(resp *http.Response) {
 type gzipBody struct {
 	from io.ReadCloser
 
-	// state says who owns the rest: the reader while it is gzipReading, and otherwise Close.
+	// state says who owns the fields below: the reader while it is gzipReading, and otherwise Close.
 	state   atomic.Int32
 	next    func() ([]byte, bool) // continues the coroutine; nil between members
 	stop    func()
 	mayWait bool   // the coroutine may wait for input
 	unread  []byte // in the coroutine's buffer
-	err     error  // what follows unread
+	err     error  // returned once unread is empty
 }
 
 // The values of gzipBody.state.
@@ -81,7 +82,7 @@ const (
 	gzipClosed
 )
 
-// decompressor has about 55 KiB, whatever the ratio of compression.
+// decompressor uses about 55 KiB, whatever the compression ratio.
 type decompressor struct {
 	gzip.Reader
 	in  bufio.Reader
@@ -129,7 +130,7 @@ func (b *gzipBody) Close() error {
 	return b.from.Close()
 }
 
-// advance reports whether there are bytes or an error for the reader.
+// advance runs the coroutine, and reports whether there are bytes or an error for the reader.
 func (b *gzipBody) advance(wait bool) bool {
 	b.mayWait = wait
 	for len(b.unread) == 0 && b.err == nil {
@@ -137,7 +138,7 @@ func (b *gzipBody) advance(wait bool) bool {
 			if !wait && !Ready(b.from) {
 				return false
 			}
-			first := make([]byte, 1) // the wait for the next member needs no more
+			first := make([]byte, 1) // wait for the next member without a decompressor
 			if _, b.err = io.ReadFull(b.from, first); b.err != nil {
 				break
 			}
@@ -153,14 +154,15 @@ func (b *gzipBody) advance(wait bool) bool {
 	return true
 }
 
-// members is the coroutine. It yields the output of members until one ends with the input that was read.
+// members is the coroutine. It yields decompressed bytes, and returns when a member ends and no
+// further input is buffered.
 func (b *gzipBody) members(in *gzipInput) error {
 	d, _ := decompressors.Get().(*decompressor)
 	defer decompressors.Put(d)
 	defer d.in.Reset(nil)
 	for d.in.Reset(in); ; {
 		err := d.Reset(&d.in)
-		d.Multistream(false) // or the end of a member would wait for the next one
+		d.Multistream(false) // otherwise the end of a member would wait for the next one
 		for err == nil {
 			var n int
 			if n, err = d.Read(d.out[:]); n > 0 && !in.yield(d.out[:n]) {
@@ -176,7 +178,7 @@ func (b *gzipBody) members(in *gzipInput) error {
 	}
 }
 
-// gzipInput is the coroutine's input. Where it may not wait, it yields no output.
+// gzipInput is the coroutine's input. If it must not block, it suspends the coroutine by yielding nil.
 type gzipInput struct {
 	body  *gzipBody
 	first []byte // comes before the rest of the body

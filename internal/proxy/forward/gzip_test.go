@@ -104,7 +104,8 @@ func TestACompressedStreamEndsCleanlyOnlyBetweenMembers(t *testing.T) {
 			if end == io.EOF && cut%len(member) != 0 {
 				want = io.ErrUnexpectedEOF
 			}
-			if got, err := available(decompressedBody(t, from)); !errors.Is(err, want) || len(got) < 4 || got != "one\none\n"[:len(got)] {
+			if got, err := available(decompressedBody(t, from)); !errors.Is(err, want) || len(got) < 4 ||
+				got != "one\none\n"[:len(got)] {
 				t.Errorf("%v after %d bytes: %q, %v; want %v", end, cut, got, err, want)
 			}
 		}

@@ -14,8 +14,9 @@ func TestHopByHopHeadersAreNotPassedOn(t *testing.T) {
 			http.Header{"Content-Type": {"a/b"}, "Set-Cookie": {"a", "b"}, "Audit-Id": {"x"}, "Www-Authenticate": {"Basic"}},
 		},
 		"hop by hop": {
-			http.Header{"Connection": {"close"}, "Keep-Alive": {"timeout=5"}, "Proxy-Authenticate": {"Basic"}, "Proxy-Connection": {"x"},
-				"Te": {"x"}, "Trailer": {"X-T"}, "Transfer-Encoding": {"chunked"}, "Upgrade": {"h2c"}, "X-A": {"b"}},
+			http.Header{"Connection": {"close"}, "Keep-Alive": {"timeout=5"}, "Proxy-Authenticate": {"Basic"},
+				"Proxy-Connection": {"x"},
+				"Te":               {"x"}, "Trailer": {"X-T"}, "Transfer-Encoding": {"chunked"}, "Upgrade": {"h2c"}, "X-A": {"b"}},
 			http.Header{"X-A": {"b"}},
 		},
 		"named by Connection": {
@@ -42,8 +43,10 @@ func TestUpgradeProtocols(t *testing.T) {
 		{"websocket", http.Header{"Connection": upgrade, "Upgrade": {"websocket"}}, "websocket"},
 		{"in another case", http.Header{"Connection": {"UPGRADE"}, "Upgrade": {"WebSocket"}}, "WebSocket"},
 		{"SPDY", http.Header{"Connection": upgrade, "Upgrade": {"SPDY/3.1"}}, "SPDY/3.1"},
-		{"the one that passes, of a list", http.Header{"Connection": upgrade, "Upgrade": {"h2c , websocket,foo"}}, "websocket"},
-		{"the one that passes, of several fields", http.Header{"Connection": upgrade, "Upgrade": {"h2c", "SPDY/3.1"}}, "SPDY/3.1"},
+		{"the one that passes, of a list", http.Header{"Connection": upgrade, "Upgrade": {"h2c , websocket,foo"}},
+			"websocket"},
+		{"the one that passes, of several fields",
+			http.Header{"Connection": upgrade, "Upgrade": {"h2c", "SPDY/3.1"}}, "SPDY/3.1"},
 		{"h2c", http.Header{"Connection": upgrade, "Upgrade": {"h2c"}}, ""},
 		{"another version", http.Header{"Connection": upgrade, "Upgrade": {"SPDY/3"}}, ""},
 		{"letters that only fold to it", http.Header{"Connection": upgrade, "Upgrade": {"web\u017foc\u212aet"}}, ""},
@@ -83,7 +86,7 @@ func FuzzConnectionHeader(f *testing.F) {
 	})
 }
 
-// names is a slow second opinion on whether a Connection header lists a name.
+// names is a slow reference implementation: it reports whether a Connection header lists a name.
 func names(connection, name string) bool {
 	token := ""
 	for i := 0; i <= len(connection); i++ {

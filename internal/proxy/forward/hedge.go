@@ -15,14 +15,14 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// A read that its API server does not answer in time is also sent to a second server, and the first
-// success is used. This is called a hedge, and package hedge decides when one is due. Hedges keep a
-// server that passes its probes but answers no requests from delaying clients for long.
+// A read whose response is late is also sent to a second API server, and the first success is used.
+// This is called a hedge, and package hedge decides when one is due. Hedges protect clients from a
+// server that passes its probes but hangs on requests.
 
 // The results of a hedge, as labels of kuberelay_hedges_total.
 const (
-	hedgeWon    = "won"    // the second API server answered first
-	hedgeLost   = "lost"   // the first API server answered first
+	hedgeWon    = "won"    // the second API server responded first
+	hedgeLost   = "lost"   // the first API server responded first
 	hedgeDenied = "denied" // the hedge was not sent, for lack of budget or of another API server
 )
 
@@ -34,22 +34,22 @@ const maxRepeatedList = 500
 
 // do sends a request over HTTP/1.1. If the request is a read and its response is late, do may send
 // it a second time. Afterwards, x.at is the attempt whose result is returned.
-func (x *exchange) do(ctx context.Context, to *upstream.Connections) (resp *http.Response, err error) {
+func (x *exchange) do(ctx context.Context, conns *upstream.Connections) (resp *http.Response, err error) {
 	var late *h1.Call
 	hedgeAfter := x.hedgeAfter(x.at.sent)
 	switch {
 	case hedgeAfter > 0:
-		resp, late, err = to.DoWithin(ctx, &x.out.request, hedgeAfter)
+		resp, late, err = conns.DoWithin(ctx, &x.out.request, hedgeAfter)
 	case x.mayReconnect():
-		resp, late, err = to.DoUnlessSilent(ctx, &x.out.request, reconnectAfter)
+		resp, late, err = conns.DoUnlessSilent(ctx, &x.out.request, reconnectAfter)
 	default:
-		return to.Do(ctx, &x.out.request)
+		return conns.Do(ctx, &x.out.request)
 	}
 	if late == nil {
 		return resp, err
 	}
 	if hedgeAfter > 0 {
-		second := x.second()
+		second := x.pickHedge()
 		defer second.release() // in case the attempt is never sent, as after a panic
 		if second.ok {
 			late, _ = x.race(late, &second)
@@ -66,7 +66,7 @@ func (r *Request) hedgeDelays() (all *sharedDelay, own *hedge.Delay) {
 		gets, lists = &l.gets, &l.lists
 	}
 	switch {
-	case !r.succeedsAlike() || !r.Body.empty() || r.Cluster.Hedge == nil:
+	case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:
 		return nil, nil
 	case r.Target.Verb != "list":
 		return &r.Cluster.gets, gets
@@ -93,13 +93,13 @@ func (r *Request) hedgeAfter(sent time.Time) time.Duration {
 	}
 }
 
-// second chooses the upstream for a hedge. The choice is empty if the read may not be hedged now.
-func (x *exchange) second() (c choice) {
-	if !x.tries.mayRepeat(false) {
+// pickHedge chooses the upstream for a hedge. The choice is empty if the read may not be hedged now.
+func (x *exchange) pickHedge() (c choice) {
+	if !x.retry.mayHedge() {
 		return choice{}
 	}
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
-		Kind: x.Kind, Tried: append(slices.Clone(x.tries.tried), x.at.ID()), Claim: x.Account.Claim,
+		Kind: x.Kind, Tried: append(slices.Clone(x.retry.tried), x.at.ID()), Claim: x.Account.Claim,
 	}, x.Cluster.Hedge().Budget)
 	if !c.ok {
 		x.Cluster.hedged(hedgeDenied)
@@ -152,12 +152,15 @@ func (r *hedgedAttempt) isClientError() bool {
 func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
 	first := &hedgedAttempt{x.at, x.out, late}
 	same := c.Value() == first.Value()
-	x.tries.charged++ // a hedge counts as a retry
-	x.tries.repeats++
+	x.retry.retries++ // a hedge counts as a retry
+	x.retry.repeats++
 	x.prepare(c.Value())
 	x.out.request.Fresh = x.out.request.Fresh || same
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
-	second := &hedgedAttempt{attempt: attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, headers: -1, sent: time.Now()}, out: x.out}
+	second := &hedgedAttempt{
+		attempt: attempt{Attempt: c.Attempt, open: true, ctx: ctx, cancel: cancel, latency: -1, sent: time.Now()},
+		out:     x.out,
+	}
 	c.ok = false
 	second.call = x.Sender.Connections(c.Value()).Begin(ctx, &x.out.request)
 	x.Result.Attempts++
@@ -165,12 +168,14 @@ func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
 	won := false
 	select {
 	case <-first.call.Done():
-		if left := same && first.ctx.Err() != nil; !first.usable() && !left {
-			x.Flight.Attempt(c.Value(), x.tries.mayMove(), cancel) // the client now waits for the second attempt only
+		if abandoned := same && first.ctx.Err() != nil; !first.usable() && !abandoned {
+			x.Flight.Attempt(c.Value(), x.retry.mayAbandon(), cancel) // the client now waits for the second attempt only
 			won = second.usable() && (same || !second.isClientError())
 		}
 	case <-second.call.Done():
-		won = second.usable() && (!second.isClientError() || same && !endsBefore(first.call, first.sent.Add(silentAfter)))
+		// A secondary's 4xx never wins. One from the same upstream wins if the first connection stays idle.
+		won = second.usable() &&
+			(!second.isClientError() || same && !endsBefore(first.call, first.sent.Add(deadConnAfter)))
 	}
 	winner, loser, result := first, second, hedgeLost
 	if won {
@@ -178,21 +183,24 @@ func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
 	}
 	x.Cluster.hedged(result)
 	if won && !same {
-		x.tries.noteStandIn(first.ID())
+		x.retry.setPrimary(first.ID())
 	}
 	if !same && !won && (!second.call.Ended() || !second.usable()) {
 		// A loser with a usable response remains available for a retry.
-		x.tries.tried = append(x.tries.tried, loser.ID())
+		x.retry.tried = append(x.retry.tried, loser.ID())
 	}
 	x.at, x.out, x.Result.Upstream = winner.attempt, winner.out, winner.ID()
-	x.Flight.Attempt(winner.Value(), x.tries.mayMove(), winner.cancel)
+	x.Flight.Attempt(winner.Value(), x.retry.mayAbandon(), winner.cancel)
 	if cause := context.Cause(first.ctx); endsRequest(cause) {
-		cancel(cause) // ending the request cancelled only the first attempt, which the flight knew
+		cancel(cause) // ending the request cancelled only the attempt in the registry, which is the first
 	}
-	hedgeLoser{loser.Attempt, loser.ctx, loser.call, x.Cluster, x.Account, x.deadlineOf(loser.sent), won && !same, x.mayPause()}.leave(loser.cancel)
+	hedgeLoser{
+		Attempt: loser.Attempt, ctx: loser.ctx, call: loser.call, cluster: x.Cluster, account: x.Account,
+		due: x.deadlineOf(loser.sent), overtaken: won && !same, mayPause: x.mayPause(),
+	}.detach(loser.cancel)
 	if sent = second.call.Sent(); same && !sent { // the server has not seen it, so it does not count
-		x.tries.charged--
-		x.tries.repeats--
+		x.retry.retries--
+		x.retry.repeats--
 	}
 	return winner.call, sent
 }

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// loserGrace is how long a connection waits for a response that is no longer needed, so that
-	// the connection can be reused. Only a longer wait counts as silence of the upstream.
+	// loserGrace is how long to wait for a response that is no longer needed, so that its connection can
+	// be reused. Only after that does the upstream count as unresponsive.
 	loserGrace = time.Second
 	// loserReadLimit is how many bytes of that response are read at most.
 	loserReadLimit = 64 << 10
-	// silenceTick is how often a silent upstream is reported to the health checks. The report is
+	// unresponsiveInterval is how often an unresponsive upstream is reported to the health checks. The report is
 	// repeated because the upstream's probes may pass, and two passes in a row make it READY again.
-	silenceTick = 250 * time.Millisecond
+	unresponsiveInterval = 250 * time.Millisecond
 )
 
 // hedgeLoser is the attempt that lost a hedge: the request got its response from the other attempt.
@@ -32,84 +32,83 @@ type hedgeLoser struct {
 	cluster *Cluster
 	account Account
 	due     clientDeadline
-	// overtaken is true if another upstream answered first, although it was asked later.
+	// overtaken is true if this was the first attempt, and a hedge at another upstream has won.
 	overtaken bool
 	mayPause  bool // see [Request.mayPause]
 }
 
 var (
-	errOvertaken = errors.New("another API server has answered")
-	overtaking   = guard.At("overtaken read")
+	errHedgeLost = errors.New("another API server has answered")
+	hedgeLosers  = guard.At("overtaken read")
 )
 
-// leave lets the attempt finish in the background. cancel is the cancel func of the attempt's
-// context. If the request has not been sent yet, it is withdrawn: the client might lose its rights
+// detach lets the attempt finish in the background. cancel is the cancel func of the attempt's
+// context. If the request has not been sent yet, it is withdrawn: the client might lose its permissions
 // before a connection is ready, and nothing would stop the request then.
-func (o hedgeLoser) leave(cancel context.CancelCauseFunc) {
-	o.call.Withdraw()
-	if o.call.Untie() {
-		o.ctx = context.Background()
+func (l hedgeLoser) detach(cancel context.CancelCauseFunc) {
+	l.call.Withdraw()
+	if l.call.Untie() {
+		l.ctx = context.Background()
 	}
 	cancel(nil)
-	overtaking.Go(o.wait, o.end)
+	hedgeLosers.Go(l.wait, l.end)
 }
 
 // end cancels the attempt and releases everything that it holds.
-func (o hedgeLoser) end() {
-	o.call.Cancel(errOvertaken)
-	if resp, err := o.call.Result(); err == nil {
-		_ = resp.Body.Close()
-	}
-	o.Done()
+func (l hedgeLoser) end() {
+	l.call.Cancel(errHedgeLost)
+	resp, _ := l.call.Result()
+	discard(resp)
+	l.Done()
 }
 
-// wait waits for the loser's response, usually for at most loserGrace. At each upstream, one
-// overtaken attempt waits without a limit, to find out whether the upstream is only slow or does
-// not answer at all. That attempt reports the silence to the health checks, even if probes pass.
-func (o hedgeLoser) wait() {
-	u := o.Value()
-	reportsSilence := o.overtaken && u.Testify(func() { o.call.Cancel(errOvertaken) })
-	if reportsSilence {
+// wait waits for the loser's response, usually for at most loserGrace. At each upstream, one overtaken
+// attempt waits without a limit, to tell a slow upstream from a hung one. Meanwhile it reports
+// timeouts to the health checks, even if probes pass.
+func (l hedgeLoser) wait() {
+	u := l.Value()
+	reportsTimeouts := l.overtaken && u.Testify(func() { l.call.Cancel(errHedgeLost) })
+	if reportsTimeouts {
 		defer u.Rest()
 	}
-	grace, tick := time.NewTimer(loserGrace), time.NewTicker(silenceTick)
+	grace, tick := time.NewTimer(loserGrace), time.NewTicker(unresponsiveInterval)
 	defer grace.Stop()
 	defer tick.Stop()
 	var ticks <-chan time.Time
 	for closed := u.Closed(); ; {
 		select {
-		case <-o.call.Done():
-			o.settle(u)
+		case <-l.call.Done():
+			l.finish(u)
 			return
 		case <-closed:
 			closed = nil
-			o.call.Cancel(errOvertaken)
+			l.call.Cancel(errHedgeLost)
 		case <-grace.C:
-			if reportsSilence {
+			if reportsTimeouts {
 				ticks = tick.C
 			} else {
-				o.call.Cancel(errOvertaken)
+				l.call.Cancel(errHedgeLost)
 			}
 		case <-ticks:
-			o.cluster.observe(u, verdictTimeout, nil)
+			l.cluster.observe(u, outcomeTimeout, nil)
 		}
 	}
 }
 
-// settle reports the attempt's outcome, and releases its connection.
-func (o hedgeLoser) settle(u *upstream.Upstream) {
-	resp, err := o.call.Result()
-	v := verdictOvertaken
-	if err != nil && !errors.Is(err, errOvertaken) && !errors.Is(err, h1.ErrWithdrawn) {
-		v = o.due.ignoreClientTimeout(judgeError(o.ctx, err))
+// finish reports the attempt's outcome, and releases its connection.
+func (l hedgeLoser) finish(u *upstream.Upstream) {
+	resp, err := l.call.Result()
+	o := outcomeHedgeLost
+	if err != nil && !errors.Is(err, errHedgeLost) && !errors.Is(err, h1.ErrWithdrawn) {
+		o = l.due.ignoreClientTimeout(classifyError(l.ctx, err))
 	}
-	shown := o.account.deferToProbe(u, v)
-	o.Report(o.account.outcome(u, v))
-	o.cluster.attempted(u, shown, err, -1)
+	shown := l.account.deferToProbe(u, o)
+	l.Report(l.account.breakerOutcome(u, o))
+	l.cluster.attempted(u, shown, err, -1)
 	if resp != nil {
-		defer overtaking.After(loserGrace, func() { o.call.Cancel(errOvertaken) }).Stop()
-		if o.mayPause {
-			o.cluster.noteRetryAfter(u.ID, o.account.Claim, resp)
+		defer hedgeLosers.After(loserGrace, func() { l.call.Cancel(errHedgeLost) }).Stop()
+		if l.mayPause {
+			l.cluster.noteRetryAfter(u.ID, l.account.Claim, resp)
 		}
 		_, _ = io.CopyN(io.Discard, resp.Body, loserReadLimit) // closing the body discards the rest
 		_ = resp.Body.Close()

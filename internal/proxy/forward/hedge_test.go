@@ -17,16 +17,16 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
-// awaitOvertaken waits for the end of all attempts, also of those that no client waits for.
-func awaitOvertaken(r *testdaemon.Relay) {
+// awaitHedgeLosers waits for the end of all attempts, also of those that no client waits for.
+func awaitHedgeLosers(r *testdaemon.Relay) {
 	r.T.Helper()
 	r.Await("no attempts in flight", func() bool {
-		return !slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool { return u.InFlight > 0 })
+		return !slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams,
+			func(u admin.UpstreamStatus) bool { return u.InFlight > 0 })
 	})
 }
 
-// TestReadsLeaveAServerThatHangs sends nine reads at once to a server that answers its
-// probes and nothing else.
+// Nine concurrent reads go to a server that passes its probes, but hangs on requests.
 func TestReadsLeaveAServerThatHangs(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 3), testdaemon.Hedging)
@@ -68,8 +68,7 @@ func TestReadsLeaveAServerThatHangs(t *testing.T) {
 	r.AwaitState(hung, "READY")
 }
 
-// TestOnlyReadsOfTheLatestStateAreHedged has the bound server answer late whatever it is
-// asked.
+// The client's primary server responds late to every request.
 func TestOnlyReadsOfTheLatestStateAreHedged(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
@@ -117,7 +116,7 @@ func TestOnlyReadsOfTheLatestStateAreHedged(t *testing.T) {
 	}
 }
 
-// TestAHedgesErrorDoesNotReplaceALateSuccess has the second server answer first, but with an error.
+// TestAHedgesErrorDoesNotReplaceALateSuccess has the second server respond first, but with an error.
 func TestAHedgesErrorDoesNotReplaceALateSuccess(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
@@ -133,16 +132,15 @@ func TestAHedgesErrorDoesNotReplaceALateSuccess(t *testing.T) {
 	}
 }
 
-// TestAnOvertakenConnectionIsUsedAgain has a server answer a little later than the one
-// that was asked in its place.
-func TestAnOvertakenConnectionIsUsedAgain(t *testing.T) {
+// The first server responds shortly after the hedge has won.
+func TestAHedgeLosersConnectionIsUsedAgain(t *testing.T) {
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
 	slow, release := r.HangOne(fakeapi.Text(http.StatusOK, strings.Repeat("x", 20_000)))
 	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusOK {
 		t.Fatalf("got %+v, want 200", got)
 	}
 	release()
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 	_, before := r.Servers[slow].Connections()
 	for range 5 {
 		r.Do("GET", "/api/v1/nodes/any?resourceVersion=0", "") // such a read does not leave its server
@@ -152,7 +150,7 @@ func TestAnOvertakenConnectionIsUsedAgain(t *testing.T) {
 	}
 }
 
-// TestAClientThatLeavesEndsBothReads: neither server may go on for nobody, nor be blamed.
+// Both attempts must be cancelled, and count against neither server.
 func TestAClientThatLeavesEndsBothReads(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
@@ -166,7 +164,7 @@ func TestAClientThatLeavesEndsBothReads(t *testing.T) {
 	for _, s := range r.Servers {
 		s.AwaitDone("GET "+testdaemon.HedgedPath, 1)
 	}
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 	for _, s := range r.Servers {
 		if n := r.Metric(`kuberelay_upstream_requests_total{cluster="test",outcome="canceled",upstream="` + s.Addr + `"}`); n != 1 {
 			t.Errorf("%d reads at %s ended with their client, want 1", n, s.Addr)
@@ -174,8 +172,7 @@ func TestAClientThatLeavesEndsBothReads(t *testing.T) {
 	}
 }
 
-// TestAListenerThatBecomesSharedEndsBothReads has a client for which nobody was identified
-// wait for two servers.
+// An unauthenticated client's read is in flight at two servers when the listener becomes shared.
 func TestAListenerThatBecomesSharedEndsBothReads(t *testing.T) {
 	t.Parallel()
 	single := true
@@ -193,7 +190,8 @@ func TestAListenerThatBecomesSharedEndsBothReads(t *testing.T) {
 	}
 	single = false
 	r.Reload(func(*config.Configuration) {})
-	if got := w.Receive("GET"); got.Code != http.StatusBadGateway || !strings.Contains(got.Body, "the listener was removed") {
+	if got := w.Receive("GET"); got.Code != http.StatusBadGateway ||
+		!strings.Contains(got.Body, "the listener was removed") {
 		t.Errorf("got %d %s, want 502 and why", got.Code, got.Body)
 	}
 	for _, s := range r.Servers {
@@ -201,18 +199,17 @@ func TestAListenerThatBecomesSharedEndsBothReads(t *testing.T) {
 	}
 }
 
-// TestAnOvertakenAnswerOfAnotherRequestIsCounted: operators have to hear of it even if no
-// client could have got it.
-func TestAnOvertakenAnswerOfAnotherRequestIsCounted(t *testing.T) {
+// A mismatched response must be reported to operators, even if no client could have received it.
+func TestAHedgeLosersResponseOfAnotherRequestIsCounted(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
-	r.Handle("*", answering("", "fine"))
-	slow, release := r.HangOneAndAnswer(answering("another", "secret"), answering("", "fine"))
+	r.Handle("*", echoAuditID("", "fine"))
+	slow, release := r.HangOneAndAnswer(echoAuditID("another", "secret"), echoAuditID("", "fine"))
 	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Body != "fine" {
 		t.Errorf("got %+v, want the second server's answer", got)
 	}
 	release()
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 	if n := r.Metric(`kuberelay_mismatched_answers_total{cluster="test",upstream="` + r.Servers[slow].Addr + `"}`); n != 1 {
 		t.Errorf("%d answers were counted, want 1", n)
 	}
@@ -222,7 +219,8 @@ func TestAnOvertakenAnswerOfAnotherRequestIsCounted(t *testing.T) {
 // waits at first.
 func TestHedgesOnASlowClusterStayWithinTheBudget(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 3), func(cfg *config.Configuration) { cfg.Clusters[0].Hedge = hedge.DefaultConfig() })
+	r := testdaemon.Start(t, testdaemon.Servers(t, 3),
+		func(cfg *config.Configuration) { cfg.Clusters[0].Hedge = hedge.DefaultConfig() })
 	r.Handle("GET "+testdaemon.HedgedPath, fakeapi.Delay(300*time.Millisecond, fakeapi.Text(http.StatusOK, "slow")))
 	const clients, rounds = 20, 5
 	var all sync.WaitGroup
@@ -242,9 +240,8 @@ func TestHedgesOnASlowClusterStayWithinTheBudget(t *testing.T) {
 	}
 }
 
-// TestAnOvertakenReadEndsWhenItsServerIsDown has a server leave a read unanswered, and then
-// fail its probes.
-func TestAnOvertakenReadEndsWhenItsServerIsDown(t *testing.T) {
+// A server hangs on a read, and then fails its probes.
+func TestAHedgeLoserEndsWhenItsServerIsDown(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.QuickProbes, testdaemon.Hedging)
 	hung, _ := r.HangOne(fakeapi.Text(http.StatusOK, "here"))
@@ -255,11 +252,11 @@ func TestAnOvertakenReadEndsWhenItsServerIsDown(t *testing.T) {
 		r.Servers[hung].Handle(probe, fakeapi.Hangup())
 	}
 	r.AwaitState(hung, "DOWN")
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 }
 
-// TestAnOvertakenReadEndsDespiteAPanic: its server would count it as in flight for ever.
-func TestAnOvertakenReadEndsDespiteAPanic(t *testing.T) {
+// TestAHedgeLoserEndsDespiteAPanic: its server would count it as in flight forever.
+func TestAHedgeLoserEndsDespiteAPanic(t *testing.T) {
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
 	planted := plant.At(t, "overtaken read")
 	slow, _ := r.HangOne(fakeapi.Text(http.StatusOK, "here"))
@@ -268,7 +265,7 @@ func TestAnOvertakenReadEndsDespiteAPanic(t *testing.T) {
 	}
 	planted.Await()
 	r.Servers[slow].AwaitDone("GET "+testdaemon.HedgedPath, 1)
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 }
 
 // TestAFailedHedgeIsReleasedAtOnce has the second server refuse a read for which the first one
@@ -289,12 +286,13 @@ func TestAFailedHedgeIsReleasedAtOnce(t *testing.T) {
 	defer release()
 	other.AwaitDone("GET "+testdaemon.HedgedPath, 1)
 	r.Await("the second server to have nothing in flight", func() bool {
-		return !slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams, func(u admin.UpstreamStatus) bool { return u.ID == other.Addr && u.InFlight > 0 })
+		return !slices.ContainsFunc(r.Daemon.Status().Clusters[0].Upstreams,
+			func(u admin.UpstreamStatus) bool { return u.ID == other.Addr && u.InFlight > 0 })
 	})
 }
 
-// TestAStopDoesNotWaitForAnOvertakenRead: nor does it leave one behind.
-func TestAStopDoesNotWaitForAnOvertakenRead(t *testing.T) {
+// Stopping must neither wait for the losing attempt nor leak it.
+func TestAStopDoesNotWaitForAHedgeLoser(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging, func(cfg *config.Configuration) {
 		cfg.Grace = time.Minute // longer than testdaemon.Stop waits
@@ -307,13 +305,14 @@ func TestAStopDoesNotWaitForAnOvertakenRead(t *testing.T) {
 	r.Servers[slow].AwaitDone("GET "+testdaemon.HedgedPath, 1)
 }
 
-// TestReadsOfAPIsThatMayBeAggregatedAreNotHedged: kuberelay may not be allowed to know.
+// kuberelay may lack permission to find out which groups are aggregated.
 func TestReadsOfAPIsThatMayBeAggregatedAreNotHedged(t *testing.T) {
 	t.Parallel()
 	const path = "/apis/example.org/v1/widgets/a"
 	servers := testdaemon.Servers(t, 2)
 	for _, s := range servers {
-		s.Handle("GET /apis/apiregistration.k8s.io/v1/apiservices", fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0))
+		s.Handle("GET /apis/apiregistration.k8s.io/v1/apiservices",
+			fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0))
 	}
 	r := testdaemon.Start(t, servers, testdaemon.Hedging)
 	r.Handle("GET "+path, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusOK, "{}")))
@@ -329,7 +328,8 @@ func TestReadsOfAPIsThatMayBeAggregatedAreNotHedged(t *testing.T) {
 func TestALateReadIsSentThreeTimesAtMost(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 6), testdaemon.Hedging)
-	r.Handle("GET "+testdaemon.HedgedPath, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusServiceUnavailable, "no")))
+	r.Handle("GET "+testdaemon.HedgedPath,
+		fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusServiceUnavailable, "no")))
 	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusServiceUnavailable {
 		t.Errorf("got %+v, want 503", got)
 	}
@@ -338,15 +338,16 @@ func TestALateReadIsSentThreeTimesAtMost(t *testing.T) {
 	}
 }
 
-func TestAnOvertakenReadMayEndWithItsClientsTimeout(t *testing.T) {
+func TestAHedgeLoserMayEndWithItsClientsTimeout(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging, func(cfg *config.Configuration) { cfg.Clusters[0].Balancer.Breaker.ConsecutiveFailures = 1 })
+	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging,
+		func(cfg *config.Configuration) { cfg.Clusters[0].Balancer.Breaker.ConsecutiveFailures = 1 })
 	slow, release := r.HangOneAndAnswer(fakeapi.RST(), fakeapi.Text(http.StatusOK, "fine"))
 	if got := r.Do("GET", testdaemon.HedgedPath+"?timeout=1ns", ""); got.Body != "fine" {
 		t.Errorf("got %+v, want the second server's answer", got)
 	}
 	release()
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 	series := `kuberelay_upstream_requests_total{cluster="test",outcome="stale",upstream="` + r.Servers[slow].Addr + `"}`
 	if breaker, stale := r.State(slow).Breaker, r.Metric(series); breaker != "closed" || stale != 0 {
 		t.Errorf("the breaker is %s, and %d connections count as stale", breaker, stale)

@@ -17,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// exhausted credentials have one lease, and take for ever to obtain another.
+// exhausted credentials have one lease, and take forever to obtain another.
 type exhausted struct {
 	testdaemon.Anonymous
 	taken atomic.Bool
@@ -48,10 +48,11 @@ func TestALateReadDoesNotWaitForACredential(t *testing.T) {
 	}
 	second := upstream.New(upstream.Options{Cluster: "test", ID: "second", URL: address, Dial: s.Dial, Generation: 1})
 	t.Cleanup(second.Close)
-	answer := fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusOK, "here"))
+	response := fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusOK, "here"))
 	s.Servers[0].Handle("GET "+path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.Cluster.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: first.ID, Value: first}, {ID: "second", Value: second}})
-		answer.ServeHTTP(w, r)
+		s.Cluster.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: first.ID, Value: first},
+			{ID: "second", Value: second}})
+		response.ServeHTTP(w, r)
 	}))
 	client := &http.Client{Timeout: time.Minute}
 	resp, err := client.Get(s.URL + path)

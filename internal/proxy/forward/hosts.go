@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
@@ -17,15 +18,23 @@ import (
 // file implements both sides of the hop between a proxy and such a host. Package hosts defines the
 // protocol.
 
-// The rows of the outcome table for responses that a host generates itself.
+// The outcomes of responses that a host generates itself.
 var (
-	verdictHostUnsent = verdict{outcome: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendAny, free: true}
+	outcomeHostUnprocessed = outcome{
+		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retryAll, free: true,
+	}
 	// The host has already held the request, because no other host was left. Holding it here too
 	// would double the wait.
-	verdictHostHeld = verdict{outcome: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendAny, free: true, held: true}
+	outcomeHostHeld = outcome{
+		label: "unprocessed", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retryAll, free: true,
+		held: true,
+	}
 	// A host that is cut off fails all its requests at once. No retry budget is large enough for
 	// that, so these retries are free.
-	verdictHostLost = verdict{outcome: "unavailable", breaker: balancer.Neutral, observe: ObserveDoubt, resend: resendSafe, free: true, late: true}
+	outcomeHostBadGateway = outcome{
+		label: "unavailable", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retrySafe, free: true,
+		failover: true,
+	}
 )
 
 // serverPath returns the prefix that is put before the request's path at an upstream.
@@ -45,8 +54,8 @@ func (x *exchange) announceAttempt(u *upstream.Upstream) {
 	}
 	out.attempt = hosts.Attempt{
 		FailsOver: true,
-		Again:     x.tries.charged > 0 || x.tries.uncertain,
-		Others:    x.Cluster.Pool.Eligible() > len(x.tries.tried)+1,
+		Again:     x.retry.retries > 0 || x.retry.maybeProcessed,
+		Others:    x.Cluster.Pool.Eligible() > len(x.retry.tried)+1,
 	}
 	if x.Resumable {
 		x.stream = x.stream.Next()
@@ -56,28 +65,29 @@ func (x *exchange) announceAttempt(u *upstream.Upstream) {
 	out.request.Header[hosts.AttemptHeader] = []string{out.attempt.String()}
 }
 
-// judgeHost returns the verdict on a 502 or 503 that a host has generated itself, and false for any
+// classifyHostError returns the outcome of a 502 or 503 that a host has generated itself, and false for any
 // other response. The header that marks such a response is trusted only from hosts, because only a
 // host removes that header from the responses of pods and webhooks.
-func (x *exchange) judgeHost(resp *http.Response) (v verdict, own bool) {
-	if resp.StatusCode < http.StatusBadGateway || len(resp.Header[hosts.OwnAnswerHeader]) == 0 || !x.Cluster.Hosts.Is(x.at.ID()) {
-		return verdict{}, false
+func (x *exchange) classifyHostError(resp *http.Response) (o outcome, own bool) {
+	if resp.StatusCode < http.StatusBadGateway || len(resp.Header[hosts.OwnAnswerHeader]) == 0 ||
+		!x.Cluster.Hosts.Is(x.at.ID()) {
+		return outcome{}, false
 	}
 	switch {
 	case resp.StatusCode == http.StatusServiceUnavailable && x.out.attempt.Others:
-		return verdictHostUnsent, true
+		return outcomeHostUnprocessed, true
 	case resp.StatusCode == http.StatusServiceUnavailable, hosts.IsRefusedCredential(resp.StatusCode, peekBody(resp)):
-		return verdictHostHeld, true
-	case x.tries.repeats < maxRepeats:
-		return verdictHostLost, true
+		return outcomeHostHeld, true
+	case x.retry.repeats < maxRepeats:
+		return outcomeHostBadGateway, true
 	}
-	return verdictServerError, true
+	return outcomeServerError, true
 }
 
-// asked returns what the request's client has announced to this host, if the client is a proxy that
-// fails over between hosts. The announcement no longer applies once a stream has begun, because the
-// client can then no longer send the request elsewhere.
-func (r *Request) asked() hosts.Attempt {
+// downstreamAttempt returns what a kuberelay proxy in front of this host has announced about its own
+// retries. It is zero once a stream has begun, because the proxy can then no longer send the request
+// elsewhere.
+func (r *Request) downstreamAttempt() hosts.Attempt {
 	if r.Result.Code != 0 {
 		return hosts.Attempt{}
 	}
@@ -89,7 +99,7 @@ func (r *Request) asked() hosts.Attempt {
 // credential, because the retry might reach a host that has not heard of the revocation yet.
 func (x *exchange) noteRevocation(resp *http.Response) {
 	if x.Cluster.Hosts.IsRevocation(x.at.ID(), resp.StatusCode, peekBody(resp)) {
-		x.tries.renewed = x.tries.renewed || len(x.Cluster.Pool.Status()) > 1
+		x.retry.renewed = x.retry.renewed || len(x.Cluster.Pool.Status()) > 1
 		x.revokedAt(x.at.ID())
 	}
 }
@@ -117,16 +127,18 @@ func (c *Cluster) Revoked() *flight.EndedError {
 }
 
 func revokedBy(id string) *flight.EndedError {
-	return &flight.EndedError{Reason: flight.CloseRevoked, Message: "the host " + id + " says that " + hosts.RevokedMessage}
+	return &flight.EndedError{
+		Reason: flight.CloseRevoked, Message: "the host " + id + " says that " + hosts.RevokedMessage,
+	}
 }
 
 // revocationTimeout is how long a host may take to say why it has ended a stream.
 const revocationTimeout = 2 * time.Second
 
 // Revoked asks the host that has just ended the stream whether it has revoked the stream's
-// credential, or no longer allows the stream. The question is needed because the end of a stream
+// credential, or no longer allows the stream. The request is needed because the end of a stream
 // carries no reason. Revoked returns nil if the host still allows the stream, if the host does not
-// answer, or if the upstreams are API servers.
+// respond, or if the upstreams are API servers.
 func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	x := &s.x
 	if !x.Cluster.Hosts.Any() || x.Lease == nil {
@@ -135,8 +147,8 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	ctx, cancel := context.WithTimeout(ctx, revocationTimeout)
 	defer cancel()
 	u := x.at.Value()
-	if !x.Cluster.has(u.ID) { // an operator may have removed the host
-		return nil
+	if !slices.ContainsFunc(x.Cluster.Pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == u.ID }) {
+		return nil // an operator has removed the host
 	}
 	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
@@ -144,7 +156,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	stream := x.serverPath(u) + x.EscapedPath + "?" + x.HTTP.URL.RawQuery // [Source.Trim] has cleared x.out
 	request.Header.Set(hosts.StreamHeader, stream)
 	resp, err := x.Sender.Connections(u).Do(ctx, &request)
-	if err != nil && judgeError(ctx, err) == verdictStale {
+	if err != nil && classifyError(ctx, err) == outcomeStaleConn {
 		request.Fresh = true
 		resp, err = x.Sender.Connections(u).Do(ctx, &request)
 	}
@@ -154,7 +166,9 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	defer resp.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, peekLimit)) // a partial body is not taken for a revocation
 	if hosts.IsDenial(resp.StatusCode, body) {
-		return &flight.EndedError{Reason: flight.ClosePolicy, Message: "the host " + u.ID + " says that " + hosts.DeniedMessage}
+		return &flight.EndedError{
+			Reason: flight.ClosePolicy, Message: "the host " + u.ID + " says that " + hosts.DeniedMessage,
+		}
 	}
 	if !hosts.IsRevocation(resp.StatusCode, body) {
 		return nil
@@ -163,13 +177,4 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 		x.revokedAt(u.ID)
 	}
 	return revokedBy(u.ID)
-}
-
-func (c *Cluster) has(upstream string) bool {
-	for _, m := range c.Pool.Status() {
-		if m.ID == upstream {
-			return true
-		}
-	}
-	return false
 }

@@ -22,7 +22,7 @@ func twoHosts(t *testing.T) *testdaemon.Streams {
 	return s
 }
 
-func ownAnswer(a answer.Status) http.Handler {
+func hostError(a answer.Status) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) { a.Write(w, answer.AuditID(q)) })
 }
 
@@ -36,7 +36,7 @@ func TestAHostsOwnErrorSendsAReadToAnotherHost(t *testing.T) {
 			server.Handle("GET /api/v1/nodes", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 				select {
 				case <-first:
-					ownAnswer(a).ServeHTTP(w, q)
+					hostError(a).ServeHTTP(w, q)
 				default:
 					fakeapi.Text(http.StatusOK, "fine").ServeHTTP(w, q)
 				}
@@ -54,8 +54,8 @@ func TestAHostsOwnErrorSendsAReadToAnotherHost(t *testing.T) {
 func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		answer answer.Status
-		next   int // the status of the next request
+		response answer.Status
+		next     int // the status of the next request
 	}{
 		"revoked": {answer.Status{Code: http.StatusUnauthorized, Message: hosts.RevokedMessage}, http.StatusUnauthorized},
 		"denied":  {answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage), http.StatusOK},
@@ -66,7 +66,7 @@ func TestAWatchThatAHostNoLongerAllowsIsNotResumed(t *testing.T) {
 			events := s.Watch("&resourceVersion=100")
 			s.Next(events, s.History.Happen("ADDED", "a"))
 			first := s.History.Serving()
-			s.Servers[first].Handle("GET "+hosts.Path, ownAnswer(c.answer))
+			s.Servers[first].Handle("GET "+hosts.Path, hostError(c.response))
 			s.Replicas[first].End()
 			asked := s.Servers[first].Await("GET "+hosts.Path, 1)[0].Header.Get(hosts.StreamHeader)
 			if !strings.HasPrefix(asked, testdaemon.AllPods+"?watch=true") {
@@ -94,13 +94,14 @@ func TestAWriteGoesToAnotherHostOnlyIfTheClusterHasRefusedTheCredential(t *testi
 	for attempts, a := range map[int]answer.Status{2: answer.RefusedCredential("id"), 1: answer.BadGateway("lost")} {
 		s := twoHosts(t)
 		for _, server := range s.Servers {
-			server.Handle("POST /api/v1/nodes", ownAnswer(a))
+			server.Handle("POST /api/v1/nodes", hostError(a))
 		}
 		resp, err := http.Post(s.URL+"/api/v1/nodes", "application/json", strings.NewReader("{}"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, got := testdaemon.ReadAll(t, resp), len(s.Servers[0].Requests("POST /api/v1/nodes"))+len(s.Servers[1].Requests("POST /api/v1/nodes"))
+		body, got := testdaemon.ReadAll(t, resp),
+			len(s.Servers[0].Requests("POST /api/v1/nodes"))+len(s.Servers[1].Requests("POST /api/v1/nodes"))
 		if got != attempts || !strings.Contains(body, string(a.Cause)) {
 			t.Errorf("%s after %d attempts, want %s after %d", body, got, a.Cause, attempts)
 		}

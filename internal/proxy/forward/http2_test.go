@@ -8,9 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestHTTP2FaultsOnWatches brings the faults of HTTP/2 to watches, which are
-// what goes over it: what the server did not process is asked for again and
-// the client sees one answer.
+// Watches use HTTP/2. A watch that the server has not processed is retried, and the client sees a
+// single response.
 func TestHTTP2FaultsOnWatches(t *testing.T) {
 	t.Parallel()
 	event := fakeapi.Text(200, "{\"type\":\"BOOKMARK\"}\n")

@@ -33,14 +33,15 @@ func TestEarlyHintsAndContinueAreWrittenInTurn(t *testing.T) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for range 20 {
-		_, _ = io.WriteString(conn, "POST /api HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n")
+		_, _ = io.WriteString(conn,
+			"POST /api HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n")
 		for code := 0; code != http.StatusOK; {
 			resp, err := http.ReadResponse(in, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if code = resp.StatusCode; code > http.StatusEarlyHints && code != http.StatusOK {
-				t.Fatalf("answer %s", resp.Status)
+				t.Fatalf("response %s", resp.Status)
 			}
 			_, _ = io.Copy(io.Discard, resp.Body)
 		}

@@ -47,7 +47,8 @@ func TestKeepAliveReachesTheSocket(t *testing.T) {
 		}
 		up := upstream.New(upstream.Options{ID: s.Addr, URL: u, TLS: &tls.Config{RootCAs: roots}, Dial: dial})
 		_, conn, err := up.Own().Upgrade(t.Context(), &h1.Request{
-			Method: "GET", Target: "/", Host: s.Addr, Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}},
+			Method: "GET", Target: "/", Host: s.Addr,
+			Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}},
 		})
 		if err != nil || conn == nil {
 			t.Fatal(conn, err)
@@ -57,7 +58,8 @@ func TestKeepAliveReachesTheSocket(t *testing.T) {
 			t.Errorf("--keepalive=%v: keep-alive is %t, want %t", c.period, on, c.on)
 		}
 		if c.on {
-			idle, interval := sockopt(t, dialed, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE), sockopt(t, dialed, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL)
+			idle, interval := sockopt(t, dialed, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE),
+				sockopt(t, dialed, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL)
 			if idle != c.seconds || interval != 15 { // as with kubectl proxy's dialer
 				t.Errorf("--keepalive=%v: %d s idle, %d s between probes", c.period, idle, interval)
 			}
@@ -74,7 +76,10 @@ func sockopt(t *testing.T, c *net.TCPConn, level, option int) (value int) {
 		t.Fatal(err)
 	}
 	var failed error
-	if err := raw.Control(func(fd uintptr) { value, failed = unix.GetsockoptInt(int(fd), level, option) }); err != nil || failed != nil {
+	if err := raw.Control(func(fd uintptr) {
+		value,
+			failed = unix.GetsockoptInt(int(fd), level, option)
+	}); err != nil || failed != nil {
 		t.Fatal(err, failed)
 	}
 	return value

@@ -7,9 +7,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-
-	"github.com/kuberelay/kuberelay/internal/http/h1"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
 // Pod reads the pod of a log from the current attempt's API server, with the log's identity, and
@@ -19,9 +16,9 @@ func (s *Source) Pod(pod any) (bool, error) {
 	ctx, cancel := context.WithTimeout(x.at.ctx, ResumeTimeout)
 	defer cancel()
 	u, path := x.at.Value(), strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
-	request := h1.Request{Method: http.MethodGet, Target: x.out.base + path, Host: u.URL.Host, Header: x.out.request.Header.Clone(), Echo: answer.AuditIDHeader}
-	request.Header["Accept"], request.Header[answer.AuditIDHeader] = []string{"application/json"}, []string{answer.NewAuditID()}
-	resp, err := x.Cluster.sendOwn(ctx, x.Account.Claim, u, x.Sender.Connections(u), &request)
+	request := newGet(u, x.out.base+path, x.out.request.Header)
+	request.Header["Accept"] = []string{"application/json"}
+	resp, err := x.Cluster.sendOwn(ctx, x.Account.Claim, u, x.Sender.Connections(u), request)
 	if err != nil {
 		return false, err
 	}

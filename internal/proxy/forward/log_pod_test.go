@@ -16,9 +16,11 @@ func TestThePodOfALogIsReadAtTheLogsServer(t *testing.T) {
 	const path = "/api/v1/namespaces/x/pods/p"
 	s := testdaemon.NewStreams(t, 1)
 	s.Servers[0].Handle("GET "+path+"/log", fakeapi.Text(http.StatusOK, ""))
-	s.Servers[0].Handle("GET "+path, fakeapi.Text(http.StatusOK, `{"kind":"Pod"}`), fakeapi.Text(http.StatusForbidden, ""), fakeapi.Text(http.StatusBadGateway, ""))
+	s.Servers[0].Handle("GET "+path, fakeapi.Text(http.StatusOK, `{"kind":"Pod"}`),
+		fakeapi.Text(http.StatusForbidden, ""), fakeapi.Text(http.StatusBadGateway, ""))
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"/log?follow=true", nil)
-	source := forward.NewSource(&testdaemon.Gates(s.Cluster, &proxy.Registry{}, unobserved{}).Admit(httptest.NewRecorder(), r).Request)
+	source := forward.NewSource(&testdaemon.Gates(s.Cluster, &proxy.Registry{},
+		unobserved{}).Admit(httptest.NewRecorder(), r).Request)
 	defer source.Close()
 	if f := source.Open("follow=true", nil); f != nil {
 		t.Fatalf("%+v", f)

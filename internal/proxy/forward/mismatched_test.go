@@ -11,20 +11,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestAResponseToAnotherRequestIsNotPassedOn has one of two API servers answer with the
+// TestAResponseToAnotherRequestIsNotPassedOn has one of two API servers respond with the
 // Audit-Id of another request, once it has sent back a right one.
 func TestAResponseToAnotherRequestIsNotPassedOn(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, withoutHTTP2(t, 2))
 	const path, secret = "/api/v1/namespaces/x/secrets/s", "another client's secret"
-	r.Handle("*", answering("", "fine"))
+	r.Handle("*", echoAuditID("", "fine"))
 	bad := r.Bound()
-	r.Servers[bad].Handle("GET "+path, answering("another", secret))
-	r.Servers[bad].Handle("POST "+path, answering("another", secret))
+	r.Servers[bad].Handle("GET "+path, echoAuditID("another", secret))
+	r.Servers[bad].Handle("POST "+path, echoAuditID("another", secret))
 	name := r.Servers[bad].Addr
 
 	r.Do("GET", "/api/v1/nodes", "")
-	if got := r.Do("POST", path, "{}"); got.Code != 502 || strings.Contains(got.Body, secret) || got.Header.Get("Retry-After") != "" {
+	if got := r.Do("POST", path, "{}"); got.Code != 502 || strings.Contains(got.Body, secret) ||
+		got.Header.Get("Retry-After") != "" {
 		t.Errorf("POST: %d %v %q, want 502 without Retry-After", got.Code, got.Header, got.Body)
 	}
 	r.Do("GET", "/api/v1/nodes", "")
@@ -50,8 +51,8 @@ func TestAResponseToAnotherRequestIsNotPassedOn(t *testing.T) {
 	}
 }
 
-// answering sends the request's Audit-Id back, or another one.
-func answering(id, body string) http.Handler {
+// echoAuditID sends the request's Audit-Id back, or another one.
+func echoAuditID(id, body string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if w.Header().Set("Audit-Id", id); id == "" {
 			w.Header().Set("Audit-Id", q.Header.Get("Audit-Id"))

@@ -11,12 +11,13 @@ import (
 
 // HTTP/2 has no Connection header by which an API server's own response could be recognised.
 func TestAShutdownIsRecognisedOverHTTP2UnlessAPodMayHaveAnswered(t *testing.T) {
-	for subresource, want := range map[string]verdict{"log": verdictShuttingDown, "proxy": verdictThrottled} {
+	for subresource, want := range map[string]outcome{"log": outcomeShuttingDown, "proxy": outcomeThrottled} {
 		resp := &http.Response{
 			StatusCode: http.StatusTooManyRequests, ProtoMajor: 2, ContentLength: -1,
 			Body: io.NopCloser(strings.NewReader("The apiserver is shutting down, please try again later.")),
 		}
-		if got := judgeResponse(target.Target{IsResource: true, Verb: "get", Subresource: subresource}, false, resp); got != want {
+		if got := classifyStatus(target.Target{IsResource: true, Verb: "get", Subresource: subresource}, false,
+			resp); got != want {
 			t.Errorf("%s: %+v, want %+v", subresource, got, want)
 		}
 	}

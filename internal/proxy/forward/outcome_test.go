@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-func TestJudgeError(t *testing.T) {
+func TestClassifyError(t *testing.T) {
 	dial := func(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }
 	at := func(phase h1.Phase, written int64, reused, received bool, err error) error {
 		return &h1.Error{Phase: phase, Written: written, Reused: reused, Received: received, Err: err}
@@ -25,34 +25,38 @@ func TestJudgeError(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause error // of the attempt's context
 		err   error
-		want  verdict
+		want  outcome
 	}{
-		"refused":                       {nil, at(h1.PhaseDial, 0, false, false, dial(syscall.ECONNREFUSED)), verdictRefused},
-		"no route":                      {nil, at(h1.PhaseDial, 0, false, false, dial(syscall.EHOSTUNREACH)), verdictRefused},
-		"dial timeout":                  {nil, at(h1.PhaseDial, 0, false, false, dial(os.ErrDeadlineExceeded)), verdictDialTimeout},
-		"handshake timeout":             {nil, at(h1.PhaseHandshake, 300, false, false, context.DeadlineExceeded), verdictDialTimeout},
-		"no descriptor left":            {nil, at(h1.PhaseDial, 0, false, false, dial(syscall.EMFILE)), verdictLocal},
-		"no descriptor left, HTTP/2":    {nil, dial(syscall.ENFILE), verdictLocal},
-		"handshake reset":               {nil, at(h1.PhaseHandshake, 300, false, false, syscall.ECONNRESET), verdictRefused},
-		"certificate":                   {nil, at(h1.PhaseHandshake, 300, false, false, badCertificate), verdictCertificate},
-		"certificate, HTTP/2":           {nil, badCertificate, verdictCertificate},
-		"refused, HTTP/2":               {nil, dial(syscall.ECONNREFUSED), verdictRefused},
-		"connection lost, HTTP/2":       {nil, errors.New("http2: client connection lost"), verdictLost},
-		"nothing written":               {nil, at(h1.PhaseWrite, 0, true, false, syscall.EPIPE), verdictNotSent},
-		"idle connection closed":        {nil, at(h1.PhaseHeader, 400, true, false, io.EOF), verdictStale},
-		"idle connection reset":         {nil, at(h1.PhaseWrite, 400, true, false, syscall.ECONNRESET), verdictStale},
-		"new connection closed":         {nil, at(h1.PhaseHeader, 400, false, false, io.EOF), verdictLost},
-		"closed within headers":         {nil, at(h1.PhaseHeader, 400, true, true, io.ErrUnexpectedEOF), verdictLost},
-		"header timeout":                {nil, at(h1.PhaseHeader, 400, false, false, h1.ErrHeaderTimeout), verdictTimeout},
-		"malformed":                     {nil, at(h1.PhaseHeader, 400, false, true, h1.ErrMalformed), verdictLost},
-		"a request that cannot be sent": {nil, at(h1.PhaseRequest, 0, false, false, errors.New("invalid header")), verdictBadRequest},
-		"the client's body broke off":   {nil, at(h1.PhaseHeader, 400, false, false, fmt.Errorf("%w: EOF", h1.ErrRequestBody)), verdictBadRequest},
-		"the client left":               {context.Canceled, at(h1.PhaseHeader, 400, false, false, context.Canceled), verdictCancelled},
-		"abandoned, sent":               {flight.ErrAbandoned, at(h1.PhaseHeader, 400, false, false, flight.ErrAbandoned), verdictAbandoned},
-		"abandoned, not sent":           {flight.ErrAbandoned, at(h1.PhaseHandshake, 0, false, false, flight.ErrAbandoned), verdictUnsentCut},
-		"cut":                           {flight.ErrCut, at(h1.PhaseHeader, 400, false, false, flight.ErrCut), verdictAbandoned},
-		"cut, HTTP/2":                   {flight.ErrCut, flight.ErrCut, verdictAbandoned},
-		"shutting down":                 {flight.ErrStopping, at(h1.PhaseHeader, 400, false, false, flight.ErrStopping), verdictCancelled},
+		"refused":                    {nil, at(h1.PhaseDial, 0, false, false, dial(syscall.ECONNREFUSED)), outcomeConnectFailure},
+		"no route":                   {nil, at(h1.PhaseDial, 0, false, false, dial(syscall.EHOSTUNREACH)), outcomeConnectFailure},
+		"dial timeout":               {nil, at(h1.PhaseDial, 0, false, false, dial(os.ErrDeadlineExceeded)), outcomeDialTimeout},
+		"handshake timeout":          {nil, at(h1.PhaseHandshake, 300, false, false, context.DeadlineExceeded), outcomeDialTimeout},
+		"no descriptor left":         {nil, at(h1.PhaseDial, 0, false, false, dial(syscall.EMFILE)), outcomeLocalError},
+		"no descriptor left, HTTP/2": {nil, dial(syscall.ENFILE), outcomeLocalError},
+		"handshake reset":            {nil, at(h1.PhaseHandshake, 300, false, false, syscall.ECONNRESET), outcomeConnectFailure},
+		"certificate":                {nil, at(h1.PhaseHandshake, 300, false, false, badCertificate), outcomeCertificate},
+		"certificate, HTTP/2":        {nil, badCertificate, outcomeCertificate},
+		"refused, HTTP/2":            {nil, dial(syscall.ECONNREFUSED), outcomeConnectFailure},
+		"connection lost, HTTP/2":    {nil, errors.New("http2: client connection lost"), outcomeReset},
+		"nothing written":            {nil, at(h1.PhaseWrite, 0, true, false, syscall.EPIPE), outcomeNotSent},
+		"idle connection closed":     {nil, at(h1.PhaseHeader, 400, true, false, io.EOF), outcomeStaleConn},
+		"idle connection reset":      {nil, at(h1.PhaseWrite, 400, true, false, syscall.ECONNRESET), outcomeStaleConn},
+		"new connection closed":      {nil, at(h1.PhaseHeader, 400, false, false, io.EOF), outcomeReset},
+		"closed within headers":      {nil, at(h1.PhaseHeader, 400, true, true, io.ErrUnexpectedEOF), outcomeReset},
+		"header timeout":             {nil, at(h1.PhaseHeader, 400, false, false, h1.ErrHeaderTimeout), outcomeTimeout},
+		"malformed":                  {nil, at(h1.PhaseHeader, 400, false, true, h1.ErrMalformed), outcomeReset},
+		"a request that cannot be sent": {nil, at(h1.PhaseRequest, 0, false, false, errors.New("invalid header")),
+			outcomeBadRequest},
+		"the client's body broke off": {nil,
+			at(h1.PhaseHeader, 400, false, false, fmt.Errorf("%w: EOF", h1.ErrRequestBody)), outcomeBadRequest},
+		"the client left": {context.Canceled, at(h1.PhaseHeader, 400, false, false, context.Canceled), outcomeCancelled},
+		"abandoned, sent": {flight.ErrAbandoned,
+			at(h1.PhaseHeader, 400, false, false, flight.ErrAbandoned), outcomeAbandoned},
+		"abandoned, not sent": {flight.ErrAbandoned,
+			at(h1.PhaseHandshake, 0, false, false, flight.ErrAbandoned), outcomeAbandonedUnsent},
+		"cut":           {flight.ErrCut, at(h1.PhaseHeader, 400, false, false, flight.ErrCut), outcomeAbandoned},
+		"cut, HTTP/2":   {flight.ErrCut, flight.ErrCut, outcomeAbandoned},
+		"shutting down": {flight.ErrStopping, at(h1.PhaseHeader, 400, false, false, flight.ErrStopping), outcomeCancelled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
@@ -60,7 +64,7 @@ func TestJudgeError(t *testing.T) {
 			if c.cause != nil {
 				cancel(c.cause)
 			}
-			if got := judgeError(ctx, c.err); got != c.want {
+			if got := classifyError(ctx, c.err); got != c.want {
 				t.Errorf("%+v, want %+v", got, c.want)
 			}
 		})

@@ -13,9 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestOutcomeTable brings one fault to the server that the client is bound to
-// and holds the client's answer, the number of attempts, and the server's
-// breaker and state to the outcome table.
+// Each case injects one fault at the client's primary server. It checks the response, the number of
+// attempts, and the server's breaker and state.
 func TestOutcomeTable(t *testing.T) {
 	t.Parallel()
 	ok := fakeapi.Text(200, "fine")
@@ -30,7 +29,8 @@ func TestOutcomeTable(t *testing.T) {
 		retryAfter   string
 	}{
 		{"429 of priority and fairness passes", "GET", pods, fakeapi.APF(), 429, "Too many requests", 1, "1"},
-		{"429 of an eviction passes", "POST", pods + "/p/eviction", fakeapi.EvictionRefused429(), 429, "disruption budget", 1, "*"},
+		{"429 of an eviction passes", "POST", pods + "/p/eviction", fakeapi.EvictionRefused429(), 429,
+			"disruption budget", 1, "*"},
 		{"429 shutting down: read", "GET", pods, fakeapi.ShuttingDown429(), 200, "fine", 2, ""},
 		{"429 shutting down: create", "POST", pods, fakeapi.ShuttingDown429(), 200, "fine", 2, ""},
 		{"503 shutting down: read", "GET", pods, fakeapi.ShuttingDown503(), 200, "fine", 2, ""},
@@ -40,20 +40,25 @@ func TestOutcomeTable(t *testing.T) {
 		{"429 cold cache: create passes", "POST", pods, fakeapi.Initializing429(), 429, "initializing", 1, "*"},
 		{"500 of a webhook passes", "POST", pods, fakeapi.Webhook500(), 500, "webhook", 1, ""},
 		{"500 of a kubelet passes", "GET", pods + "/p/log", fakeapi.Kubelet500(), 500, "", 1, ""},
-		{"503 of a service proxy passes", "GET", "/api/v1/namespaces/x/services/s/proxy/", fakeapi.Text(503, "away"), 503, "away", 1, ""},
-		{"503 of an aggregated API passes", "GET", "/apis/metrics.k8s.io/v1beta1/nodes", fakeapi.Aggregated503(), 503, "service unavailable", 1, ""},
-		{"504 of a resource version that is too large passes", "GET", pods, fakeapi.TooLargeResourceVersion504(), 504, "ResourceVersionTooLarge", 1, "*"},
+		{"503 of a service proxy passes", "GET", "/api/v1/namespaces/x/services/s/proxy/", fakeapi.Text(503, "away"),
+			503, "away", 1, ""},
+		{"503 of an aggregated API passes", "GET", "/apis/metrics.k8s.io/v1beta1/nodes", fakeapi.Aggregated503(),
+			503, "service unavailable", 1, ""},
+		{"504 of a resource version that is too large passes", "GET", pods, fakeapi.TooLargeResourceVersion504(),
+			504, "ResourceVersionTooLarge", 1, "*"},
 		{"504 of a read that took too long passes", "GET", pods, fakeapi.Timeout504(), 504, "did not complete", 1, ""},
 		{"504 of a create that took too long passes", "POST", pods, fakeapi.Timeout504(), 504, "", 1, ""},
 		{"504 of a load balancer: read", "GET", pods, fakeapi.Text(504, "gateway timeout"), 200, "fine", 2, ""},
 		{"502: read", "GET", pods, fakeapi.Text(502, "bad gateway"), 200, "fine", 2, ""},
 		{"502: create passes", "POST", pods, fakeapi.Text(502, "bad gateway"), 502, "bad gateway", 1, ""},
-		{"502: a read that a cache may serve passes", "GET", pods + "?resourceVersion=0", fakeapi.Text(502, "bad gateway"), 502, "bad gateway", 1, ""},
+		{"502: a read that a cache may serve passes", "GET", pods + "?resourceVersion=0",
+			fakeapi.Text(502, "bad gateway"), 502, "bad gateway", 1, ""},
 		// A used connection may have been closed for idleness, so the same server is tried once more.
 		{"connection reset: read", "GET", pods, fakeapi.RST(), 200, "fine", 3, ""},
 		{"connection reset: create is lost", "POST", pods, fakeapi.RST(), 502, `"reason":"InternalError"`, 1, ""},
 		{"connection reset: dry run", "POST", pods + "?dryRun=All", fakeapi.RST(), 200, "fine", 3, ""},
-		{"connection reset: access review", "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", fakeapi.RST(), 200, "fine", 3, ""},
+		{"connection reset: access review", "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+			fakeapi.RST(), 200, "fine", 3, ""},
 		{"connection closed: read", "GET", pods, fakeapi.Hangup(), 200, "fine", 3, ""},
 		{"connection closed: patch is lost", "PATCH", pods + "/p", fakeapi.Hangup(), 502, "may have been processed", 1, ""},
 		{"404 passes", "GET", pods + "/p", fakeapi.Text(404, "nope"), 404, "nope", 1, ""},
@@ -73,7 +78,7 @@ func TestOutcomeTable(t *testing.T) {
 			}
 			got := r.Do(c.method, c.path, body)
 			if got.Err != nil || got.Code != c.code || !strings.Contains(got.Body, c.body) {
-				t.Errorf("answer %d %q %v, want %d with %q", got.Code, got.Body, got.Err, c.code, c.body)
+				t.Errorf("response %d %q %v, want %d with %q", got.Code, got.Body, got.Err, c.code, c.body)
 			}
 			if n := r.Received(pattern); n != c.attempts {
 				t.Errorf("%d requests reached the servers, want %d", n, c.attempts)
@@ -88,8 +93,7 @@ func TestOutcomeTable(t *testing.T) {
 	}
 }
 
-// TestErrorsOfBackendsDoNotOpenTheBreaker repeats what is no fault of the API
-// server many times more often than a breaker takes.
+// Errors from behind the API server are repeated far beyond the breaker's threshold.
 func TestErrorsOfBackendsDoNotOpenTheBreaker(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
@@ -140,7 +144,7 @@ func TestTheBreakerOpensAlthoughProbesPass(t *testing.T) {
 	}
 }
 
-func TestAPFAnswerIsByteIdentical(t *testing.T) {
+func TestAPFResponseIsByteIdentical(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", fakeapi.APF())
@@ -157,7 +161,7 @@ func TestAPFAnswerIsByteIdentical(t *testing.T) {
 	want := testdaemon.ReadAll(t, resp)
 	got := r.Do("GET", "/api/v1/pods", "")
 	if got.Code != resp.StatusCode || got.Body != want {
-		t.Errorf("answer %d %q, want %d %q", got.Code, got.Body, resp.StatusCode, want)
+		t.Errorf("response %d %q, want %d %q", got.Code, got.Body, resp.StatusCode, want)
 	}
 	for name, values := range resp.Header {
 		if name == "Date" || name == "Audit-Id" {
@@ -169,8 +173,7 @@ func TestAPFAnswerIsByteIdentical(t *testing.T) {
 	}
 }
 
-// TestABackendsShutdownIsNotTakenForTheAPIServers has a pod and an aggregated API
-// answer as an API server does that shuts down.
+// A pod and an aggregated API imitate the response of an API server that is shutting down.
 func TestABackendsShutdownIsNotTakenForTheAPIServers(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
@@ -179,7 +182,7 @@ func TestABackendsShutdownIsNotTakenForTheAPIServers(t *testing.T) {
 	fault := fakeapi.ShuttingDown503()
 	r.Handle("POST "+pod, fault)
 	if got := r.Do("POST", pod, "{}"); got.Code != 503 {
-		t.Errorf("answer %+v, want the pod's", got)
+		t.Errorf("response %+v, want the pod's", got)
 	}
 	if n := r.Received("POST " + pod); n != 1 {
 		t.Errorf("the pod got the request %d times, want once", n)
@@ -187,7 +190,7 @@ func TestABackendsShutdownIsNotTakenForTheAPIServers(t *testing.T) {
 	const metrics = "/apis/metrics.k8s.io/v1beta1/nodes"
 	r.Handle("GET "+metrics, fault)
 	if got := r.Do("GET", metrics, ""); got.Code != 503 {
-		t.Errorf("answer %+v, want the aggregated API's", got)
+		t.Errorf("response %+v, want the aggregated API's", got)
 	}
 	if n := r.Received("GET " + metrics); n > 2 {
 		t.Errorf("the aggregated API was asked %d times, want twice at most", n)
@@ -195,23 +198,23 @@ func TestABackendsShutdownIsNotTakenForTheAPIServers(t *testing.T) {
 	if n := r.Logs.FilterMessage("API server is DEGRADED").Len(); n != 0 {
 		t.Errorf("%d changes to DEGRADED, want none: %+v", n, r.State(bound))
 	}
-	// The API server's own says so by its Connection: close.
+	// Connection: close marks the API server's own response.
 	r.Servers[bound].Handle("POST "+pod, fakeapi.ShuttingDown429())
 	r.Servers[1-bound].Handle("POST "+pod, fakeapi.Text(200, "fine"))
 	if got := r.Do("POST", pod, "{}"); got.Code != 200 {
-		t.Errorf("answer %+v, want the other API server's", got)
+		t.Errorf("response %+v, want the other API server's", got)
 	}
 }
 
-// TestABrokenResponseOfAnAggregatedAPIDoesNotOpenTheBreaker: the API server breaks its own
-// answer off when that of the aggregated API breaks off, and is not to blame.
+// The API server aborts its response when an aggregated API does. That is not a failure of the API
+// server.
 func TestABrokenResponseOfAnAggregatedAPIDoesNotOpenTheBreaker(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /apis/metrics.k8s.io/v1beta1/nodes", fakeapi.RSTMidBody(1<<20, 1000))
 	for range 10 {
 		if got := r.Do("GET", "/apis/metrics.k8s.io/v1beta1/nodes", ""); got.Err == nil {
-			t.Fatalf("answer %+v, want it broken off", got)
+			t.Fatalf("response %+v, want it broken off", got)
 		}
 	}
 	if s := r.State(0); s.Breaker != "closed" || r.Logs.FilterMessage("API server is SUSPECT").Len() != 0 {

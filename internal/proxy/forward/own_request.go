@@ -33,19 +33,16 @@ type Call struct {
 	// Claim is the [Account.Claim] of that client, so that a 429 pauses no other client.
 	Claim *balancer.Claim
 	// Stream, if not nil, makes the call a watch: it reads the body of a 200 while that arrives,
-	// and the answer has no body. Such a call is not sent to a paused upstream.
+	// and the response has no body. Such a call is not sent to a paused upstream.
 	Stream func(body io.Reader)
 
 	background bool // no client waits for the call, so it obeys Retry-After
-
-	fresh  bool // the call is sent over a new connection
-	accept string
-	own    bool // the call is a background lookup with the cluster's own credential and connections
-
-	kubeconfig bool // a client waits for the call, which has the cluster's own credential too
+	fresh      bool // the call is sent over a new connection
+	accept     string
+	own        bool // the call has the cluster's own credential and connections
 }
 
-// Get fetches a path with the cluster's own credential, from any upstream that answers. kuberelay
+// Get fetches a path with the cluster's own credential, from any upstream that responds. kuberelay
 // uses it to look up facts about a cluster. The body is at most 16 MiB.
 func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
 	lease, err := c.Credentials.Lease(auth.Unattended(ctx))
@@ -70,15 +67,22 @@ func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body 
 }
 
 // PostAs is [Cluster.Post] in the background, with the impersonation headers of a client's request.
-func PostAs(ctx context.Context, c *Cluster, with Credentials, as *header.As, path string, body []byte) (source.Answer, error) {
-	return Call{Method: http.MethodPost, Path: path, Body: body, background: true, fresh: true, Header: func(h http.Header, l *auth.Lease, scheme string) {
-		in := http.Header{"Accept": {"application/json"}, "Content-Type": {"application/json"}}
-		header.RebuildShared(h, in, l.Header(), header.SharedOptions{As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http"})
-		h.Set("Connection", "close") // the clients' connections stay as they are
-	}}.Send(ctx, c, with)
+func PostAs(
+	ctx context.Context, c *Cluster, with Credentials, as *header.As, path string, body []byte,
+) (source.Answer, error) {
+	return Call{
+		Method: http.MethodPost, Path: path, Body: body, background: true, fresh: true,
+		Header: func(h http.Header, l *auth.Lease, scheme string) {
+			in := http.Header{"Accept": {"application/json"}, "Content-Type": {"application/json"}}
+			header.RebuildShared(h, in, l.Header(), header.SharedOptions{
+				As: as, DefaultUserAgent: c.UserAgent, SchemeHTTP: scheme == "http",
+			})
+			h.Set("Connection", "close") // do not add this connection to the clients' pool
+		},
+	}.Send(ctx, c, with)
 }
 
-// Authenticate returns the status of a GET that only an API server answers, with a configured
+// Authenticate returns the status of a GET that only an API server serves, with a configured
 // credential. The status is 401 if the cluster refuses the credential and there is no newer one.
 func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status int, err error) {
 	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json"}.Send(ctx, c, with)
@@ -87,8 +91,8 @@ func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status in
 
 // Send sends the call to a cluster, as [Cluster.Post] does.
 func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.Answer, error) {
-	q.kubeconfig = with == c.Credentials
-	if q.Claim == nil && !q.kubeconfig {
+	q.own = with == c.Credentials
+	if q.Claim == nil && !q.own {
 		q.Claim = &c.configured
 	}
 	lease, err := with.Lease(ctx)
@@ -116,7 +120,10 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 		kind = balancer.Watch
 	}
 	for {
-		request := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.background || q.Stream != nil, Claim: q.Claim}
+		request := balancer.Request{
+			Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.background || q.Stream != nil,
+			Claim: q.Claim,
+		}
 		a, ok := c.Pool.Pick(request)
 		if !ok {
 			if a, ok = c.LastTry(request); !ok {
@@ -124,23 +131,25 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 			}
 		}
 		got, err = c.callAt(ctx, a, lease, q)
-		if err == nil || ctx.Err() != nil || q.Body != nil && judgeError(ctx, err).resend != resendAny {
+		if err == nil || ctx.Err() != nil || q.Body != nil && classifyError(ctx, err).retry != retryAll {
 			return got, err
 		}
-		if judgeError(ctx, err).ready && !q.fresh {
-			q.fresh = true // a fault of one connection is no reason to leave the upstream
+		if classifyError(ctx, err).staysReady && !q.fresh {
+			q.fresh = true // one bad connection is no reason to leave the upstream
 			continue
 		}
 		tried = append(tried, a.ID())
 	}
 }
 
-func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstream], lease *auth.Lease, q Call) (source.Answer, error) {
+func (c *Cluster) callAt(
+	ctx context.Context, a balancer.Attempt[*upstream.Upstream], lease *auth.Lease, q Call,
+) (source.Answer, error) {
 	defer a.Done()
 	defer a.Report(balancer.Neutral)
 	u := a.Value()
 	var none source.Answer
-	to, err := connectionsFor(u, lease, q.own || q.kubeconfig)
+	conns, err := connectionsFor(u, lease, q.own)
 	if err != nil {
 		return none, err
 	}
@@ -157,9 +166,11 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		}
 	}
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	request := h1.Request{Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader, Payload: q.Body, Fresh: q.fresh, Shareable: !q.background && q.Stream == nil}
-	request.Write = q.Body != nil
-	resp, err := to.Do(ctx, &request)
+	request := h1.Request{
+		Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader,
+		Payload: q.Body, Fresh: q.fresh, Shareable: !q.background && q.Stream == nil, Write: q.Body != nil,
+	}
+	resp, err := conns.Do(ctx, &request)
 	if errors.Is(err, h1.ErrMismatched) {
 		c.mismatched(u)
 	}
@@ -180,6 +191,13 @@ func (c *Cluster) callAt(ctx context.Context, a balancer.Attempt[*upstream.Upstr
 		return none, fmt.Errorf("%s: %w", q.Path, errTooLarge)
 	}
 	return source.Answer{Body: body, Status: resp.StatusCode, Generation: u.Generation}, nil
+}
+
+// newGet returns a GET with a copy of a client's outgoing header, and a new Audit-ID.
+func newGet(u *upstream.Upstream, target string, h http.Header) *h1.Request {
+	h = h.Clone()
+	h[answer.AuditIDHeader] = []string{answer.NewAuditID()}
+	return &h1.Request{Method: http.MethodGet, Target: target, Host: u.URL.Host, Header: h, Echo: answer.AuditIDHeader}
 }
 
 // connectionsFor returns the connections to an upstream over which a lease may be sent. own is true

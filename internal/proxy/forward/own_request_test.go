@@ -20,7 +20,8 @@ func TestAnOwnPostSkipsAServerThatIsDownAndReturnsARefusal(t *testing.T) {
 		up := s.Servers[1-down]
 		up.Handle("POST "+path, fakeapi.Text(http.StatusCreated, "made"), fakeapi.Unauthorized())
 		for _, want := range []int{http.StatusCreated, http.StatusUnauthorized} {
-			if got, err := s.Cluster.Post(t.Context(), s.Cluster.Credentials, path, []byte("{}")); err != nil || got.Status != want {
+			if got, err := s.Cluster.Post(t.Context(), s.Cluster.Credentials, path, []byte("{}")); err != nil ||
+				got.Status != want {
 				t.Errorf("got %d, %v, want %d", got.Status, err, want)
 			}
 		}
@@ -48,7 +49,7 @@ func TestAnOwnWatchReadsItsBodyAsItArrives(t *testing.T) {
 	}
 }
 
-func TestAuthenticateReturnsTheClustersVerdict(t *testing.T) {
+func TestAuthenticateReturnsTheClustersStatus(t *testing.T) {
 	t.Parallel()
 	s := testdaemon.NewStreams(t, 1)
 	s.Servers[0].Handle("GET /api", fakeapi.Text(http.StatusOK, "{}"), fakeapi.Unauthorized())

@@ -20,7 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// launch runs a daemon in front of a server that it need not find READY.
+// launch starts a daemon without waiting for its server to be READY.
 func launch(t testing.TB, s *fakeapi.Server, edit ...func(*config.Configuration)) *testdaemon.Relay {
 	t.Helper()
 	cfg := testdaemon.Configuration([]*fakeapi.Server{s})
@@ -35,9 +35,8 @@ func launch(t testing.TB, s *fakeapi.Server, edit ...func(*config.Configuration)
 	return &testdaemon.Relay{T: t, Daemon: d, Servers: []*fakeapi.Server{s}, URL: "http://" + d.Addr("proxy").String()}
 }
 
-// TestParityTLSIsVerified brings every kind of wrong certificate: neither a
-// plain request nor an upgrade sends it a byte. kubectl proxy does not verify
-// upgrades when the kubeconfig names no CA.
+// No request or upgrade may be sent to a server with an invalid certificate. kubectl proxy does not
+// verify upgrades when the kubeconfig names no CA.
 func TestParityTLSIsVerified(t *testing.T) {
 	t.Parallel()
 	withoutCA := testdaemon.EditRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} })
@@ -96,7 +95,8 @@ func TestParityCertificateTurnsBad(t *testing.T) {
 func TestParityPlainServersGetNoCredential(t *testing.T) {
 	t.Parallel()
 	s := fakeapi.New(t, fakeapi.Options{Plain: true})
-	r := testdaemon.Start(t, []*fakeapi.Server{s}, testdaemon.EditRest(impersonating), testdaemon.EditRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} }))
+	r := testdaemon.Start(t, []*fakeapi.Server{s}, testdaemon.EditRest(impersonating),
+		testdaemon.EditRest(func(c *rest.Config) { c.TLSClientConfig = rest.TLSClientConfig{} }))
 	r.Handle("GET "+testdaemon.PortForward, fakeapi.Upgrade("hi"))
 	r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 	for mark, c := range map[string]struct {
@@ -190,7 +190,8 @@ func (p *connectProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // upgrades too: kubectl proxy dials those directly.
 func TestParityProxyURL(t *testing.T) {
 	t.Parallel()
-	for name, user := range map[string]*url.Userinfo{"open": nil, "with a password": url.UserPassword("me", "proxy-secret")} {
+	for name, user := range map[string]*url.Userinfo{"open": nil,
+		"with a password": url.UserPassword("me", "proxy-secret")} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			via := newConnectProxy(t, user)
@@ -210,7 +211,8 @@ func TestParityProxyURL(t *testing.T) {
 				if got := r.Ask(t, request+"\n"+testdaemon.MarkHeader+": "+mark); got.Code != 200 && got.Code != 101 {
 					t.Fatalf("%s: answer %d %q", mark, got.Code, got.Body)
 				}
-				if q := r.One(mark); q.Header.Get("Proxy-Authorization") != "" || q.Header.Get("Authorization") != "Bearer "+testdaemon.Token {
+				if q := r.One(mark); q.Header.Get("Proxy-Authorization") != "" ||
+					q.Header.Get("Authorization") != "Bearer "+testdaemon.Token {
 					t.Errorf("%s: headers %v", mark, q.Header)
 				}
 				if made := via.tunnels.Load() - before; mark == "upgrade" && made < 1 {
@@ -218,13 +220,15 @@ func TestParityProxyURL(t *testing.T) {
 				}
 			}
 			if _, accepted := r.Servers[0].Connections(); accepted > via.tunnels.Load() {
-				t.Errorf("the server accepted %d connections, and only %d came through the proxy", accepted, via.tunnels.Load())
+				t.Errorf("the server accepted %d connections, and only %d came through the proxy", accepted,
+					via.tunnels.Load())
 			}
 			if n := via.refused.Load(); n != 0 {
 				t.Errorf("%d requests to the proxy were refused", n)
 			}
 			for _, e := range r.Logs.All() {
-				if text := e.Message + " " + string(testdaemon.MustJSON(t, e.ContextMap())); strings.Contains(text, "proxy-secret") {
+				if text := e.Message + " " + string(testdaemon.MustJSON(t, e.ContextMap())); strings.Contains(text,
+					"proxy-secret") {
 					t.Errorf("the proxy's password is in the log: %s", text)
 				}
 			}

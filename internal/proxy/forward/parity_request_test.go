@@ -42,36 +42,49 @@ func TestParityRequestHeaders(t *testing.T) {
 	}{
 		{"nothing", plain, "", nil},
 		{"the client's bearer wins", plain, "Authorization: Bearer mine", http.Header{"Authorization": {"Bearer mine"}}},
-		{"the client's basic wins", plain, "authorization: Basic bWluZTp4", http.Header{"Authorization": {"Basic bWluZTp4"}}},
+		{"the client's basic wins", plain, "authorization: Basic bWluZTp4",
+			http.Header{"Authorization": {"Basic bWluZTp4"}}},
 		{"a blank Authorization is none", plain, "Authorization:  ", nil},
-		{"Connection cannot take Authorization away", plain, "Connection: Authorization\nAuthorization: Bearer mine", http.Header{"Authorization": {"Bearer mine"}}},
-		{"Connection cannot take Impersonate-User away", plain, "Connection: close, Impersonate-User\nImpersonate-User: bob", http.Header{"Impersonate-User": {"bob"}}},
-		{"the front proxy's identity headers go", plain, "X-Remote-User: admin\nX-Remote-Group: system:masters\nX-Remote-Extra-A: b\nX_Remote_User: admin", nil},
+		{"Connection cannot take Authorization away", plain, "Connection: Authorization\nAuthorization: Bearer mine",
+			http.Header{"Authorization": {"Bearer mine"}}},
+		{"Connection cannot take Impersonate-User away", plain,
+			"Connection: close, Impersonate-User\nImpersonate-User: bob", http.Header{"Impersonate-User": {"bob"}}},
+		{"the front proxy's identity headers go", plain,
+			"X-Remote-User: admin\nX-Remote-Group: system:masters\nX-Remote-Extra-A: b\nX_Remote_User: admin", nil},
 		{"underscores do not stand for dashes", plain, "Impersonate_User: admin\nX_Forwarded_For: 1.2.3.4", nil},
 		{"what browsers and hops add", plain,
 			"Cookie: a=b; c=d\nReferer: http://localhost/x\nVia: 1.1 a\nForwarded: for=1.2.3.4\nX-Real-Ip: 1.2.3.4\nX-Forwarded-Host: h\nX-Forwarded-Proto: https\nSec-Fetch-Mode: cors\nSec-Fetch-Site: none",
-			http.Header{"Cookie": {"a=b; c=d"}, "Referer": {"http://localhost/x"}, "Via": {"1.1 a"}, "Forwarded": {"for=1.2.3.4"}, "X-Real-Ip": {"1.2.3.4"},
-				"X-Forwarded-Host": {"h"}, "X-Forwarded-Proto": {"https"}, "Sec-Fetch-Mode": {"cors"}, "Sec-Fetch-Site": {"none"}}},
+			http.Header{"Cookie": {"a=b; c=d"}, "Referer": {"http://localhost/x"}, "Via": {"1.1 a"},
+				"Forwarded": {"for=1.2.3.4"}, "X-Real-Ip": {"1.2.3.4"},
+				"X-Forwarded-Host": {"h"}, "X-Forwarded-Proto": {"https"}, "Sec-Fetch-Mode": {"cors"},
+				"Sec-Fetch-Site": {"none"}}},
 		{"the own Origin", plain, "Origin: http://localhost", http.Header{"Origin": {"http://localhost"}}},
-		{"X-Forwarded-For is added to", plain, "X-Forwarded-For: 1.2.3.4\nX-Forwarded-For: 5.6.7.8, ::1", http.Header{"X-Forwarded-For": {"1.2.3.4, 5.6.7.8, ::1, 127.0.0.1"}}},
+		{"X-Forwarded-For is added to", plain, "X-Forwarded-For: 1.2.3.4\nX-Forwarded-For: 5.6.7.8, ::1",
+			http.Header{"X-Forwarded-For": {"1.2.3.4, 5.6.7.8, ::1, 127.0.0.1"}}},
 		{"the client's User-Agent", plain, "User-Agent: curl/8", http.Header{"User-Agent": {"curl/8"}}},
 		{"an empty User-Agent is none", plain, "User-Agent:", nil},
 		{"Accept-Encoding as it is", plain, "Accept-Encoding: br, gzip;q=0.5\nAccept: */*\nRange: bytes=0-1",
 			http.Header{"Accept-Encoding": {"br, gzip;q=0.5"}, "Accept": {"*/*"}, "Range": {"bytes=0-1"}}},
 		{"hop by hop", plain,
 			"Connection: keep-alive, X-Secret, x-other\nX-Secret: 1\nX-Other: 2\nKeep-Alive: timeout=5\nProxy-Authorization: Basic eA==\nProxy-Connection: keep-alive\nTE: gzip, deflate\nTrailer: X-T\nUpgrade: websocket", nil},
-		{"trailers are asked for", plain, "Connection: TE\nTE: gzip, trailers;q=1, trailers", http.Header{"Te": {"trailers"}}},
-		{"an offer of h2c, as curl makes it", plain, "Connection: Upgrade, HTTP2-Settings\nUpgrade: h2c\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA", nil},
-		{"several values of one name", plain, "X-A: 1\nX-A: 2\nWarning: 199 - \"x\"", http.Header{"X-A": {"1", "2"}, "Warning": {`199 - "x"`}}},
+		{"trailers are asked for", plain, "Connection: TE\nTE: gzip, trailers;q=1, trailers",
+			http.Header{"Te": {"trailers"}}},
+		{"an offer of h2c, as curl makes it", plain,
+			"Connection: Upgrade, HTTP2-Settings\nUpgrade: h2c\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA", nil},
+		{"several values of one name", plain, "X-A: 1\nX-A: 2\nWarning: 199 - \"x\"",
+			http.Header{"X-A": {"1", "2"}, "Warning": {`199 - "x"`}}},
 		{"bytes above ASCII", plain, "X-A: \xe9\u00e9", http.Header{"X-A": {"\xe9\u00e9"}}},
-		{"impersonation without any configured", plain, "Impersonate-User: bob\nImpersonate-Group: g\nImpersonate-Uid: 1\nImpersonate-Extra-Scopes: a",
-			http.Header{"Impersonate-User": {"bob"}, "Impersonate-Group": {"g"}, "Impersonate-Uid": {"1"}, "Impersonate-Extra-Scopes": {"a"}}},
+		{"impersonation without any configured", plain,
+			"Impersonate-User: bob\nImpersonate-Group: g\nImpersonate-Uid: 1\nImpersonate-Extra-Scopes: a",
+			http.Header{"Impersonate-User": {"bob"}, "Impersonate-Group": {"g"}, "Impersonate-Uid": {"1"},
+				"Impersonate-Extra-Scopes": {"a"}}},
 
 		{"configured impersonation", alice, "", aliceHeaders()},
 		{"a lone group is not appended", alice, "Impersonate-Group: system:masters", aliceHeaders()},
 		{"nor another field", alice, "Impersonate-Uid: 0\nImpersonate-Extra-Scopes: all", aliceHeaders()},
 		{"a client's user replaces all of it", alice, "Impersonate-User: bob", http.Header{"Impersonate-User": {"bob"}}},
-		{"with the client's own groups", alice, "Impersonate-User: bob\nImpersonate-Group: g", http.Header{"Impersonate-User": {"bob"}, "Impersonate-Group": {"g"}}},
+		{"with the client's own groups", alice, "Impersonate-User: bob\nImpersonate-Group: g",
+			http.Header{"Impersonate-User": {"bob"}, "Impersonate-Group": {"g"}}},
 		{"configured impersonation and the client's own credential", alice, "Authorization: Bearer mine",
 			merge(aliceHeaders(), http.Header{"Authorization": {"Bearer mine"}})},
 	} {
@@ -81,7 +94,7 @@ func TestParityRequestHeaders(t *testing.T) {
 				mark := fmt.Sprint("header ", i, path)
 				got := c.relay.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.sent)
 				if got.Code != 200 {
-					t.Fatalf("answer %d %q", got.Code, got.Body)
+					t.Fatalf("response %d %q", got.Code, got.Body)
 				}
 				q := c.relay.One(mark)
 				if q.Host != c.relay.Servers[0].Addr {
@@ -111,14 +124,14 @@ func merge(a, b http.Header) http.Header {
 	return all
 }
 
-// TestParityUnixSocket has no address to forward.
+// A client on a Unix socket has no address for X-Forwarded-For.
 func TestParityUnixSocket(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t, testdaemon.EditListener(func(l *config.Listener) { l.Address = "unix://" + t.TempDir() + "/s" }))
 	for mark, sent := range map[string]string{"": "", "1.2.3.4": "X-Forwarded-For: 1.2.3.4"} {
 		got := r.Ask(t, "GET /api HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": unix"+mark+"\n"+sent)
 		if got.Code != 200 {
-			t.Fatalf("answer %d %q", got.Code, got.Body)
+			t.Fatalf("response %d %q", got.Code, got.Body)
 		}
 		if f := r.One("unix" + mark).Header.Get("X-Forwarded-For"); f != mark {
 			t.Errorf("X-Forwarded-For %q, want %q", f, mark)
@@ -132,7 +145,8 @@ func TestParityServerPath(t *testing.T) {
 	t.Parallel()
 	rancher := testdaemon.EditRest(func(c *rest.Config) { c.Host += "/k8s/clusters/c%2Fx/" })
 	dropped := testdaemon.StartParity(t, rancher)
-	appended := testdaemon.StartParity(t, rancher, testdaemon.EditListener(func(l *config.Listener) { l.AppendServerPath = true }))
+	appended := testdaemon.StartParity(t, rancher,
+		testdaemon.EditListener(func(l *config.Listener) { l.AppendServerPath = true }))
 	const exec = "/api/v1/namespaces/x/pods/p/exec"
 	for i, c := range []struct {
 		relay           *testdaemon.Relay
@@ -176,11 +190,13 @@ func TestParityRequestBodies(t *testing.T) {
 		{"a length of 0", "POST /api", "Content-Length: 0", "", ""},
 		{"neither", "POST /api", "X-A: b", "", ""},
 		{"chunks", "POST /api", "Transfer-Encoding: chunked", chunk("hel") + chunk("lo") + "0\r\n\r\n", "hello"},
-		{"chunks and trailers", "PUT /api", "Transfer-Encoding: chunked\nTrailer: X-T", chunk("hello") + "0\r\nX-T: 1\r\n\r\n", "hello"},
+		{"chunks and trailers", "PUT /api", "Transfer-Encoding: chunked\nTrailer: X-T",
+			chunk("hello") + "0\r\nX-T: 1\r\n\r\n", "hello"},
 		{"no chunk", "POST /api", "Transfer-Encoding: chunked", "0\r\n\r\n", ""},
 		{"GET with a body", "GET /api", "Content-Length: 5", "hello", "hello"},
 		{"a watch with a body", "GET /api/v1/pods?watch=1", "Content-Length: 5", "hello", "hello"},
-		{"a watch with chunks", "GET /api/v1/pods?watch=1", "Transfer-Encoding: chunked", chunk("hello") + "0\r\n\r\n", "hello"},
+		{"a watch with chunks", "GET /api/v1/pods?watch=1", "Transfer-Encoding: chunked",
+			chunk("hello") + "0\r\n\r\n", "hello"},
 		{"DELETE with a body", "DELETE /api/v1/pods", "Content-Length: 5", "hello", "hello"},
 		{"a method nobody knows, with a body", "FOO /api", "Content-Length: 5", "hello", "hello"},
 		{"128 KiB with a length", "PUT /api", fmt.Sprint("Content-Length: ", len(large)), large, large},
@@ -191,7 +207,7 @@ func TestParityRequestBodies(t *testing.T) {
 			w := r.Dial(t)
 			w.Send(testdaemon.Lines(c.start+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+"\n"+c.header) + c.body)
 			if got := w.Receive("POST"); got.Code != 200 || got.Body != "fine" {
-				t.Fatalf("answer %d %q", got.Code, got.Body)
+				t.Fatalf("response %d %q", got.Code, got.Body)
 			}
 			q := r.One(mark)
 			if q.BodyBytes != int64(len(c.want)) || q.BodyHash != fakeapi.HashOf([]byte(c.want)) {
@@ -205,7 +221,7 @@ func TestParityRequestBodies(t *testing.T) {
 	}
 }
 
-// TestParityContinue answers Expect: 100-continue itself, before the body.
+// kuberelay sends 100 Continue itself, before it reads the body.
 func TestParityContinue(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
@@ -222,7 +238,7 @@ func TestParityContinue(t *testing.T) {
 		}
 		w.Send(strings.Repeat("x", size))
 		if got := w.Receive("PUT"); got.Code != 200 {
-			t.Errorf("answer %d %q", got.Code, got.Body)
+			t.Errorf("response %d %q", got.Code, got.Body)
 		}
 		if q := r.One(mark); q.BodyBytes != int64(size) || q.Header.Get("Expect") != "" {
 			t.Errorf("%d bytes arrived with %v, want %d and no Expect", q.BodyBytes, q.Header, size)
@@ -236,8 +252,7 @@ func TestParityContinue(t *testing.T) {
 	}
 }
 
-// TestParityBrokenBodies breaks a request's body off or garbles it: the API
-// server must not take what came for the whole.
+// The API server must not mistake a truncated or malformed body for a complete one.
 func TestParityBrokenBodies(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ header, body string }{
@@ -270,8 +285,7 @@ func TestParityBrokenBodies(t *testing.T) {
 	}
 }
 
-// TestParityAuditID is one over all attempts of a request, and the client's
-// own where it has one.
+// All attempts of a request have the same Audit-ID, which is the client's if it sent one.
 func TestParityAuditID(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]http.Handler{

@@ -38,49 +38,63 @@ func TestParityResponses(t *testing.T) {
 	}{
 		{"what an API server sends", "GET",
 			"200 OK\nAudit-Id: abc\nCache-Control: no-cache, private\nContent-Type: application/json\nContent-Length: 2\nWarning: 299 - \"old\"\nWarning: 299 - \"older\"\nX-Kubernetes-Pf-Flowschema-Uid: u\n\n{}", 200,
-			http.Header{"Audit-Id": {"abc"}, "Cache-Control": {"no-cache, private"}, "Content-Type": {"application/json"}, "Content-Length": {"2"},
+			http.Header{"Audit-Id": {"abc"}, "Cache-Control": {"no-cache, private"},
+				"Content-Type": {"application/json"}, "Content-Length": {"2"},
 				"Warning": {`299 - "old"`, `299 - "older"`}, "X-Kubernetes-Pf-Flowschema-Uid": {"u"}}, "{}"},
 		{"what a service behind proxy sends", "GET",
 			"200 OK\nSet-Cookie: a=b; Path=/\nSet-Cookie: c=d\nServer: x\nAccess-Control-Allow-Origin: *\nStrict-Transport-Security: max-age=1\nContent-Type: text/html\nContent-Length: 1\n\nx", 200,
-			http.Header{"Set-Cookie": {"a=b; Path=/", "c=d"}, "Server": {"x"}, "Access-Control-Allow-Origin": {"*"}, "Strict-Transport-Security": {"max-age=1"},
-				"Content-Type": {"text/html"}, "Content-Length": {"1"}}, "x"},
+			http.Header{"Set-Cookie": {"a=b; Path=/", "c=d"}, "Server": {"x"}, "Access-Control-Allow-Origin": {"*"},
+				"Strict-Transport-Security": {"max-age=1"},
+				"Content-Type":              {"text/html"}, "Content-Length": {"1"}}, "x"},
 		{"hop by hop", "GET",
 			"200 OK\nConnection: X-Hop\nX-Hop: 1\nKeep-Alive: timeout=5\nProxy-Authenticate: Basic\nUpgrade: h2c\nContent-Type: text/plain\nContent-Length: 1\nX-End: 1\n\nx", 200,
 			http.Header{"Content-Type": {"text/plain"}, "Content-Length": {"1"}, "X-End": {"1"}}, "x"},
 		{"another reason phrase", "GET", "200 Fine By Me\nContent-Type: text/plain\nContent-Length: 0\n\n", 200,
 			http.Header{"Content-Type": {"text/plain"}, "Content-Length": {"0"}}, ""},
-		{"a redirect is not followed or rewritten", "GET", "302 Found\nLocation: https://10.0.0.1:6443/x//y?z\nContent-Length: 0\n\n", 302,
+		{"a redirect is not followed or rewritten", "GET",
+			"302 Found\nLocation: https://10.0.0.1:6443/x//y?z\nContent-Length: 0\n\n", 302,
 			http.Header{"Location": {"https://10.0.0.1:6443/x//y?z"}, "Content-Length": {"0"}}, ""},
 		{"307 to a POST", "POST", "307 Temporary Redirect\nLocation: /elsewhere\nContent-Length: 0\n\n", 307,
 			http.Header{"Location": {"/elsewhere"}, "Content-Length": {"0"}}, ""},
-		{"no type, and a body that looks like one", "GET", "200 OK\nContent-Length: 6\n\n<html>", 200, http.Header{"Content-Length": {"6"}}, "<html>"},
+		{"no type, and a body that looks like one", "GET", "200 OK\nContent-Length: 6\n\n<html>", 200,
+			http.Header{"Content-Length": {"6"}}, "<html>"},
 		{"304", "GET", "304 Not Modified\nEtag: \"x\"\n\n", 304, http.Header{"Etag": {`"x"`}}, ""},
 		{"204", "DELETE", "204 No Content\nX-A: b\n\n", 204, http.Header{"X-A": {"b"}}, ""},
-		{"400", "GET", "400 Bad Request\nContent-Type: a/b\nContent-Length: 1\n\nx", 400, http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
-		{"403", "GET", "403 Forbidden\nContent-Type: a/b\nContent-Length: 1\n\nx", 403, http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
-		{"404", "GET", "404 Not Found\nContent-Type: a/b\nContent-Length: 1\n\nx", 404, http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
-		{"410", "GET", "410 Gone\nContent-Type: a/b\nContent-Length: 1\n\nx", 410, http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
-		{"429 with Retry-After", "POST", "429 Too Many Requests\nRetry-After: 7\nContent-Type: a/b\nContent-Length: 1\n\nx", 429,
+		{"400", "GET", "400 Bad Request\nContent-Type: a/b\nContent-Length: 1\n\nx", 400,
+			http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
+		{"403", "GET", "403 Forbidden\nContent-Type: a/b\nContent-Length: 1\n\nx", 403,
+			http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
+		{"404", "GET", "404 Not Found\nContent-Type: a/b\nContent-Length: 1\n\nx", 404,
+			http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
+		{"410", "GET", "410 Gone\nContent-Type: a/b\nContent-Length: 1\n\nx", 410,
+			http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
+		{"429 with Retry-After", "POST",
+			"429 Too Many Requests\nRetry-After: 7\nContent-Type: a/b\nContent-Length: 1\n\nx", 429,
 			http.Header{"Retry-After": {"7"}, "Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
-		{"500", "POST", "500 Oops\nContent-Type: a/b\nContent-Length: 1\n\nx", 500, http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
+		{"500", "POST", "500 Oops\nContent-Type: a/b\nContent-Length: 1\n\nx", 500,
+			http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
 		{"503 to a write", "POST", "503 Service Unavailable\nRetry-After: 3\nContent-Type: a/b\nContent-Length: 1\n\nx", 503,
 			http.Header{"Retry-After": {"3"}, "Content-Type": {"a/b"}, "Content-Length": {"1"}}, "x"},
 		{"a status nobody knows", "GET", "299 Odd\nContent-Length: 0\n\n", 299, http.Header{"Content-Length": {"0"}}, ""},
-		{"HEAD keeps its length", "HEAD", "200 OK\nContent-Type: a/b\nContent-Length: 1234\n\n", 200, http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1234"}}, ""},
-		{"the end of the connection ends the body", "GET", "200 OK\nContent-Type: a/b\n\nto the end", 200, http.Header{"Content-Type": {"a/b"}}, "to the end"},
+		{"HEAD keeps its length", "HEAD", "200 OK\nContent-Type: a/b\nContent-Length: 1234\n\n", 200,
+			http.Header{"Content-Type": {"a/b"}, "Content-Length": {"1234"}}, ""},
+		{"the end of the connection ends the body", "GET", "200 OK\nContent-Type: a/b\n\nto the end", 200,
+			http.Header{"Content-Type": {"a/b"}}, "to the end"},
 		{"a compressed body that was asked for", "GET",
-			fmt.Sprintf("200 OK\nContent-Encoding: gzip\nContent-Type: a/b\nContent-Length: %d\n\n", zipped.Len()) + zipped.String(), 200,
-			http.Header{"Content-Encoding": {"gzip"}, "Content-Type": {"a/b"}, "Content-Length": {fmt.Sprint(zipped.Len())}}, zipped.String()},
+			fmt.Sprintf("200 OK\nContent-Encoding: gzip\nContent-Type: a/b\nContent-Length: %d\n\n",
+				zipped.Len()) + zipped.String(), 200,
+			http.Header{"Content-Encoding": {"gzip"}, "Content-Type": {"a/b"},
+				"Content-Length": {fmt.Sprint(zipped.Len())}}, zipped.String()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := fmt.Sprint("/api/v1/response", i)
-			head, body, _ := strings.Cut(c.raw, "\n\n")
-			r.Handle(path, testdaemon.Verbatim("HTTP/1.1 "+testdaemon.Lines(head+"\nDate: "+date)+body))
+			headers, body, _ := strings.Cut(c.raw, "\n\n")
+			r.Handle(path, testdaemon.Verbatim("HTTP/1.1 "+testdaemon.Lines(headers+"\nDate: "+date)+body))
 			w := r.Dial(t)
 			w.Send(testdaemon.Lines(c.method + " " + path + " HTTP/1.1\nHost: localhost\nAccept-Encoding: gzip"))
 			got := w.Receive(c.method)
 			if got.Code != c.code || got.Body != c.body || got.Err != nil {
-				t.Fatalf("answer %d %q %v, want %d %q", got.Code, got.Body, got.Err, c.code, c.body)
+				t.Fatalf("response %d %q %v, want %d %q", got.Code, got.Body, got.Err, c.code, c.body)
 			}
 			if c.want["Content-Length"] == nil {
 				got.Header.Del("Content-Length") // each hop frames the body in its own way
@@ -88,7 +102,8 @@ func TestParityResponses(t *testing.T) {
 			if diff := cmp.Diff(merge(c.want, http.Header{"Date": {date}}), got.Header); diff != "" {
 				t.Errorf("headers, - want + got:\n%s", diff)
 			}
-			if text := http.StatusText(c.code); text != "" && !strings.HasPrefix(got.Raw, fmt.Sprintf("HTTP/1.1 %d %s\r\n", c.code, text)) {
+			if text := http.StatusText(c.code); text != "" &&
+				!strings.HasPrefix(got.Raw, fmt.Sprintf("HTTP/1.1 %d %s\r\n", c.code, text)) {
 				t.Errorf("status line %.60q, want the standard phrase", got.Raw)
 			}
 			w.Serves() // though the upstream closed its own
@@ -99,10 +114,12 @@ func TestParityResponses(t *testing.T) {
 func TestParityInterimResponses(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
-	r.Handle("GET /api/v1/hints", fakeapi.Informational(103, fakeapi.Text(200, "final"), "Link", "</a>; rel=preload", "X-Early", "1"))
+	r.Handle("GET /api/v1/hints", fakeapi.Informational(103, fakeapi.Text(200, "final"), "Link", "</a>; rel=preload",
+		"X-Early", "1"))
 	for _, path := range []string{"/api/v1/hints", "/api/v1/hints?watch=1"} {
 		got := r.Ask(t, "GET "+path+" HTTP/1.1\nHost: localhost")
-		if len(got.Interim) != 1 || got.Interim[0].StatusCode != 103 || got.Interim[0].Header.Get("Link") != "</a>; rel=preload" {
+		if len(got.Interim) != 1 || got.Interim[0].StatusCode != 103 ||
+			got.Interim[0].Header.Get("Link") != "</a>; rel=preload" {
 			t.Errorf("%s: interim answers %+v, want the 103", path, got.Interim)
 		}
 		if got.Code != 200 || got.Body != "final" || got.Header.Get("X-Early") != "" {
@@ -119,7 +136,8 @@ func TestParityTrailers(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
 	r.Handle("GET /api/v1/trailers", fakeapi.Trailers("body", "Grpc-Status", "0", "X-T", "1"))
-	r.Handle("GET /api/v1/unannounced", testdaemon.Verbatim("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nX-T: 1\r\nGrpc-Status: 0\r\n\r\n"))
+	r.Handle("GET /api/v1/unannounced",
+		testdaemon.Verbatim("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nX-T: 1\r\nGrpc-Status: 0\r\n\r\n"))
 	r.Handle("GET /api/v1/empty", testdaemon.Verbatim("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-T\r\n\r\n0\r\nX-T: 1\r\n\r\n"))
 	both := http.Header{"Grpc-Status": {"0"}, "X-T": {"1"}}
 	for path, c := range map[string]struct {
@@ -144,7 +162,7 @@ func TestParityTrailers(t *testing.T) {
 	}
 }
 
-// TestParityHTTP10 gives an old client an answer without chunks, and closes.
+// TestParityHTTP10 gives an old client a response without chunks, and closes.
 func TestParityHTTP10(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
@@ -164,8 +182,7 @@ func TestParityHTTP10(t *testing.T) {
 	w.Serves()
 }
 
-// TestParityMalformedResponses never lets an answer that cannot be read pass
-// for a good one.
+// A malformed response must never look valid to the client.
 func TestParityMalformedResponses(t *testing.T) {
 	t.Parallel()
 	for name, raw := range map[string]string{

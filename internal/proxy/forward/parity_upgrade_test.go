@@ -15,9 +15,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestParityUpgradeEchoes carries bytes both ways: those that the client sends
-// together with its request, those that come together with the 101, and later
-// ones; and then ends both sides with either.
+// A tunnel carries bytes that arrive with the request, with the 101, and later. Closing either side
+// closes the other.
 func TestParityUpgradeEchoes(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
@@ -29,7 +28,8 @@ func TestParityUpgradeEchoes(t *testing.T) {
 			w.Send(testdaemon.Lines(method+" "+testdaemon.PortForward+"?ports=1%2C2;x HTTP/1.1\nHost: localhost\nOrigin: http://localhost\nSec-WebSocket-Protocol: v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.eA\n"+
 				testdaemon.MarkHeader+": "+mark+offer) + "early ")
 			got := w.Receive(method)
-			if got.Code != 101 || got.Header.Get("Upgrade") != name || got.Header.Get("Sec-Websocket-Protocol") != "v5.channel.k8s.io" {
+			if got.Code != 101 || got.Header.Get("Upgrade") != name ||
+				got.Header.Get("Sec-Websocket-Protocol") != "v5.channel.k8s.io" {
 				t.Fatalf("%s: answer %d %v %q", mark, got.Code, got.Header, got.Body)
 			}
 			if name == "websocket" && got.Header.Get("Sec-Websocket-Accept") != "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=" {
@@ -41,16 +41,19 @@ func TestParityUpgradeEchoes(t *testing.T) {
 			w.Conn.Close()
 
 			q := r.One(mark)
-			if q.Target != testdaemon.PortForward+"?ports=1%2C2;x" || q.Host != r.Servers[0].Addr || q.Proto != "HTTP/1.1" || q.Reused {
+			if q.Target != testdaemon.PortForward+"?ports=1%2C2;x" || q.Host != r.Servers[0].Addr ||
+				q.Proto != "HTTP/1.1" || q.Reused {
 				t.Errorf("%s: the request arrived as %s at %q over %s, reused %t", mark, q.Target, q.Host, q.Proto, q.Reused)
 			}
 			want := http.Header{
-				"Authorization": {"Bearer " + testdaemon.Token}, "User-Agent": {ownUserAgent}, "X-Forwarded-For": {"127.0.0.1"},
-				"Connection": {"Upgrade"}, "Upgrade": {name}, "Origin": {"http://localhost"},
+				"Authorization": {"Bearer " + testdaemon.Token}, "User-Agent": {ownUserAgent},
+				"X-Forwarded-For": {"127.0.0.1"},
+				"Connection":      {"Upgrade"}, "Upgrade": {name}, "Origin": {"http://localhost"},
 				"Sec-Websocket-Protocol": {"v5.channel.k8s.io, base64url.bearer.authorization.k8s.io.eA"},
 			}
 			if name == "websocket" {
-				want = merge(want, http.Header{"Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}})
+				want = merge(want, http.Header{"Sec-Websocket-Version": {"13"},
+					"Sec-Websocket-Key": {"dGhlIHNhbXBsZSBub25jZQ=="}})
 			} else {
 				want.Set("X-Stream-Protocol-Version", "v4.channel.k8s.io")
 			}
@@ -82,17 +85,16 @@ func TestParityUpgradeEchoes(t *testing.T) {
 func TestParitySwitchIsVerbatim(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
-	const head = "HTTP/1.1 101 As You Like\r\nupgrade: WebSocket\r\nX-Z: 1\r\nCONNECTION:Upgrade\r\nSec-WebSocket-Accept:   x\r\nX-A: 2\r\nX-A: 3\r\n\r\n"
-	r.Handle("GET "+testdaemon.PortForward, testdaemon.Verbatim(head+"bytes"))
+	const headers = "HTTP/1.1 101 As You Like\r\nupgrade: WebSocket\r\nX-Z: 1\r\nCONNECTION:Upgrade\r\nSec-WebSocket-Accept:   x\r\nX-A: 2\r\nX-A: 3\r\n\r\n"
+	r.Handle("GET "+testdaemon.PortForward, testdaemon.Verbatim(headers+"bytes"))
 	w := r.Dial(t)
 	w.Send(testdaemon.Lines("GET " + testdaemon.PortForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
-	if got := w.Rest(); got != head+"bytes" {
-		t.Errorf("got %q, want %q", got, head+"bytes")
+	if got := w.Rest(); got != headers+"bytes" {
+		t.Errorf("got %q, want %q", got, headers+"bytes")
 	}
 }
 
-// TestParityWhatIsUpgraded holds which offers pass, and that the others are
-// answered as plain requests: upstream sees nothing of them.
+// Only some upgrade offers are forwarded. Other requests are sent without their offer.
 func TestParityWhatIsUpgraded(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
@@ -113,7 +115,8 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 		{"GET " + testdaemon.PortForward, "\nConnection: upgrade\nUpgrade: WebSocket", upgraded},
 		{"GET " + testdaemon.PortForward, "\nConnection: Upgrade\nUpgrade: h2c, websocket", upgraded},
 		{"GET " + testdaemon.PortForward, "\nConnection: Upgrade\nUpgrade: h2c\nUpgrade: websocket", upgraded},
-		{"GET " + testdaemon.PortForward, "\nConnection: Upgrade, HTTP2-Settings\nUpgrade: h2c\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA", plain},
+		{"GET " + testdaemon.PortForward,
+			"\nConnection: Upgrade, HTTP2-Settings\nUpgrade: h2c\nHTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA", plain},
 		{"GET " + testdaemon.PortForward, "\nConnection: Upgrade\nUpgrade: SPDY/2", plain},
 		{"GET " + testdaemon.PortForward, "\nConnection: Upgrade\nUpgrade: websocketx", plain},
 		{"GET " + testdaemon.PortForward, "\nConnection: Upgrade", plain},
@@ -140,8 +143,10 @@ func TestParityWhatIsUpgraded(t *testing.T) {
 		got := w.Receive("GET")
 		q := r.One(mark)
 		if c.want == upgraded {
-			if offers := q.Header.Values("Upgrade"); got.Code != 101 || len(offers) != 1 || strings.EqualFold(offers[0], "h2c") {
-				t.Errorf("%s %q: answer %d, upstream was offered %q; want 101 for the one protocol that passes", c.start, c.headers, got.Code, offers)
+			if offers := q.Header.Values("Upgrade"); got.Code != 101 || len(offers) != 1 ||
+				strings.EqualFold(offers[0], "h2c") {
+				t.Errorf("%s %q: answer %d, upstream was offered %q; want 101 for the one protocol that passes",
+					c.start, c.headers, got.Code, offers)
 			}
 			w.Conn.Close()
 			continue
@@ -177,7 +182,7 @@ func TestParityAggregatedAPIsUpgrade(t *testing.T) {
 	w := r.Dial(t)
 	w.Send(testdaemon.Lines("GET " + console + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 	if got := w.Receive("GET"); got.Code != 101 {
-		t.Fatalf("answer %d %q, want 101", got.Code, got.Body)
+		t.Fatalf("response %d %q, want 101", got.Code, got.Body)
 	}
 	w.Expect("login:")
 }
@@ -192,9 +197,8 @@ func awaitAggregated(r *testdaemon.Relay, path string) {
 	}
 }
 
-// TestParityFailedUpgrades answers in the upstream's place or passes its
-// answer, and then closes: what the client sent after its request is of a
-// protocol that nobody speaks here, and never a request (CVE-2018-1002105).
+// After a failed upgrade, the connection is closed. Bytes that follow the request must never be read
+// as another request (CVE-2018-1002105).
 func TestParityFailedUpgrades(t *testing.T) {
 	t.Parallel()
 	const target = "GET " + testdaemon.PortForward
@@ -203,14 +207,15 @@ func TestParityFailedUpgrades(t *testing.T) {
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = 10 * time.Millisecond
 	}
 	for name, c := range map[string]struct {
-		answer  http.Handler
-		request string // after the offer
-		code    int
-		body    string // part of it
-		status  bool   // it is a Status of ours
+		response http.Handler
+		request  string // after the offer
+		code     int
+		body     string // part of it
+		status   bool   // it is a Status of ours
 	}{
-		"200":       {fakeapi.Text(200, "no"), "", 500, "invalid upgrade response: status code 200\n", false},
-		"302":       {fakeapi.Respond(302, "", "Location", "https://evil.example/"), "", 500, "invalid upgrade response: status code 302\n", false},
+		"200": {fakeapi.Text(200, "no"), "", 500, "invalid upgrade response: status code 200\n", false},
+		"302": {fakeapi.Respond(302, "", "Location", "https://evil.example/"), "", 500,
+			"invalid upgrade response: status code 302\n", false},
 		"403":       {fakeapi.Respond(403, "denied", "X-A", "b", "Content-Type", "text/x"), "", 403, "denied", false},
 		"500":       {fakeapi.Text(500, "error dialing backend"), "", 500, "error dialing backend", false},
 		"426":       {fakeapi.Respond(426, "", "Upgrade", "SPDY/3.1", "Connection", "Upgrade"), "", 426, "", false},
@@ -223,8 +228,8 @@ func TestParityFailedUpgrades(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.StartParity(t, quick)
-			if c.answer != nil {
-				r.Handle(target, c.answer)
+			if c.response != nil {
+				r.Handle(target, c.response)
 			} else {
 				r.Servers[0].Down()
 			}
@@ -232,7 +237,7 @@ func TestParityFailedUpgrades(t *testing.T) {
 			w.Send(testdaemon.Lines(target+" HTTP/1.1\nHost: localhost"+testdaemon.WebSocket+c.request) + smuggled)
 			got := w.Receive("GET")
 			if got.Code != c.code || !strings.Contains(got.Body, c.body) {
-				t.Errorf("answer %d %q, want %d with %q", got.Code, got.Body, c.code, c.body)
+				t.Errorf("response %d %q, want %d with %q", got.Code, got.Body, c.code, c.body)
 			}
 			if c.status && got.Header.Get("Audit-Id") == "" {
 				t.Errorf("header %v, want an Audit-Id", got.Header)
@@ -254,8 +259,7 @@ func TestParityFailedUpgrades(t *testing.T) {
 	}
 }
 
-// TestParityUpgradeClientLeaves ends the upstream's side of an upgrade that is
-// not answered yet.
+// A client that leaves before the 101 cancels the upstream request.
 func TestParityUpgradeClientLeaves(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartParity(t)
@@ -286,8 +290,8 @@ func TestParityUpgradesAreCounted(t *testing.T) {
 	awaitStreams(r, 0)
 }
 
-// awaitStreams waits until the first server has n streams, as many upgrades
-// are in flight, and it has no request: the daemon's own, for discovery, end.
+// awaitStreams waits until the first server has n streams and no short request, and n upgrades are in
+// flight.
 func awaitStreams(r *testdaemon.Relay, n int64) {
 	r.T.Helper()
 	r.Await(fmt.Sprintf("%d streams and no request", n), func() bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// A server that has answered with Retry-After gets nothing that kuberelay sends on its own until
+// A server that has responded with Retry-After gets nothing that kuberelay sends on its own until
 // that time has passed. Clients' requests still reach the server, as they do through kubectl proxy.
 // This file decides which responses pause a server, and the balancer tracks the pause.
 //
@@ -35,7 +35,7 @@ func RetryAfter(resp *http.Response) time.Duration {
 
 // resuming reports whether the next attempt resumes a stream. kuberelay makes such an attempt on its
 // own, without a new request from the client.
-func (t *tries) resuming() bool { return t.Result.Code != 0 && !t.repeating }
+func (s *retryState) resuming() bool { return s.Result.Code != 0 && !s.repeating }
 
 // mayPause reports whether a Retry-After in the response to this request is about the upstream. It may
 // instead come from a pod, a service, an aggregated API, or a disruption budget that refuses an eviction.
@@ -44,7 +44,7 @@ func (r *Request) mayPause() bool {
 	return !t.ReachesBeyond() && t.Subresource != "eviction" && !r.Cluster.Groups.Aggregated(t.Group, t.Version)
 }
 
-// noteRetryAfter pauses an upstream that has answered with Retry-After, unless the reason is a
+// noteRetryAfter pauses an upstream that has responded with Retry-After, unless the reason is a
 // watch cache that is not ready. Such a cache concerns only one resource, and may stay unready for
 // as long as a conversion webhook is down.
 func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.Response) {
@@ -59,11 +59,14 @@ func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.R
 
 // sendOwn sends one of kuberelay's own requests to a given upstream, without asking the balancer to
 // choose. It returns [ErrRetryAfter] while the upstream is paused for the client.
-func (c *Cluster) sendOwn(ctx context.Context, client *balancer.Claim, u *upstream.Upstream, over *upstream.Connections, r *h1.Request) (*http.Response, error) {
+func (c *Cluster) sendOwn(
+	ctx context.Context, client *balancer.Claim, u *upstream.Upstream, conns *upstream.Connections,
+	r *h1.Request,
+) (*http.Response, error) {
 	if c.Pool.PausedFor(u.ID, client) {
 		return nil, ErrRetryAfter
 	}
-	resp, err := over.Do(ctx, r)
+	resp, err := conns.Do(ctx, r)
 	if err == nil {
 		c.noteRetryAfter(u.ID, client, resp)
 	}

@@ -21,7 +21,8 @@ func TestWhomARetryAfterPauses(t *testing.T) {
 		var client, other balancer.Claim
 		c := &Cluster{Pool: poolOf(&upstream.Upstream{ID: "a"})}
 		c.noteRetryAfter("a", &client, &http.Response{
-			StatusCode: test.code, Body: http.NoBody, Header: http.Header{"Retry-After": {"60"}, flowSchemaHeader: {test.flowSchema}},
+			StatusCode: test.code, Body: http.NoBody,
+			Header: http.Header{"Retry-After": {"60"}, flowSchemaHeader: {test.flowSchema}},
 		})
 		own, others, lookups := c.Pool.PausedFor("a", &client), c.Pool.PausedFor("a", &other), c.Pool.Paused("a")
 		if !own || others != test.everybody || lookups != test.everybody {

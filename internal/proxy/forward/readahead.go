@@ -7,7 +7,7 @@ import (
 )
 
 // awaitBody holds back the headers of a read's response until the body has begun. If the upstream
-// is lost before that, the attempt counts as unanswered, and the read can be retried.
+// is lost before that, the attempt counts as failed, and the read can be retried.
 //
 // awaitBody does not wait where headers may arrive long before the body. That applies to servers
 // behind the API server, and to unknown paths of a gateway, where kuberelay cannot recognise a
@@ -15,12 +15,13 @@ import (
 func (x *exchange) awaitBody() {
 	resp := x.at.resp
 	body, ok := resp.Body.(awaitable)
-	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) || x.MayBeAggregated() ||
-		!x.Target.IsResource && NestsAPI(x.Path) {
+	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) ||
+		x.MayBeAggregated() || !x.Target.IsResource && NestsAPI(x.Path) {
 		return
 	}
 	err := body.Await()
-	if err == nil && resp.ContentLength < 0 && x.Target.IsResource && isDocument(firstValue(resp.Header, "Content-Type")) {
+	if err == nil && resp.ContentLength < 0 && x.Target.IsResource &&
+		isDocument(firstValue(resp.Header, "Content-Type")) {
 		resp.Body, err = readAhead(body)
 	}
 	if err != nil {
@@ -38,7 +39,8 @@ type awaitable interface {
 // isDocument reports whether a content type is that of an object or a list, which a client can use
 // only when it is complete. The API server sends all but the shortest of these bodies in chunks.
 func isDocument(contentType string) bool {
-	return strings.HasPrefix(contentType, "application/json") || strings.HasPrefix(contentType, "application/vnd.kubernetes.protobuf")
+	return strings.HasPrefix(contentType, "application/json") ||
+		strings.HasPrefix(contentType, "application/vnd.kubernetes.protobuf")
 }
 
 // aheadBody is a body whose first bytes were read into a buffer from tunnelBuffers.

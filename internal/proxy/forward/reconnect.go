@@ -1,34 +1,33 @@
 package forward
 
 import (
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
 // A load balancer or a NAT may stop forwarding a connection but still acknowledge its packets.
-// HTTP/1.1 has no ping, so such a dead connection looks like a slow response. A read that stays
-// unanswered on a reused connection is therefore sent again to the same upstream over a new
-// connection, unless the evidence says that the upstream is merely slow. silence.Reads keeps
-// that evidence.
+// HTTP/1.1 has no ping, so such a dead connection looks like a slow response. A read that gets no
+// response on a reused connection is therefore repeated at the same upstream over a new connection,
+// unless silence.Reads knows that the upstream is merely slow.
 
 const (
 	// reconnectAfter is how long such a read waits. The actual wait may be up to 50 % longer.
 	reconnectAfter = 1500 * time.Millisecond
-	// silentAfter is how long the first connection must be silent before a 403 or 404 from the new
+	// deadConnAfter is how long the first connection must be unresponsive before a 403 or 404 from the new
 	// connection is accepted. Behind a load balancer, that response may come from a server of
 	// another version.
-	silentAfter = 2500 * time.Millisecond
+	deadConnAfter = 2500 * time.Millisecond
 )
 
 // mayReconnect reports whether the request may be repeated over a new connection. Requests that reach
 // a pod or a service may not, except for logs, because the effect of a second GET there is unknown.
 func (r *Request) mayReconnect() bool {
-	if r.HTTP.Method != http.MethodGet && r.HTTP.Method != http.MethodHead || !r.Body.empty() ||
-		r.Target.ReachesBeyond() && r.Target.Subresource != "log" || r.Cluster.Hedge == nil {
+	reachesBackend := r.Target.ReachesBeyond() && r.Target.Subresource != "log"
+	if !r.isGetOrHead() || !r.Body.empty() || reachesBackend || r.Cluster.Hedge == nil {
 		return false
 	}
 	c := r.Cluster.Hedge()
@@ -47,15 +46,17 @@ func (r *Request) isCheapRead() bool {
 // reconnect repeats a late read over a new connection if that is allowed and promising. It returns
 // the call whose result counts: the late call or the new one.
 func (x *exchange) reconnect(late *h1.Call) *h1.Call {
-	if !x.mayReconnect() || !x.tries.mayRepeat(false) || endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
+	if !x.mayReconnect() || !x.retry.mayHedge() ||
+		endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
 		return late
 	}
 	u := x.at.Value()
 	wanted := func() bool {
-		return u.Silence.RepeatMayHelp(x.Account.Key, x.at.sent, x.isCheapRead()) && !x.Cluster.Pool.PausedFor(u.ID, x.Account.Claim)
+		return u.Silence.RepeatMayHelp(x.Account.Key, x.at.sent, x.isCheapRead()) &&
+			!x.Cluster.Pool.PausedFor(u.ID, x.Account.Claim)
 	}
 	for !wanted() {
-		if endsBefore(late, time.Now().Add(silenceTick)) {
+		if endsBefore(late, time.Now().Add(unresponsiveInterval)) {
 			return late
 		}
 	}
@@ -65,7 +66,7 @@ func (x *exchange) reconnect(late *h1.Call) *h1.Call {
 	}
 	defer release()
 	for !late.Ended() && wanted() && x.Permit.Check() == nil {
-		if winner := x.repeat(late); winner != late || !x.tries.mayRepeat(false) {
+		if winner := x.repeat(late); winner != late || !x.retry.mayHedge() {
 			return winner
 		}
 		// A load balancer may have given the new connection to its dead backend too.
@@ -85,7 +86,7 @@ func (x *exchange) repeat(late *h1.Call) *h1.Call {
 	case winner != late:
 		u.CloseUnpinged() // other connections of that age are probably dead too, and a write would hang
 	case late.Ended():
-		if _, err := late.Result(); err == nil || sent && (isTimeout(err) || x.HTTP.Context().Err() != nil) {
+		if _, err := late.Result(); err == nil || sent && (neterr.IsTimeout(err) || x.HTTP.Context().Err() != nil) {
 			u.Silence.NoteSlowFor(x.Account.Key)
 		}
 	}

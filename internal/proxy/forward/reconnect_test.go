@@ -21,14 +21,15 @@ func withoutHTTP2(t *testing.T, n int) (servers []*fakeapi.Server) {
 	return servers
 }
 
-// silenced opens n connections from the relay to its one server, which answers nothing more
-// on them from then on. New connections get the answer.
-func silenced(t *testing.T, r *testdaemon.Relay, n int, answer http.Handler) {
+// hangOpenConnections opens n connections from the relay to its one server, which then hangs on every
+// request over them. New connections get the response.
+func hangOpenConnections(t *testing.T, r *testdaemon.Relay, n int, response http.Handler) {
 	t.Helper()
 	var old sync.Map
 	release := make(chan struct{})
 	s := r.Servers[0]
-	s.AwaitDone("GET /apis/apiregistration.k8s.io/v1/apiservices", 1) // the last lookup, which would bring a connection of its own
+	// the last lookup, which would bring a connection of its own
+	s.AwaitDone("GET /apis/apiregistration.k8s.io/v1/apiservices", 1)
 	s.Handle("POST /open", http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
 		old.Store(q.RemoteAddr, true)
 		<-release
@@ -45,11 +46,11 @@ func silenced(t *testing.T, r *testdaemon.Relay, n int, answer http.Handler) {
 			fakeapi.Never().ServeHTTP(w, q)
 			return
 		}
-		answer.ServeHTTP(w, q)
+		response.ServeHTTP(w, q)
 	}))
 }
 
-func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
+func TestAReadOnADeadConnectionIsSentOverANewOne(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		path          string
@@ -65,7 +66,7 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
-			silenced(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
+			hangOpenConnections(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
 			var all sync.WaitGroup
 			for range c.clients {
 				all.Go(func() {
@@ -85,11 +86,11 @@ func TestAReadOnASilentConnectionIsSentOverANewOne(t *testing.T) {
 	}
 }
 
-// TestALongListOnASilentConnectionWaitsForTheProbes has the connection of the probes die too.
-func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
+// TestALongListOnADeadConnectionWaitsForTheProbes has the connection of the probes die too.
+func TestALongListOnADeadConnectionWaitsForTheProbes(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging, testdaemon.NoticeHungServers)
-	silenced(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
+	hangOpenConnections(t, r, 1, fakeapi.Text(http.StatusOK, "here"))
 	// One probe hangs and the next one passes. That repeats, because a busy machine may fail both.
 	r.Servers[0].Handle("/readyz", slices.Repeat([]http.Handler{fakeapi.Never(), fakeapi.Text(http.StatusOK, "ok")}, 20)...)
 	if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || r.Received("/api/v1/pods") != 2 {
@@ -99,7 +100,7 @@ func TestALongListOnASilentConnectionWaitsForTheProbes(t *testing.T) {
 
 func TestASlowServerIsNotAskedTwice(t *testing.T) {
 	t.Parallel()
-	answer := fakeapi.Text(http.StatusOK, "slow")
+	response := fakeapi.Text(http.StatusOK, "slow")
 	for name, c := range map[string]struct {
 		path    string
 		guesses bool
@@ -119,14 +120,15 @@ func TestASlowServerIsNotAskedTwice(t *testing.T) {
 			}
 			if c.guesses { // the first request is answered as soon as it has been repeated
 				repeated := make(chan struct{})
-				r.Handle(c.path, fakeapi.Until(repeated, answer), http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-					close(repeated)
-					fakeapi.Never().ServeHTTP(w, q)
-				}), answer)
+				r.Handle(c.path, fakeapi.Until(repeated, response),
+					http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+						close(repeated)
+						fakeapi.Never().ServeHTTP(w, q)
+					}), response)
 				read()
 			}
 			before := r.Received(c.path)
-			r.Handle(c.path, fakeapi.Delay(2500*time.Millisecond, answer)) // a read is repeated after 2.25 s at the latest
+			r.Handle(c.path, fakeapi.Delay(2500*time.Millisecond, response)) // a read is repeated after 2.25 s at the latest
 			read()
 			if n := r.Received(c.path) - before; n != 1 {
 				t.Errorf("the server got %d requests for one", n)
@@ -135,9 +137,9 @@ func TestASlowServerIsNotAskedTwice(t *testing.T) {
 	}
 }
 
-func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
+func TestAReadWhoseServerDiesAfterTheHeadersGoesToAnother(t *testing.T) {
 	t.Parallel()
-	head := func(length, start string) http.Handler {
+	headers := func(length, start string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			if length != "" {
@@ -149,17 +151,18 @@ func TestAReadWhoseServerDiesAfterTheHeadGoesToAnother(t *testing.T) {
 		})
 	}
 	for name, dying := range map[string]http.Handler{
-		"a long body":             head("100000", ""),
-		"a chunked body":          head("", ""),
-		"a part of a chunked one": head("", `{"items":[`),
-		"a part of a short body":  head("100", "{"),
+		"a long body":             headers("100000", ""),
+		"a chunked body":          headers("", ""),
+		"a part of a chunked one": headers("", `{"items":[`),
+		"a part of a short body":  headers("100", "{"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle("/api/v1/pods", fakeapi.Text(http.StatusOK, "whole"))
 			r.Servers[r.Bound()].Handle("/api/v1/pods", dying)
-			if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || got.Body != "whole" || r.Received("/api/v1/pods") != 2 {
+			if got := r.Do("GET", "/api/v1/pods", ""); got.Code != http.StatusOK || got.Body != "whole" ||
+				r.Received("/api/v1/pods") != 2 {
 				t.Errorf("got %+v after %d attempts, want the second server's answer", got, r.Received("/api/v1/pods"))
 			}
 		})

@@ -2,9 +2,9 @@ package forward
 
 import "testing"
 
-// TestTheAPIServersOwnRefusal tells its 401 from one of a service behind it, which is not
+// TestTheAPIServersOwn401 tells its 401 from one of a service behind it, which is not
 // about the cluster's credential.
-func TestTheAPIServersOwnRefusal(t *testing.T) {
+func TestTheAPIServersOwn401(t *testing.T) {
 	for body, want := range map[string]bool{
 		`{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Unauthorized","code":401}`: true,
 		"k8s\x00\n\x0c\n\x02v1\x12\x06Status\x12\x1e\n\x00\x12\x07Failure\x1a\x0cUnauthorized":      true,

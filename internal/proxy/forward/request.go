@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
-// Request is a client's request that has passed admission.
+// Request is a client's request that its listener has allowed.
 type Request struct {
 	Writer http.ResponseWriter
 	HTTP   *http.Request
@@ -45,7 +45,7 @@ type Request struct {
 	Flight   Flight
 	Tracer   Tracer // nil if tracing is off
 
-	// How far the request has come.
+	// State that changes while the request is forwarded.
 	Resumable bool        // the request is a stream that another API server can continue
 	Lease     *auth.Lease // nil until a lease was obtained
 	Body      Body
@@ -70,7 +70,8 @@ func (r *Request) Classify() {
 	// know the parameter, and the API server ignores the query of a DELETE with a body.
 	//
 	// Source: k8s.io/apiserver, pkg/endpoints/handlers/delete.go.
-	r.mayIgnoreDryRun = method != http.MethodGet && (method == http.MethodDelete && r.HTTP.ContentLength != 0 || r.MayBeAggregated())
+	r.mayIgnoreDryRun = method != http.MethodGet &&
+		(method == http.MethodDelete && r.HTTP.ContentLength != 0 || r.MayBeAggregated())
 	// Protocols are switched only at endpoints that support upgrades. Any endpoint of an aggregated
 	// API may do so, as KubeVirt's console and vnc do.
 	if protocol := UpgradeProtocol(r.HTTP); protocol != "" && (r.Target.Upgradable() || r.MayBeAggregated()) {
@@ -106,6 +107,10 @@ func (r *Request) StreamKind() string {
 	return ""
 }
 
+func (r *Request) isGetOrHead() bool {
+	return r.HTTP.Method == http.MethodGet || r.HTTP.Method == http.MethodHead
+}
+
 // safe reports whether the request may be processed twice.
 func (r *Request) safe() bool {
 	query := r.HTTP.URL.RawQuery
@@ -126,7 +131,8 @@ func (r *Request) Debug(msg string, fields ...zap.Field) {
 // Kubernetes API uses: websocket or SPDY/3.1. Offers of other protocols, such as curl's offer of
 // h2c, are ignored. So is any offer in HTTP/1.0 (RFC 9110, section 7.8).
 func UpgradeProtocol(r *http.Request) string {
-	if len(r.Header["Upgrade"]) == 0 || !r.ProtoAtLeast(1, 1) || !httpguts.HeaderValuesContainsToken(r.Header["Connection"], "upgrade") {
+	if len(r.Header["Upgrade"]) == 0 || !r.ProtoAtLeast(1, 1) ||
+		!httpguts.HeaderValuesContainsToken(r.Header["Connection"], "upgrade") {
 		return ""
 	}
 	for _, offers := range r.Header["Upgrade"] {
@@ -134,7 +140,8 @@ func UpgradeProtocol(r *http.Request) string {
 			// Compare as package identify does. strings.EqualFold would treat some non-ASCII
 			// letters as equal to ASCII letters.
 			one := []string{strings.TrimSpace(offer)}
-			if httpguts.HeaderValuesContainsToken(one, "websocket") || httpguts.HeaderValuesContainsToken(one, "SPDY/3.1") {
+			if httpguts.HeaderValuesContainsToken(one, "websocket") ||
+				httpguts.HeaderValuesContainsToken(one, "SPDY/3.1") {
 				return one[0]
 			}
 		}

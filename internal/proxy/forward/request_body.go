@@ -50,9 +50,9 @@ func (r *Request) readBody() *Failure {
 	case r.Protocol != "":
 		return &Failure{Answer: answer.BadRequest("an upgrade request cannot have a body")}
 	}
-	body := r.HTTP.Body
-	if n := r.HTTP.ContentLength; n > 0 && n <= PayloadSize || n < 0 && r.Reviewer != nil && r.Reviewer.NeedsPayload() {
-		payload, f := r.readInTime(func() ([]byte, error) { return readPayload(body, n) })
+	body, n := r.HTTP.Body, r.HTTP.ContentLength
+	if n > 0 && n <= PayloadSize || n < 0 && r.Reviewer != nil && r.Reviewer.NeedsPayload() {
+		payload, f := r.readInTime(body, n, PayloadSize)
 		if f != nil {
 			return f
 		}
@@ -61,7 +61,7 @@ func (r *Request) readBody() *Failure {
 			return nil
 		}
 		_ = http.NewResponseController(r.Writer).SetReadDeadline(time.Time{})
-		body = &peekedBody{ReadCloser: body, head: payload}
+		body = &peekedBody{ReadCloser: body, unread: payload}
 	}
 	r.Body.stream = replay.NewFor(r.Account.name(), body, r.Cluster.Pool.Config().Retry.MaxBodyBytes)
 	return nil
@@ -76,7 +76,7 @@ func (r *Request) ReadPayload(limit int64) (fits bool, f *Failure) {
 	if r.HTTP.ContentLength > limit {
 		return false, nil
 	}
-	payload, f := r.readInTime(func() ([]byte, error) { return io.ReadAll(io.LimitReader(r.Body.stream.Reader(), limit+1)) })
+	payload, f := r.readInTime(r.Body.stream.Reader(), -1, limit)
 	if f != nil || int64(len(payload)) > limit {
 		return false, f
 	}
@@ -85,14 +85,22 @@ func (r *Request) ReadPayload(limit int64) (fits bool, f *Failure) {
 	return true, nil
 }
 
-// readInTime reads from the client's body within payloadTime.
-func (r *Request) readInTime(read func() ([]byte, error)) ([]byte, *Failure) {
+// readInTime reads from the client's body within payloadTime. It reads n bytes. If n is negative, it
+// reads to the end, but at most limit+1 bytes.
+func (r *Request) readInTime(body io.Reader, n, limit int64) (payload []byte, _ *Failure) {
 	// The deadline is cleared at the end of the body.
 	_ = http.NewResponseController(r.Writer).SetReadDeadline(time.Now().Add(payloadTime))
 	if ended := flight.Ended(r.HTTP.Context()); ended != nil {
-		return nil, FailureEnded(ended) // the line above may have replaced the deadline that was to interrupt the read
+		// Ending a request interrupts the read with a deadline, which the call above may have replaced.
+		return nil, FailureEnded(ended)
 	}
-	payload, err := read()
+	var err error
+	if n < 0 {
+		payload, err = io.ReadAll(io.LimitReader(body, limit+1))
+	} else {
+		payload = make([]byte, n)
+		_, err = io.ReadFull(body, payload)
+	}
 	if err == nil {
 		return payload, nil
 	}
@@ -100,15 +108,4 @@ func (r *Request) readInTime(read func() ([]byte, error)) ([]byte, *Failure) {
 		return nil, FailureEnded(ended)
 	}
 	return nil, &Failure{Answer: answer.BadRequest("cannot read the request's body: " + err.Error()), Cause: err}
-}
-
-// readPayload reads a body of n bytes. A negative n means that the length is unknown: readPayload
-// then reads to the end, but at most one byte more than PayloadSize.
-func readPayload(body io.Reader, n int64) ([]byte, error) {
-	if n < 0 {
-		return io.ReadAll(io.LimitReader(body, PayloadSize+1))
-	}
-	payload := make([]byte, n)
-	_, err := io.ReadFull(body, payload)
-	return payload, err
 }

@@ -22,15 +22,10 @@ const (
 )
 
 var (
-	smallBuffers  = sync.Pool{New: func() any { return newBuffer(smallCopy) }}
-	tunnelBuffers = sync.Pool{New: func() any { return newBuffer(tunnelCopy) }}
-	largeBuffers  = sync.Pool{New: func() any { return newBuffer(largeCopy) }}
+	smallBuffers  = sync.Pool{New: func() any { return new(make([]byte, smallCopy)) }}
+	tunnelBuffers = sync.Pool{New: func() any { return new(make([]byte, tunnelCopy)) }}
+	largeBuffers  = sync.Pool{New: func() any { return new(make([]byte, largeCopy)) }}
 )
-
-func newBuffer(size int) *[]byte {
-	b := make([]byte, size)
-	return &b
-}
 
 // directWrite is the size from which the HTTP server passes a write directly to the connection. A
 // flush after such a write would only send the end of the chunk, in a packet of its own.
@@ -47,34 +42,34 @@ func (x *exchange) reply() reply {
 	return reply{x.Request, &x.at, Origin{x.out.scheme, x.out.request.Host, x.out.base}}
 }
 
-// answer passes the upstream's response on, and reports the outcome to the circuit breaker. The
+// serve passes the upstream's response on, and reports the outcome to the circuit breaker. The
 // outcome of a long-running request is reported at its headers, and that of a short request when
 // its body is complete.
-func (r reply) answer() {
+func (r reply) serve() {
 	if r.LongRunning {
-		r.at.Report(r.at.outcome(r.Account))
+		r.at.Report(r.at.breakerOutcome(r.Account))
 	}
-	if r.Protocol != "" && r.answerUpgrade() {
+	if r.Protocol != "" && r.serveUpgrade() {
 		return
 	}
 	lost := r.respond()
 	if lost != nil {
-		r.trace(r.at, verdictLost, nil)
+		r.trace(r.at, outcomeReset, nil)
 	}
 	switch {
 	case r.LongRunning: // already reported; the API server is often not the cause of its end
 	case lost == nil:
-		r.at.Report(r.at.outcome(r.Account))
-	case r.MayBeAggregated(): // the API server breaks off when the aggregated API server does
+		r.at.Report(r.at.breakerOutcome(r.Account))
+	case r.MayBeAggregated(): // the API server aborts when the aggregated API server does
 		r.at.Report(balancer.Neutral)
 	default:
-		u, v := r.at.Value(), r.deadlineOf(r.at.sent).ignoreClientTimeout(verdictLost)
-		r.Cluster.observe(u, r.Account.deferToProbe(u, v), lost)
-		r.at.Report(r.Account.outcome(u, v))
+		u, o := r.at.Value(), r.deadlineOf(r.at.sent).ignoreClientTimeout(outcomeReset)
+		r.Cluster.observe(u, r.Account.deferToProbe(u, o), lost)
+		r.at.Report(r.Account.breakerOutcome(u, o))
 	}
 }
 
-// respond passes the response on. It returns an error if the upstream broke off the body, in which
+// respond passes the response on. It returns an error if the upstream aborted the body, in which
 // case the client's connection was closed too.
 func (r reply) respond() (lost error) {
 	resp := r.at.resp
@@ -197,8 +192,8 @@ func (r *Request) interim(code int, header http.Header) {
 // Source: RFC 9110, section 7.6.1.
 func hopByHop(name string) bool {
 	switch name {
-	case "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
-		hosts.OwnAnswerHeader:
+	case "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Connection", "Te", "Trailer",
+		"Transfer-Encoding", "Upgrade", hosts.OwnAnswerHeader:
 		return true
 	}
 	return false
@@ -208,13 +203,9 @@ func hopByHop(name string) bool {
 func copyHeader(dst, src http.Header) {
 	connection := src["Connection"]
 	for name, values := range src {
-		if hopByHop(name) {
-			continue
+		if !hopByHop(name) && !httpguts.HeaderValuesContainsToken(connection, name) {
+			dst[name] = values
 		}
-		if len(connection) > 0 && httpguts.HeaderValuesContainsToken(connection, name) {
-			continue
-		}
-		dst[name] = values
 	}
 }
 

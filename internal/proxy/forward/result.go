@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
@@ -26,10 +27,7 @@ type Result struct {
 
 // Err returns why the client has not received an upstream's complete response.
 func (r *Result) Err() error {
-	if r.BrokenBy != nil {
-		return r.BrokenBy
-	}
-	return r.Failure.Cause
+	return cmp.Or(r.BrokenBy, r.Failure.Cause)
 }
 
 // Failure is a response that kuberelay gives in place of an upstream's.
@@ -51,7 +49,7 @@ const (
 	RefusedCredential                // there was no credential, or the API server refused it
 	RefusedAudit                     // the request's audit event could not be written
 	RefusedPolicy                    // the request is a write that needs more than the policy allows
-	RefusedRecording                 // the request opens a shell that cannot be recorded
+	RefusedRecording                 // the request opens an exec session that cannot be recorded
 )
 
 // ErrClientLeft is the error of a request whose client closed its connection.
@@ -59,11 +57,8 @@ var ErrClientLeft = errors.New("the client closed the connection")
 
 // EndedHere reports whether kuberelay, rather than the client or the upstream, has ended a stream.
 func EndedHere(cause error) bool {
-	if errors.Is(cause, flight.ErrStopping) {
-		return true
-	}
 	_, ok := errors.AsType[*flight.EndedError](cause)
-	return ok
+	return ok || errors.Is(cause, flight.ErrStopping)
 }
 
 // clientLeft reports whether the client has closed the connection, or its side of

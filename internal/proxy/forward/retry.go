@@ -1,7 +1,6 @@
 package forward
 
 import (
-	"net/http"
 	"time"
 
 	"go.uber.org/zap"
@@ -10,146 +9,95 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
-// retryWindow is how long after its start a request may still be retried.
-const retryWindow = 10 * time.Second
-
-// maxRepeats is how often a request that a server may have processed is sent again, for all reasons
-// together, unless more attempts are configured. Without this limit, a request in a cluster that is
-// merely slow would never wait long enough for its response. Only a first lost connection and a
-// server that is DOWN are left even after that.
-const maxRepeats = 2
-
-// nextAttempt decides whether to make another attempt, with a new credential or at another upstream. If
-// so, it discards the response and returns true. next may be empty even then, and the caller has to
-// wait for an upstream.
+// nextAttempt applies [decideRetry] to the current attempt. If another attempt follows, it discards the
+// response and returns true. next may be empty even then, and the caller has to wait for an upstream.
 func (x *exchange) nextAttempt() (next choice, more bool) {
-	v := x.at.verdict
-	if x.tries.standInRefuses(&x.at) && x.Kind == balancer.Watch {
-		// The watch followed identical watches there; send it to its own upstream now.
-		x.at.discard(x.at.outcome(x.Account))
-		x.tries.home = ""
-		next = x.tries.choose()
-		next.final = true
-		return next, true
-	}
-	if v == verdictUnauthorized && x.renewLease() {
-		x.at.discard(x.at.outcome(x.Account))
-		x.Cluster.retried(v)
-		return x.tries.choose(), true
-	}
-	// A server that dies loses all its requests at once, however many and however old they are.
-	firstLoss := (v == verdictLost || v == verdictStale) && !x.tries.lost
-	if firstLoss {
-		x.tries.lost = true
-		x.tries.restart()
-		if x.tries.repeats == maxRepeats {
-			x.tries.repeats-- // earlier moves must not make a read fail with its server
-		}
-	}
-	// An attempt may have waited out an outage, and fail just when a server is back.
-	if v.resend == resendAny && !x.tries.outlasted && time.Since(x.at.sent) >= silence.QuickDial && x.Cluster.hasReady() {
-		x.tries.outlasted = true
-		x.tries.restart()
-	}
-	if !x.tries.mayResend(&x.at, v) {
+	s, o := &x.retry, x.at.outcome
+	if o == outcomeOK && s.primary == "" { // the fast path: decideRetry would stop, too
 		return choice{}, false
 	}
-	x.tries.avoidUpstream(&x.at, v)
-	next = x.tries.choose()
-	// If no upstream is left to try, a response is passed on, although another upstream might give
-	// a better one later. A request that has no response, or that was not processed, is held and
-	// then sent again.
-	if (next.ok || x.at.resp == nil || v.resend == resendAny && !v.held) && x.tries.chargeRetry(&x.at, v, firstLoss) {
-		x.at.discard(x.at.outcome(x.Account))
-		if v.resend != resendAny {
-			x.tries.uncertain = true
-			x.tries.repeats++
-		}
-		// Other idle connections may have the same fault.
-		x.out.request.Fresh = x.out.request.Fresh || v == verdictStale || v == verdictMismatched
-		x.Cluster.retried(v)
-		x.Debug("request goes to another API server", zap.String("upstream", x.at.ID()), zap.String("outcome", v.outcome), zap.Error(x.at.err))
+	action, reason, history := decideRetry(x.retryInput(), s.retryHistory)
+	firstReset := history.wasReset && !s.wasReset
+	s.retryHistory = history
+	switch action {
+	case actionStop:
+		return choice{}, false
+	case actionUsePrimary:
+		x.discardAttempt()
+		next = s.pick()
+		next.final = true
 		return next, true
-	}
-	if next.ok {
-		x.tries.skip(&next)
-	}
-	return choice{}, false
-}
-
-// avoidUpstream keeps the next attempt away from the upstream that has failed. A fault of a single
-// connection is no reason to leave an upstream, unless it happens twice.
-func (t *tries) avoidUpstream(at *attempt, v verdict) {
-	switch {
-	case v.ready && at.resp != nil:
-		t.noteStandIn(at.ID())
-	case v.ready && !t.retriedSame:
-		t.retriedSame = true
-		return
-	}
-	t.tried = append(t.tried, at.ID())
-}
-
-// mayMove reports whether the request may leave an upstream that is silent, but not
-// DOWN.
-func (t *tries) mayMove() bool {
-	return t.safe() && t.Body.rewindable() && t.repeats < maxRepeats
-}
-
-// mayRepeat reports whether the limits on attempts allow another one. A free attempt is allowed even
-// if retries are switched off.
-func (t *tries) mayRepeat(free bool) bool {
-	if free && t.repeats < maxRepeats {
-		return true
-	}
-	retries := t.Cluster.Pool.Config().Retry.MaxAttempts - 1
-	return t.repeats < max(maxRepeats, retries) && (free || t.charged < retries)
-}
-
-// mayResend reports whether the outcome table, the request's body and the time limit allow another
-// attempt.
-func (t *tries) mayResend(at *attempt, v verdict) bool {
-	switch v.resend {
-	case resendNever:
-		return false
-	case resendReads:
-		if t.Protocol != "" || t.HTTP.Method != http.MethodGet && t.HTTP.Method != http.MethodHead {
-			return false
+	case actionRenew:
+		if !x.renewLease() {
+			return choice{}, false
 		}
-	case resendSafe:
-		if !t.safe() {
-			return false
-		}
-	case resendAny:
+		x.discardForRetry(reason)
+		return s.pick(), true
+	case actionRetryOrHold, actionRetryOrStop:
+		s.tried = append(s.tried, x.at.ID())
 	}
-	if v.ready && at.resp != nil && !t.mayStandIn() {
-		return false
+	next = s.pick()
+	if !next.ok && action == actionRetryOrStop || !s.chargeRetry(&x.at, firstReset) {
+		next.release()
+		return choice{}, false
 	}
-	if v.once && (t.charged > 0 || t.Protocol != "") { // a server behind the API server may have acted on an upgrade
-		return false
+	x.discardForRetry(reason)
+	if o.retry != retryAll {
+		s.maybeProcessed = true
+		s.repeats++
 	}
-	if unlimited := v.late || v.free && v.resend == resendAny; !unlimited && !t.mayRepeat(v.free) {
-		return false
-	}
-	// However long other servers have failed to connect, the last try is still to come, unless this
-	// attempt has already waited out a silent server.
-	lastTry := (t.holdUntil.IsZero() || at.forced) && (v == verdictRefused || v == verdictDialTimeout && time.Since(at.sent) < silence.Limit-silence.PingAfter)
-	return t.HTTP.Context().Err() == nil && t.Body.rewindable() && (v.late || lastTry || time.Since(t.since) < retryWindow)
+	// Other idle connections may be just as bad.
+	x.out.request.Fresh = x.out.request.Fresh || o == outcomeStaleConn || o == outcomeMismatched
+	x.Debug("request goes to another API server",
+		zap.String("upstream", x.at.ID()), zap.String("outcome", o.label), zap.Error(x.at.err))
+	return next, true
 }
 
-// chargeRetry takes one retry from the budget, and reports false if the budget is exhausted. The
-// budget is against storms of retries at living servers. Sending each read of a dead server once
-// more is no storm.
-func (t *tries) chargeRetry(at *attempt, v verdict, firstLoss bool) bool {
-	allowed := t.Cluster.Pool.Retry(v.free, t.Account.Claim)
-	if !allowed && firstLoss {
-		alive, _ := t.Cluster.examine(t.HTTP.Context(), at.ID())
+func (x *exchange) retryInput() retryInput {
+	at, now := &x.at, time.Now()
+	return retryInput{
+		outcome: at.outcome, upstream: at.ID(), sent: at.sent, now: now,
+		responded: at.resp != nil, fallback: at.fallback,
+		recovered:     at.outcome.retry == retryAll && now.Sub(at.sent) >= silence.QuickDial && x.Cluster.hasReady(),
+		watchRejected: x.Kind == balancer.Watch && x.retry.rejectedBySecondary(at),
+
+		read: x.isGetOrHead() && x.Protocol == "", safe: x.safe(), upgrade: x.Protocol != "",
+		rewindable: x.Body.rewindable(), canceled: x.HTTP.Context().Err() != nil, maxRetries: x.maxRetries(),
+		// A resumed stream accepts only a successful response, so any upstream will do.
+		pinned: x.sticky() && !x.retry.resuming() && !x.isConsistentRead(),
+	}
+}
+
+func (x *exchange) discardForRetry(reason string) {
+	x.discardAttempt()
+	if f := x.Cluster.Hooks.Retry; f != nil {
+		f(reason)
+	}
+}
+
+func (r *Request) maxRetries() int { return r.Cluster.Pool.Config().Retry.MaxAttempts - 1 }
+
+// mayHedge reports whether the limits on attempts allow a hedge, or a repeat over a new connection.
+func (s *retryState) mayHedge() bool { return s.hasAttemptsLeft(s.maxRetries(), false) }
+
+// mayAbandon reports whether the request may leave an upstream that is unresponsive, but not DOWN.
+func (s *retryState) mayAbandon() bool {
+	return s.safe() && s.Body.rewindable() && s.repeats < maxRepeats
+}
+
+// chargeRetry takes one retry from the budget, and returns false if the budget is exhausted. The budget
+// protects running servers from retry storms. So a request's first reset is retried even without
+// budget, if a probe confirms that its server is dead.
+func (s *retryState) chargeRetry(at *attempt, firstReset bool) bool {
+	allowed := s.Cluster.Pool.Retry(at.outcome.free, s.Account.Claim)
+	if !allowed && firstReset {
+		alive, _ := s.Cluster.probe(s.HTTP.Context(), at.ID())
 		allowed = !alive
 	}
-	if allowed && !v.free {
-		t.charged++
+	if allowed && !at.outcome.free {
+		s.retries++
 	}
-	if f := t.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {
+	if f := s.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {
 		f()
 	}
 	return allowed

@@ -28,7 +28,7 @@ func TestRetriesOfALostReadAreCounted(t *testing.T) {
 	r.Handle("GET /api/v1/pods", fakeapi.RST())
 	got := r.Do("GET", "/api/v1/pods", "")
 	if got.Code != 502 || got.Header.Get("Retry-After") != "" {
-		t.Errorf("answer %+v, want 502 without Retry-After", got)
+		t.Errorf("response %+v, want 502 without Retry-After", got)
 	}
 	// Once over a connection that might just have been closed for idleness,
 	// and then three times.
@@ -47,7 +47,7 @@ func TestABackends401IsNotRetried(t *testing.T) {
 	r.Handle("POST "+login, fakeapi.Text(http.StatusUnauthorized, "wrong password"))
 	token.set("second") // a newer credential could be had
 	if got := r.Do("POST", login, "{}"); got.Code != http.StatusUnauthorized || got.Body != "wrong password" {
-		t.Errorf("answer %+v, want the service's own 401", got)
+		t.Errorf("response %+v, want the service's own 401", got)
 	}
 	if n := r.Received("POST " + login); n != 1 {
 		t.Errorf("the login was sent %d times, want once", n)
@@ -57,7 +57,7 @@ func TestABackends401IsNotRetried(t *testing.T) {
 	r.Handle("GET /api", fakeapi.Token("third", fakeapi.Text(200, "{}")))
 	token.set("third")
 	if got := r.Do("POST", login, "{}"); got.Code != 200 {
-		t.Errorf("answer %+v, want the login repeated with the new token", got)
+		t.Errorf("response %+v, want the login repeated with the new token", got)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestWatchIsRetriedWhereAHandshakeHangs(t *testing.T) {
 }
 
 // TestSharedSuccessfulRetryHasNoCloseReason has one server break off and the
-// other one answer: the audit event has two attempts and no close reason.
+// other one response: the audit event has two attempts and no close reason.
 func TestSharedSuccessfulRetryHasNoCloseReason(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 2)
@@ -90,7 +90,7 @@ func TestSharedSuccessfulRetryHasNoCloseReason(t *testing.T) {
 		fine.ServeHTTP(w, req)
 	}))
 	if got := r.Do("GET", pod, "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != 200 {
-		t.Fatalf("answer %+v", got)
+		t.Fatalf("response %+v", got)
 	}
 	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.RequestURI == pod })
 	if e.Annotations["kuberelay/attempts"] != "2" || e.Annotations["kuberelay/close-reason"] != "" {

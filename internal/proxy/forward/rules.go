@@ -11,17 +11,17 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// The interfaces in this file are all that forwarding knows about admission. Single and shared
-// listeners implement them separately, so that one kind of listener can never fall back to a rule
-// of the other kind.
+// The interfaces in this file are all that forwarding knows about access control. Single and shared
+// listeners implement them separately, so that one kind of listener can never fall back to a rule of
+// the other kind.
 
 // Permit says whether an admitted request may still be sent.
 type Permit interface {
 	// Check returns why the request may no longer be sent, or nil if it may. Check is called before
 	// each attempt, after the request was added to the registry. It therefore finds any change of
-	// rights that happened too early for the registry to end the request.
+	// permissions that happened too early for the registry to end the request.
 	Check() *flight.EndedError
-	// Renew updates the cluster, the credential and the rights of a stream that has lost its API
+	// Renew updates the cluster, the credential and the permissions of a stream that has lost its API
 	// server. It returns why the stream may not continue, or nil if it may.
 	Renew() *flight.EndedError
 }
@@ -38,9 +38,9 @@ type Sender interface {
 	// Header fills in the header that goes upstream, except for Audit-ID. It reports whether the
 	// credential in the header is the lease's, rather than one that the client sent.
 	Header(h http.Header, scheme string) (injected bool)
-	// NoCredential returns the failure for a request that has no credential to send. uncertain is
+	// NoCredential returns the failure for a request that has no credential to send. maybeProcessed is
 	// true if an earlier attempt may have been processed.
-	NoCredential(err error, uncertain bool) *Failure
+	NoCredential(err error, maybeProcessed bool) *Failure
 	// RefusedCredential returns the failure for a request whose credential the API server refuses,
 	// when there is no newer credential. If it returns nil, the client gets the API server's own
 	// response.
@@ -81,7 +81,7 @@ type ResponseRules interface {
 	// Switched checks the header of the API server's 101 before the client gets it. It returns the
 	// tunnel's tap, if there is one, or a failure that replaces the 101.
 	Switched(h http.Header) (Tap, *Failure)
-	// NoUpgrade answers the client when the API server neither switches protocols nor returns an
+	// NoUpgrade responds to the client when the API server neither switches protocols nor returns an
 	// error.
 	NoUpgrade(code int)
 }
@@ -124,9 +124,9 @@ type Tracer interface {
 	// change h.
 	Attempt(u *upstream.Upstream, h http.Header) http.Header
 	// Outcome is called when the response's header arrives, or with a nil resp after an error. It
-	// is called again if the body breaks off. After a hedge, u may differ from the upstream that
+	// is called again if the body is aborted. After a hedge, u may differ from the upstream that
 	// was passed to Attempt.
-	Outcome(u *upstream.Upstream, outcome string, failed bool, resp *http.Response)
+	Outcome(u *upstream.Upstream, label string, failed bool, resp *http.Response)
 	// Left is called when the attempt is over, even if the attempt was refused before the call of
 	// Attempt.
 	Left()

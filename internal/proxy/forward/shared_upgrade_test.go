@@ -22,8 +22,8 @@ func TestSharedUpgradesHaveNoBody(t *testing.T) {
 	} {
 		for _, offer := range []string{testdaemon.WebSocket, testdaemon.SPDY} {
 			w := r.Connect("proxy")
-			head, tail, _ := strings.Cut(body, "\r\n\r\n")
-			w.Send(testdaemon.Lines("POST "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+name+testdaemon.Bearer(testdaemon.AliceToken)+offer+head) + tail +
+			headers, tail, _ := strings.Cut(body, "\r\n\r\n")
+			w.Send(testdaemon.Lines("POST "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+name+testdaemon.Bearer(testdaemon.AliceToken)+offer+headers) + tail +
 				testdaemon.Lines("GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+name+testdaemon.Bearer(testdaemon.AliceToken)))
 			if got := w.Receive("POST"); got.Code != 400 {
 				t.Errorf("%s: answer %d %s", name, got.Code, got.Body)
@@ -45,8 +45,8 @@ func TestSharedFailedUpgradeEndsTheConnection(t *testing.T) {
 		return testdaemon.Lines("GET " + testdaemon.Secrets + " HTTP/1.1\nHost: localhost\n" + testdaemon.MarkHeader + ": second-" + mark + testdaemon.Bearer(testdaemon.AliceToken))
 	}
 	for mark, c := range map[string]struct {
-		answer http.Handler
-		code   int
+		response http.Handler
+		code     int
 	}{
 		"403":       {fakeapi.Status(403, "Forbidden", "no", 0), 403},
 		"500":       {fakeapi.Text(500, "no"), 500},
@@ -56,7 +56,7 @@ func TestSharedFailedUpgradeEndsTheConnection(t *testing.T) {
 		"cut":       {fakeapi.RST(), 502},
 		"malformed": {testdaemon.Verbatim("HTTP/1.1 1x1 ?\r\n\r\n"), 502},
 	} {
-		r.Handle("GET "+testdaemon.PodExec, c.answer)
+		r.Handle("GET "+testdaemon.PodExec, c.response)
 		for _, offer := range []string{testdaemon.WebSocket, testdaemon.SPDY} {
 			w := r.Connect("proxy")
 			w.Send(testdaemon.Lines("GET "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": first-"+mark+testdaemon.Bearer(testdaemon.AliceToken)+offer) + second(mark))
@@ -74,9 +74,8 @@ func TestSharedFailedUpgradeEndsTheConnection(t *testing.T) {
 	}
 }
 
-// TestSharedRefusedUpgradeEndsTheConnection: where kuberelay refuses an upgrade,
-// the bytes after it are no request of whoever the connection's uid or
-// certificate identifies.
+// After kuberelay refuses an upgrade, further bytes must not be read as a request with the
+// connection's identity.
 func TestSharedRefusedUpgradeEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
@@ -91,8 +90,7 @@ func TestSharedRefusedUpgradeEndsTheConnection(t *testing.T) {
 	r.WantConnectionEnd(w)
 }
 
-// TestSharedFailedUpgradeWithALocationEndsTheConnection: so it is where the API
-// server refuses and names another server.
+// The connection is also closed if the API server's error has a Location.
 func TestSharedFailedUpgradeWithALocationEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
@@ -109,8 +107,9 @@ func TestSharedFailedUpgradeWithALocationEndsTheConnection(t *testing.T) {
 func TestSharedServerSwitchesToWhatWasAskedFor(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
-	r.Handle("GET "+testdaemon.PodExec, testdaemon.Verbatim("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nSet-Cookie: a=b\r\n\r\n"))
+	r.Handle("GET "+testdaemon.PodExec,
+		testdaemon.Verbatim("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nSet-Cookie: a=b\r\n\r\n"))
 	if got := r.Ask(t, "GET "+testdaemon.PodExec+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.AliceToken)+testdaemon.WebSocket); got.Code == 101 {
-		t.Errorf("answer %d %v", got.Code, got.Header)
+		t.Errorf("response %d %v", got.Code, got.Header)
 	}
 }

@@ -29,8 +29,8 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 	// Watches of Events are not shared: Events that expire together are deleted with one resource
 	// version, so that version does not identify a client's position. Watches of a new group are
 	// not shared either, because the group may turn out to be aggregated.
-	if s.watch == nil || x.Target.Resource == "events" || !c.Groups.Own(x.Target.Group, x.Target.Version) || !x.sharesHTTP2() ||
-		c.Share == nil || !c.Share().Applies(x.Account.Client == nil) {
+	shareable := s.watch != nil && x.Target.Resource != "events" && c.Groups.Own(x.Target.Group, x.Target.Version)
+	if !shareable || !x.sharesHTTP2() || c.Share == nil || !c.Share().Applies(x.Account.Client == nil) {
 		s.leave()
 		return false
 	}
@@ -42,7 +42,8 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 		return false
 	}
 	for at := s.seat.Meet(next.ID(), ""); at != next.ID(); at = s.seat.Meet(next.ID(), at) {
-		if there, ok := c.Pool.PickMember(at, balancer.Request{Kind: x.Kind, Tried: x.tries.tried, Own: x.tries.resuming(), Claim: x.Account.Claim}); ok {
+		request := balancer.Request{Kind: x.Kind, Tried: x.retry.tried, Own: x.retry.resuming(), Claim: x.Account.Claim}
+		if there, ok := c.Pool.PickMember(at, request); ok {
 			next.release()
 			*next = choice{Attempt: there, ok: true, final: true}
 			return true
@@ -51,12 +52,14 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 	return false
 }
 
-// open sends the request of a watch, unless a shared watch answers it.
-func (s *sharedWatch) open(ctx context.Context, x *exchange, to *upstream.Connections) (resp *http.Response, err error) {
+// open sends the request of a watch, unless a shared watch can serve it.
+func (s *sharedWatch) open(
+	ctx context.Context, x *exchange, conns *upstream.Connections,
+) (resp *http.Response, err error) {
 	if s.seat == nil {
-		return to.Watch(ctx, &x.out.request)
+		return conns.Watch(ctx, &x.out.request)
 	}
-	resp, s.joined, err = s.seat.Open(ctx, &x.out.request, decompressing{to})
+	resp, s.joined, err = s.seat.Open(ctx, &x.out.request, decompressing{conns})
 	if s.joined && x.Result.Code == 0 {
 		x.Writer.Header().Set(answer.AuditIDHeader, x.AuditID) // as the API server would
 	}

@@ -36,10 +36,12 @@ func TestSharedAClientOfASharedWatchIsRevokedAndRecordedAlone(t *testing.T) {
 	a.Want(1, 1)
 	event := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == "dave" })
 	shared := event.Annotations["kuberelay/shared-watch"]
-	if shared == event.AuditID || !slices.ContainsFunc(r.Servers[0].Requests("GET "+testdaemon.Pods), func(q fakeapi.Request) bool { return q.Header.Get("Audit-Id") == shared }) {
+	if shared == event.AuditID || !slices.ContainsFunc(r.Servers[0].Requests("GET "+testdaemon.Pods),
+		func(q fakeapi.Request) bool { return q.Header.Get("Audit-Id") == shared }) {
 		t.Errorf("the audit event names %q, which is not the shared watch", shared)
 	}
-	r.Await("a line in the access log", func() bool { return r.Logs.FilterField(zap.String("shared-watch", shared)).Len() == 1 })
+	r.Await("a line in the access log",
+		func() bool { return r.Logs.FilterField(zap.String("shared-watch", shared)).Len() == 1 })
 }
 
 func TestIdenticalWatchesGetAllEventsThatExpireTogether(t *testing.T) {

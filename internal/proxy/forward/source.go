@@ -17,10 +17,10 @@ import (
 const ResumeTimeout = 5 * time.Second
 
 const (
-	// resumePace is how many streams a second are resumed for each API server, so that a server
+	// resumeRate is how many streams a second are resumed for each API server, so that a server
 	// does not get all of them at once. resumeBurst is how many are resumed immediately. These
 	// first streams open the connections that the later ones share.
-	resumePace  = 500
+	resumeRate  = 500
 	resumeBurst = 10
 )
 
@@ -40,7 +40,9 @@ type Source struct {
 }
 
 // NewSource returns the source of a request, which [Source.Close] ends.
-func NewSource(r *Request) Source { return Source{x: exchange{Request: r, tries: tries{Request: r}}} }
+func NewSource(r *Request) Source {
+	return Source{x: exchange{Request: r, retry: retryState{Request: r}}}
+}
 
 // Open sends the request with a query, and leaves the response for the caller to accept or
 // to reject. watch is nil unless the request may share a watch with identical ones.
@@ -52,10 +54,10 @@ func (s *Source) Open(query string, watch *stream.Watch) *Failure {
 // Reopen sends the request again with another query. Upstreams in avoid are chosen last.
 func (s *Source) Reopen(query string, avoid ...string) *Failure {
 	s.x.out.query = "?" + query
-	return s.decompressed(s.x.reach(time.Now(), avoid...))
+	return s.decompressed(s.x.roundTrip(time.Now(), avoid...))
 }
 
-// decompressed makes the response to a resumable stream plain, unless f says that there is none.
+// decompressed decompresses the response to a resumable stream if f is nil, and returns f.
 func (s *Source) decompressed(f *Failure) *Failure {
 	if f == nil && s.x.Resumable {
 		decompress(s.x.at.resp)
@@ -67,8 +69,8 @@ func (s *Source) decompressed(f *Failure) *Failure {
 // kuberelay added. This is the request that the client made, so a server's Retry-After does not
 // delay it.
 func (s *Source) Repeat(query string) *Failure {
-	s.x.tries.repeating = true
-	defer func() { s.x.tries.repeating = false }()
+	s.x.retry.repeating = true
+	defer func() { s.x.retry.repeating = false }()
 	return s.Reopen(query)
 }
 
@@ -88,10 +90,10 @@ func (s *Source) Canceler() context.CancelCauseFunc { return s.x.at.cancel }
 func (s *Source) Drained() bool { return s.x.Cluster.Pool.DrainedSince(s.x.at.Attempt) }
 
 // Accept reports the response to the circuit breaker. The caller has to close its body.
-func (s *Source) Accept() { s.x.at.Report(s.x.at.outcome(s.x.Account)) }
+func (s *Source) Accept() { s.x.at.Report(s.x.at.breakerOutcome(s.x.Account)) }
 
 // Reject reports the response to the circuit breaker, and closes its body.
-func (s *Source) Reject() { s.x.at.discard(s.x.at.outcome(s.x.Account)) }
+func (s *Source) Reject() { s.x.discardAttempt() }
 
 // Discard closes a response that says nothing about its upstream's health.
 func (s *Source) Discard() { s.x.at.discard(balancer.Neutral) }
@@ -107,11 +109,11 @@ func (s *Source) WriteHeader(continued bool) bool {
 // the stream began.
 func (s *Source) SameCluster() bool { return s.x.Cluster.origin() == s.x.origin }
 
-// Broken records that the upstream of the current attempt, if there is one, has broken off the
+// Broken records that the upstream of the current attempt, if there is one, has aborted the
 // body.
 func (s *Source) Broken() {
 	if s.x.at.open {
-		s.x.trace(&s.x.at, verdictLost, nil)
+		s.x.trace(&s.x.at, outcomeReset, nil)
 	}
 }
 
@@ -121,14 +123,14 @@ func (s *Source) Trim() { s.x.out, s.x.at.resp.Header = outgoing{}, nil }
 // Leave ends the current attempt, if there is one.
 func (s *Source) Leave() {
 	s.stopKeepingCaches()
-	s.x.leave()
+	s.x.endAttempt()
 }
 
 // Pace waits for the stream's turn to be resumed.
 func (s *Source) Pace(ctx context.Context) error {
 	c := s.x.Cluster
 	c.resumes.SetBurst(resumeBurst)
-	c.resumes.SetLimit(rate.Limit(resumePace * max(1, c.Pool.Eligible())))
+	c.resumes.SetLimit(rate.Limit(resumeRate * max(1, c.Pool.Eligible())))
 	return c.resumes.Wait(ctx)
 }
 

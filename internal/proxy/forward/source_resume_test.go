@@ -51,7 +51,8 @@ func TestOnlyACustomResourceIsListedAtTheOtherServers(t *testing.T) {
 		if !strings.HasSuffix(path, "/apiservices") {
 			return nil, http.StatusNotFound, nil
 		}
-		return []byte(`{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`), http.StatusOK, nil
+		return []byte(`{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`),
+			http.StatusOK, nil
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -90,14 +91,15 @@ func TestTheClientsOwnQueryIsSentOnceAndInSpiteOfRetryAfter(t *testing.T) {
 	const refusal = `{"type":"ERROR","object":{"code":500}}` + "\n"
 	s := testdaemon.NewStreams(t, 1)
 	s.Cluster.Pool.Pause(s.Servers[0].Addr, time.Minute)
-	s.Servers[0].Handle(testdaemon.PodWatches, testdaemon.AnswerWith(http.StatusOK, refusal), testdaemon.AnswerWith(http.StatusInternalServerError, "{}"))
+	s.Servers[0].Handle(testdaemon.PodWatches, testdaemon.AnswerWith(http.StatusOK, refusal),
+		testdaemon.AnswerWith(http.StatusInternalServerError, "{}"))
 	got, err := io.ReadAll(s.Open(testdaemon.AllPods + "?watch=1"))
 	if asked := len(s.Servers[0].Requests(testdaemon.PodWatches)); string(got) != refusal || err != nil || asked != 2 {
 		t.Errorf("%q, %v after %d requests, want the refusal after 2", got, err, asked)
 	}
 }
 
-func TestAWatchGoesOnForAnIdentityThatMayNotList(t *testing.T) {
+func TestAWatchResumesForAnIdentityThatMayNotList(t *testing.T) {
 	t.Parallel()
 	s := testdaemon.NewStreams(t, 2)
 	events := s.Watch("&resourceVersion=100")
@@ -109,8 +111,7 @@ func TestAWatchGoesOnForAnIdentityThatMayNotList(t *testing.T) {
 	s.Next(events, s.History.Happen("ADDED", "b"))
 }
 
-// TestAResumeSkipsAServerThatHangs has the first of the others that is asked accept the
-// watch and say nothing.
+// The first server at which the watch is resumed never responds.
 func TestAResumeSkipsAServerThatHangs(t *testing.T) {
 	t.Parallel()
 	s := testdaemon.NewStreams(t, 3)

@@ -14,9 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// A stream that goes on at another API server needs another attempt with another
-// query, while the client's answer goes on.
-func TestASourceReopensAfterTheAnswerHasBegun(t *testing.T) {
+// Resuming a stream takes a new attempt with another query, while the response to the client stays
+// open.
+func TestASourceReopensAfterTheResponseHasBegun(t *testing.T) {
 	t.Parallel()
 	asked := make(chan string, 2)
 	cluster := testdaemon.ClusterAt(t, func(conn net.Conn) {
@@ -49,7 +49,8 @@ func TestASourceReopensAfterTheAnswerHasBegun(t *testing.T) {
 	w = httptest.NewRecorder() // nothing more may be written to the client
 	admitted.Result.Code, admitted.Writer = http.StatusOK, w
 	wasAsked("follow=true&sinceTime=x", source.Reopen("follow=true&sinceTime=x"))
-	if attempts := admitted.Result.Attempts; w.Code != http.StatusOK || len(w.Header()) > 0 || attempts != 2 { // the recorder's own code
+	// the recorder's own code
+	if attempts := admitted.Result.Attempts; w.Code != http.StatusOK || len(w.Header()) > 0 || attempts != 2 {
 		t.Errorf("after %d attempts the client has been sent %d %v", attempts, w.Code, w.Header())
 	}
 	source.Close()

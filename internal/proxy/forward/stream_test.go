@@ -51,8 +51,7 @@ func TestWatchFlushesAtOnce(t *testing.T) {
 	}
 }
 
-// TestAClientsDisconnectCancelsTheUpstreamRequest measures nothing: it waits for the server to
-// see the end of the request that its client abandoned.
+// The server must see the end of a request that its client has abandoned.
 func TestAClientsDisconnectCancelsTheUpstreamRequest(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
@@ -85,8 +84,7 @@ func TestAClientsDisconnectCancelsTheUpstreamRequest(t *testing.T) {
 	w.Await(0)
 }
 
-// TestABrokenBodyDoesNotEndCleanly cuts the upstream's answer: the client must not
-// take what it has for the whole.
+// The client must not mistake a truncated response for a complete one.
 func TestABrokenBodyDoesNotEndCleanly(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]http.Handler{
@@ -150,13 +148,13 @@ func TestAnInvalidStatusIsNotPassedOn(t *testing.T) {
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/pods", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(99) }))
 	if got := r.Do("GET", "/api/v1/pods?watch=true", ""); got.Code != http.StatusBadGateway {
-		t.Errorf("answer %+v, want 502", got)
+		t.Errorf("response %+v, want 502", got)
 	}
 	r.AwaitMetric(`kuberelay_streams{kind="watch"}`, "0")
 }
 
 // TestABrokenBodyDoesNotEndCleanlyInHTTP10: there the end of the connection is the
-// end of the answer, so a broken answer has to end it with a reset.
+// end of the response, so a broken response has to end it with a reset.
 func TestABrokenBodyDoesNotEndCleanlyInHTTP10(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))

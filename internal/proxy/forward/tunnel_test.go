@@ -21,7 +21,8 @@ func TestTunnelsCarryEveryByte(t *testing.T) {
 	for range 8 {
 		tunnels.Go(func() {
 			for range 8 {
-				if err := testdaemon.EchoThroughTunnel(r, "/api/v1/namespaces/x/pods/p/portforward", greeting, sent); err != nil {
+				if err := testdaemon.EchoThroughTunnel(r, "/api/v1/namespaces/x/pods/p/portforward", greeting,
+					sent); err != nil {
 					t.Error(err)
 					return
 				}

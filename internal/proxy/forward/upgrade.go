@@ -23,9 +23,9 @@ import (
 // retried only if it was provably not processed. The two connections are joined only after a 101
 // response (CVE-2018-1002105, CVE-2020-8559).
 
-// answerUpgrade handles the response to an upgrade. It returns false for an error response, which
+// serveUpgrade handles the response to an upgrade. It returns false for an error response, which
 // the caller passes on like any other response.
-func (r reply) answerUpgrade() bool {
+func (r reply) serveUpgrade() bool {
 	resp := r.at.resp
 	switch {
 	case r.at.tunnel != nil:
@@ -84,7 +84,7 @@ func (r reply) tunnel(tap Tap) {
 		up.src, down.dst = tap.Join(up.src, down.dst)
 	}
 	if r.Target.Subresource == "exec" || r.Target.Subresource == "attach" {
-		up.dst, down.dst = answerPings(r.WebSocket(), up.dst, down.dst)
+		up.dst, down.dst = interceptPings(r.WebSocket(), up.dst, down.dst)
 	}
 	var directions sync.WaitGroup
 	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
@@ -187,5 +187,5 @@ func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, ca
 	if !ok || !webSocket || !d.frames.Boundary() {
 		return
 	}
-	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // an error means that the client has left
+	_, _ = client.Write(frame.Close(frame.PolicyViolation, ended.Error())) // fails if the client has left
 }

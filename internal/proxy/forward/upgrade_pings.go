@@ -12,7 +12,7 @@ import (
 // A node closes its socket as soon as a command has ended, even if the output still waits in the
 // buffers on the way to a slow client. kubectl sends a ping every five seconds. If one reaches
 // the closed socket, the reset discards that output. So while a write to the client is under way,
-// kuberelay answers the client's pings itself. See docs/adr/0038.
+// kuberelay replies to the client's pings itself. See docs/adr/0038.
 
 // spdyPing begins SPDY's PING frame, which ends with an ID of four bytes.
 const spdyPing = "\x80\x03\x00\x06\x00\x00\x00\x04"
@@ -20,8 +20,8 @@ const spdyPing = "\x80\x03\x00\x06\x00\x00\x00\x04"
 // The first bytes of WebSocket's ping and pong, and the bit that marks a client's payload as masked.
 const webSocketPing, webSocketPong, masked = 0x89, 0x8a, 0x80
 
-// After a write of bulkSize bytes, more output probably waits. So for bulkPause, a ping waits for the
-// next write instead of slipping through between two.
+// After a write of at least bulkSize bytes, more output is likely. So the client counts as busy for
+// another bulkPause, and a ping between two such writes does not reach the server.
 const (
 	bulkSize  = 1 << 10
 	bulkPause = 250 * time.Millisecond
@@ -33,20 +33,21 @@ type frameTracker interface {
 	Step(p []byte) int
 }
 
-// pings is the state that the two directions of a shell share.
+// pings is the state that the two directions of an exec session share.
 type pings struct {
 	webSocket bool
 
 	mu        sync.Mutex
 	writing   bool      // guarded by mu; a write to the client is under way
-	answer    []byte    // guarded by mu; to the latest ping, until a frame of the server ends
+	pong      []byte    // guarded by mu; the reply to the latest ping, sent at the next frame boundary
 	bulkUntil time.Time // guarded by mu
 }
 
-// answerPings returns what a shell's tunnel writes to in place of its two connections.
-func answerPings(webSocket bool, server, client io.Writer) (toServer, toClient io.Writer) {
+// interceptPings returns the writers that an exec session uses in place of its two connections.
+func interceptPings(webSocket bool, server, client io.Writer) (toServer, toClient io.Writer) {
 	p := &pings{webSocket: webSocket}
-	return &pingFilter{pings: p, server: server, frames: p.newTracker()}, &pongWriter{pings: p, client: client, frames: p.newTracker()}
+	return &pingFilter{pings: p, server: server, frames: p.newTracker()},
+		&pongWriter{pings: p, client: client, frames: p.newTracker()}
 }
 
 func (p *pings) newTracker() frameTracker {
@@ -61,8 +62,9 @@ func (p *pings) mayBePing(b []byte) bool {
 	if p.webSocket {
 		return b[0] == webSocketPing && (len(b) == 1 || b[1] >= masked && b[1] <= masked+125)
 	}
-	// An even ID belongs to the answer to a server's ping.
-	return bytes.HasPrefix([]byte(spdyPing), b[:min(len(b), len(spdyPing))]) && (len(b) < len(spdyPing)+4 || b[len(b)-1]%2 == 1)
+	// An even ID belongs to the pong to a server's ping.
+	return bytes.HasPrefix([]byte(spdyPing), b[:min(len(b), len(spdyPing))]) &&
+		(len(b) < len(spdyPing)+4 || b[len(b)-1]%2 == 1)
 }
 
 func (p *pings) clientBusy() bool {
@@ -71,52 +73,52 @@ func (p *pings) clientBusy() bool {
 	return p.writing || time.Now().Before(p.bulkUntil)
 }
 
-// answerHere reports whether kuberelay answers a complete ping in the server's place.
-func (p *pings) answerHere(ping []byte) bool {
-	answer := ping
+// pongLocally reports whether kuberelay replies to a complete ping in the server's place.
+func (p *pings) pongLocally(ping []byte) bool {
+	pong := ping
 	if p.webSocket {
 		mask, payload := ping[2:6], ping[6:]
-		answer = []byte{webSocketPong, byte(len(payload))}
+		pong = []byte{webSocketPong, byte(len(payload))}
 		for i, b := range payload {
-			answer = append(answer, b^mask[i%len(mask)])
+			pong = append(pong, b^mask[i%len(mask)])
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.answer = answer; !p.writing {
+	if p.pong = pong; !p.writing {
 		wait := time.Until(p.bulkUntil)
 		p.mu.Unlock()
 		time.Sleep(wait)
 		p.mu.Lock()
 	}
-	if p.writing || p.answer == nil {
+	if p.writing || p.pong == nil {
 		return true
 	}
-	p.answer = nil
+	p.pong = nil
 	return false
 }
 
-// next returns the answer to send now, if there is one. more is true if the server's bytes follow,
+// next returns the pong to send now, if there is one. more is true if the server's bytes follow,
 // and bulk if the current write is a large one.
-func (p *pings) next(atBoundary, more, bulk bool) (answer []byte) {
+func (p *pings) next(atBoundary, more, bulk bool) (pong []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if atBoundary {
-		answer, p.answer = p.answer, nil
+		pong, p.pong = p.pong, nil
 	}
-	if p.writing = more || answer != nil; bulk && !p.writing {
+	if p.writing = more || pong != nil; bulk && !p.writing {
 		p.bulkUntil = time.Now().Add(bulkPause)
 	}
-	return answer
+	return pong
 }
 
 func (p *pings) waiting() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.answer != nil
+	return p.pong != nil
 }
 
-// pingFilter passes the client's bytes on, except for the pings that kuberelay answers.
+// pingFilter passes the client's bytes on, except for the pings that kuberelay replies to.
 type pingFilter struct {
 	*pings
 	server io.Writer
@@ -148,13 +150,13 @@ func (f *pingFilter) hold(piece []byte) (pass []byte) {
 	case !f.mayBePing(pass):
 	case !f.frames.Boundary():
 		pass, f.held = nil, pass
-	case f.answerHere(pass):
+	case f.pongLocally(pass):
 		pass = nil
 	}
 	return pass
 }
 
-// pongWriter passes the server's bytes on, with kuberelay's answers between two frames.
+// pongWriter passes the server's bytes on, with kuberelay's pongs between two frames.
 type pongWriter struct {
 	*pings
 	client io.Writer
@@ -163,8 +165,8 @@ type pongWriter struct {
 
 func (w *pongWriter) Write(p []byte) (done int, err error) {
 	for err == nil {
-		if answer := w.next(w.frames.Boundary(), done < len(p), len(p) >= bulkSize); answer != nil {
-			_, err = w.client.Write(answer)
+		if pong := w.next(w.frames.Boundary(), done < len(p), len(p) >= bulkSize); pong != nil {
+			_, err = w.client.Write(pong)
 			continue
 		}
 		if done == len(p) {

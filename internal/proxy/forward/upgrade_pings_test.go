@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 )
 
-func TestPingsAreAnsweredHereOnlyWhileTheClientIsBusy(t *testing.T) {
+func TestPingsGetALocalPongOnlyWhileTheClientIsBusy(t *testing.T) {
 	t.Parallel()
 	const spdyData = "\x00\x00\x00\x01\x00\x00\x00\x02hi"
 	for name, tc := range map[string]struct {
@@ -16,13 +16,14 @@ func TestPingsAreAnsweredHereOnlyWhileTheClientIsBusy(t *testing.T) {
 		ping, pong, other, data string
 	}{
 		"WebSocket": {true, "\x89\x82\x01\x01\x01\x01`c", "\x8a\x02ab", "\x82\x81\x00\x00\x00\x00\x89", "\x82\x02hi"},
-		"SPDY":      {false, spdyPing + "\x00\x00\x00\x01", spdyPing + "\x00\x00\x00\x01", spdyPing + "\x00\x00\x00\x02" + spdyData, spdyData},
+		"SPDY": {false, spdyPing + "\x00\x00\x00\x01", spdyPing + "\x00\x00\x00\x01",
+			spdyPing + "\x00\x00\x00\x02" + spdyData, spdyData},
 	} {
 		for _, step := range []int{1, 100} {
 			synctest.Test(t, func(t *testing.T) {
 				var server bytes.Buffer
 				client, pipe := io.Pipe()
-				toServer, toClient := answerPings(tc.webSocket, &server, pipe)
+				toServer, toClient := interceptPings(tc.webSocket, &server, pipe)
 				send := func(text string) {
 					for ; text != ""; text = text[min(step, len(text)):] {
 						io.WriteString(toServer, text[:min(step, len(text))])
@@ -55,7 +56,7 @@ func TestAPingBetweenTwoLargeWritesWaitsForTheNextOne(t *testing.T) {
 		const ping = spdyPing + "\x00\x00\x00\x01"
 		data := "\x00\x00\x00\x01\x00\x00\x10\x00" + string(make([]byte, 0x1000))
 		var server, client bytes.Buffer
-		toServer, toClient := answerPings(false, &server, &client)
+		toServer, toClient := interceptPings(false, &server, &client)
 		io.WriteString(toClient, data)
 		var sending sync.WaitGroup
 		sending.Go(func() { io.WriteString(toServer, ping) })

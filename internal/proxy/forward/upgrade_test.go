@@ -47,16 +47,16 @@ func TestNoReasonIsSentInsideAFrame(t *testing.T) {
 	}
 }
 
-// The API server's answer to the end of a tunnel would take the place of the reason.
+// The API server's response to the end of a tunnel would take the place of the reason.
 func TestNothingPassesAfterTheEnd(t *testing.T) {
 	t.Parallel()
 	const hello, normalClosure = "\x82\x05hello", "\x88\x02\x03\xe8"
 	ctx, end := context.WithCancelCause(t.Context())
 	defer end(nil)
 	revoked := &flight.EndedError{Reason: flight.CloseRevoked}
-	answer := endingReader{strings.NewReader(normalClosure), func() { end(revoked) }}
+	response := endingReader{strings.NewReader(normalClosure), func() { end(revoked) }}
 	var client bytes.Buffer
-	down := direction{dst: &client, src: io.MultiReader(strings.NewReader(hello), answer)}
+	down := direction{dst: &client, src: io.MultiReader(strings.NewReader(hello), response)}
 	if err := down.pass(ctx); !errors.Is(err, revoked) || client.String() != hello {
 		t.Errorf("the client got %q, %v, want only %q", &client, err, hello)
 	}

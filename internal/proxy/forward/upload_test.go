@@ -12,9 +12,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestAnswerDoesNotWaitForAStalledUpload has the API server answer before the
+// TestResponseDoesNotWaitForAStalledUpload has the API server respond before the
 // client has sent its whole body, which the client then keeps back.
-func TestAnswerDoesNotWaitForAStalledUpload(t *testing.T) {
+func TestResponseDoesNotWaitForAStalledUpload(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("POST /api/v1/pods", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -25,14 +25,13 @@ func TestAnswerDoesNotWaitForAStalledUpload(t *testing.T) {
 	c := r.Dial(t)
 	c.Send("POST /api/v1/pods HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n" + strings.Repeat("x", 20_000))
 	if got := c.Receive("POST"); got.Code != 413 || got.Body != "large" {
-		t.Errorf("answer %d %q, want the API server's 413", got.Code, got.Body)
+		t.Errorf("response %d %q, want the API server's 413", got.Code, got.Body)
 	}
 }
 
-// TestUploadsThatBreakOff has either side break off while the other half of a
-// body is still awaited: each request ends, nothing is sent twice, and the
-// daemon serves on. Run with -race: three goroutines meet at the connection.
-func TestUploadsThatBreakOff(t *testing.T) {
+// Either side aborts in the middle of a body. Each request must end without a retry, and the daemon
+// must keep serving. Run with -race: three goroutines share the connection.
+func TestUploadsThatAreAborted(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("POST /api/v1/reset", fakeapi.RSTEarly())
@@ -45,7 +44,7 @@ func TestUploadsThatBreakOff(t *testing.T) {
 		}
 	}))
 	r.Handle("POST /api/v1/never", fakeapi.Never())
-	head := func(path string) string {
+	headers := func(path string) string {
 		return "POST " + path + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n" + strings.Repeat("x", 40_000)
 	}
 	const each = 10
@@ -53,15 +52,16 @@ func TestUploadsThatBreakOff(t *testing.T) {
 	for range each {
 		reset, half, left := r.Dial(t), r.Dial(t), r.Dial(t)
 		all.Go(func() {
-			if _, err := io.WriteString(reset.Conn, head("/api/v1/reset")); err != nil {
+			if _, err := io.WriteString(reset.Conn, headers("/api/v1/reset")); err != nil {
 				t.Error(err)
 			}
-			if resp, err := http.ReadResponse(reset.In, nil); err != nil || resp.StatusCode != http.StatusBadGateway || resp.Header.Get("Retry-After") != "" {
+			if resp, err := http.ReadResponse(reset.In, nil); err != nil ||
+				resp.StatusCode != http.StatusBadGateway || resp.Header.Get("Retry-After") != "" {
 				t.Errorf("reset: %+v, %v, want 502 without Retry-After", resp, err)
 			}
 		})
 		all.Go(func() {
-			if _, err := io.WriteString(half.Conn, head("/api/v1/half")); err != nil {
+			if _, err := io.WriteString(half.Conn, headers("/api/v1/half")); err != nil {
 				t.Error(err)
 			}
 			resp, err := http.ReadResponse(half.In, nil)
@@ -73,7 +73,7 @@ func TestUploadsThatBreakOff(t *testing.T) {
 			}
 		})
 		all.Go(func() {
-			if _, err := io.WriteString(left.Conn, head("/api/v1/never")); err != nil {
+			if _, err := io.WriteString(left.Conn, headers("/api/v1/never")); err != nil {
 				t.Error(err)
 			}
 			r.Do("GET", "/version", "") // some time, with something of use in it
@@ -92,12 +92,13 @@ func TestUploadsThatBreakOff(t *testing.T) {
 	}
 }
 
-// TestRefusedUploadsDoNotCountAsIncompleteHeads has clients send large bodies that nobody wants, and
-// read the answers only then. They must not count as heads that never end.
-func TestRefusedUploadsDoNotCountAsIncompleteHeads(t *testing.T) {
+// Clients finish sending large bodies before they read the refusal. Those bytes must not count as
+// incomplete headers.
+func TestRefusedUploadsDoNotCountAsIncompleteHeaders(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
-	r.Handle("POST "+testdaemon.Secrets, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	r.Handle("POST "+testdaemon.Secrets,
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
 	const size = 1 << 20
 	upload := testdaemon.Lines("POST "+testdaemon.Secrets+" HTTP/1.1\nHost: localhost\nContent-Length: "+strconv.Itoa(size)) + strings.Repeat("a", size)
 	for range 40 { // they stay open

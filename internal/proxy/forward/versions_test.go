@@ -14,7 +14,8 @@ func TestAClientSeesOneVersion(t *testing.T) {
 	t.Parallel()
 	const path = "/apis/resource.k8s.io/v1/deviceclasses/gpu"
 	ca := fakeapi.NewCA(t)
-	older, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}), fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.34.3"})
+	older, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}),
+		fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.34.3"})
 	r := testdaemon.Start(t, []*fakeapi.Server{older, newer}, testdaemon.Hedging)
 	r.AwaitState(0, "READY")
 	r.AwaitState(1, "READY")
@@ -32,7 +33,8 @@ func TestAClientSeesOneVersion(t *testing.T) {
 		})
 	}
 	r.Await("all requests have arrived, and the reads are late", func() bool {
-		return r.Received(path) >= clients && r.Metric(`kuberelay_hedges_total{cluster="test",result="denied"}`) >= clients/2 || t.Failed()
+		return r.Received(path) >= clients &&
+			r.Metric(`kuberelay_hedges_total{cluster="test",result="denied"}`) >= clients/2 || t.Failed()
 	})
 	close(release)
 	all.Wait()
@@ -55,13 +57,13 @@ func TestAHedgesRefusalDoesNotWin(t *testing.T) {
 		r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
 		hung, release := r.HangOne(fakeapi.Text(http.StatusOK, "here"))
 		r.Servers[1-hung].Handle("GET "+testdaemon.HedgedPath, fakeapi.Text(code, "refused"))
-		answer := make(chan testdaemon.Reply, 1)
-		go func() { answer <- r.Do("GET", testdaemon.HedgedPath, "") }()
+		response := make(chan testdaemon.Reply, 1)
+		go func() { response <- r.Do("GET", testdaemon.HedgedPath, "") }()
 		r.Await("the end of the hedge", func() bool {
 			return r.Metric(`kuberelay_hedges_total{cluster="test",result="lost"}`)+r.Metric(`kuberelay_hedges_total{cluster="test",result="won"}`) > 0
 		})
 		release()
-		if got := <-answer; got.Code != http.StatusOK {
+		if got := <-response; got.Code != http.StatusOK {
 			t.Errorf("the hedge answered %d, and the client got %+v", code, got)
 		}
 	}

@@ -32,7 +32,8 @@ func inMemory(t *testing.T, refusals int, serve func(net.Conn)) (h http.Handler,
 		return pipeTo(serve), nil
 	}
 	cluster := testdaemon.ClusterOf(t, dial, "a.test:80", "b.test:80")
-	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: cluster}), dialed
+	return proxy.NewHandler(proxy.Options{Listener: "proxy", Registry: &proxy.Registry{},
+		Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: cluster}), dialed
 }
 
 func TestARefusedRequestGoesToTheNextServerWithoutAPause(t *testing.T) {

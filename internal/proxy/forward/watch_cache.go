@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -70,14 +72,10 @@ type cacheList struct {
 
 // due reports whether the list has to be sent again.
 func (l cacheList) due(restarts int) bool {
-	switch age := time.Since(l.sent); {
-	case restarts != l.restarts:
-		return age >= cacheRetry
-	case l.backoff > 0:
-		return age >= l.backoff
-	default:
-		return age >= cacheRenewal
+	if restarts != l.restarts {
+		return time.Since(l.sent) >= cacheRetry
 	}
+	return time.Since(l.sent) >= cmp.Or(l.backoff, cacheRenewal)
 }
 
 var startingCaches = guard.At("start of watch caches")
@@ -163,7 +161,7 @@ func (c *watchCaches) note(user *cacheUser, server ReadyServer, worked bool) {
 	key := versionKey{server.ID, user.group, user.resource}
 	list := cacheList{sent: time.Now(), restarts: server.Restarts}
 	if !worked {
-		list.backoff = min(max(2*c.lists[key].backoff, cacheRetry), cacheRenewal)
+		list.backoff = backoff.Next(c.lists[key].backoff, cacheRetry, cacheRenewal)
 	}
 	c.lists[key] = list
 }
@@ -207,7 +205,7 @@ func (x *exchange) newCacheList() func(context.Context, *upstream.Upstream) bool
 		if err != nil {
 			return false
 		}
-		over, err := connectionsFor(u, lease, single)
+		conns, err := connectionsFor(u, lease, single)
 		if err != nil {
 			return false
 		}
@@ -218,7 +216,7 @@ func (x *exchange) newCacheList() func(context.Context, *upstream.Upstream) bool
 			list.header = http.Header{}
 			header.Rebuild(list.header, sent, lease.Header(), header.Options{SchemeHTTP: u.URL.Scheme == "http"})
 		}
-		current, err := list.version(ctx, cluster, u, over)
+		current, err := list.version(ctx, cluster, u, conns)
 		return err == nil && current > 0
 	}
 }

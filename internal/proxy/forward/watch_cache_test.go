@@ -24,15 +24,17 @@ func TestListsThatStartWatchCachesAreBounded(t *testing.T) {
 		ready := func() []ReadyServer {
 			mu.Lock()
 			defer mu.Unlock()
-			return []ReadyServer{{&upstream.Upstream{ID: "a"}, 0}, {&upstream.Upstream{ID: "b"}, restarts}, {&upstream.Upstream{ID: "c"}, 0}}
+			return []ReadyServer{{&upstream.Upstream{ID: "a"}, 0}, {&upstream.Upstream{ID: "b"}, restarts},
+				{&upstream.Upstream{ID: "c"}, 0}}
 		}
 		watch := func() (end func()) {
-			return caches.add(&cacheUser{groupResource{"example.org", "things"}, "a", func(_ context.Context, u *upstream.Upstream) bool {
-				mu.Lock()
-				defer mu.Unlock()
-				lists[u.ID]++
-				return !refusing
-			}}, ready)
+			return caches.add(&cacheUser{groupResource{"example.org", "things"}, "a",
+				func(_ context.Context, u *upstream.Upstream) bool {
+					mu.Lock()
+					defer mu.Unlock()
+					lists[u.ID]++
+					return !refusing
+				}}, ready)
 		}
 		check := func(when string, change func(), wait time.Duration, want map[string]int) {
 			t.Helper()

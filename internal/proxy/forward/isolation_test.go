@@ -11,9 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// TestSharedOneClientCannotOpenABreaker has one client repeat a request that every
-// API server breaks off. Only when another one's fail, too, are the servers to
-// blame.
+// One client repeats a request that every API server aborts. That counts against the servers only once
+// a second client's requests fail too.
 func TestSharedOneClientCannotOpenABreaker(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 2)
@@ -49,8 +48,8 @@ func TestSharedOneClientCannotOpenABreaker(t *testing.T) {
 	}
 }
 
-// TestSharedOneClientCannotExhaustTheRetryBudget has one client repeat a request that
-// every API server breaks off. Another one's read, lost once, is sent again.
+// One client repeats a request that every API server aborts. Another client's failed read must still
+// be retried.
 func TestSharedOneClientCannotExhaustTheRetryBudget(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 3)
@@ -66,22 +65,24 @@ func TestSharedOneClientCannotExhaustTheRetryBudget(t *testing.T) {
 	}))
 	begun := time.Now()
 	for range 39 {
-		if got := r.Do("GET", testdaemon.Pods+"/crash", "", "Authorization", "Bearer "+testdaemon.BobToken); got.Code != 502 {
-			t.Fatalf("answer %+v, want 502", got)
+		if got := r.Do("GET", testdaemon.Pods+"/crash", "", "Authorization",
+			"Bearer "+testdaemon.BobToken); got.Code != 502 {
+			t.Fatalf("response %+v, want 502", got)
 		}
 	}
-	// The share is that of ten seconds, which a busy machine may need more of.
+	// The budget covers ten seconds, and a busy machine may take longer.
 	most := 70 + 23*int(time.Since(begun)/(10*time.Second))
 	if n := r.Received("GET " + testdaemon.Pods + "/crash"); n < 50 || n > most {
 		t.Errorf("39 requests were sent %d times, want some 62: the client's share", n)
 	}
-	if got := r.Do("GET", testdaemon.Pods+"/lost-once", "", "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != 200 {
+	if got := r.Do("GET", testdaemon.Pods+"/lost-once", "", "Authorization",
+		"Bearer "+testdaemon.AliceToken); got.Code != 200 {
 		t.Errorf("the other client's answer is %+v after %d attempts, want 200", got, asked.Load())
 	}
 }
 
 // The API server ends such requests with 504, or breaks off the response that it has begun.
-func TestAClientsOwnTimeoutIsHeldAgainstNoServer(t *testing.T) {
+func TestAClientsOwnTimeoutIsCountedAgainstNoServer(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		method, query string
@@ -99,10 +100,11 @@ func TestAClientsOwnTimeoutIsHeldAgainstNoServer(t *testing.T) {
 			r.Handle(c.method+" "+testdaemon.Pods, c.end)
 			for range requests {
 				// On a new connection, or net/http would repeat the request.
-				if got := r.Do(c.method, testdaemon.Pods+c.query, "", "Connection", "close"); got.Err == nil && got.Code < 500 {
-					t.Fatalf("answer %d, want the fault", got.Code)
+				if got := r.Do(c.method, testdaemon.Pods+c.query, "", "Connection", "close"); got.Err == nil &&
+					got.Code < 500 {
+					t.Fatalf("response %d, want the fault", got.Code)
 				}
-				wantUnharmed(t, r)
+				wantHealthy(t, r)
 			}
 			if n := r.Received(c.method + " " + testdaemon.Pods); n != requests {
 				t.Errorf("%d requests were sent %d times", requests, n)
@@ -111,8 +113,8 @@ func TestAClientsOwnTimeoutIsHeldAgainstNoServer(t *testing.T) {
 	}
 }
 
-// wantUnharmed fails if requests have opened a breaker, or are the reason for a server's state.
-func wantUnharmed(t *testing.T, r *testdaemon.Relay) {
+// wantHealthy fails if requests have opened a breaker, or are the reason for a server's state.
+func wantHealthy(t *testing.T, r *testdaemon.Relay) {
 	t.Helper()
 	for i := range r.Servers {
 		if s := r.State(i); s.Breaker != "closed" || s.State != "READY" && strings.Contains(s.Reason, "of a request") {
@@ -127,7 +129,7 @@ func TestSharedOneClientCannotKeepAServerSuspect(t *testing.T) {
 	r.Handle("GET "+testdaemon.Pods+"/crash", fakeapi.RSTMidBody(1<<20, 1<<10))
 	crash := func() {
 		if got := r.Do("GET", testdaemon.Pods+"/crash", "", "Authorization", "Bearer "+testdaemon.BobToken); got.Err == nil {
-			t.Fatalf("answer %d, want it broken off", got.Code)
+			t.Fatalf("response %d, want it broken off", got.Code)
 		}
 	}
 	was := r.State(0).Since
@@ -135,6 +137,6 @@ func TestSharedOneClientCannotKeepAServerSuspect(t *testing.T) {
 	r.Await("SUSPECT, and READY again", func() bool { s := r.State(0); return s.State == "READY" && s.Since.After(was) })
 	for range 20 {
 		crash()
-		wantUnharmed(t, r.Relay)
+		wantHealthy(t, r.Relay)
 	}
 }

@@ -20,13 +20,15 @@ func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
 		retry      int
 		want       string
 	}{
-		"a restart":           {syscall.ECONNREFUSED, down, false, 1, down},
-		"a long outage":       {syscall.ECONNREFUSED, down, true, 0, down},
-		"a timeout":           {context.DeadlineExceeded, down, false, 0, "a:443, dial: i/o timeout; " + down},
-		"an unknown name":     {&net.DNSError{Name: "a", Err: "no such host"}, down, false, 0, "lookup a: no such host; " + down},
+		"a restart":     {syscall.ECONNREFUSED, down, false, 1, down},
+		"a long outage": {syscall.ECONNREFUSED, down, true, 0, down},
+		"a timeout":     {context.DeadlineExceeded, down, false, 0, "a:443, dial: i/o timeout; " + down},
+		"an unknown name": {&net.DNSError{Name: "a", Err: "no such host"}, down, false, 0,
+			"lookup a: no such host; " + down},
 		"a wrong certificate": {x509.UnknownAuthorityError{}, foreign, false, 0, foreign},
 	} {
-		cluster := &Cluster{Pool: poolOf(), Hooks: Hooks{Outlook: func() (string, bool, bool) { return c.states, false, !c.longOutage }}}
+		cluster := &Cluster{Pool: poolOf(),
+			Hooks: Hooks{Outlook: func() (string, bool, bool) { return c.states, false, !c.longOutage }}}
 		got := cluster.unavailable(&h1.Error{Phase: h1.PhaseDial, Addr: "a:443", Err: c.cause}).Answer
 		if got.RetryAfter != c.retry || !strings.HasSuffix(got.Message, "can be used: "+c.want) {
 			t.Errorf("%s: %q with Retry-After %d, want %q with %d", name, got.Message, got.RetryAfter, c.want, c.retry)

@@ -12,20 +12,20 @@ import (
 )
 
 // lagging starts a relay with two servers. The one that the client is not bound to forbids HedgedPath.
-func lagging(t *testing.T, edit ...func(*config.Configuration)) (r *testdaemon.Relay, home, late *fakeapi.Server) {
+func lagging(t *testing.T, edit ...func(*config.Configuration)) (r *testdaemon.Relay, primary, late *fakeapi.Server) {
 	t.Helper()
 	r = testdaemon.Start(t, testdaemon.Servers(t, 2), edit...)
 	bound := r.Bound()
-	home, late = r.Servers[bound], r.Servers[1-bound]
+	primary, late = r.Servers[bound], r.Servers[1-bound]
 	late.Handle(testdaemon.HedgedPath, fakeapi.Status(http.StatusForbidden, "Forbidden", "no such role yet", 0))
-	return r, home, late
+	return r, primary, late
 }
 
 func TestABusyClientStaysWithItsServer(t *testing.T) {
 	t.Parallel()
-	r, home, _ := lagging(t)
+	r, primary, _ := lagging(t)
 	release := make(chan struct{})
-	home.Handle(testdaemon.HedgedPath, fakeapi.Until(release, fakeapi.Text(http.StatusOK, "{}")))
+	primary.Handle(testdaemon.HedgedPath, fakeapi.Until(release, fakeapi.Text(http.StatusOK, "{}")))
 	var all sync.WaitGroup
 	for range 5 {
 		for method, body := range map[string]string{"GET": "", "PUT": "{}"} {
@@ -41,30 +41,32 @@ func TestABusyClientStaysWithItsServer(t *testing.T) {
 	all.Wait()
 }
 
-func TestALateServersRefusalNeverReachesTheClient(t *testing.T) {
+func TestASecondarys4xxNeverReachesTheClient(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		home  http.Handler
-		hedge bool
-		code  int
+		primary http.Handler
+		hedge   bool
+		code    int
 	}{
-		"after a 502":                            {home: fakeapi.Text(http.StatusBadGateway, "no"), code: http.StatusServiceUnavailable},
-		"after a cache that is not ready":        {home: fakeapi.Initializing429(), code: http.StatusServiceUnavailable},
-		"after a closed idle connection":         {home: fakeapi.HangupReused(fakeapi.Text(http.StatusOK, "{}")), code: http.StatusOK},
-		"as a hedge of a read that is throttled": {home: fakeapi.Delay(200*time.Millisecond, fakeapi.APF()), hedge: true, code: http.StatusTooManyRequests},
+		"after a 502":                     {primary: fakeapi.Text(http.StatusBadGateway, "no"), code: http.StatusServiceUnavailable},
+		"after a cache that is not ready": {primary: fakeapi.Initializing429(), code: http.StatusServiceUnavailable},
+		"after a closed idle connection": {primary: fakeapi.HangupReused(fakeapi.Text(http.StatusOK, "{}")),
+			code: http.StatusOK},
+		"as a hedge of a read that is throttled": {primary: fakeapi.Delay(200*time.Millisecond, fakeapi.APF()),
+			hedge: true, code: http.StatusTooManyRequests},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, home, _ := lagging(t, func(cfg *config.Configuration) {
+			r, primary, _ := lagging(t, func(cfg *config.Configuration) {
 				if c.hedge {
 					testdaemon.Hedging(cfg)
 				}
 			})
-			home.Handle(testdaemon.HedgedPath, c.home)
+			primary.Handle(testdaemon.HedgedPath, c.primary)
 			if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != c.code {
 				t.Errorf("got %+v, want %d", got, c.code)
 			}
-			if r.Servers[r.Bound()] != home {
+			if r.Servers[r.Bound()] != primary {
 				t.Error("the client has moved")
 			}
 		})
@@ -78,10 +80,12 @@ func TestACustomResourceIsReadFromOneServer(t *testing.T) {
 	servers := testdaemon.Servers(t, 2)
 	for _, s := range servers {
 		s.Handle("GET /apis/apiregistration.k8s.io/v1/apiservices",
-			fakeapi.Text(http.StatusOK, `{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
+			fakeapi.Text(http.StatusOK,
+				`{"kind":"APIServiceList","items":[{"spec":{"group":"example.org","version":"v1"}}]}`))
 	}
 	r := testdaemon.Start(t, servers, testdaemon.Hedging)
-	r.Await("the list of API services", func() bool { return r.Received("GET /apis/apiregistration.k8s.io/v1/apiservices") > 0 })
+	r.Await("the list of API services",
+		func() bool { return r.Received("GET /apis/apiregistration.k8s.io/v1/apiservices") > 0 })
 	r.Handle(path, fakeapi.Delay(200*time.Millisecond, fakeapi.Text(http.StatusBadGateway, "no")))
 	if got := r.Do("GET", path, ""); got.Code != http.StatusBadGateway || r.Received(path) != 1 {
 		t.Errorf("got %+v after %d attempts, want the first server's answer", got, r.Received(path))
@@ -91,21 +95,24 @@ func TestACustomResourceIsReadFromOneServer(t *testing.T) {
 func TestAServerThatSaidRetryAfterGetsOnlyClientsRequests(t *testing.T) {
 	t.Parallel()
 	throttle := fakeapi.Status(http.StatusTooManyRequests, "TooManyRequests", "later", 60)
-	r, home, other := lagging(t, testdaemon.Hedging)
+	r, primary, other := lagging(t, testdaemon.Hedging)
 	other.Handle(testdaemon.HedgedPath, throttle)
-	home.Handle(testdaemon.HedgedPath, fakeapi.Text(http.StatusBadGateway, "no"))
-	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusTooManyRequests && got.Code != http.StatusBadGateway {
+	primary.Handle(testdaemon.HedgedPath, fakeapi.Text(http.StatusBadGateway, "no"))
+	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusTooManyRequests &&
+		got.Code != http.StatusBadGateway {
 		t.Fatalf("got %+v", got)
 	}
-	awaitOvertaken(r)
+	awaitHedgeLosers(r)
 	asked := len(other.Requests(testdaemon.HedgedPath))
 
-	home.Handle(testdaemon.HedgedPath, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusBadGateway, "no")))
-	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusBadGateway || asked == 0 || len(other.Requests(testdaemon.HedgedPath)) != asked {
-		t.Errorf("got %+v, and the other server %d requests after %d, want no hedge and no retry", got, len(other.Requests(testdaemon.HedgedPath)), asked)
+	primary.Handle(testdaemon.HedgedPath, fakeapi.Delay(100*time.Millisecond, fakeapi.Text(http.StatusBadGateway, "no")))
+	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusBadGateway || asked == 0 ||
+		len(other.Requests(testdaemon.HedgedPath)) != asked {
+		t.Errorf("got %+v, and the other server %d requests after %d, want no hedge and no retry", got,
+			len(other.Requests(testdaemon.HedgedPath)), asked)
 	}
 
-	home.Down()
+	primary.Down()
 	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusTooManyRequests {
 		t.Errorf("got %+v, want the answer of the only server that is left", got)
 	}
@@ -121,9 +128,11 @@ func TestAWatchThatTheSharingServerRefusesGoesToTheClientsServer(t *testing.T) {
 	r.Servers[1-bound].Await("GET "+testdaemon.Pods, 1)
 	a.WantEvent(a.History.Happen("ADDED", "a"))
 	r.AwaitState(bound, "READY")
-	r.Servers[1-bound].Handle("GET "+testdaemon.Pods, fakeapi.Status(http.StatusForbidden, "Forbidden", "no such role yet", 0))
+	r.Servers[1-bound].Handle("GET "+testdaemon.Pods,
+		fakeapi.Status(http.StatusForbidden, "Forbidden", "no such role yet", 0))
 	before := len(r.Servers[1-bound].Requests("GET " + testdaemon.Pods))
-	if resp := a.Join(); resp.StatusCode != http.StatusOK || len(r.Servers[1-bound].Requests("GET "+testdaemon.Pods)) == before {
+	if resp := a.Join(); resp.StatusCode != http.StatusOK ||
+		len(r.Servers[1-bound].Requests("GET "+testdaemon.Pods)) == before {
 		t.Errorf("the second watch got %d, want 200 after a refusal of the other server", resp.StatusCode)
 	}
 }

@@ -45,18 +45,18 @@ func TestTheRefusalOfAServerThatIsStartingIsNotFinal(t *testing.T) {
 	s.Handle("/api/v1/pods", fakeapi.Status(403, "Forbidden", "no roles yet", 0), fakeapi.Text(200, "fine"))
 	s.Up()
 	r.Await("the server is starting", func() bool { return r.State(0).Reason == "readyz check [informer-sync] failed" })
-	answer := make(chan testdaemon.Reply, 1)
-	go func() { answer <- r.Do("GET", "/api/v1/pods", "") }()
+	response := make(chan testdaemon.Reply, 1)
+	go func() { response <- r.Do("GET", "/api/v1/pods", "") }()
 	r.Await("the refusal is seen through", func() bool {
 		return r.Metric(`kuberelay_upstream_requests_total{cluster="test",outcome="initializing",upstream="`+s.Addr+`"}`) > 0
 	})
 	s.Handle("/readyz")
-	if got := <-answer; got.Code != 200 {
+	if got := <-response; got.Code != 200 {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestEveryReadOfADeadServerIsSentAgain(t *testing.T) {
+func TestEveryReadOfADeadServerIsRetried(t *testing.T) {
 	t.Parallel()
 	const reads = 100 // the budget has 50 retries for them
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))

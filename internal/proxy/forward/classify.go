@@ -1,0 +1,112 @@
+package forward
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// recordOutcome classifies the current attempt, and reports the outcome to the hooks and the tracer.
+func (x *exchange) recordOutcome() {
+	if x.at.err != nil {
+		x.at.outcome = x.deadlineOf(x.at.sent).ignoreClientTimeout(classifyError(x.at.ctx, x.at.err))
+	} else {
+		x.at.latency = time.Since(x.at.sent)
+		if all, own := x.hedgeDelays(); all != nil {
+			all.note(own, x.at.sent, x.at.latency)
+		}
+		x.at.outcome = x.classifyResponse(x.at.resp)
+	}
+	if u, o := x.at.Value(), x.at.outcome; o != outcomeSharedWatch {
+		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.at.err, x.at.latency)
+	}
+	x.trace(&x.at, x.at.outcome, x.at.resp)
+}
+
+// classifyResponse returns the outcome of a response. It handles the cases that depend on the
+// credential, the API group or a host, and leaves the others to classifyStatus.
+func (x *exchange) classifyResponse(resp *http.Response) outcome {
+	if needsErrorBody(resp.StatusCode) {
+		cancel := x.at.cancel // x.at may be another attempt when a late timer runs
+		defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	}
+	if x.shared.joined {
+		return outcomeSharedWatch
+	}
+	if RetryAfter(resp) > 0 && x.mayPause() {
+		x.Cluster.noteRetryAfter(x.at.ID(), x.Account.Claim, resp)
+	}
+	if o, own := x.classifyHostError(resp); own {
+		return o
+	}
+	switch {
+	case resp.StatusCode == http.StatusUnauthorized && x.out.injected && x.refusesCredential(resp):
+		x.noteRevocation(resp)
+		return outcomeUnauthorized
+	case resp.StatusCode == http.StatusForbidden && !x.isProxiedWrite(): // a pod may have acted before its 403
+		if x.at.err = x.startingServerError(resp); x.at.err != nil { // without a retry, the client gets 503
+			return outcomeStarting
+		}
+		if x.at.fallback {
+			if _, starting := x.Cluster.probe(x.at.ctx, x.at.ID()); starting {
+				return outcomeStarting
+			}
+		}
+	case resp.StatusCode == http.StatusServiceUnavailable && unavailableGroup(x.Target, resp):
+		x.Cluster.Groups.Learn(x.Target.Group, x.Target.Version)
+		return outcomeServerError
+	case resp.StatusCode == http.StatusGatewayTimeout &&
+		(x.HTTP.Method == http.MethodHead || x.deadlineOf(x.at.sent).passed()):
+		return outcomeServerError // the cause is known without reading the body
+	}
+	return classifyStatus(x.Target, x.MayBeAggregated(), resp)
+}
+
+// isProxiedWrite reports whether the request is a write through a proxy subresource.
+func (r *Request) isProxiedWrite() bool {
+	return !r.safe() && (r.Target.Subresource == "proxy" || r.Target.Verb == "proxy")
+}
+
+var (
+	errStarting   = errors.New("the API server is still starting")
+	errForbidsAll = errors.New("the API server forbids kuberelay's credential even GET /api, as it does while it starts")
+)
+
+// startingServerError returns an error if a 403 forbids the grant's impersonation, and the server may
+// not have loaded its RBAC rules yet.
+//
+// The health checks cannot tell: until then the server also forbids /readyz, which they take as a
+// pass. So the same server is asked for /api, which Kubernetes allows every authenticated user. If
+// the rules have arrived since the 403, /readyz still shows that the server is starting.
+func (x *exchange) startingServerError(resp *http.Response) error {
+	if x.deniedImpersonator(resp) == nil {
+		return nil
+	}
+	get := func(path string) (status int, body []byte) {
+		at := x.Cluster.Pool.Force(x.at.ID(), x.at.Value(), balancer.CachedRead)
+		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{ // on error, the client gets the 403
+			Method: http.MethodGet, Path: path, Claim: x.Account.Claim, accept: "*/*",
+		})
+		return got.Status, got.Body
+	}
+	if status, _ := get("/api"); status == http.StatusForbidden {
+		return errForbidsAll
+	}
+	_, checks := get("/readyz")
+	if bytes.Contains(checks, []byte("[-]informer-sync ")) || bytes.Contains(checks, []byte("[-]poststarthook/")) {
+		return errStarting
+	}
+	return nil
+}
+
+// trace reports the outcome of an attempt to the tracer. Neither a 4xx response nor a client
+// that has left counts as a failure.
+func (r *Request) trace(at *attempt, o outcome, resp *http.Response) {
+	if r.Tracer != nil {
+		r.Tracer.Outcome(at.Value(), o.label, o != outcomeOK && o != outcomeCancelled, resp)
+	}
+}

@@ -1,0 +1,117 @@
+package forward
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// ErrNoUpstream is the cause of a failure for which no upstream could be tried.
+var ErrNoUpstream = errors.New("all are down")
+
+// finalFailure returns the failure of a request whose last attempt has no response that the client
+// may get. It returns nil if there is such a response.
+func (x *exchange) finalFailure() *Failure {
+	o, err := x.at.outcome, x.at.err
+	var refused *Failure
+	switch {
+	case x.retry.rejectedBySecondary(&x.at): // 503, after which clients retry a read
+		refused = &Failure{Answer: answer.NoUpstream(errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
+	case o == outcomeUnauthorized:
+		refused = x.Sender.RefusedCredential()
+	case err == nil:
+		if sender := x.deniedImpersonator(x.at.resp); sender != nil {
+			refused = sender.ForbiddenImpersonation(peekBody(x.at.resp))
+		}
+	}
+	if err == nil && refused == nil {
+		return nil
+	}
+	x.discardAttempt()
+	ended := flight.Ended(x.HTTP.Context())
+	switch {
+	case refused != nil:
+		return refused
+	case ended != nil: // even if the attempt failed first: ending the request prevented a retry
+		// A 401 or 403 would wrongly tell the client that its write had no effect.
+		if !x.safe() && !unsent(err) && o.retry != retryAll {
+			return &Failure{Answer: answer.BadGateway(ended.Error()), Cause: ended}
+		}
+		return FailureEnded(ended)
+	case o == outcomeCancelled && x.HTTP.Context().Err() != nil:
+		return &Failure{Cause: err} // the client left
+	case o == outcomeCancelled:
+		return &Failure{Answer: answer.BadGateway(context.Cause(x.at.ctx).Error()), Cause: err}
+	case o == outcomeBadRequest:
+		return &Failure{Answer: answer.BadRequest(badRequest(err)), Cause: err}
+	case o.retry == retryAll && !x.retry.maybeProcessed:
+		return x.Cluster.unavailable(err)
+	case o == outcomeTimeout, o == outcomeAbandoned:
+		return &Failure{Answer: answer.Timeout(err.Error()), Cause: err}
+	}
+	return &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+}
+
+// badRequest returns the text of an error about the request, without the upstream's address.
+func badRequest(err error) string {
+	if sent, ok := errors.AsType[*h1.Error](err); ok {
+		err = sent.Err
+	}
+	return err.Error()
+}
+
+// noUpstreamFailure returns the failure of a request that found no upstream in time. lastErr is why the last
+// attempt got no response. It is nil if that attempt got a response, or if no attempt was made.
+func (x *exchange) noUpstreamFailure(lastErr error) *Failure {
+	if ended := flight.Ended(x.HTTP.Context()); ended != nil {
+		return FailureEnded(ended)
+	}
+	lastErr = cmp.Or(lastErr, ErrNoUpstream)
+	if x.retry.maybeProcessed {
+		return &Failure{Answer: answer.BadGateway(lastErr.Error()), Cause: lastErr}
+	}
+	return x.Cluster.unavailable(lastErr)
+}
+
+// unavailable returns the failure of a request that no upstream has processed. cause is the error of
+// its last attempt, or [ErrNoUpstream].
+//
+// After Retry-After, kubectl retries ten times before it prints anything. That is long enough for a
+// single server to restart. In any other outage it only delays the error, so the header is omitted.
+func (c *Cluster) unavailable(cause error) *Failure {
+	states, _, retry := c.outlook()
+	a := answer.NoUpstream(unavailableMessage(cause, states))
+	if !retry || neterr.IsTimeout(cause) || neterr.IsCertificate(cause) || errors.As(cause, new(*net.DNSError)) {
+		a.RetryAfter = 0
+	}
+	return &Failure{Answer: a, Cause: cause}
+}
+
+// unavailableMessage joins a request's own error and the upstreams' health states, which may be older.
+// It omits the error if the states name the same cause.
+func unavailableMessage(cause error, states string) string {
+	text := cause.Error()
+	if lookup, ok := errors.AsType[*net.DNSError](cause); ok {
+		text = lookup.Error()
+	} else if sent, ok := errors.AsType[*h1.Error](cause); ok && sent.Timeout() {
+		text = sent.Addr + ", " + sent.Phase.String() + ": i/o timeout" // as kubectl words it
+	}
+	rootCause := strings.TrimSpace(text[strings.LastIndexByte(text, ':')+1:])
+	if neterr.IsCertificate(cause) {
+		rootCause = "certificate"
+	}
+	switch {
+	case states == "":
+		return text
+	case errors.Is(cause, ErrNoUpstream), strings.Contains(states, rootCause):
+		return states
+	}
+	return text + "; " + states
+}

@@ -1,0 +1,124 @@
+package forward
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// retryState chooses the upstream for each attempt of a request, and remembers the earlier attempts.
+type retryState struct {
+	*Request
+	retryHistory
+	repeating bool      // see [Source.Repeat]
+	tried     []string  // upstreams that are not chosen again
+	buffer    [4]string // backs tried, to save an allocation
+}
+
+// choice is the upstream for the next attempt, if there is one.
+type choice struct {
+	balancer.Attempt[*upstream.Upstream]
+	ok       bool
+	fallback bool // see [retryState.pickFallback]
+	final    bool // the choice is fixed: the request does not follow identical watches again
+}
+
+// release returns the chosen attempt to the balancer if it was not sent.
+func (c *choice) release() {
+	if c.ok {
+		c.ok = false
+		c.Report(balancer.Neutral)
+		c.Done()
+	}
+}
+
+// pick asks the balancer for an upstream that was not tried.
+func (s *retryState) pick() (c choice) {
+	c.Attempt, c.ok = s.Cluster.Pool.Pick(s.balancerRequest())
+	return c
+}
+
+func (s *retryState) balancerRequest() balancer.Request {
+	return balancer.Request{
+		Key: s.Account.Key, Kind: s.Kind, Tried: s.tried, Held: !s.holdUntil.IsZero(), Claim: s.Account.Claim,
+		Own: s.resuming() || s.primary != "",
+	}
+}
+
+// skip returns an attempt to the balancer without sending it. The upstream counts as tried, so it
+// is chosen again only after a pause.
+func (s *retryState) skip(c *choice) {
+	c.release()
+	s.tried = append(s.tried, c.ID())
+}
+
+// hold finds an upstream when the balancer has none left. It first falls back to the kubeconfig's
+// server, where kubectl proxy would send the request. After that, it waits for an upstream to come
+// back. The caller has checked that the request may be sent again.
+func (s *retryState) hold() choice {
+	if s.holdUntil.IsZero() {
+		s.holdUntil = time.Now().Add(s.Cluster.Pool.Config().Retry.HoldWhenAllDown)
+	}
+	if c := s.pickFallback(); c.ok {
+		return c
+	}
+	if f := s.Cluster.Hooks.NoUpstream; f != nil {
+		f()
+	}
+	if _, wait, _ := s.Cluster.outlook(); !wait || s.downstreamAttempt().Others {
+		return choice{}
+	}
+	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.holdUntil)
+	defer cancel()
+	for ctx.Err() == nil {
+		// Pause for a random time, so that the held requests do not return all at once.
+		select {
+		case <-time.After(25*time.Millisecond + s.Cluster.Pool.Spread(75*time.Millisecond)):
+		case <-ctx.Done():
+			return choice{}
+		}
+		s.tried = s.tried[:0]
+		if c := s.pick(); c.ok {
+			return c
+		}
+		if c := s.pickFallback(); c.ok {
+			return c
+		}
+		if !s.Cluster.waitForUpstream(ctx, s.Account.name()) {
+			break
+		}
+		if c := s.pick(); c.ok {
+			return c
+		}
+	}
+	return choice{}
+}
+
+// maxWaiting is how many requests [balancer.Pool.Wait] accepts at a time.
+const maxWaiting = 1000
+
+// waitForUpstream is [balancer.Pool.Wait] within the client's share of maxWaiting.
+func (c *Cluster) waitForUpstream(ctx context.Context, client string) bool {
+	if !c.waiting.TryAcquire(client, 1, maxWaiting) {
+		return false
+	}
+	defer c.waiting.Release(client, 1)
+	return c.Pool.Wait(ctx)
+}
+
+// pickFallback chooses the kubeconfig's server whatever its health, once for each of its addresses. It
+// chooses nothing if the client is a proxy that can try another host instead.
+func (s *retryState) pickFallback() (c choice) {
+	if s.downstreamAttempt().Others {
+		return c
+	}
+	request := s.balancerRequest()
+	request.Tried = slices.Concat(request.Tried, s.fallbacks)
+	if c.Attempt, c.ok = s.Cluster.LastTry(request); c.ok {
+		c.fallback, s.fallbacks = true, append(s.fallbacks, c.ID())
+	}
+	return c
+}

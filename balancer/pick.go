@@ -79,8 +79,8 @@ func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration)
 }
 
 // best returns the best-ranked entries that the request has not tried. It may use buf for the result.
-// While a member of the pool's version is Ready, it skips older versions: retrying the same member is
-// safer than using an older API.
+// It skips members that run an older Kubernetes version than clients may have seen, as long as an
+// up-to-date member is Ready: retrying the same member is safer than using an older API.
 func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
 	for i := range s.groups {
 		g := &s.groups[i]
@@ -114,7 +114,7 @@ func untried[T any](buf, entries []*entry[T], r *Request) []*entry[T] {
 	return buf
 }
 
-// choose applies the policy to candidates that belong to one group.
+// choose applies the policy to candidates that all have the same rank.
 func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	switch policy := p.config.Load().Policy; policy {
 	case PolicyRandom, PolicyRoundRobin:

@@ -30,7 +30,7 @@ const (
 
 // transport holds one target's connection between probes.
 type transport struct {
-	source *tls.Config // the configuration that it was built from
+	source *tls.Config // the caller's TLS configuration, of which the connections use a copy
 
 	// active holds the keep-alive connection. standby dials its replacement, so that the old
 	// connection remains available if the dial fails.
@@ -154,7 +154,8 @@ func (p *HTTPProber) dialTLS(
 	return secure, nil
 }
 
-// send sends a request over the existing connection, or over a new one if fresh is set.
+// send sends a request over the existing connection, and reads at most limit bytes of the response body.
+// If fresh is set, it prefers a new connection, but may fall back to the existing one.
 func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fresh bool) (res httpResult) {
 	defer func() { tr.responded.Store(res.err == nil) }()
 	active := tr.active.Load()
@@ -262,7 +263,7 @@ const (
 	phaseBody
 )
 
-// timeout describes a deadline that passed in this phase.
+// timeout returns the message for a request to path that has timed out in this phase.
 func (p phase) timeout(path string) string {
 	switch p {
 	case phaseDial:

@@ -39,7 +39,7 @@ const (
 	unlistedGrace = 30 * time.Second
 )
 
-// LookupFunc is [net.Resolver.LookupNetIP].
+// LookupFunc resolves a host name to IP addresses, like [net.Resolver.LookupNetIP].
 type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 // address is one upstream of a DNS name.

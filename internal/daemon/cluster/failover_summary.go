@@ -43,8 +43,8 @@ func (c *Cluster) failoverHint() string {
 	return "; " + line
 }
 
-// describeFailover returns the failover summary: see [endpoints.Failover.Describe]. The line is empty until
-// discovery and the first probes have finished.
+// describeFailover returns the failover summary, and whether failover is available. works decides which
+// members count as working. The line is empty until discovery and the first probes have finished.
 func (c *Cluster) describeFailover(works func(*member) bool) (line string, available bool) {
 	f := endpoints.Failover{
 		Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().addresses, Flags: c.personal,
@@ -53,7 +53,8 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 		return "", false
 	}
 	for id, m := range c.members.all() {
-		if m.relayed() || m.leaving || c.names.addresses.load()[id] != nil { // a name's addresses count in its place
+		// Skip a DNS name whose addresses are members themselves, so that no server counts twice.
+		if m.relayed() || m.leaving || c.names.addresses.load()[id] != nil {
 			continue
 		}
 		if !m.worked.Load() && m.probes.Load() < 2 { // a first probe may just have been slow
@@ -77,6 +78,7 @@ func (c *Cluster) recordForFailover(m *member, r health.Result) {
 	c.logFailover()
 }
 
+// worksNow reports whether the latest probe has passed, or found the server running but not ready.
 func (m *member) worksNow() bool {
 	kind := m.lastProbe.load().Kind
 	return kind == health.Pass || kind == health.NotReady

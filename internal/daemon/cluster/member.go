@@ -30,19 +30,19 @@ import (
 type member struct {
 	source     string // one of the Source constants of package admin
 	url        *url.URL
-	name       string      // the host:port of url, which is the upstream's ID unless address is set
-	address    string      // IP:port, if the name has several addresses
-	unlisted   bool        // its DNS name, or the list of hosts, no longer has it
-	advertised bool        // it is a kuberelay host that the kubeconfig does not name as its server
-	listed     bool        // the host is in the kubeconfig's list of hosts
-	leaving    bool        // the member gets no new requests, and is removed after its last one
-	perNode    bool        // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
-	tls        *tls.Config // nil for http
-	generation uint64      // the generation of the kubeconfig's endpoint
-	key        string      // gossip.UpstreamID
-	through    relay.Peer  // zero for a direct route
-	identity   *identity
-	record     *verify.Record // the address's verification
+	name       string         // the host:port of url, which is the upstream's ID unless address is set
+	address    string         // IP:port, if the name has several addresses
+	unlisted   bool           // the address has left DNS or the list of hosts; not the opposite of listed
+	advertised bool           // it is a kuberelay host that the kubeconfig does not name as its server
+	listed     bool           // the host is in the kubeconfig's list of hosts
+	leaving    bool           // the member gets no new requests, and is removed after its last one
+	perNode    bool           // its certificate may lack the server name: see [endpoints.AcceptNodeCertificate]
+	tls        *tls.Config    // nil for http
+	generation uint64         // grows whenever the kubeconfig's connection settings change
+	key        string         // identifies the server to peers: see [gossip.UpstreamID]
+	through    relay.Peer     // the peer that relays the connections; zero for a direct route
+	identity   *identity      // tracks the cluster's UID, against which the address is verified
+	record     *verify.Record // whether the address is verified to belong to the cluster
 	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
 	*memberState
 }
@@ -62,7 +62,7 @@ type memberState struct {
 
 	lastProbe    atomicValue[health.Result]
 	probes       atomic.Int64           // how many probes have ended
-	worked       atomic.Bool            // worksNow has been true
+	worked       atomic.Bool            // some probe has passed, or found the server running but not ready
 	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 
@@ -213,7 +213,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	return nil
 }
 
-// recordTimeouts returns a dial func that keeps dialTimedOut up to date.
+// recordTimeouts returns a dial func that sets dialTimedOut after a timeout, and clears it after a success.
 func (m *member) recordTimeouts(dial h1.DialFunc) h1.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
@@ -226,8 +226,8 @@ func (m *member) recordTimeouts(dial h1.DialFunc) h1.DialFunc {
 	}
 }
 
-// hasOtherReady reports whether another member is READY, and is not about to be removed. One whose
-// dial has just timed out does not count: it is READY only because its probes have a connection.
+// hasOtherReady reports whether another member is READY, and is not about to be removed. A member whose
+// dial has just timed out does not count: it is READY only because its probes reuse an open connection.
 func (c *Cluster) hasOtherReady(id string) bool {
 	for otherID, other := range c.members.all() {
 		dials := time.Since(other.dialTimedOut.load()) > silence.SlowDial

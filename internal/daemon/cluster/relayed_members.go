@@ -20,7 +20,7 @@ type Relay struct {
 	Peers func(key string) []relay.Peer
 	// Leaving reports whether a peer has announced that it stops.
 	Leaving func(peer string) bool
-	// Dial is [relay.Relay.Dial].
+	// Dial opens a connection to a server through a peer: see [relay.Relay.Dial].
 	Dial func(ctx context.Context, peer relay.Peer, cluster, server string) (net.Conn, error)
 }
 

@@ -18,7 +18,7 @@ type tasks struct {
 	cancel context.CancelFunc
 }
 
-// start returns the context of the tasks.
+// start allows tasks to run, and returns their context, which stop cancels.
 func (t *tasks) start(ctx context.Context) context.Context {
 	t.mu.Lock() // an operator's or a peer's drain may come before the start
 	defer t.mu.Unlock()
@@ -37,7 +37,8 @@ func (t *tasks) stop() {
 	t.all.Wait()
 }
 
-var endingStreams = guard.At("cut of streams")
+// runningTasks recovers from panics in every task that [tasks.run] starts.
+var runningTasks = guard.At("cut of streams")
 
 // run calls f in the background if the cluster is running, and returns a func that cancels f's context. f
 // is restarted after a panic, because clients could otherwise wait forever for a server that is gone.
@@ -48,7 +49,7 @@ func (t *tasks) run(f func(context.Context)) context.CancelFunc {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
-	endingStreams.Loop(ctx, &t.all, func() { f(ctx) }, cancel)
+	runningTasks.Loop(ctx, &t.all, func() { f(ctx) }, cancel)
 	return cancel
 }
 

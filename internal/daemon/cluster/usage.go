@@ -44,7 +44,8 @@ func (u *usage) markUsed() {
 	}
 }
 
-// justWoken implements [silence.Evidence.Woken].
+// justWoken reports whether idle mode has ended less than a second ago: see [silence.Evidence.Woken].
+// It is always false if gate.Watched is set.
 func (u *usage) justWoken() bool {
 	woken := u.woken.load()
 	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < time.Second

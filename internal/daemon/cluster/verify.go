@@ -55,12 +55,14 @@ func (m *member) describe(probed bool) verify.Address {
 func (m *member) verified() bool { return m.record.State(time.Now()) == verify.Verified }
 func (m *member) foreign() bool  { return m.record.State(time.Now()) == verify.Foreign }
 
-// isListedHost is the value of [verify.Probe.ListedHost].
+// isListedHost reports whether the user has listed the member as a host, or as a further server of a
+// cluster whose upstreams include hosts.
 func (c *Cluster) isListedHost(m *member) bool {
 	return m.listed || m.source == admin.SourceFlag && c.hosts.upstreams.Any()
 }
 
-// readUID requests the UID from a member, and returns the arguments for [verify.Check.SetUID].
+// readUID requests the cluster's UID from a member. It returns the UID or the reason for the failure,
+// and which credential was sent.
 func (c *Cluster) readUID(ctx context.Context, m *member) (uid string, failure health.IdentityError, sent source.Identity) {
 	ctx, done := probeContext(ctx, m)
 	defer done()

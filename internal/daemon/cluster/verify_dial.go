@@ -38,8 +38,8 @@ func (c *Cluster) verifiedDial(m *member, dial h1.DialFunc) h1.DialFunc {
 	}
 }
 
-// mayDial calls [verify.Record.MayDial], and triggers a probe if that asks for one. If both results are
-// zero, the decision is still open.
+// mayDial reports whether a new connection to the member may be used, and triggers a probe if the
+// decision needs one. It returns false and a nil error while the decision is pending.
 func (c *Cluster) mayDial(m *member, d *verify.Dial) (allowed bool, denied error) {
 	if m.verified() {
 		return true, nil

@@ -18,8 +18,8 @@ const startIdentityTimeout = 2 * time.Second
 var comparing = guard.At("cluster identity")
 
 // CheckIdentity returns an error if configured servers turn out to belong to different clusters.
-// Otherwise their responses verify them. Servers that do not respond in time are
-// checked later by their probes.
+// If all responses have the same UID, it records them as the servers' cluster identity checks. Servers
+// that do not respond in time are checked later by their probes.
 func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	if len(c.config.Load().Servers) == 0 {
 		return nil

@@ -67,7 +67,8 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 	return decision, retryAt, reason
 }
 
-// checkForWrite checks a member's identity, and returns the arguments for [verify.Record.EndWriteCheck].
+// checkForWrite runs a cluster identity check of a member. It returns the failure of the UID request, if
+// any, and the error for writes that are denied.
 // The error is never nil: even after a successful check, the verification may have ended again.
 func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), silence.Limit)

@@ -65,8 +65,9 @@ func (s *Reads) Slow() bool {
 	return time.Now().Before(s.slowUntil)
 }
 
-// NoteSlowFor is like [Reads.NoteSlow], but affects only one client, whose reads may just be
-// expensive. If a second client reports the same within ten minutes, it applies to all clients.
+// NoteSlowFor records that repeating a client's read over a new connection did not help. This affects
+// only that client, whose reads may just be expensive. If a second client reports the same within
+// ten minutes, it calls [Reads.NoteSlow], which affects all clients.
 func (s *Reads) NoteSlowFor(client string) {
 	s.mu.Lock()
 	confirmed := client != s.client && time.Since(s.retriedAt) < slowTTL
@@ -78,8 +79,8 @@ func (s *Reads) NoteSlowFor(client string) {
 }
 
 // RepeatMayHelp reports whether to retry a client's pending read on a new connection. It returns true
-// if probes have detected dead connections since the read was sent. For a cheap read, it also returns
-// true unless the server is known to be slow.
+// if probes have detected dead connections since the read was sent. For a cheap read, which costs the
+// server little work, it also returns true unless the server is known to be slow.
 func (s *Reads) RepeatMayHelp(client string, sent time.Time, cheap bool) bool {
 	var retriedAt time.Time
 	s.mu.Lock()

@@ -93,7 +93,8 @@ type Evidence struct {
 // three times Setup if that is longer.
 func (e Evidence) Allow(limit time.Duration) time.Duration { return max(limit, 3*e.Setup) }
 
-// Patience returns Prompt or its default.
+// Patience returns how long a request waits for a dial before it uses an open connection: Prompt, or
+// 500 ms if that is zero.
 func (e Evidence) Patience() time.Duration { return cmp.Or(e.Prompt, defaultDialWait) }
 
 // SlowToConnect reports whether dials usually exceed Patience, so that a request should use an open
@@ -128,8 +129,9 @@ func (e Evidence) PingWait(sent time.Time) time.Duration {
 	return min(pollInterval, time.Until(sent.Add(Limit-PingAfter)))
 }
 
-// ConnectionWait is PingWait for an HTTP/1.1 connection that last carried bytes at the given
-// time. HTTP/1.1 has no pings, so the server's probes take their place.
+// ConnectionWait returns how long to wait before checking an HTTP/1.1 connection again. active is when
+// it last carried bytes. If the result is not positive, the connection has timed out.
+// HTTP/1.1 has no pings, so the server's probes take their place.
 func (e Evidence) ConnectionWait(active time.Time) time.Duration {
 	if e.SilentSince.IsZero() {
 		return max(PingAfter, time.Until(active.Add(Limit)))

@@ -17,7 +17,7 @@ import (
 // This file decides which responses pause a server, and the balancer tracks the pause.
 //
 // API Priority and Fairness throttles a flow, not a server, so its 429 pauses the server only for the
-// client that got it. [Account.Claim] identifies that client, and nil is the kubeconfig's user.
+// client that got it. [Account.Claim] identifies that client. A nil claim means the kubeconfig's user.
 
 // ErrRetryAfter means that kuberelay did not send one of its own requests, because the upstream is
 // paused.

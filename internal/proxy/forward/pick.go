@@ -22,7 +22,7 @@ type retryState struct {
 type choice struct {
 	balancer.Attempt[*upstream.Upstream]
 	ok       bool
-	fallback bool // see [retryState.pickFallback]
+	fallback bool // it is the kubeconfig's server, chosen whatever its health
 	final    bool // the choice is fixed: the request does not follow identical watches again
 }
 
@@ -49,7 +49,7 @@ func (s *retryState) balancerRequest() balancer.Request {
 }
 
 // skip returns an attempt to the balancer without sending it. The upstream counts as tried, so it
-// is chosen again only after a pause.
+// is chosen again only after [retryState.hold] has waited and cleared that list.
 func (s *retryState) skip(c *choice) {
 	c.release()
 	s.tried = append(s.tried, c.ID())
@@ -100,7 +100,8 @@ func (s *retryState) hold() choice {
 // maxWaiting is how many requests [balancer.Pool.Wait] accepts at a time.
 const maxWaiting = 1000
 
-// waitForUpstream is [balancer.Pool.Wait] within the client's share of maxWaiting.
+// waitForUpstream waits until an upstream is available: see [balancer.Pool.Wait]. It returns false at once
+// if the client has used up its share of maxWaiting.
 func (c *Cluster) waitForUpstream(ctx context.Context, client string) bool {
 	if !c.waiting.TryAcquire(client, 1, maxWaiting) {
 		return false

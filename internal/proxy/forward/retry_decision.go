@@ -32,7 +32,7 @@ type retryInput struct {
 	upstream      string
 	sent, now     time.Time
 	responded     bool // there is a response that the client could get
-	fallback      bool // see [retryState.pickFallback]
+	fallback      bool // the attempt went to the kubeconfig's server, chosen whatever its health
 	recovered     bool // the attempt waited without being processed, and a server is READY now
 	watchRejected bool // a secondary has responded to a watch with a 4xx
 

@@ -54,6 +54,10 @@ func TestExceededSaysWhichLimitAndWhatToDo(t *testing.T) {
 		"client over its limit of 40 requests in flight; try again in 1 s, or ask for a higher maxInFlight in the client's limits or in defaultLimits":        {"maxInFlight", 40, 1},
 		"client over its limit of 200 watches and followed logs; try again in 5 s, or ask for a higher maxWatches in the client's limits or in defaultLimits": {"maxWatches", 200, 5},
 		"client over its limit of 10 upgraded connections; try again in 5 s, or ask for a higher maxUpgrades in the client's limits or in defaultLimits":      {"maxUpgrades", 10, 5},
+		"client over its limit of 1 request a second; try again in 1 s, or ask for a higher requestsPerSecond in the client's limits or in defaultLimits":     {"requestsPerSecond", 1, 1},
+		"client over its limit of 1 request in flight; try again in 1 s, or ask for a higher maxInFlight in the client's limits or in defaultLimits":          {"maxInFlight", 1, 1},
+		"client over its limit of 1 watch or followed log; try again in 1 s, or ask for a higher maxWatches in the client's limits or in defaultLimits":       {"maxWatches", 1, 1},
+		"client over its limit of 1 upgraded connection; try again in 1 s, or ask for a higher maxUpgrades in the client's limits or in defaultLimits":        {"maxUpgrades", 1, 1},
 		"client over its limit of 0.5 requests a second; try again in 2 s, or ask for a higher requestsPerSecond in the client's limits or in defaultLimits":  {"requestsPerSecond", 0.5, 2},
 	} {
 		if got := e.Error(); got != want {

@@ -21,20 +21,23 @@ const maxRetryAfter = 60
 // concurrency has the names of the limits on concurrent requests. A short request ends soon;
 // when a stream ends is unknown.
 var concurrency = [kinds]struct {
-	name, text string
-	retryAfter int
+	name, one, many string
+	retryAfter      int
 }{
-	Short:   {"maxInFlight", "requests in flight", 1},
-	Watch:   {"maxWatches", "watches and followed logs", 5},
-	Upgrade: {"maxUpgrades", "upgraded connections", 5},
+	Short:   {"maxInFlight", "request in flight", "requests in flight", 1},
+	Watch:   {"maxWatches", "watch or followed log", "watches and followed logs", 5},
+	Upgrade: {"maxUpgrades", "upgraded connection", "upgraded connections", 5},
 }
 
 func (e *Exceeded) Error() string {
-	text := "requests a second"
+	one, text := "request a second", "requests a second"
 	for _, c := range concurrency {
 		if c.name == e.Limit {
-			text = c.text
+			one, text = c.one, c.many
 		}
+	}
+	if e.Allowed == 1 {
+		text = one
 	}
 	return fmt.Sprintf("client over its limit of %g %s; try again in %d s, or ask for a higher %s in the client's limits or in defaultLimits", e.Allowed, text, e.RetryAfter, e.Limit)
 }

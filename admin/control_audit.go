@@ -68,7 +68,7 @@ func (c *Control) withCall(r *http.Request, o Operated) context.Context {
 			return nil
 		}
 		if err := c.options.Intended(o); err != nil {
-			return &unrecordedError{"nothing was changed, because rights are given only with an audit event", err}
+			return &unrecordedError{"nothing was changed, because permissions are granted only with an audit event", err}
 		}
 		return nil
 	}})

@@ -36,7 +36,7 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 	m.registry.MustRegister(&expiries{
 		certificate:  prometheus.NewDesc("kuberelay_certificate_expiry_timestamp_seconds", "When a certificate in use expires, in Unix time.", []string{"kind", "name"}, nil),
 		fromFile:     prometheus.NewDesc("kuberelay_credential_from_file", "1 for a credential that is read from a file, and that kuberelay does not renew.", []string{"credential"}, nil),
-		refused:      prometheus.NewDesc("kuberelay_credential_refused", "1 while a cluster refuses a credential, or lets it act as none of its users, else 0.", []string{"credential"}, nil),
+		refused:      prometheus.NewDesc("kuberelay_credential_refused", "1 while a cluster rejects a credential, or lets it impersonate none of its users, else 0.", []string{"credential"}, nil),
 		certificates: certificates, credentials: credentials,
 	})
 }

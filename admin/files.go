@@ -11,7 +11,7 @@ type FileStatus struct {
 	What     string `json:"what"` // the kind of file, as in the metrics
 	Path     string `json:"path"`
 	Error    string `json:"error,omitempty"`    // why it cannot be used; it is tried again every second
-	Restored uint64 `json:"restored,omitempty"` // how often it was deleted or changed, and then made anew
+	Restored uint64 `json:"restored,omitempty"` // how often it was deleted or changed, and then recreated
 }
 
 // files reads the status of the files at each scrape.
@@ -26,7 +26,7 @@ func (m *Metrics) Files(read func() []FileStatus) {
 	labels := []string{"what", "path"}
 	m.registry.MustRegister(&files{
 		failing:  prometheus.NewDesc("kuberelay_file_failing", "1 for a file or socket that cannot be used, 0 for the others.", labels, nil),
-		restored: prometheus.NewDesc("kuberelay_file_restored_total", "Times that a deleted or changed file or socket was made anew.", labels, nil),
+		restored: prometheus.NewDesc("kuberelay_file_restored_total", "Times that a deleted or changed file or socket was recreated.", labels, nil),
 		read:     read,
 	})
 }

@@ -18,9 +18,9 @@ type GrantStatus struct {
 	Policy     string    `json:"policy"`
 	Reason     string    `json:"reason"`
 	Since      time.Time `json:"since,omitzero"`
-	Until      time.Time `json:"until,omitzero"` // when it ends or, while it waits, when the request lapses
+	Until      time.Time `json:"until,omitzero"` // when the access ends, or when a pending request expires
 	For        string    `json:"for,omitempty"`  // the requested duration; absent once it is in effect
-	Approvals  int       `json:"approvals"`      // how many it needs
+	Approvals  int       `json:"approvals"`      // the number of approvals required
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
 
 	// Hosts is what an approval or a denial has done on each host. Only the answer to one has

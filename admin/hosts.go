@@ -11,7 +11,7 @@ import (
 // RemovedHost is a host that an operator has taken out of the service.
 type RemovedHost struct {
 	Name string    `json:"name"`           // its name, or its gossip address if no host has ever reached it
-	URLs []string  `json:"urls,omitempty"` // the URLs to which proxies send nothing any more
+	URLs []string  `json:"urls,omitempty"` // the host's addresses, which proxies no longer use
 	At   time.Time `json:"at,omitzero"`
 	By   string    `json:"by,omitempty"` // the host on which the operator removed it
 }

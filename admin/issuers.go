@@ -12,9 +12,9 @@ const EventIssuer = "issuer"
 // IssuerStatus is one OpenID Connect issuer that clients have.
 type IssuerStatus struct {
 	URL       string    `json:"url"`
-	Keys      int       `json:"keys"`               // how many keys verify tokens now
+	Keys      int       `json:"keys"`               // the number of signing keys (JWKS) in use
 	FetchedAt time.Time `json:"fetchedAt,omitzero"` // when the keys were last fetched
-	ExpiresAt time.Time `json:"expiresAt,omitzero"` // until when the keys are used if no fetch succeeds
+	ExpiresAt time.Time `json:"expiresAt,omitzero"` // when the cached keys expire unless a fetch succeeds
 	Error     string    `json:"error,omitempty"`    // why the last fetch failed
 	Cause     string    `json:"cause,omitempty"`    // the kind of error, if it is known: url
 }
@@ -29,8 +29,8 @@ type issuers struct {
 func (m *Metrics) Issuers(read func() []IssuerStatus) {
 	labels := []string{"issuer"}
 	m.registry.MustRegister(&issuers{
-		up:     prometheus.NewDesc("kuberelay_issuer_up", "1 if the last fetch of an OpenID Connect issuer's keys succeeded, else 0.", labels, nil),
-		expiry: prometheus.NewDesc("kuberelay_issuer_keys_expiry_timestamp_seconds", "Until when an issuer's keys are used if no fetch succeeds, in Unix time; 0 if there never were any.", labels, nil),
+		up:     prometheus.NewDesc("kuberelay_issuer_up", "1 if the last fetch of an OIDC issuer's signing keys (JWKS) succeeded, else 0.", labels, nil),
+		expiry: prometheus.NewDesc("kuberelay_issuer_keys_expiry_timestamp_seconds", "When an issuer's cached JWKS expires unless a fetch succeeds, in Unix time; 0 if it was never fetched.", labels, nil),
 		read:   read,
 	})
 }

@@ -73,12 +73,12 @@ func newServeMetrics() serveMetrics {
 			Namespace: "kuberelay", Name: "audit_forwarded_for_cut_total", Help: "Audit events whose X-Forwarded-For was too long.",
 		}),
 	}
-	s.noticeVec = counter("webhook_notices_total", "Notices that the webhook has accepted (sent), or that were given up (lost).", "result")
+	s.noticeVec = counter("webhook_notices_total", "Webhook notifications that were delivered (sent) or dropped (lost).", "result")
 	bindAll(s.noticeVec, []string{"sent", "lost"})
 	s.noticesWaiting = prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: "kuberelay", Name: "webhook_notices_waiting", Help: "Notices that the webhook has not accepted yet.",
+		Namespace: "kuberelay", Name: "webhook_notices_waiting", Help: "Webhook notifications waiting for delivery.",
 	})
-	s.panicVec = counter("panics_total", "Panics that ended one piece of work, but not the process, by place.", "where")
+	s.panicVec = counter("panics_total", "Recovered panics, by location.", "where")
 	for _, p := range guarded.Places() {
 		s.panicVec.WithLabelValues(p.Name())
 	}

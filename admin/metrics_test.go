@@ -116,7 +116,7 @@ func TestRequestsCountWithTheirLabels(t *testing.T) {
 	key.Verb, key.Resource = "get", "pods"
 	m.Request(key).Count() // logs -f
 	err := testutil.GatherAndCompare(m.Registry(), strings.NewReader(`
-# HELP kuberelay_requests_total Requests answered, by kind of request and the HTTP status that the client got.
+# HELP kuberelay_requests_total Completed requests, by kind of request and the HTTP status sent to the client.
 # TYPE kuberelay_requests_total counter
 kuberelay_requests_total{client="",cluster="prod",code="200",group="apps",listener="default",resource="deployments",verb="get"} 2
 kuberelay_requests_total{client="",cluster="prod",code="200",group="apps",listener="default",resource="deployments",verb="watch"} 1

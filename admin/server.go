@@ -30,25 +30,27 @@ const (
 	maxConnections    = 128
 )
 
-// Config is the admin server and the control socket.
+// Config configures the admin server and the control socket.
 type Config struct {
-	// Address is host:port; port 0 picks a free one, and empty disables the server. Anyone who
-	// reaches it sees what the process does: use a loopback or internal address.
+	// Address is the host:port for the status page, metrics and health endpoints. Port 0 picks a
+	// free port, and an empty value disables the server. There is no authentication, so use a
+	// loopback or internal address.
 	Address string `yaml:"address"`
 
-	// MetricsAddress is a host:port that serves only /metrics, /healthz and /readyz, which name no
-	// person who has logged in. Use it for Prometheus and load balancers. A PROXY header is
-	// accepted and ignored. Empty means none.
+	// MetricsAddress is a host:port that serves only /metrics, /healthz and /readyz, for Prometheus
+	// and load balancers. These endpoints do not reveal who has logged in. A PROXY protocol header
+	// is accepted and ignored. Default: disabled.
 	MetricsAddress string `yaml:"metricsAddress"`
 
-	// Hosts are additional host names that both addresses answer to, without port. IP addresses,
-	// localhost, the host of Address and this machine's name, full or short, are always
-	// accepted, and at MetricsAddress so are this host's names elsewhere in the configuration.
-	// Other hosts get 421, except from /healthz and /readyz at MetricsAddress.
+	// Hosts are additional names, without a port, to accept in the Host header. Both addresses
+	// always accept IP addresses, localhost, the host in Address, and this machine's full and short
+	// name. MetricsAddress also accepts this host's names from the rest of the configuration. Other
+	// names get 421, except for /healthz and /readyz on MetricsAddress.
 	Hosts []string `yaml:"hosts"`
 
-	// ControlSocket is the path of the Unix socket, mode 0660, for operators' commands: drain,
-	// revoke, reload. It also serves Address's pages, and profiles. Empty means none.
+	// ControlSocket is the path of the Unix socket (mode 0660) for operator commands such as drain,
+	// revoke and reload. It also serves the same pages as Address, and pprof profiles. Default:
+	// disabled.
 	ControlSocket string `yaml:"controlSocket"`
 }
 

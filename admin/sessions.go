@@ -161,7 +161,7 @@ func (r SessionRequest) check() error {
 	case r.ID == "" && r.Action != "list" && r.Action != "search" && r.Action != "verify":
 		return invalid("id is required: the ID that kuberelay sessions list shows")
 	case !isID(r.ID):
-		return invalid("%.60q is not the ID of a shell, or its beginning: kuberelay sessions list shows them", r.ID)
+		return invalid("%.60q is not the ID of a session, or a prefix of one: kuberelay sessions list shows them", r.ID)
 	case r.Limit < 0:
 		return invalid("limit %d: want 0 or more", r.Limit)
 	case r.Action == "end" && strings.TrimSpace(r.Reason) == "":

@@ -107,7 +107,7 @@ func TestRefusedRequestsAboutSessions(t *testing.T) {
 		{SessionRequest{Action: "export", ID: "3"}, 503, "only with an audit event"},
 		{SessionRequest{Action: "verify"}, 503, "only with an audit event"},
 		{SessionRequest{Action: "play"}, 422, "id is required"},
-		{SessionRequest{Action: "play", ID: "a/../../b"}, 422, `"a/../../b" is not the ID of a shell`},
+		{SessionRequest{Action: "play", ID: "a/../../b"}, 422, `"a/../../b" is not the ID of a session`},
 		{SessionRequest{Action: "play", ID: "Zx81kq0PmA7bT2vLw9"}, 422, `"[redacted]" is not the ID`},
 		{SessionRequest{Action: "play", ID: shellID}, 404, `there is no recording "` + shellID},
 		{SessionRequest{Action: "list", Limit: -1}, 422, "limit -1"},

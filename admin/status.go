@@ -21,23 +21,23 @@ type Status struct {
 	InFlight      InFlightStatus   `json:"inFlight"`
 	Traffic       *TrafficStatus   `json:"traffic,omitempty"`    // counts for each interval of the last five minutes, the oldest first; absent in the first five seconds
 	AdminError    string           `json:"adminError,omitempty"` // why the admin address no longer serves; the control socket still does
-	Files         []FileStatus     `json:"files,omitempty"`      // those that cannot be used; see also Audit
+	Files         []FileStatus     `json:"files,omitempty"`      // files and sockets that cannot be used; see also Audit
 
-	Certificates []CertificateStatus `json:"certificates,omitempty"` // those in use
+	Certificates []CertificateStatus `json:"certificates,omitempty"` // the certificates in use
 
 	// Only kuberelay serve has the following.
 
-	DrainedSince time.Time          `json:"drainedSince,omitzero"`  // when an operator took this host out of use
+	DrainedSince time.Time          `json:"drainedSince,omitzero"`  // when an operator drained this host
 	Config       *ConfigStatus      `json:"config,omitempty"`       // absent without a configuration file
 	Clients      []ClientStatus     `json:"clients"`                // at most 1000, those with usage first
 	ClientsTotal int                `json:"clientsTotal,omitempty"` // including those that are not listed
 	Credentials  []CredentialStatus `json:"credentials"`
 	Issuers      []IssuerStatus     `json:"issuers,omitempty"`
-	Grants       []GrantStatus      `json:"grants"`                 // grants on request that wait or are in effect
+	Grants       []GrantStatus      `json:"grants"`                 // pending and active access requests
 	Audit        *AuditStatus       `json:"audit,omitempty"`        // absent without an audit log
 	StateLost    string             `json:"stateLost,omitempty"`    // why revocations may be lost, and what to do
-	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notice
-	Shells       []ShellStatus      `json:"shells,omitempty"`       // who is in which pod: at most 1000, the oldest first
+	WebhookError string             `json:"webhookError,omitempty"` // why the webhook has not accepted the latest notification
+	Shells       []ShellStatus      `json:"shells,omitempty"`       // running exec sessions: at most 1000, the oldest first
 	ShellsTotal  int                `json:"shellsTotal,omitempty"`  // including those that are not listed
 	Recording    *RecordingStatus   `json:"recording,omitempty"`    // absent without recording.directory
 
@@ -45,11 +45,11 @@ type Status struct {
 
 	Peers          []PeerStatus  `json:"peers"`
 	RemovedHosts   []RemovedHost `json:"removedHosts,omitempty"`   // the latest first
-	Isolated       bool          `json:"isolated,omitempty"`       // most peers reach what this process does not
+	Isolated       bool          `json:"isolated,omitempty"`       // this host cannot reach API servers that most peers can
 	IsolatedReason string        `json:"isolatedReason,omitempty"` // a sentence that names these API servers
 	GossipError    string        `json:"gossipError,omitempty"`    // why gossip is enabled but not running; it keeps trying
 	GossipRemedy   string        `json:"gossipRemedy,omitempty"`   // what to do about GossipError
-	AbsentPeers    []AbsentPeer  `json:"absentPeers,omitempty"`    // those that decisions do not reach, and why
+	AbsentPeers    []AbsentPeer  `json:"absentPeers,omitempty"`    // peers that cannot receive drains, revocations and approvals
 	Relay          *RelayStatus  `json:"relay,omitempty"`          // absent without gossip.relay
 
 	Events []Event `json:"events"` // the last 200, the latest first
@@ -77,7 +77,7 @@ type ClusterStatus struct {
 	Name      string           `json:"name"`
 	Ready     bool             `json:"ready"`            // it has a usable upstream
 	Reason    string           `json:"reason,omitempty"` // why it is not ready
-	Policy    string           `json:"policy,omitempty"` // the balancer's policy
+	Policy    string           `json:"policy,omitempty"` // the load balancing policy
 	Upstreams []UpstreamStatus `json:"upstreams"`        // its API servers, or the kuberelay hosts that lead to it
 	// Failing is true if at least three of the latest 32 requests have failed, one of them in the last two minutes.
 	Failing bool `json:"failing,omitempty"`
@@ -110,17 +110,17 @@ type UpstreamStatus struct {
 	ID        string    `json:"id"`                 // host:port, as `kuberelay drain` and the metrics name it
 	URL       string    `json:"url"`                // without user information
 	Source    string    `json:"source"`             // kubeconfig, flag (also for servers in the file) or discovered
-	State     string    `json:"state"`              // the verdict of the health checks: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
+	State     string    `json:"state"`              // the health check result: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
 	Since     time.Time `json:"since,omitzero"`     // when it entered that state
 	Reason    string    `json:"reason,omitempty"`   // why it is in that state
 	Breaker   string    `json:"breaker"`            // its circuit breaker: closed while requests succeed, open after failures, half-open during a trial
-	Draining  bool      `json:"draining,omitempty"` // an operator has taken it out of use
-	InFlight  int64     `json:"inFlight"`           // short requests
+	Draining  bool      `json:"draining,omitempty"` // an operator has drained it
+	InFlight  int64     `json:"inFlight"`           // requests in flight, excluding streams
 	Streams   int64     `json:"streams"`            // watches, log follows, upgrades
 	Weight    float64   `json:"weight"`             // 1 for a full share of new requests, less during slow start
 	LastProbe time.Time `json:"lastProbe,omitzero"`
 	LastError string    `json:"lastError,omitempty"` // why the last failed probe failed
-	Latency   []float64 `json:"latency"`             // for each 5 s of the last five minutes, the oldest first: the 90th percentile of the time to first byte in milliseconds, or 0 without answers
+	Latency   []float64 `json:"latency"`             // for each 5 s of the last five minutes, the oldest first: the 90th percentile of the time to first byte in milliseconds, or 0 without responses
 
 	Name       string `json:"name,omitempty"`       // host:port of the DNS name of which ID is one of several addresses
 	Unlisted   bool   `json:"unlisted,omitempty"`   // the name no longer has this address
@@ -147,7 +147,7 @@ type ListenerStatus struct {
 	Mode    string `json:"mode"`    // single, shared, passthrough or connect
 	Cluster string `json:"cluster"` // the cluster that is served at /
 
-	Identify []string `json:"identify,omitempty"` // how a shared listener identifies clients: uid, bearer, certificate, oidc
+	Identify []string `json:"identify,omitempty"` // a shared listener's authentication methods: uid, bearer, certificate, oidc
 	TLS      bool     `json:"tls"`
 
 	AdvertiseURL string `json:"advertiseURL,omitempty"` // where clients on other machines reach it
@@ -156,7 +156,7 @@ type ListenerStatus struct {
 
 // InFlightStatus counts what is in flight, in all clusters together.
 type InFlightStatus struct {
-	Requests int64 `json:"requests"` // short requests
+	Requests int64 `json:"requests"` // requests in flight, excluding streams
 	Watches  int64 `json:"watches"`
 	Logs     int64 `json:"logs"`
 	Upgrades int64 `json:"upgrades"`

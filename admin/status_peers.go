@@ -25,11 +25,11 @@ const (
 // or this one itself.
 type PeerStatus struct {
 	Name         string              `json:"name"`
-	Address      string              `json:"address"` // host:port of the gossip
+	Address      string              `json:"address"` // the gossip host:port
 	Self         bool                `json:"self,omitempty"`
 	NameConflict string              `json:"nameConflict,omitempty"` // host:port of another instance with the same name
 	State        string              `json:"state"`                  // alive, dead, left or removed
-	Drained      bool                `json:"drained,omitempty"`      // an operator has taken it out of use
+	Drained      bool                `json:"drained,omitempty"`      // an operator has drained it
 	Version      string              `json:"version,omitempty"`
 	ConfigHash   string              `json:"configHash,omitempty"`   // the hash of its configuration
 	KeyIDs       []string            `json:"keyIDs"`                 // the IDs of its gossip keys; it encrypts with the first
@@ -65,7 +65,7 @@ func (p PeerStatus) ClockDifference() string {
 // this instance.
 type AbsentPeer struct {
 	Name    string `json:"name,omitempty"` // absent if only its address is configured
-	Address string `json:"address"`        // host:port of the gossip, or an entry of gossip.peers that cannot be looked up
+	Address string `json:"address"`        // the gossip host:port, or an entry of gossip.peers that cannot be looked up
 	Cause   string `json:"cause"`          // key, own-address, network, rejected, closed-port, left, silent or lookup
 	Reason  string `json:"reason"`         // the cause, as a sentence about the peer
 	Remedy  string `json:"remedy"`         // what to do, with the paths of this host's files
@@ -79,7 +79,7 @@ func (s Status) Alone() bool {
 
 // PeerLoad is how busy a peer is.
 type PeerLoad struct {
-	InFlight int64 `json:"inFlight"` // short requests
+	InFlight int64 `json:"inFlight"` // requests in flight, excluding streams
 	Streams  int64 `json:"streams"`  // watches, log follows, upgrades
 }
 

@@ -9,12 +9,12 @@ type RelayStatus struct {
 	Error       string            `json:"error,omitempty"` // why it does not listen; it keeps trying
 	Expires     time.Time         `json:"expires"`         // when its certificate expires
 	Connections int               `json:"connections"`     // how many connections peers have through this host
-	Peers       []RelayPeerStatus `json:"peers"`           // the live ones that have a relay
+	Peers       []RelayPeerStatus `json:"peers"`           // the live peers that have a relay
 }
 
 // RelayPeerStatus is a peer's relay, as of this host's last check.
 type RelayPeerStatus struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
-	Error   string `json:"error,omitempty"` // why this host could not go through it
+	Error   string `json:"error,omitempty"` // why this host could not relay through the peer
 }

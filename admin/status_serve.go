@@ -35,7 +35,7 @@ type ReloadStatus struct {
 // ClientStatus is one configured client.
 type ClientStatus struct {
 	Name         string    `json:"name"`
-	InFlight     int64     `json:"inFlight"` // short requests
+	InFlight     int64     `json:"inFlight"` // requests in flight, excluding streams
 	Watches      int64     `json:"watches"`
 	Upgrades     int64     `json:"upgrades"`
 	Requests     uint64    `json:"requests"` // since the process started

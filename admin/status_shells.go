@@ -28,8 +28,8 @@ type RecordingStatus struct {
 	Bytes     int64  `json:"bytes"`              // the size of all recordings
 	MaxBytes  int64  `json:"maxBytes,omitempty"` // absent if there is no limit
 	FreeBytes int64  `json:"freeBytes"`          // the free space on the file system; negative if it is unknown
-	Blocks    bool   `json:"blocks"`             // shells are refused while they cannot be recorded
-	Error     string `json:"error,omitempty"`    // why shells cannot be recorded
+	Blocks    bool   `json:"blocks"`             // exec sessions are refused while they cannot be recorded
+	Error     string `json:"error,omitempty"`    // why exec sessions cannot be recorded
 	Cause     string `json:"cause,omitempty"`    // the kind of error, if it is known: missing, locked or quota
 }
 

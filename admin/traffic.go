@@ -12,7 +12,7 @@ import (
 type TrafficStatus struct {
 	IntervalSeconds int      `json:"intervalSeconds"`
 	Requests        []uint64 `json:"requests"`  // streams count when they end
-	Errors          []uint64 `json:"errors"`    // answers with 5xx
+	Errors          []uint64 `json:"errors"`    // responses with a 5xx status
 	Failovers       []uint64 `json:"failovers"` // retries, won hedges and resumed streams that a server's failure or drain caused
 }
 

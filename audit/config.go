@@ -31,17 +31,18 @@ const (
 // StandardOutput is the File of a [Config] that stands for standard output, as at kube-apiserver.
 const StandardOutput = "-"
 
-// Config is the audit log. It is off while File is empty.
+// Config configures the audit log. Set File to enable it.
 type Config struct {
-	// File is appended to, and created with mode 0600 in an existing directory. To rotate it,
-	// rename it: a new file follows within a second, or at once on SIGHUP. It must be a
-	// regular file that group and others cannot write. "-" is standard output.
+	// File is the path of the audit log, or "-" for standard output. kuberelay appends to the file,
+	// or creates it with mode 0600 if its directory exists. It must be a regular file that only its
+	// owner can write. To rotate the log, rename it: a new file is opened within a second, or
+	// immediately on SIGHUP.
 	File string `yaml:"file"`
-	// Level is how much is recorded. Metadata has who requested what, when, and the outcome,
-	// without bodies or headers. Default Metadata.
+	// Level is the audit level. Metadata records who requested what, when, and the outcome, but no
+	// bodies or headers. Default Metadata.
 	Level string `yaml:"level"`
-	// OnFailure is what happens while events cannot be written. block refuses requests that
-	// may change something (503); block-all also refuses reads; ignore refuses nothing, and
+	// OnFailure controls what happens while events cannot be written. With block, requests that may
+	// change something get 503. With block-all, reads do too. With ignore, requests are served and
 	// the log has a gap. Default block.
 	OnFailure string `yaml:"onFailure"`
 }

@@ -10,107 +10,109 @@ import (
 	"github.com/kuberelay/kuberelay/auth/source"
 )
 
-// CredentialConfig is one credential: a name and where it comes from. Exactly one of the
-// other fields is set.
+// CredentialConfig is a credential that kuberelay uses to authenticate to a cluster. Set Name
+// and exactly one other field.
 type CredentialConfig struct {
-	// Name is what grants refer to.
+	// Name is the name by which grants refer to the credential.
 	Name string `yaml:"name"`
 
-	// TokenFile holds a bearer token. It is reread when it changes; if it vanishes, the last
-	// token lasts at most 60 s.
+	// TokenFile is the path to a file that contains a bearer token. The file is reloaded when it
+	// changes. If it is deleted, the last token is used for at most 60 s.
 	TokenFile string `yaml:"tokenFile"`
 
 	// ClientCertificate is a TLS client certificate.
 	ClientCertificate *CertificateFiles `yaml:"clientCertificate"`
 
-	// Exec is a client-go credential plugin of client.authentication.k8s.io/v1.
+	// Exec is a client-go credential plugin (client.authentication.k8s.io/v1).
 	Exec *ExecConfig `yaml:"exec"`
 
-	// Kubeconfig is the user of a kubeconfig's context, whose cluster is ignored. A user with
-	// an auth-provider is refused.
+	// Kubeconfig uses the user of a kubeconfig context. The context's cluster is ignored. Users
+	// with an auth-provider are not supported.
 	Kubeconfig *KubeconfigRef `yaml:"kubeconfig"`
 
-	// ServiceAccountToken is a service account's token, requested with another credential
-	// through the TokenRequest API (KEP-1205).
+	// ServiceAccountToken is a service account token, which kuberelay requests from the
+	// TokenRequest API (KEP-1205) using another credential.
 	ServiceAccountToken *ServiceAccountToken `yaml:"serviceAccountToken"`
 
-	// Caller is the client's own ID token, which the cluster must accept too: for clusters
-	// that allow no impersonation. Only for clients identified by oidc alone.
+	// Caller forwards the client's own ID token, which the cluster must also accept. Use it for
+	// clusters that do not allow impersonation. The client must authenticate with oidc only.
 	Caller bool `yaml:"caller"`
 }
 
-// CertificateFiles are a certificate and its key in PEM. Changed files are reread.
+// CertificateFiles is a certificate and its private key, in PEM format. The files are reloaded
+// when they change.
 type CertificateFiles struct {
-	// CertFile is the certificate chain, the client's own first.
+	// CertFile is the path to the certificate chain, leaf certificate first.
 	CertFile string `yaml:"certFile"`
-	// KeyFile is the certificate's key. Only its owner may read it.
+	// KeyFile is the path to the private key. The file must be readable only by its owner.
 	KeyFile string `yaml:"keyFile"`
 }
 
-// ExecConfig runs a credential plugin, without a terminal.
+// ExecConfig runs a credential plugin. The plugin has no terminal, so it cannot prompt.
 type ExecConfig struct {
-	// Command is the program: a path, or a name that is looked up in PATH.
+	// Command is the program to run, as a path or a name to look up in PATH.
 	Command string `yaml:"command"`
-	// Args are its arguments.
+	// Args are the program's arguments.
 	Args []string `yaml:"args"`
-	// Env is added to the daemon's environment, minus systemd's variables (LISTEN_…,
-	// NOTIFY_SOCKET, WATCHDOG_…, CREDENTIALS_DIRECTORY).
+	// Env sets additional environment variables. The plugin also inherits the daemon's environment,
+	// except for systemd's variables (LISTEN_…, NOTIFY_SOCKET, WATCHDOG_…, CREDENTIALS_DIRECTORY).
 	Env map[string]string `yaml:"env"`
-	// Timeout bounds one run, after which the plugin and its children are killed. Default 20s.
+	// Timeout is how long the plugin may run before it and its child processes are killed. Default
+	// 20s.
 	Timeout time.Duration `yaml:"timeout"`
 }
 
-// KubeconfigRef is a context of a kubeconfig file.
+// KubeconfigRef selects a context in a kubeconfig file.
 type KubeconfigRef struct {
-	// Path is the kubeconfig file.
+	// Path is the path to the kubeconfig file.
 	Path string `yaml:"path"`
 	// Context is the context's name. Default: the file's current-context.
 	Context string `yaml:"context"`
 }
 
-// ServiceAccountToken is a service account of a cluster, and the credential
-// that may create tokens for it (verb create on serviceaccounts/token).
+// ServiceAccountToken requests tokens for a service account. The requesting credential needs
+// the verb create on serviceaccounts/token.
 type ServiceAccountToken struct {
-	// Credential is the credential that requests the token.
+	// Credential is the name of the credential that requests the token.
 	Credential string `yaml:"credential"`
-	// Cluster is the cluster that issues it.
+	// Cluster is the name of the cluster that issues the token.
 	Cluster string `yaml:"cluster"`
 	// Namespace is the service account's namespace.
 	Namespace string `yaml:"namespace"`
 	// ServiceAccount is the service account's name.
 	ServiceAccount string `yaml:"serviceAccount"`
-	// TTL is the lifetime to request, at least 10m (the API server's minimum); the server may
-	// grant another. Default 1h.
+	// TTL is the token lifetime to request. The API server requires at least 10m, and may issue a
+	// token with a different lifetime. Default 1h.
 	TTL time.Duration `yaml:"ttl"`
 	// Audiences are the token's audiences. Default: the API server's own.
 	Audiences []string `yaml:"audiences"`
 }
 
-// Impersonation is the user as whom requests are made. The cluster's RBAC must
-// allow the credential to impersonate that user.
+// Impersonation is the Kubernetes user that kuberelay impersonates for the client. The
+// cluster's RBAC must allow the credential to impersonate that user.
 type Impersonation struct {
-	// User is the user name. The other fields need it. With people, {person} stands for the
-	// person's name.
+	// User is the user name, which is required if any other field is set. If the client has a
+	// people section, {person} is replaced with the person's name.
 	User string `yaml:"user"`
 	// UID is the user's unique ID.
 	UID string `yaml:"uid"`
 	// Groups are the user's groups.
 	Groups []string `yaml:"groups"`
-	// GroupsFrom adds groups that the person has elsewhere. Only with people.
+	// GroupsFrom adds the person's own groups. The client must have a people section.
 	GroupsFrom *GroupsFrom `yaml:"groupsFrom"`
-	// Extra are further attributes of the user.
+	// Extra holds extra attributes of the user.
 	Extra map[string][]string `yaml:"extra"`
 }
 
-// GroupsFrom says which of a person's groups count at the cluster: those in an ID token's
-// claim, a certificate's organizations, or a process's Unix groups.
+// GroupsFrom selects which of a person's groups are passed to the cluster. The groups come from
+// an ID token claim, a certificate's organizations, or the user's Unix groups.
 type GroupsFrom struct {
-	// Claim is the ID token's. Default groups.
+	// Claim is the ID token claim that lists the groups. Default groups.
 	Claim string `yaml:"claim"`
-	// Prefix goes before each group's name, such as "corp:". Default none.
+	// Prefix is a prefix for each group name, such as "corp:". Default none.
 	Prefix string `yaml:"prefix"`
-	// Allow lists the groups by their names without prefix; * stands for any characters.
-	// Others are left out, and system: groups always. Required.
+	// Allow lists the groups to pass on, without the prefix; * matches any characters. All other
+	// groups are dropped. Groups that begin with system: are always dropped. Required.
 	Allow []string `yaml:"allow"`
 }
 
@@ -145,13 +147,13 @@ func (i Impersonation) GroupClaim() string {
 	return i.GroupsFrom.Claim
 }
 
-// AllowedImpersonation is what a client itself may ask for with --as and
-// --as-group. Default: nothing but itself with fewer of its own groups.
+// AllowedImpersonation controls what a client may pass to --as and --as-group. By default, a
+// client can impersonate only itself, with a subset of its own groups.
 type AllowedImpersonation struct {
-	// Users are those that the client may ask to be. It then has only the groups that it asks
-	// for.
+	// Users are the users that the client may impersonate. Such a request has only the groups given
+	// with --as-group.
 	Users []string `yaml:"users"`
-	// Groups are those that it may ask for as one of Users.
+	// Groups are the groups that the client may request when it impersonates one of Users.
 	Groups []string `yaml:"groups"`
 	// Anyone allows every user and group, and leaves the decision to the cluster. Only kuberelay
 	// run sets it.

@@ -22,9 +22,9 @@ func newRequests(s streams) *cobra.Command {
 	var a approver
 	cmd := &cobra.Command{
 		Use:   "requests",
-		Short: "List who requests more rights, and who has them",
-		Long: `Lists the requests for grants that wait for approval, and the grants that are in
-effect, on all hosts that gossip with this one. A request lapses after a day.` + approverHelp,
+		Short: "List pending and active access requests",
+		Long: `List pending and active access requests on this host and its gossip peers. A
+pending request expires after one day.` + approverHelp,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -40,7 +40,7 @@ effect, on all hosts that gossip with this one. A request lapses after a day.` +
 				if _, approver := by.(byListener); approver && b.Len() == 0 {
 					b.WriteString("\nThere is no request or grant of which you are an approver.\n")
 				} else if b.Len() == 0 {
-					b.WriteString("\nNobody requests anything, and nothing is granted on request.\n")
+					b.WriteString("\nThere are no pending or active access requests.\n")
 				}
 				_, err = io.WriteString(s.out, b.String()[1:])
 				return err
@@ -55,19 +55,20 @@ func newApprove(s streams) *cobra.Command {
 	var a approver
 	cmd := &cobra.Command{
 		Use:   "approve REQUEST",
-		Short: "Approve a request for more rights",
-		Long: `Approves a request for a grant; kuberelay requests lists them with their IDs. It
-takes effect when as many approvers have approved it as the configuration wants,
-on all hosts that gossip with this one. The command lists the hosts that have
-applied the approval, and names those that do not answer.
+		Short: "Approve an access request",
+		Long: `Approve an access request. To find its ID, run "kuberelay requests".
 
-Only the approvers in the configuration of the grant can approve it: never their
-own request, and not while they are revoked. With sudo, the user who logged in
-counts.` + approverHelp,
-		Example: `# On a host of kuberelay
+Once the request has the required number of approvals, it takes effect on this
+host and its gossip peers. The output shows which hosts applied the approval and
+which did not respond.
+
+You must be listed in the grant's approvers. You cannot approve your own
+request, or approve while you are revoked. Under sudo, the approver is the user
+who originally logged in.` + approverHelp,
+		Example: `# Approve a request on a kuberelay host
 COMMAND 3fa9c1d2e0
 
-# From anywhere, as the user of a kubeconfig's context
+# Approve it from any machine, as the user of a kubeconfig context
 COMMAND 3fa9c1d2e0 --context=prod`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("REQUEST"),
@@ -116,10 +117,12 @@ func newDeny(s streams) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "deny REQUEST [--reason=TEXT]",
-		Short: "Refuse a request for more rights, or end what was granted",
-		Long: `Refuses a request for a grant or, if it is in effect, ends it within a second,
-with everything that was opened with it. kuberelay requests lists both. The
-client's other rights are not affected; kuberelay revoke withdraws those, too.` + approverHelp,
+		Short: "Deny an access request, or end the access that it granted",
+		Long: `Deny an access request. To find its ID, run "kuberelay requests".
+
+If the request is already active, the access ends within a second, and so do the
+watches and sessions that use it. The client keeps its other permissions. To
+remove those too, use "kuberelay revoke".` + approverHelp,
 		Example:               "COMMAND 3fa9c1d2e0 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("REQUEST"),
@@ -146,7 +149,9 @@ client's other rights are not affected; kuberelay revoke withdraws those, too.` 
 			})
 		},
 	}
-	a.addFlags(cmd, func(fs *pflag.FlagSet) { fs.StringVar(&reason, "reason", "", "Reason, for the requester and the log.") })
+	a.addFlags(cmd, func(fs *pflag.FlagSet) {
+		fs.StringVar(&reason, "reason", "", "Reason to show to the requester and write to the log.")
+	})
 	complete(cmd, "reason")
 	return cmd
 }

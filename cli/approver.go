@@ -17,9 +17,10 @@ import (
 // approverHelp ends the help of the commands that have an [approver].
 const approverHelp = `
 
-Operators use the control socket. Approvers who are clients of kuberelay use a
-listener, with their own identity: that of --context or the other connection
-options or, if they cannot use the control socket, of their current context.`
+On a kuberelay host, the command uses the control socket. If you pass --context
+or another connection option, it connects to a listener and authenticates as
+that user instead. If you have no access to the control socket, it uses your
+current context.`
 
 // decider is the way to the requests for grants.
 type decider interface {

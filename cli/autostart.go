@@ -24,23 +24,26 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const autostartLong = `Gives kubectl failover without a terminal left open. Your systemd user manager
-listens on a port of 127.0.0.1 from each login on, and starts kuberelay proxy
-for the context at the first request. Only your own user ID can use that port.
+const autostartLong = `Run "kuberelay proxy" in the background, so that kubectl always has failover.
+Whenever you are logged in, your systemd user manager listens on a port of
+127.0.0.1 and starts the proxy on the first request. Only your user ID can use
+that port.
 
-The kubeconfig gets a context NAME-kuberelay that points at the port. If NAME
-was the current context, the new one becomes current. Keep NAME: the proxy uses
-it, and follows it as kubectl would, also to another cluster. Without NAME,
-requests fail. --remove gives NAME the namespace that you have chosen since.
+For a context NAME, the command adds a context NAME-kuberelay that points to the
+proxy. If NAME was the current context, the new one becomes current. Do not
+delete NAME, because the proxy needs it to connect. The proxy follows changes to
+NAME, even to another cluster. When you run --remove, a namespace that you
+selected in NAME-kuberelay is copied back to NAME.
 
-The proxy has no terminal: when a login has ended, run kuberelay login, or
-kubectl with the original context. It gets this shell's PATH, HTTPS_PROXY and
-XDG directories; other variables that an exec plugin needs, such as
-AWS_PROFILE, belong in the kubeconfig. Run the command again after these have
-changed, or the program has moved.
+The proxy has no terminal, so it cannot prompt you. When your login expires, run
+"kuberelay login", or run kubectl with the original context.
 
-Without systemd, as on macOS and Windows, use kuberelay run: it starts a shell
-in which kubectl is just as fast.`
+The proxy inherits PATH, HTTPS_PROXY and the XDG directories from this shell.
+Run the command again if they change or if you move the binary. If an exec
+plugin needs other variables, such as AWS_PROFILE, set them in the kubeconfig.
+
+On systems without systemd, such as macOS and Windows, use "kuberelay run". It
+starts a shell in which kubectl is just as fast.`
 
 func newAutostart(s streams) *cobra.Command {
 	var conn connection
@@ -48,18 +51,18 @@ func newAutostart(s streams) *cobra.Command {
 	var all, list, remove bool
 	cmd := &cobra.Command{
 		Use:   "autostart [--context=NAME | --all] [--list | --remove] [options]",
-		Short: "Put kuberelay proxy behind kubectl, as a user service",
+		Short: "Run the proxy for kubectl as a systemd user service",
 		Long:  autostartLong,
-		Example: `# For the current context
+		Example: `# Set up a proxy for the current context
 COMMAND
 
-# For another one; use it with kubectl --context=staging-kuberelay
+# Set one up for staging, then use kubectl --context=staging-kuberelay
 COMMAND --context=staging
 
-# For every context
+# Set one up for every context
 COMMAND --all
 
-# See what is set up, and undo it
+# List the proxies, and remove one
 COMMAND --list
 COMMAND --remove --context=staging`,
 		DisableFlagsInUseLine: true,
@@ -101,9 +104,9 @@ COMMAND --remove --context=staging`,
 	fs.StringVar(&conn.kubeconfig, "kubeconfig", "", "Path to the kubeconfig file to use, instead of KUBECONFIG and ~/.kube/config.")
 	fs.StringVar(&conn.overrides.CurrentContext, "context", "", "Name of the context. Default: the current one.")
 	fs.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. 0 keeps the context's port, or chooses a free one.")
-	fs.BoolVar(&all, "all", false, "Set up, list or remove the proxies of all contexts. Each starts at its first request.")
-	fs.BoolVar(&list, "list", false, "List the proxies that are set up, with their state.")
-	fs.BoolVar(&remove, "remove", false, "Stop the context's proxy, and delete its units and the added context.")
+	fs.BoolVar(&all, "all", false, "If true, set up, list or remove the proxies for all contexts. Each proxy starts on its first request.")
+	fs.BoolVar(&list, "list", false, "If true, list the installed proxies and their state.")
+	fs.BoolVar(&remove, "remove", false, "If true, stop the context's proxy, and delete its systemd units and the added context.")
 	complete(cmd, "port")
 	completeFromKubeconfig(cmd, &conn, "context", func(k *api.Config) []string { return keys(k.Contexts) })
 	return cmd

@@ -13,16 +13,18 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-const canILong = `Says whether a client's policy allows a request, and which rule decides. Only
-the configuration file is read: the cluster's RBAC must allow the request as
-well, for the user that the client has there.
+const canILong = `Check whether a client's policy allows a request, and show the deciding rule.
 
-The arguments after the client are those of kubectl auth can-i. A resource
-outside the core group is written with its group, such as deployments.apps. Of
-a client that is many people, CLIENT/PERSON is accepted, too: the policy is the
-same for all.
+The command reads only the configuration file. For a real request to succeed,
+the cluster's RBAC must also allow it for the client's Kubernetes user.
 
-The exit code is 1 if the answer is no, and 2 if the question is wrong.`
+The arguments after the client are the same as for "kubectl auth can-i". Include
+the API group for resources outside the core group, as in deployments.apps. You
+can also name a person as CLIENT/PERSON; all people in a client share one
+policy.
+
+The exit code is 0 if the request is allowed, 1 if it is denied, and 2 if the
+arguments are invalid.`
 
 // canIFlags holds the command line's flags.
 type canIFlags struct{ file, cluster, namespace, subresource string }
@@ -31,12 +33,12 @@ func newCanI(s streams) *cobra.Command {
 	f := &canIFlags{}
 	cmd := &cobra.Command{
 		Use:   "can-i CLIENT VERB RESOURCE[/NAME] [options]",
-		Short: "Say whether a client's policy allows a request",
+		Short: "Check whether a client's policy allows a request",
 		Long:  canILong,
-		Example: `# May Alice open a shell in a pod of her team?
+		Example: `# Check whether alice can exec into pods in the namespace team-a
 COMMAND alice create pods --subresource=exec --namespace=team-a
 
-# May she scale a deployment, and read the API server's version?
+# Check whether she can scale a deployment and read the server's version
 COMMAND alice patch deployments.apps --subresource=scale -n team-a
 COMMAND alice get /version`,
 		DisableFlagsInUseLine: true,
@@ -50,9 +52,9 @@ COMMAND alice get /version`,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, s, args[0], args[1], args[2]) },
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.file, "config", defaultConfig, "Path of the configuration file.")
+		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
 		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if the client has a grant for only one.")
-		fs.StringVarP(&f.namespace, "namespace", "n", "", "Namespace of the request. Default: none, which is all of them.")
+		fs.StringVarP(&f.namespace, "namespace", "n", "", "Namespace of the request. Default: all namespaces.")
 		fs.StringVar(&f.subresource, "subresource", "", "Subresource, such as exec or log.")
 	})
 	complete(cmd, "namespace")

@@ -22,30 +22,32 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const certificatesLong = `Lists the certificates that kuberelay kubeconfig --client has issued on this
-host, under the names that kuberelay revoke takes. A certificate is:
+const certificatesLong = `List the client certificates that "kuberelay kubeconfig --client" has issued on
+this host. You can pass their names to "kuberelay revoke".
 
-  valid            accepted
-  expiring         accepted for less than 30 days: print a new kubeconfig
-  expired          refused from now on
-  revoked          refused by its own name, or by a revocation list
-  client-revoked   refused until the revocation of its client ends
-  no-client        refused until a client has its common name again
-  untrusted        refused, because its authority was replaced
-  unknown          accepted unless it is revoked, which the process cannot tell
+Each certificate is in one of these states:
 
-The record is the directory certificates beside the configuration file. It
-contains no key. Deleting a file there does not revoke its certificate.`
+  valid            Accepted.
+  expiring         Expires within 30 days. Generate a new kubeconfig.
+  expired          Rejected because it has expired.
+  revoked          Revoked with "kuberelay revoke" or by a revocation list.
+  client-revoked   Rejected for as long as its client is revoked.
+  no-client        Rejected because no client matches its common name.
+  untrusted        Rejected because its CA was replaced.
+  unknown          Accepted unless revoked; revocations could not be checked.
+
+The records are in the directory "certificates" next to the configuration file.
+They contain no private keys. Deleting a record does not revoke the certificate.`
 
 func newCertificates(s streams) *cobra.Command {
 	var file, client, output string
 	cmd := &cobra.Command{
 		Use:   "certificates [--client=NAME] [options]",
-		Short: "List the certificates that users were given",
+		Short: "List the client certificates issued to users",
 		Long:  certificatesLong,
 		Example: `COMMAND
 
-# Revoke every certificate that alice has so far
+# Revoke every certificate issued to alice
 COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -73,8 +75,8 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&file, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&client, "client", "", "Name of the client whose certificates to list. Default: all clients.")
+	fs.StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&client, "client", "", "List only this client's certificates. Default: all clients.")
 	fs.StringVarP(&output, "output", "o", "table", "Output format. One of (table|name|json).")
 	complete(cmd, "output", "table", "name", "json")
 	completeFromConfiguration(cmd, &file, "client", clientNames)
@@ -116,9 +118,9 @@ func recordedCertificates(ctx context.Context, cfg *config.Configuration, file s
 // unrecorded says where the certificates are that the record beside a configuration file lacks.
 func unrecorded(file string) string {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil {
-		return "The record is on the host that has the key of the service's authority: run kuberelay certificates there."
+		return "The record is on the host that has the CA key: run kuberelay certificates there."
 	}
-	return "Certificates of earlier releases and of other authorities are not recorded; the audit log names those that were used."
+	return "Certificates from earlier releases and from other CAs are not recorded; the audit log names those that were used."
 }
 
 func writeCertificates(out io.Writer, all []issued.Certificate, output string) error {

@@ -70,7 +70,7 @@ func (h issuingHost) issue(flags string) (name string) {
 func TestAStolenCertificateCanBeNamed(t *testing.T) {
 	h := newIssuingHost(t)
 	h.runs(newOperated(t, admin.Status{}, nil).socket)
-	h.expect(0, "No certificate is on record. Certificates of earlier releases", "certificates")
+	h.expect(0, "No certificate is on record. Certificates from earlier releases", "certificates")
 	h.expect(0, "Any certificate of this client works again", "revoke alice --lift")
 	stolen, next, bobs := h.issue("--client=alice"), h.issue("--client=alice"), h.issue("--client=bob --valid-for=24h")
 	h.expect(0, "^"+stolen+"\n"+next+"\n$", "certificates --client=alice -o name")

@@ -18,38 +18,38 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-const checkLong = `Reads a configuration file as kuberelay serve does, and prints everything that
-is wrong with it, one line per problem:
+const checkLong = `Validate a configuration file, and print one line for each problem:
 
   FILE:LINE: FIELD: what is wrong
 
-The files that the configuration names (kubeconfigs, tokens, certificates) are
-read and checked as well, and so is what serve needs to start: the state file,
-the places of the audit log and the sockets, and this host's addresses. So run
-it on the host. If root runs it, it acts as the user that kuberelay runs as. No
-API server is contacted and no credential plugin is run. Warnings go to standard
-error: for example a client without a grant, a policy without discovery, or a
-typographic quote in a value.
+Run the command on the kuberelay host. It also checks the files that the
+configuration refers to (kubeconfigs, tokens and certificates), the state file,
+the paths of the audit log and sockets, and the host's addresses. When run as
+root, it switches to the user that kuberelay runs as. It does not contact API
+servers or run credential plugins.
 
-With --file-only, it checks a copy away from the hosts, as in CI: it reads no
-other file, not even the hostFile, and looks at nothing on this machine.
+To validate a file elsewhere, such as in CI, use --file-only. That skips all
+checks of the machine and of other files, including the hostFile.
 
-With --against-running, it also asks the running process whose rights a reload
-would change, and whether it may remove recordings.
+To preview a reload, use --against-running. That shows whose permissions would
+change, and whether recordings might be deleted.
 
-The exit code is 1 if anything is wrong.`
+Warnings go to standard error. Examples are a client without a grant, a policy
+that does not allow API discovery, and a typographic quote in a value.
+
+The exit code is 1 if there are errors.`
 
 func newCheck(s streams) *cobra.Command {
 	var c control
 	var against, fileOnly bool
 	cmd := &cobra.Command{
 		Use:   "check [--config=FILE] [--file-only] [--against-running]",
-		Short: "Check a configuration file",
+		Short: "Validate a configuration file",
 		Long:  checkLong,
-		Example: `# Before a reload
+		Example: `# Validate the file, then reload it
 COMMAND --config=/etc/kuberelay/config.yaml && kuberelay reload
 
-# Whose rights would change?
+# Show whose permissions a reload would change
 COMMAND --against-running`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -67,10 +67,10 @@ COMMAND --against-running`,
 			return c.do(cmd, func(ctx context.Context, client *admin.Client) error { return compare(ctx, s, client, c.config) })
 		},
 	}
-	cmd.Flags().StringVar(&c.config, "config", defaultConfig, "The configuration file.")
-	cmd.Flags().BoolVar(&fileOnly, "file-only", false, "If true, check only the file itself, and not this machine or the files that it names.")
-	cmd.Flags().BoolVar(&against, "against-running", false, "If true, also say whose rights would change.")
-	cmd.Flags().StringVar(&c.socket, "control-socket", "", "Path of the control socket of the running process. Default: the file's admin.controlSocket.")
+	cmd.Flags().StringVar(&c.config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().BoolVar(&fileOnly, "file-only", false, "If true, check only the configuration file, not this machine or the files that it refers to.")
+	cmd.Flags().BoolVar(&against, "against-running", false, "If true, compare with the running configuration and show whose permissions would change.")
+	cmd.Flags().StringVar(&c.socket, "control-socket", "", "Path to the control socket of the running process. Default: the file's admin.controlSocket.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }
@@ -137,7 +137,7 @@ func comparisonText(changes []string) string {
 		}
 	}
 	if rights == "" {
-		return "A reload changes nobody's rights." + recordings
+		return "A reload changes nobody's permissions." + recordings
 	}
-	return "A reload changes rights:" + rights + recordings
+	return "A reload changes permissions:" + rights + recordings
 }

@@ -81,12 +81,12 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 	o := newOperated(t, admin.Status{}, nil)
 	withSocket := func(s string) string { return s + "admin: {controlSocket: " + o.socket + "}\n" }
 	got, file := checked(t, withSocket, "--against-running")
-	if want := file + ": ok, 1 cluster, 2 clients, 1 listener\nA reload changes nobody's rights.\n"; got.code != 0 || got.stdout != want {
+	if want := file + ": ok, 1 cluster, 2 clients, 1 listener\nA reload changes nobody's permissions.\n"; got.code != 0 || got.stdout != want {
 		t.Errorf("%+v, want %q", got, want)
 	}
 	more := func(s string) string { return strings.Replace(s, "uid: 1002", "uid: 1003", 1) }
 	got, _ = checked(t, more, "--against-running", "--control-socket="+o.socket)
-	if want := "\nA reload changes rights:\n  bob: may now use cluster prod (policy p)\n"; got.code != 0 || !strings.HasSuffix(got.stdout, want) {
+	if want := "\nA reload changes permissions:\n  bob: may now use cluster prod (policy p)\n"; got.code != 0 || !strings.HasSuffix(got.stdout, want) {
 		t.Errorf("%+v, want %q", got, want)
 	}
 	if got, _ = checked(t, more, "--against-running", "--control-socket=/none"); got.code == 0 || !strings.Contains(got.stderr, "kuberelay is not running") {
@@ -95,7 +95,7 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 }
 
 func TestCheckTellsRecordingsFromRights(t *testing.T) {
-	const want = "A reload changes nobody's rights.\nAfter a reload, earlier recordings stay in /a."
+	const want = "A reload changes nobody's permissions.\nAfter a reload, earlier recordings stay in /a."
 	if got := comparisonText([]string{"earlier recordings stay in /a"}); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

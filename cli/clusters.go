@@ -16,9 +16,10 @@ import (
 
 func newClusters(s streams) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:                   "clusters COMMAND",
-		Short:                 "Add, replace or remove a cluster",
-		Long:                  "Manages the clusters that kuberelay serve leads to. The first cluster is set up\nwith kuberelay init.",
+		Use:   "clusters COMMAND",
+		Short: "Add, replace or remove a cluster",
+		Long: `Manage the clusters that "kuberelay serve" proxies to. To set up the first
+cluster, use "kuberelay init".`,
 		DisableFlagsInUseLine: true,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -27,40 +28,42 @@ func newClusters(s streams) *cobra.Command {
 	return cmd
 }
 
-const clustersAddLong = `Does for a further cluster what kuberelay init does for the first. Run this as
-root, on the host where init was run.
+const clustersAddLong = `Add a cluster to an existing installation. Run this command as root on the host
+where you ran "kuberelay init".
 
-With an administrator's kubeconfig, it creates a service account without rights
-and gets a token for it. It writes NAME.kubeconfig and NAME.token, and adds the
-cluster, its credential and listeners with ports of their own to config.yaml.
-It prints the roles that the service account needs, for kubectl apply.
-It gives out no port that another cluster has had; ports.json lists those.
+Using an administrator's kubeconfig, the command:
 
-With --replace, NAME is a cluster that was rebuilt or has moved. It gets a new
-NAME.kubeconfig and NAME.token, and keeps its ports and grants, so everybody's
-context NAME leads to it. --cluster-role then binds everybody who has a grant
-for it, including those who have had a narrower role.
+  1. Creates a service account with no permissions, and gets a token for it.
+  2. Writes NAME.kubeconfig and NAME.token.
+  3. Adds the cluster, its credential and its listeners to config.yaml.
+  4. Prints the RBAC roles that the service account needs, for kubectl apply.
 
-A running kuberelay serves the cluster at once. If a step fails, the earlier
-ones are undone.`
+A running kuberelay serves the cluster immediately. If a step fails, the earlier
+steps are rolled back. Each cluster gets its own ports, which are recorded in
+ports.json and never reused for another cluster.
+
+Use --replace after a cluster was rebuilt or has moved. The cluster gets a new
+NAME.kubeconfig and NAME.token but keeps its ports and grants, so existing
+contexts still work. With --replace, --cluster-role binds everyone who has a
+grant for the cluster, including users who had a narrower role before.`
 
 func newClustersAdd(s streams) *cobra.Command {
 	var o setup.ClusterOptions
 	var kubeconfig, account string
 	cmd := &cobra.Command{
 		Use:   "add NAME [--kubeconfig=FILE] [--grants-like=CLUSTER] [options]",
-		Short: "Serve a further cluster, at a port of its own",
+		Short: "Add a cluster, served on its own port",
 		Long:  clustersAddLong,
-		Example: `# For everybody who may use prod
+		Example: `# Add staging for everyone who can use prod
 COMMAND staging --kubeconfig=staging.kubeconfig \
   --grants-like=prod --cluster-role=edit > roles.yaml
 kubectl --kubeconfig=staging.kubeconfig apply -f roles.yaml
 
-# After staging was rebuilt
+# Reconnect to staging after it was rebuilt
 COMMAND staging --replace \
   --kubeconfig=staging.kubeconfig > roles.yaml
 
-# Then, for each further host
+# Then update each additional host
 kuberelay hosts add --replace bastion-2.example.org |
   ssh bastion-2.example.org kuberelay renew --with-config -`,
 		DisableFlagsInUseLine: true,
@@ -85,14 +88,15 @@ kuberelay hosts add --replace bastion-2.example.org |
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path of an administrator's kubeconfig for the new cluster. Default: as for kubectl.")
+	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig for the new cluster. Default: same as kubectl.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
-	fs.IntVar(&o.Port, "port", 0, "TCP port of the cluster's listener for kubectl. Default: the next free one.")
-	fs.StringVar(&o.GrantsLike, "grants-like", "", "Name of a cluster whose grants each client also gets for the new one. Default: nobody gets a grant.")
-	fs.StringVar(&o.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups of those grants to, such as view. Default: none, and they have the roles that the cluster has for their names.")
+	fs.IntVar(&o.Port, "port", 0, "TCP port on which kubectl reaches the cluster. Default: the next free port.")
+	fs.StringVar(&o.GrantsLike, "grants-like", "", "Existing cluster whose grants are copied to the new cluster. Default: no client gets a grant.")
+	fs.StringVar(&o.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups in those grants to, such as view. Default: none; "+
+		"only their existing role bindings apply.")
 	fs.StringVar(&account, "service-account", "", "NAMESPACE/NAME of the service account to create or use. Default: a new one, named as in the first cluster.")
-	fs.BoolVar(&o.Replace, "replace", false, "If true, give the existing cluster NAME the kubeconfig's address and authority, and a new token.")
+	fs.BoolVar(&o.Replace, "replace", false, "If true, update the existing cluster NAME with the kubeconfig's address and CA, and get a new token.")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
 	for _, name := range []string{"context", "port", "service-account"} {
 		complete(cmd, name)

@@ -16,16 +16,19 @@ func newClustersRemove(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NAME [--config=FILE]",
 		Short: "Stop serving a cluster, and delete its token",
-		Long: `Takes a cluster out of config.yaml, with its grants, its credential and the
-listeners that kuberelay clusters add has made for it, and deletes
-NAME.kubeconfig and NAME.token. Run this as root, on the host where init was
-run. If it fails, no file is changed.
+		Long: `Remove a cluster from config.yaml, along with its grants, its credential and the
+listeners that "kuberelay clusters add" created for it. NAME.kubeconfig and
+NAME.token are deleted. If a step fails, no file is changed.
 
-It does not call the cluster, which may be gone, and prints what to delete
-there. No later cluster gets its ports, so its contexts lead nowhere.`,
+Run this command as root on the host where you ran "kuberelay init". It does not
+contact the cluster, which may no longer exist. Instead, it prints what you
+should delete there.
+
+The cluster's ports are never reused, so old contexts cannot reach a different
+cluster by mistake.`,
 		Example: `COMMAND staging
 
-# Then, for each further host
+# Then update each additional host
 kuberelay hosts add --replace bastion-2.example.org |
   ssh bastion-2.example.org kuberelay renew --with-config -`,
 		DisableFlagsInUseLine: true,
@@ -50,7 +53,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 			return reloadIfRunning(ctx, s, r.Config)
 		},
 	}
-	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
+	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }

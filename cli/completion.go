@@ -18,8 +18,8 @@ func newCompletion(s streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion SHELL",
 		Short: "Print shell completion code for bash, zsh, fish or powershell",
-		Long: `Prints a script that completes kuberelay's commands and flags, and the contexts,
-clusters and users of the kubeconfig.`,
+		Long: `Print a shell completion script. It completes commands and flags, and the
+contexts, clusters and users in your kubeconfig.`,
 		Example: `# bash (needs the package bash-completion): in this shell and every new one
 source <(COMMAND bash)
 echo 'source <(COMMAND bash)' >> ~/.bashrc

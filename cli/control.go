@@ -49,8 +49,8 @@ type control struct {
 }
 
 func (c *control) addFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&c.config, "config", "", "Path of the configuration file of the process, to find its admin.controlSocket.")
-	fs.StringVar(&c.socket, "control-socket", defaultControlSocket, "Path of the process's control socket. Takes precedence over --config.")
+	fs.StringVar(&c.config, "config", "", "Path to the running process's configuration file, used to find admin.controlSocket.")
+	fs.StringVar(&c.socket, "control-socket", defaultControlSocket, "Path to the process's control socket. Takes precedence over --config.")
 }
 
 // client returns a client for the process. The caller closes it.

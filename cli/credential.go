@@ -43,13 +43,13 @@ func newCredential(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "credential --socket=PATH",
 		Short: "Get a token for kubectl (exec plugin)",
-		Long: `Gets a token that is valid for a few minutes, and prints it in the format of
-client-go's exec plugins. The kuberelay process on the Unix socket identifies
-the client by the user ID of this command. No password is needed, and nothing is
-stored.
+		Long: `Get a token that is valid for a few minutes, and print it as a client-go
+ExecCredential. kuberelay authenticates you by your user ID over a Unix socket.
+No password is needed, and nothing is stored.
 
-Kubeconfigs from "kuberelay kubeconfig" run this command.`,
-		Example:               "# What kubectl gets\nCOMMAND --socket=/run/kuberelay/api.sock",
+You rarely run this command yourself. kubectl runs it when you use a kubeconfig
+from "kuberelay kubeconfig".`,
+		Example:               "# Show the credential that kubectl receives\nCOMMAND --socket=/run/kuberelay/api.sock",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
@@ -70,7 +70,7 @@ Kubeconfigs from "kuberelay kubeconfig" run this command.`,
 			return json.NewEncoder(s.out).Encode(c.as(version))
 		},
 	}
-	cmd.Flags().StringVar(&socket, "socket", "", "Path of the Unix socket of a listener that identifies by uid.")
+	cmd.Flags().StringVar(&socket, "socket", "", "Path to the Unix socket of a listener that authenticates clients by uid.")
 	return cmd
 }
 
@@ -183,7 +183,7 @@ func notGiven(socket string, code int, body []byte) error {
 		}
 		return fmt.Errorf("user ID %d is not a client of kuberelay on %s, or is refused: ask the operator (HTTP status %d)", os.Getuid(), socket, code)
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
-		return fmt.Errorf("%s does not issue tokens: use the socket of a shared listener that identifies by uid (HTTP status %d%s)", socket, code, reason)
+		return fmt.Errorf("%s does not issue tokens: use the socket of a shared listener that authenticates by uid (HTTP status %d%s)", socket, code, reason)
 	}
 	return fmt.Errorf("%s: HTTP status %d%s", socket, code, reason)
 }

@@ -81,7 +81,7 @@ func TestCredentialSaysWhatToDo(t *testing.T) {
 		{"nobody there", none, "", "nothing answers on " + none + ": is kuberelay running?"},
 		{"no client", answer(401, ""), "", fmt.Sprintf("user ID %d is not a client of kuberelay on ", os.Getuid())},
 		{"the reason", answer(403, status), "", fmt.Sprintf("refuses user ID %d: ask the operator (HTTP status 403: uid 7 is no client)", os.Getuid())},
-		{"another listener", answer(404, ""), "", "does not issue tokens: use the socket of a shared listener that identifies by uid"},
+		{"another listener", answer(404, ""), "", "does not issue tokens: use the socket of a shared listener that authenticates by uid"},
 		{"a process that cannot", answer(503, status), "", "HTTP status 503: uid 7 is no client"},
 		{"another program", answer(200, "<html>hunter2"), "", "does not answer like kuberelay"},
 		{"no expiry", answer(200, `{"token":"hunter2"}`), "", "does not answer like kuberelay"},

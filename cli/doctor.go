@@ -22,28 +22,33 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const doctorLong = `Checks what kuberelay depends on. Each check is ok (✓), a warning (!) or failed
-(✗), and says what to do.
+const doctorLong = `Diagnose problems with kuberelay and the systems that it depends on. Each check
+passes (✓), warns (!) or fails (✗), and each problem comes with a suggested fix.
 
-With a configuration file, it checks the file; each cluster's kubeconfig,
-credential and API groups; each API server's name, TCP, TLS with the
-certificate's name and expiry, clock and readiness; whether each credential can
-be obtained, and whether the cluster lets it impersonate the users and groups
-that grants name; each OpenID Connect issuer's name, keys and clock; files and
-directories; listeners and their certificates; the running process and its
-peers. If root runs it, it acts as the user that kuberelay runs as.
+With a configuration file, the command checks:
 
-With --token-file, it checks only a bearer token: which client and person it is
-and as whom clusters would see it, or why it is refused.
+  - the configuration, and the files and directories that it uses
+  - each cluster's kubeconfig, credential and API groups
+  - each API server's DNS name, TCP and TLS connection, clock and readiness
+  - that each credential works and can impersonate the grants' users and groups
+  - each OIDC issuer's DNS name, signing keys (JWKS) and clock
+  - the listeners and their certificates
+  - the running process and its peers
 
-Without a configuration file, it checks the cluster of a kubeconfig, as
-kuberelay proxy would use it, with all known hosts of a service. This is the
-default if ` + defaultConfig + ` does not exist or a connection option
-is given.
+When run as root, it switches to the user that kuberelay runs as.
 
-Nothing is changed and no credential is printed. Credential plugins are run.
+With --token-file, it checks only a bearer token. It shows the client, person
+and Kubernetes user that the token maps to, or why the token is rejected.
 
-The exit code is 1 if a check has failed.`
+Without a configuration file, it checks the cluster in your kubeconfig as
+"kuberelay proxy" would use it, including all known kuberelay hosts. This is the
+default if ` + defaultConfig + ` does not exist, or if you pass a
+connection option.
+
+The command changes nothing and prints no credentials, but it does run
+credential plugins.
+
+The exit code is 1 if any check fails.`
 
 // doctorFlags holds the command line's flags.
 type doctorFlags struct {
@@ -59,15 +64,15 @@ func newDoctor(s streams) *cobra.Command {
 	f := &doctorFlags{proxy: config.DefaultProxyFlags()}
 	cmd := &cobra.Command{
 		Use:   "doctor [--config=FILE [--token-file=FILE] | --kubeconfig=FILE …] [-o json]",
-		Short: "Check what kuberelay depends on, and say what to do",
+		Short: "Diagnose problems and suggest fixes",
 		Long:  doctorLong,
-		Example: `# Before starting the service, or when something is wrong
+		Example: `# Check this host before you start kuberelay, or to troubleshoot it
 COMMAND
 
-# Why is this ID token refused?
+# Find out why an ID token is rejected
 COMMAND --token-file=- < relay.token
 
-# The cluster of a kubeconfig context, and another of its API servers
+# Check a context's cluster, including an additional API server
 COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -75,10 +80,10 @@ COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return f.run(cmd, s) },
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.file, "config", defaultConfig, "Path of the configuration file.")
-		fs.StringVar(&f.tokenFile, "token-file", "", "Path of a file with a client's token to check, or - for standard input.")
+		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
+		fs.StringVar(&f.tokenFile, "token-file", "", "Path to a file that contains the token to check, or - for standard input.")
 		fs.StringVarP(&f.output, "output", "o", "table", "Output format. One of (table|json).")
-		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout of each step that uses the network.")
+		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout for each network operation.")
 	})
 	addGroup(cmd, "Upstream Options, without a configuration file", func(fs *pflag.FlagSet) {
 		all := pflag.NewFlagSet("", pflag.ContinueOnError)

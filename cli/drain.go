@@ -14,17 +14,19 @@ import (
 func newDrain(s streams) *cobra.Command {
 	return drainCommand(s, &cobra.Command{
 		Use:   "drain CLUSTER UPSTREAM",
-		Short: "Take an API server out of use",
-		Long: `Takes an API server out of use for maintenance: new requests go to the cluster's
-other API servers, and watches move there. Other open requests may finish;
-kuberelay status shows how many there are. Connections of passthrough and
-connect listeners are closed. The server is still probed, and is used if no
-other one is available. The drain lasts until kuberelay undrain.
+		Short: "Take an API server out of load balancing for maintenance",
+		Long: `Take an API server out of load balancing until you run "kuberelay undrain".
 
-It applies on all hosts that gossip with this one, which are listed with what
-they have moved and what is still open. Hosts that do not answer are named, and
-apply it once they are back.`,
-		Example: `# Before 10.0.0.11 is upgraded
+New requests and open watches move to the cluster's other API servers. Other
+requests in flight are allowed to finish; "kuberelay status" shows how many
+remain. Connections through passthrough and connect listeners are closed.
+kuberelay keeps checking the server's health, and uses it as a fallback if no
+other server is available.
+
+The drain applies to this host and its gossip peers. The output shows what each
+host has moved and what is still open. Hosts that do not respond are listed, and
+apply the drain when they return.`,
+		Example: `# Drain 10.0.0.11 before you upgrade it
 COMMAND prod 10.0.0.11:6443`,
 	}, (*admin.Client).Drain, drained, drainedAt)
 }
@@ -32,10 +34,10 @@ COMMAND prod 10.0.0.11:6443`,
 func newUndrain(s streams) *cobra.Command {
 	return drainCommand(s, &cobra.Command{
 		Use:   "undrain CLUSTER UPSTREAM",
-		Short: "Let an API server be used again",
-		Long: `Ends the effect of kuberelay drain, on whichever host it was run: the API server
-is used again. This applies on all hosts that gossip with this one.`,
-		Example: `# After 10.0.0.11 was upgraded
+		Short: "Return a drained API server to load balancing",
+		Long: `Return a drained API server to load balancing on this host and its gossip peers.
+It does not matter on which host you ran "kuberelay drain".`,
+		Example: `# Use 10.0.0.11 again after its upgrade
 COMMAND prod 10.0.0.11:6443`,
 	}, (*admin.Client).Undrain, undrained, applied)
 }

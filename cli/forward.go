@@ -18,29 +18,30 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-const forwardLong = `Forwards local ports to pods, as kubectl port-forward does, and keeps the ports
-open when API servers fail and pods are replaced. Each new connection goes
-through a live API server, and waits up to ten seconds for a pod. Connections
-that were open through a lost server or pod are reset.
+const forwardLong = `Forward local ports to pods, like "kubectl port-forward", but keep the ports
+open when API servers fail or pods are replaced. Each new connection uses a
+healthy API server and waits up to ten seconds for a pod. Existing connections
+through a failed server or to a lost pod are reset.
 
-The first pod is the one that kubectl would choose, and is named on standard
-error. A stateful set stays with that member. Other targets change to a ready
-pod when their pod terminates or is not ready.
+The command starts with the pod that kubectl would choose, and prints its name
+on standard error. For a StatefulSet, it stays with that replica. For other
+targets, it switches to a ready pod when the current one terminates or is no
+longer ready.
 
-TYPE is pod, which is the default, service, deployment, replicaset, statefulset,
-daemonset, job or replicationcontroller. Further targets may follow as
-TYPE/NAME, each with its own ports.`
+TYPE is pod (the default), service, deployment, replicaset, statefulset,
+daemonset, job or replicationcontroller. You can list several TYPE/NAME targets,
+each followed by its ports.`
 
-const forwardExample = `# Listen on port 8080, and forward to what is behind port 80 of a service
+const forwardExample = `# Listen on port 8080, and forward to port 80 of a service
 COMMAND svc/web 8080:80
 
 # Listen on a free port, and forward to a deployment's port named metrics
 COMMAND deployment/web :metrics
 
-# Forward to two services of another namespace
+# Forward to two services in another namespace
 COMMAND -n shop svc/web 8080:80 svc/postgres 5432
 
-# Forward to a pod with a label
+# Forward to a pod selected by label
 COMMAND -l app=web 8080:80`
 
 var endingForward = guard.At("forward: signals")
@@ -80,10 +81,11 @@ func newForward(s streams) *cobra.Command {
 		ValidArgsFunction:     completeTarget,
 	}
 	addGroup(cmd, "Forwarding Options", func(fs *pflag.FlagSet) {
-		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"}, "IP addresses to listen on, comma-separated. localhost stands for 127.0.0.1 and ::1. Whoever reaches the address reaches the pod.")
-		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "", "The namespace of the targets, instead of the context's.")
-		fs.StringVarP(&selector, "selector", "l", "", "Forward to a pod with these labels, in place of the first TYPE/NAME.")
-		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute, "How long to wait for a pod that is starting, or that replaces another one, to become ready.")
+		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"}, "Comma-separated IP addresses to listen on. localhost means 127.0.0.1 and ::1. Anyone who "+
+			"can connect to the address can reach the pod.")
+		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "", "Namespace of the targets. Default: the context's namespace.")
+		fs.StringVarP(&selector, "selector", "l", "", "Label selector for the pod, used instead of the first TYPE/NAME.")
+		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute, "How long to wait for a starting or replacement pod to become ready.")
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addServerFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })

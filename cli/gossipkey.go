@@ -14,16 +14,17 @@ import (
 func newGossipKey(s streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "gossip-key",
-		Short: "Generate a key for gossip",
-		Long: `Generates and prints a random key that encrypts gossip between instances on
-several hosts. Put the same key on every host, in a file that only kuberelay's
-user can read, and name that file in gossip.secretKeyFiles. If the output is a
-file, it is made private. If root writes it to the configuration's directory, it
-is also given to kuberelay's user.
+		Short: "Generate a gossip encryption key",
+		Long: `Generate and print a random key for encrypting gossip between kuberelay hosts.
+Store the same key on every host, in a file that only kuberelay's user can read,
+and list that file in gossip.secretKeyFiles.
 
-To change the key, overwrite its file on one host after the other, and reload
-each. The hosts use the old key until all that are alive have the new one.`,
-		Example: `# On one host; then copy the file to the others
+If you redirect the output to a file, only its owner can read it. If root writes
+the file to the configuration directory, kuberelay's user becomes the owner.
+
+To rotate the key, overwrite the file and reload, one host at a time. The hosts
+keep using the old key until every live host has the new one.`,
+		Example: `# Generate the key on one host, then copy the file to the others
 COMMAND > /etc/kuberelay/gossip.key`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

@@ -18,15 +18,15 @@ func newHostsAdd(s streams) *cobra.Command {
 	var o setup.AddOptions
 	cmd := &cobra.Command{
 		Use:   "add NAME [--config=FILE] [options] > BUNDLE",
-		Short: "Write the bundle for a further host",
-		Long: `Prints the bundle that kuberelay join installs on a further host. NAME is the
-DNS name or IP address at which clients reach that host. Run this as root on the
-host that has the key of the service's authority: where kuberelay init was run.
+		Short: "Generate the bundle that a new host needs to join",
+		Long: `Print a bundle for "kuberelay join" to install on an additional host. NAME is
+the DNS name or IP address at which clients reach that host. Run this command as
+root on the host that has the CA key, which is where you ran "kuberelay init".
 
-The bundle contains the configuration, the files in its directory that it names,
-and new certificates for the host. It is as secret as the cluster's token. It
-never contains the authority's key.`,
-		Example: `# Then copy the file to the new host, and run kuberelay join there
+The bundle contains the configuration, the files that it refers to in its
+directory, and new certificates for the host. Keep the bundle secret, because it
+includes the cluster's token. It never includes the CA key.`,
+		Example: `# Generate a bundle, to copy to the new host for kuberelay join
 COMMAND bastion-2.example.org > bastion-2.bundle`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -54,8 +54,9 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&o.Address, "address", "", "IP address at which the other hosts reach the new one. Default: the address that the host was added with, or that of its name.")
+	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&o.Address, "address", "", "IP address at which the other hosts reach the new host. Default: the address that it was "+
+		"previously added with, or the one that NAME resolves to.")
 	fs.BoolVar(&o.Replace, "replace", false, "If true, write a new bundle for a host that was added before. Its earlier certificates stay valid.")
 	complete(cmd, "address")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")

@@ -5,9 +5,9 @@ import "github.com/spf13/cobra"
 func newHosts(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hosts COMMAND",
-		Short: "Add, list, drain and remove the hosts of a service",
-		Long: `Manages the hosts that form one service. The first host is set up with
-kuberelay init --host, and each further host with kuberelay join.`,
+		Short: "Add, list, drain and remove kuberelay hosts",
+		Long: `Manage the hosts of a highly available installation. Set up the first host with
+"kuberelay init --host", and each additional host with "kuberelay join".`,
 		DisableFlagsInUseLine: true,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -18,17 +18,19 @@ func newHostsDrain(s streams) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "drain [--wait=DURATION]",
-		Short: "Take this host out of use for maintenance",
-		Long: `Takes this host out of use for maintenance. Each kuberelay proxy sends its new
-requests to other hosts, and /readyz answers 503, so load balancers do the same.
+		Short: "Take this host out of load balancing for maintenance",
+		Long: `Take this host out of load balancing for maintenance. Every "kuberelay proxy"
+sends new requests to other hosts, and /readyz returns 503 so that load
+balancers do the same.
 
-The host ends and refuses nothing. Open shells and port forwards go on, and the
-command says how many there are. Proxies move their watches when the host stops.
-It still serves kubectl without a proxy, and proxies that have no other host.
+Draining does not close connections or reject requests. Open exec sessions and
+port forwards continue, and the command reports how many remain. Proxies move
+their watches when the host stops. The host still serves clients that connect
+directly, and proxies that have no other host.
 
-The drain lasts until kuberelay hosts undrain, also across restarts. Every host
-shows it in kuberelay hosts list.`,
-		Example: `# Restart once the last shell has ended
+The drain survives restarts and lasts until you run "kuberelay hosts undrain".
+You can see it in "kuberelay hosts list" on any host.`,
+		Example: `# Restart once the last exec session has ended
 COMMAND --wait=1h && systemctl restart kuberelay`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -56,7 +58,8 @@ COMMAND --wait=1h && systemctl restart kuberelay`,
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&wait, "wait", 0, "How long to wait until no shell or port forward is open, such as 1h. If one is left then, the command fails. 0 means not to wait.")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "How long to wait for exec sessions and port forwards to end, such as 1h. The command fails "+
+		"if any remain after that time. 0 means do not wait.")
 	complete(cmd, "wait")
 	c.addFlags(cmd.Flags())
 	return cmd
@@ -66,8 +69,8 @@ func newHostsUndrain(s streams) *cobra.Command {
 	var c control
 	cmd := &cobra.Command{
 		Use:                   "undrain",
-		Short:                 "Let this host be used again",
-		Long:                  "Ends the effect of kuberelay hosts drain on this host.",
+		Short:                 "Return this host to load balancing",
+		Long:                  `Return this host to load balancing after "kuberelay hosts drain".`,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -107,9 +110,9 @@ func hasUndrainedPeer(s admin.Status) bool {
 
 // stillOpen says what a stop of the host would end or move.
 func stillOpen(n admin.InFlightStatus) string {
-	text := "No shell or port forward is open."
+	text := "No exec session or port forward is open."
 	if n.Upgrades > 0 {
-		text = fmt.Sprintf("Shells and port forwards that are still open: %d. Stopping the host would end them.", n.Upgrades)
+		text = fmt.Sprintf("Exec sessions and port forwards that are still open: %d. Stopping the host would end them.", n.Upgrades)
 	}
 	if streams := n.Watches + n.Logs; streams > 0 {
 		text += fmt.Sprintf(" Watches and followed logs: %d; proxies move theirs when the host stops.", streams)
@@ -121,7 +124,7 @@ func stillOpen(n admin.InFlightStatus) string {
 func awaitShells(ctx context.Context, out io.Writer, ask func(context.Context) (admin.Status, error), open admin.InFlightStatus, limit time.Duration) error {
 	for end := time.Now().Add(limit); open.Upgrades > 0; {
 		if time.Until(end) <= 0 {
-			return fmt.Errorf("shells and port forwards that are still open after %v: %d. The host stays drained; kuberelay status shows whose they are", limit, open.Upgrades)
+			return fmt.Errorf("exec sessions and port forwards that are still open after %v: %d. The host stays drained; kuberelay status shows whose they are", limit, open.Upgrades)
 		}
 		time.Sleep(min(time.Second, time.Until(end)))
 		status, err := ask(ctx)

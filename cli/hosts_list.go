@@ -19,13 +19,15 @@ func newHostsList(s streams) *cobra.Command {
 	var c control
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the hosts of this service",
-		Long: `Lists the hosts of the service as this host sees them. A host is alive, dead
-(silent), left (stopped in order) or removed, and may also be drained. A host
-that is away stays in the list for 14 days, or until kuberelay hosts remove.
-KEYS are the IDs of a host's gossip keys, first the one with which it encrypts.
+		Short: "List the hosts in this installation",
+		Long: `List the hosts in this installation, as seen from this host.
 
-kuberelay status -o json has the same information for scripts.`,
+A host is alive, dead (unresponsive), left (shut down cleanly) or removed. It
+can also be drained. An absent host stays in the list for 14 days, or until you
+run "kuberelay hosts remove". KEYS shows the IDs of a host's gossip keys; the
+host encrypts with the first one.
+
+In scripts, use "kuberelay status -o json" to get the same information.`,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

@@ -21,21 +21,22 @@ func newHostsRemove(s streams) *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "remove HOST [--undo]",
-		Short: "Take a host out of the service",
-		Long: `Takes a host out of the service. The other hosts stop waiting for it, looking for
-it and relaying through it. Each kuberelay proxy learns of the removal with its
-next probe, and from then on sends that host neither requests nor credentials,
-even if its kubeconfig names the host. Proxies and hosts up to v0.2.0 ignore it.
+		Short: "Remove a host from the installation",
+		Long: `Remove a host from the installation. HOST is a name from "kuberelay hosts list",
+or the host's address. You can run the command on any running host. The output
+shows which hosts applied the removal.
 
-HOST is a name that kuberelay hosts list shows, or the host's address. Run the
-command on any running host. It lists the hosts that have applied the removal.
+The other hosts no longer wait for the host, reconnect to it or relay through
+it. Every "kuberelay proxy" learns of the removal at its next health check. It
+then stops sending requests and credentials to the host, even if the host is in
+its kubeconfig. Proxies and hosts that run v0.2.0 or older ignore the removal.
 
-The removal does not stop the host, and does not invalidate its secrets. The
-command prints what to replace if the host was stolen.`,
-		Example: `# The host is gone for good
+Removing a host does not stop it or invalidate its secrets. The command prints
+which secrets to rotate if the host was compromised.`,
+		Example: `# Remove a decommissioned host
 COMMAND bastion-2.example.org
 
-# That was the wrong one
+# Undo the removal
 COMMAND bastion-2.example.org --undo`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("HOST"),
@@ -52,7 +53,7 @@ COMMAND bastion-2.example.org --undo`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "If true, take a removed host back into the service.")
+	cmd.Flags().BoolVar(&undo, "undo", false, "If true, restore a removed host.")
 	c.addFlags(cmd.Flags())
 	return cmd
 }
@@ -117,7 +118,7 @@ func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 		"   kuberelay renew --kubeconfig=ADMIN then replaces a token that kuberelay init has written.\n" +
 		"3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
 		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +
-		"   has the authority's key. The host's certificates are valid until they expire.\n" +
+		"   has the CA key. The host's certificates are valid until they expire.\n" +
 		"   kuberelay renew --new-authority replaces it; every user then needs a new kubeconfig.\n" +
 		"Do not use the host's name again, and block its address at the gossip and relay ports.\n"
 }
@@ -127,7 +128,7 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 	if err != nil {
 		return err
 	}
-	text := "Host %s belongs to the service again.\n"
+	text := "Host %s belongs to the installation again.\n"
 	if done.Unchanged {
 		text = "Host %s was not removed; nothing changed.\n"
 	}

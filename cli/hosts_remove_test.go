@@ -37,7 +37,7 @@ func TestDecisionsNameTheOtherHostUntilItIsRemoved(t *testing.T) {
 		{"hosts remove b", "the credential broker", "warning"},
 		{"hosts list", "THE HOST b WAS REMOVED", "warning"},
 		{"deny " + id, "  host a (here): applied\n", "host b"},
-		{"hosts remove b --undo", "Host b belongs to the service again.", "Left to do"},
+		{"hosts remove b --undo", "Host b belongs to the installation again.", "Left to do"},
 		{"hosts remove b --undo", "nothing changed", "host b: "},
 	} {
 		got := run(t, "kuberelay", append(strings.Fields(c.command), "--control-socket", a.Path("control.sock"))...)

@@ -26,28 +26,31 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-const initLong = `Sets up kuberelay serve for users who then call the cluster under their own
-names: on this machine alone, or with --host as the first host of a service.
+const initLong = `Set up "kuberelay serve" so that users reach the cluster under their own
+identities. By default, it serves only users of this machine. With --host, the
+machine also serves remote users, and more hosts can join it.
 
-With --issuer, --client-id and --groups, the people of those groups log in at an
-OpenID Connect issuer. Each of them needs one command, which init prints.
+Using an administrator's kubeconfig, the command:
 
-With an administrator's kubeconfig, it creates a service account without rights
-and gets a token for it. It writes the configuration, the token, a certificate
-authority, certificates and a kubeconfig for the users to /etc/kuberelay, and
-prints the roles that the service account needs, for kubectl apply.
+  1. Creates a service account with no permissions, and gets a token for it.
+  2. Writes the configuration, the token, a certificate authority (CA),
+     certificates and a kubeconfig for the users to /etc/kuberelay.
+  3. Prints the RBAC roles that the service account needs, for kubectl apply.
 
-The administrator's credential is not copied, and no file is replaced. If a step
-fails, the earlier ones are undone. If the package is installed, the secrets
-belong to its user kuberelay.
+For single sign-on with OpenID Connect (OIDC), add --issuer, --client-id and
+--groups. The output includes the login command to give to your users.
 
-With --host alone, it prepares an existing installation for further hosts.
-That edits config.yaml, and keeps a copy as config.yaml.before.`
+The administrator's credential is not copied, and no file is overwritten. If a
+step fails, the earlier steps are rolled back. If you installed the package, the
+secrets are owned by the user kuberelay.
+
+To prepare an existing installation for more hosts, pass only --host. This edits
+config.yaml and saves the original as config.yaml.before.`
 
 // Flags that several commands have.
 const (
-	addressUsage = "IP address at which the other hosts reach this one. Default: the address of its name."
-	dirUsage     = "Directory for all files, in place of /etc/kuberelay and those in /run and /var."
+	addressUsage = "IP address at which the other hosts reach this one. Default: the address that its name resolves to."
+	dirUsage     = "Directory for all files, instead of /etc/kuberelay and the directories in /run and /var."
 )
 
 // initFlags holds the command line's flags.
@@ -60,19 +63,19 @@ func newInit(s streams) *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
 		Use:   "init (--users=NAME,… | --issuer=URL …) [--host=NAME] [options]",
-		Short: "Write a first configuration for kuberelay serve",
+		Short: "Create the initial configuration for kuberelay serve",
 		Long:  initLong,
-		Example: `# As root
+		Example: `# As root, set up access for two users of this machine
 COMMAND --kubeconfig=admin.kubeconfig --users=alice,bob \
   --cluster-role=view > roles.yaml
 kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml
 
-# For people who log in from their own machines
+# Set up single sign-on for people on their own machines
 COMMAND --kubeconfig=admin.kubeconfig --host=bastion-1.example.org \
   --issuer=https://login.example.org --client-id=kuberelay \
   --groups=engineering,data --cluster-role=view > roles.yaml
 
-# Prepare an existing installation for further hosts
+# Prepare an existing installation for more hosts
 COMMAND --host=bastion-1.example.org`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -88,15 +91,15 @@ COMMAND --host=bastion-1.example.org`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringSliceVar(&f.Users, "users", nil, "Users of this machine, who have the same names at the cluster. Comma-separated; can be repeated.")
-	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "Path of an administrator's kubeconfig. Default: as for kubectl.")
+	fs.StringSliceVar(&f.Users, "users", nil, "Local Unix users to give access to. They have the same user names in the cluster. Comma-separated; can be repeated.")
+	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig. Default: same as kubectl.")
 	fs.StringVar(&f.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
 	fs.StringVar(&f.Name, "name", "prod", "Name of the cluster in the configuration.")
-	fs.StringVar(&f.Policy, "policy", "read-only", "What kuberelay lets the users do. One of (read-only|everything): read-only excludes secrets.")
-	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups to, such as view. Default: none, and they have the roles that the cluster has for their names.")
+	fs.StringVar(&f.Policy, "policy", "read-only", "Policy for the users. One of (read-only|everything). read-only does not allow reading Secrets.")
+	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups to, such as view. Default: none; only their existing role bindings apply.")
 	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
-	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which clients reach this machine, as the first host of a service. Default: only this machine's users are served.")
-	fs.StringVar(&f.SharedName, "shared-name", "", "DNS name or IP address by which users reach all hosts, as through a load balancer. Default: users' contexts name one host.")
+	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which remote clients reach this host. Default: serve only users of this machine.")
+	fs.StringVar(&f.SharedName, "shared-name", "", "DNS name or IP address shared by all hosts, such as a load balancer's. Default: users' contexts point to one host.")
 	fs.StringVar(&f.Address, "address", "", addressUsage)
 	fs.StringVar(&f.MetricsAddress, "metrics-address", "", "HOST:PORT for Prometheus and load balancers, such as :9802. It serves only /metrics, /healthz and /readyz. Default: none.")
 	fs.StringVar(&f.dir, "dir", "", dirUsage)
@@ -230,7 +233,7 @@ func aboutFailover(ctx context.Context, o doctor.Options, c config.Connection) s
 
 // aboutBackup says what a backup needs.
 func aboutBackup(file, state string) string {
-	return fmt.Sprintf("Back up all of %s, which has the authority's key, and %s, which has the revocations: see docs/changes.md#back-up-and-restore.\n", filepath.Dir(file), state)
+	return fmt.Sprintf("Back up all of %s, which has the CA key, and %s, which has the revocations: see docs/changes.md#back-up-and-restore.\n", filepath.Dir(file), state)
 }
 
 // applyRoles is the first step after a cluster was set up.

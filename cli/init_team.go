@@ -18,10 +18,10 @@ import (
 // addTeamFlags adds the flags for people who log in.
 func (f *initFlags) addTeamFlags(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.Team.Issuer, "issuer", "", "URL of the OpenID Connect issuer at which people log in. Default: nobody logs in.")
-	fs.StringVar(&f.Team.ClientID, "client-id", "", "ID of kuberelay's client at the issuer.")
-	fs.StringSliceVar(&f.Team.Groups, "groups", nil, "Groups at the issuer whose people may use the cluster. Comma-separated; can be repeated.")
-	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "", "Path of the PEM certificates that verify the issuer's. Default: the system's.")
+	fs.StringVar(&f.Team.Issuer, "issuer", "", "URL of the OIDC issuer for single sign-on. Default: no single sign-on.")
+	fs.StringVar(&f.Team.ClientID, "client-id", "", "OIDC client ID registered for kuberelay.")
+	fs.StringSliceVar(&f.Team.Groups, "groups", nil, "OIDC groups whose members can use the cluster. Comma-separated; can be repeated.")
+	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "", "Path to the issuer's CA certificates, in PEM format. Default: the system trust store.")
 	for _, name := range []string{"issuer", "client-id", "groups"} {
 		complete(cmd, name)
 	}
@@ -58,7 +58,7 @@ func (f *initFlags) askIssuer(ctx context.Context) (err error) {
 		err = l.CheckIssuer(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nCheck --issuer, and that this host can reach it. If its certificate is from an authority of your own, add --issuer-certificate-authority=FILE", err)
+		return fmt.Errorf("%w\nCheck --issuer, and that this host can reach it. If its certificate is from a private CA, add --issuer-certificate-authority=FILE", err)
 	}
 	return nil
 }

@@ -14,14 +14,16 @@ func newJoin(s streams) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "join BUNDLE [--dir=DIRECTORY]",
-		Short: "Make this machine a further host of a service",
-		Long: `Installs the bundle that kuberelay hosts add has written for this machine: the
-service's configuration, its secrets and this host's certificates, in the same
-directories as on the first host. BUNDLE is a file, or - for standard input.
+		Short: "Join this machine to an existing installation",
+		Long: `Join this machine to an existing installation, using a bundle from
+"kuberelay hosts add". BUNDLE is a file, or - for standard input.
 
-No file is replaced, and if a step fails, the earlier ones are undone. If the
-package is installed, the secrets belong to its user kuberelay. Once kuberelay
-is started, it finds the other hosts, which need no restart.`,
+The command installs the configuration, the secrets and this host's certificates
+in the same directories as on the first host. When you start kuberelay, it finds
+the other hosts. You do not need to restart them.
+
+No file is overwritten. If a step fails, the earlier steps are rolled back. If
+you installed the package, the secrets are owned by the user kuberelay.`,
 		Example: `# As root, on the new host
 COMMAND bastion-2.bundle
 systemctl enable --now kuberelay`,
@@ -50,7 +52,7 @@ systemctl enable --now kuberelay`,
 			}
 			return writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote %s for the host %s. Next:
   1. Start: %s
-  2. Delete all copies of the bundle, which contains the service's secrets.
+  2. Delete all copies of the bundle, which contains the installation's secrets.
 `, r.Config, r.Host.Name, startCommand(r.Config)))
 		},
 	}

@@ -19,27 +19,30 @@ import (
 // defaultConfig is the path in the packages' systemd unit.
 const defaultConfig = "/etc/kuberelay/config.yaml"
 
-const kubeconfigLong = `Prints a kubeconfig that lets unmodified kubectl use a listener. It has a
-context for each cluster, the listener's own first. At a shared listener, each
-context has the path /clusters/NAME, and the port of a listener whose own
-cluster that is. If there is no such listener, it warns that a program that
-drops the path would reach another cluster.
+const kubeconfigLong = `Print a kubeconfig that connects kubectl to a listener. It has one context for
+each cluster, starting with the listener's default cluster.
 
-With --client, it is that client's finished kubeconfig for another machine: it
-contains a new certificate and key from the service's authority, so keep it
-secret. Run this where the authority's key is; kuberelay certificates lists the
-certificate there. Without --client, the kubeconfig contains no secret.
+With --client, the kubeconfig is ready to use on another machine. It contains a
+new client certificate and private key, so keep it secret. Run the command on
+the host that has the CA key. "kuberelay certificates" on that host lists the
+issued certificates.
 
-If the listener identifies clients by token over TLS, and another listener
-identifies them by user ID on a Unix socket, kubectl runs kuberelay credential
-to get short-lived tokens from that socket. If it identifies them by OpenID
-Connect, kubectl runs kuberelay login, which opens their browser when needed. A
-listener on a loopback address that identifies by user ID needs no credential in
-the kubeconfig.
+Without --client, the kubeconfig contains no secrets. How kubectl authenticates
+depends on the listener's identify setting:
 
-For kuberelay proxy, the kubeconfig also lists the advertiseURL of this listener
-and of the peers' listeners of its name, in a form that kubectl ignores. The
-peers are known from the running process's control socket.`
+  bearer  kubectl runs "kuberelay credential" to get short-lived tokens. This
+          needs TLS, and another listener with uid on a Unix socket.
+  oidc    kubectl runs "kuberelay login", which opens a browser when needed.
+  uid     On a loopback address, kubectl needs no credential.
+
+For a shared listener, each context uses the path /clusters/NAME, and the port
+of a listener that serves that cluster by default. The command warns if there is
+no such listener, because a program that drops the path would then reach a
+different cluster.
+
+So that "kuberelay proxy" can fail over between hosts, the kubeconfig also lists
+the listener's advertiseURL on this host and its peers. kubectl ignores that
+list. The command gets the peers from the running process's control socket.`
 
 func newKubeconfig(s streams) *cobra.Command {
 	var file, client string
@@ -52,7 +55,7 @@ func newKubeconfig(s streams) *cobra.Command {
 		Example: `# For alice's laptop
 COMMAND --client=alice > alice.kubeconfig
 
-# Beside the kubeconfig of another service: the contexts lab-prod, lab-staging
+# Name the contexts lab-prod and lab-staging, to avoid name conflicts
 COMMAND --client=alice --context-prefix=lab- > lab.kubeconfig
 
 # For all clients on this machine that are matched by uid or unixUser
@@ -118,24 +121,26 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&file, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&w.listener, "listener", "", "Name of the listener to call. Default with --client: the first that accepts the certificates of the service's authority.")
-	fs.StringVar(&client, "client", "", "Name of the client to issue a certificate for. Its match must have a certificate with a commonName.")
+	fs.StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&w.listener, "listener", "", "Name of the listener to connect to. Default with --client: the first listener that trusts the installation's CA.")
+	fs.StringVar(&client, "client", "", "Name of the client to issue a certificate for. The client must match on certificate.commonName.")
 	fs.DurationVar(&lifetime, "valid-for", 365*24*time.Hour, "Lifetime of the certificate that --client issues.")
 	complete(cmd, "valid-for")
 	completeFromConfiguration(cmd, &file, "client", clientNames)
 	fs.StringSliceVar(&w.clusters, "cluster", nil, "Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
-	fs.StringVar(&w.prefix, "context-prefix", "", "Text to put before the names of contexts, clusters and the user, so that two services whose clusters have the same name fit into one KUBECONFIG.")
+	fs.StringVar(&w.prefix, "context-prefix", "", "Prefix for the context, cluster and user names. Use it to combine installations that have "+
+		"the same cluster names in one KUBECONFIG.")
 	complete(cmd, "context-prefix")
 	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its sharedName, advertiseURL or address.")
-	fs.StringVar(&w.authority, "certificate-authority", "", "Path of the certificate authority to embed in the kubeconfig, such as that of an ingress. Default: the last certificate of the listener's chain, if it is self-signed.")
-	fs.StringVar(&w.socket, "socket", "", "Path of the Unix socket that issues tokens. Default: the socket of a listener that identifies by uid.")
-	fs.StringVar(&w.issuer, "issuer", "", "Name or URL of the OpenID Connect issuer at which clients log in. Default: the only one, if clients cannot get tokens from a socket.")
-	fs.StringArrayVar(&w.loginArgs, "login-arg", nil, "Flag to add to the kubeconfig's kuberelay login, such as --callback-port=8000. Can be repeated.")
+	fs.StringVar(&w.authority, "certificate-authority", "", "Path to the certificate authority to embed in the kubeconfig, such as that of an ingress. Default: the last certificate of the listener's chain, if it is self-signed.")
+	fs.StringVar(&w.socket, "socket", "", "Path to the Unix socket that issues tokens. Default: the socket of a listener that authenticates clients by uid.")
+	fs.StringVar(&w.issuer, "issuer", "", "Name or URL of the OIDC issuer that clients log in with. Default: the only configured "+
+		"issuer, unless clients can get tokens from a socket.")
+	fs.StringArrayVar(&w.loginArgs, "login-arg", nil, `Extra flag for the "kuberelay login" command in the kubeconfig, such as --callback-port=8000. Can be repeated.`)
 	complete(cmd, "login-arg")
-	fs.StringVar(&w.command, "command", "kuberelay", "Path of this program on the clients' machine.")
-	fs.StringVar(&w.certificate, "client-certificate", "", "Path of the client's certificate on its machine.")
-	fs.StringVar(&w.key, "client-key", "", "Path of the client's key on its machine.")
+	fs.StringVar(&w.command, "command", "kuberelay", "Path to the kuberelay binary on the client's machine.")
+	fs.StringVar(&w.certificate, "client-certificate", "", "Path to the client's certificate on its machine.")
+	fs.StringVar(&w.key, "client-key", "", "Path to the client's key on its machine.")
 	complete(cmd, "server")
 	complete(cmd, "issuer")
 	completeFromConfiguration(cmd, &file, "listener", func(c *config.Configuration) (names []string) {

@@ -35,7 +35,7 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		return slices.ContainsFunc(trusted, a.Issued)
 	})
 	if i < 0 {
-		return fmt.Errorf("the listener does not accept certificates of the service's authority: add certificate to its identify, and set its tls.clientCAFile to %s",
+		return fmt.Errorf("the listener does not accept certificates from the installation's CA: add certificate to its identify, and set its tls.clientCAFile to %s",
 			filepath.Join(filepath.Dir(file), authority.CertFile))
 	}
 	pair, err := a.Client(name, lifetime)

@@ -217,7 +217,7 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 	case goesBy(identify.Bearer):
 		return user, []string{"no listener of the configuration is a Unix socket that identifies by uid, so kubectl cannot get tokens by itself. " +
 			"Put the client's own token into the kubeconfig: kubectl config set-credentials " + w.prefix + kubeconfigUser + " --token=…; " +
-			"to use it beside another service's kubeconfig, print it with --context-prefix"}, nil
+			"to use it beside another installation's kubeconfig, print it with --context-prefix"}, nil
 	case goesBy(identify.Certificate):
 		return nil, nil, fmt.Errorf("listener %s identifies by certificate: name the client's with --client-certificate and --client-key", l.Name)
 	}

@@ -181,7 +181,7 @@ func TestKubeconfigHasTheListenersAuthority(t *testing.T) {
 	}{
 		{"a certificate that signed itself", string(self), "127.0.0.1:8443", string(self), "", ""},
 		{"a chain with its authority", string(leaf) + string(self), "127.0.0.1:8443", string(self), "", "is not for 127.0.0.1"},
-		{"a chain without", string(leaf), "127.0.0.1:8443", "", "", "does not end in its authority"},
+		{"a chain without", string(leaf), "127.0.0.1:8443", "", "", "does not end in its CA"},
 		{"no chain", "nothing", "127.0.0.1:8443", "", "", "no certificate in PEM"},
 		{"a certificate for another name", string(self), "10.0.0.1:8443", string(self), "example.com", ""},
 	} {

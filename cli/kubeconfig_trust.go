@@ -30,7 +30,7 @@ func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.List
 			return v, nil, fmt.Errorf("--certificate-authority: %w", err)
 		}
 	}
-	const instead = "kubectl will use the system's authorities, or name one with --certificate-authority"
+	const instead = "kubectl will use the system trust store, unless you name a CA with --certificate-authority"
 	chain, err := authority.ReadChain(l.TLS.CertFile)
 	if err != nil {
 		if v.authority == nil {
@@ -48,7 +48,7 @@ func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.List
 		if authority.SelfSigned(last) {
 			v.authority = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: last.Raw})
 		} else {
-			notes = append(notes, fmt.Sprintf("the chain of listener %s does not end in its authority: %s", l.Name, instead))
+			notes = append(notes, fmt.Sprintf("the chain of listener %s does not end in its CA: %s", l.Name, instead))
 		}
 	}
 	if chain[0].VerifyHostname(host) == nil {
@@ -58,7 +58,7 @@ func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.List
 	anyHost := (c.Gossip.Enabled() || l.SharedName != "") && !isLoopback(net.JoinHostPort(host, "0")) // may answer there
 	if anyHost && slices.ContainsFunc(common, func(name string) bool { return strings.EqualFold(name, host) }) {
 		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and new bundles (docs/one-name.md), "+
-			"or, if an ingress ends TLS, name its authority with --certificate-authority", l.Name, host)
+			"or, if an ingress terminates TLS, name its CA with --certificate-authority", l.Name, host)
 	}
 	for _, name := range slices.Concat(common, chain[0].DNSNames) {
 		if chain[0].VerifyHostname(name) == nil {

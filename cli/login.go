@@ -17,36 +17,36 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 )
 
-const loginLong = `With the URL of a kuberelay, logs in at its OpenID Connect issuer, and adds a
-context for each of your clusters to your kubeconfig. Before the host first gets
-a token, it shows the issuer and the client ID and asks you, unless --issuer and
---client-id say the same. No entry that the command has not added is changed.
-Run it again to get the context of a new cluster.
+const loginLong = `Log in with OpenID Connect (OIDC), in your browser or with a device code. The
+tokens are saved in a file that only you can read, and are refreshed for as long
+as the issuer allows.
 
-The login takes place in your browser or, without one, with a code on any
-device. It is saved in a file that only you can read, and renewed as long as the
-issuer allows it.
+The first time, pass the URL of a kuberelay host. The command adds a context to
+your kubeconfig for each cluster that you can use, and never changes entries
+that it did not add. Run it again to pick up new clusters. Before it first sends
+a token to the host, it asks you to confirm the issuer and client ID. To skip
+the prompt, pass the expected --issuer and --client-id.
 
-Without a URL, it finds its options in the kubeconfig, and replaces the existing
-login. kubectl runs it, too, and gets the ID token in the format of client-go's
-exec plugins. So does a script that reads its output.`
+Without a URL, the command reads its options from your kubeconfig and replaces
+the saved login. When kubectl or a script reads its output, it prints the ID
+token as a client-go ExecCredential.`
 
 func newLogin(s streams) *cobra.Command {
 	var o loginOptions
 	cmd := &cobra.Command{
 		Use:   "login [URL [--authority-sha256=HASH]] [options]",
-		Short: "Log in with OpenID Connect, and get your contexts",
+		Short: "Log in with OIDC and add contexts to your kubeconfig",
 		Long:  loginLong,
-		Example: `# The first time, with the hash that kuberelay init has printed
+		Example: `# Log in for the first time, with the CA hash from kuberelay init
 COMMAND https://bastion-1.example.org:8443 --authority-sha256=HASH
 
 # Log in again, for the current context of your kubeconfig
 COMMAND
 
-# As somebody else
+# Log in as a different user
 COMMAND --prompt=login
 
-# On a machine without a browser
+# Log in on a machine without a browser
 COMMAND --browser=false`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -71,7 +71,8 @@ COMMAND --browser=false`,
 		},
 	}
 	o.add(cmd)
-	cmd.Flags().StringVar(&o.authorityHash, "authority-sha256", "", "SHA-256 of the certificate authority of the host at URL. Default: the authority of the last login there, or the system's.")
+	cmd.Flags().StringVar(&o.authorityHash, "authority-sha256", "", "SHA-256 hash of the host's CA certificate. Default: trust the CA from your last login to "+
+		"that host, or the system trust store.")
 	complete(cmd, "authority-sha256")
 	return cmd
 }
@@ -146,8 +147,8 @@ func newLogout(s streams) *cobra.Command {
 	var o loginOptions
 	cmd := &cobra.Command{
 		Use:   "logout [options]",
-		Short: "Delete the login of kuberelay login",
-		Long: `Deletes the login that "kuberelay login" has saved, and has the issuer revoke it.
+		Short: "Log out and delete the saved OIDC tokens",
+		Long: `Delete the login that "kuberelay login" saved, and ask the issuer to revoke it.
 An ID token that a program has already received stays valid until it expires.`,
 		Example:               "# Log out from the current context of your kubeconfig\nCOMMAND",
 		DisableFlagsInUseLine: true,

@@ -61,24 +61,27 @@ func (o *loginOptions) add(cmd *cobra.Command) {
 	for _, name := range []string{"issuer", "client-id", "scope", "certificate-authority-data", "callback-port", "auth-param"} {
 		complete(cmd, name)
 	}
-	cmd.Flags().StringVar(&o.kubeconfig.kubeconfig, "kubeconfig", "", "Path of the kubeconfig that says where to log in. Default: as for kubectl.")
+	cmd.Flags().StringVar(&o.kubeconfig.kubeconfig, "kubeconfig", "", "Path to the kubeconfig that contains the login options. Default: same as kubectl.")
 	cmd.Flags().StringVar(&o.kubeconfig.overrides.CurrentContext, "context", "", "Name of the kubeconfig's context to use.")
 	completeFromKubeconfig(cmd, &o.kubeconfig, "context", func(k *api.Config) []string { return keys(k.Contexts) })
 }
 
 func (o *loginFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&o.issuer, "issuer", "", "URL of the OpenID Connect issuer. Default: as in the kubeconfig.")
-	fs.StringVar(&o.clientID, "client-id", "", "ID of the client at the issuer.")
-	fs.StringVar(&o.secretFile, "client-secret-file", "", "Path of the file with the client's secret, for issuers that require one.")
+	fs.StringVar(&o.clientID, "client-id", "", "OIDC client ID.")
+	fs.StringVar(&o.secretFile, "client-secret-file", "", "Path to a file that contains the OIDC client secret, if the issuer requires one.")
 	fs.StringSliceVar(&o.scopes, "scope", nil, "Scopes to request besides openid and offline_access. Comma-separated; can be repeated.")
-	fs.BytesBase64Var(&o.authority, "certificate-authority-data", nil, "Base64-encoded PEM certificates that verify the issuer's. Default: the system's.")
+	fs.BytesBase64Var(&o.authority, "certificate-authority-data", nil, "The issuer's CA certificates, as base64-encoded PEM. Default: the system trust store.")
 	fs.IntVar(&o.port, "callback-port", 0, "Loopback port to which the issuer redirects the browser. Default: any free port.")
-	fs.StringVar(&o.host, "callback-host", "", "Host in the redirect URI: localhost, for issuers that take no address. Default: 127.0.0.1.")
-	fs.StringVar(&o.offline, "offline-access", automatic, "Whether to request the scope offline_access, for a refresh token: true, false, or auto (if the issuer lists it and does not refuse it).")
+	fs.StringVar(&o.host, "callback-host", "", "Host in the redirect URI. Use localhost if the issuer does not accept an IP address. Default: 127.0.0.1.")
+	fs.StringVar(&o.offline, "offline-access", automatic, "Whether to request the offline_access scope, to get a refresh token. One of "+
+		"(true|false|auto). auto requests it if the issuer advertises and accepts it.")
 	fs.Lookup("offline-access").NoOptDefVal = "true"
-	fs.StringVar(&o.prompt, "prompt", automatic, "What the issuer's page asks for: login, select_account, consent, auto, or nothing if empty. Unless it is empty, consent is added if offline_access needs it.")
-	fs.StringArrayVar(&o.parameters, "auth-param", nil, "NAME=VALUE to add to the request for a login, such as login_hint=ann@example.org. Can be repeated.")
-	fs.BoolVar(&o.browser, "browser", true, "Whether to log in through a browser, or with a code on any device. Default: through a browser if this machine has one, except under WSL.")
+	fs.StringVar(&o.prompt, "prompt", automatic, "OIDC prompt parameter: login, select_account, consent, auto, or empty to send none. Unless "+
+		"it is empty, consent is added when offline_access requires it.")
+	fs.StringArrayVar(&o.parameters, "auth-param", nil, "Extra NAME=VALUE parameter for the authorization request, such as login_hint=ann@example.org. Can be repeated.")
+	fs.BoolVar(&o.browser, "browser", true, "If true, log in with a browser. If false, use a device code. Default: use a browser if "+
+		"this machine has one, except under WSL.")
 }
 
 // args returns the command line of an exec section with these flags.

@@ -22,28 +22,28 @@ import (
 // kubectlCodes annotates commands that use kubectl's exit codes.
 const kubectlCodes = "kuberelay/kubectl-exit-codes"
 
-const proxyLong = `Creates a proxy server between localhost and all Kubernetes API servers of a
-cluster, as kubectl proxy does for one of them. Requests carry the credential of
-the kubeconfig's current user, so anyone who can reach the proxy acts as that
-user.
+const proxyLong = `Run a local proxy to the Kubernetes API, like "kubectl proxy", with health
+checks, load balancing and failover across all of the cluster's API servers.
+Requests use the credential in your kubeconfig, so anyone who can reach the
+proxy has your permissions.
 
-The API servers are the kubeconfig's own, those given with --servers, and those
-that the cluster names in the endpoints of its Service default/kubernetes. Each
-is checked for health; when one fails, requests go to the others.
+The proxy uses the API server in the kubeconfig, the servers in --servers, and
+the endpoints of the Service default/kubernetes. When one server fails, requests
+go to the others.
 
-The kubeconfig and the token and certificate files that it names are read again
-when they change, but the proxy keeps the context and the cluster that it
-started with. To switch, restart it, or use --follow-kubeconfig.
+The kubeconfig and its token and certificate files are reloaded when they
+change, but the proxy keeps the context and cluster that it started with. To
+switch, restart the proxy or use --follow-kubeconfig.
 
-SIGTERM, SIGINT and SIGHUP let requests in flight finish within the grace
-period; a second one ends the process at once.`
+On SIGTERM, SIGINT or SIGHUP, requests in flight have the grace period to
+finish. A second signal stops the proxy immediately.`
 
 // The command's name stands for COMMAND.
 const proxyExample = `# Serve the API servers of the current context's cluster on 127.0.0.1:8001
 # You can get pods info with 'curl localhost:8001/api/v1/pods'
 COMMAND
 
-# Name further API servers of the same cluster
+# Add more API servers of the same cluster
 COMMAND --servers=https://10.0.0.11:6443,https://10.0.0.12:6443
 
 # Serve another context's cluster on an arbitrary local port
@@ -57,10 +57,10 @@ COMMAND --api-prefix=/custom/
 # Serve part of the API and also some static files, from ./local/www/
 COMMAND --www=./local/www/ --www-prefix=/static/ --api-prefix=/api/
 
-# Let kubectl exec and attach through, which are rejected by default
+# Allow kubectl exec and attach, which are rejected by default
 COMMAND --reject-paths=''
 
-# Watch the API servers: metrics at /metrics, their state at /api/v1/status
+# Serve metrics at /metrics and the API servers' state at /api/v1/status
 COMMAND --admin-address=127.0.0.1:9801`
 
 // newProxy returns the command that replaces kubectl proxy.
@@ -71,7 +71,7 @@ func newProxy(s streams) *cobra.Command {
 	var activated bool
 	cmd := &cobra.Command{
 		Use:         "proxy [--port=PORT] [--servers=URL,URL] [--context=NAME] [options]",
-		Short:       "Serve the Kubernetes API from all API servers of a cluster",
+		Short:       "Run a local proxy to the Kubernetes API, with failover",
 		Long:        proxyLong,
 		Example:     proxyExample,
 		Args:        cobra.ArbitraryArgs, // ignored, as by kubectl proxy
@@ -92,7 +92,7 @@ func newProxy(s streams) *cobra.Command {
 	}
 	addGroup(cmd, "Proxy Options", func(fs *pflag.FlagSet) {
 		addServingFlags(fs, &flags)
-		fs.BoolVar(&activated, "socket-activation", false, "If true, serve on the sockets that systemd passes, and only to this process's own user ID. kuberelay autostart sets that up.")
+		fs.BoolVar(&activated, "socket-activation", false, `If true, serve on the sockets passed by systemd, and accept only this process's user ID. Used by "kuberelay autostart".`)
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
@@ -110,41 +110,45 @@ func followsKubeconfig(fs *pflag.FlagSet) bool {
 }
 
 func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	fs.StringVar(&f.Address, "address", f.Address, "The IP address or host name on which to serve. Only loopback addresses keep other machines out.")
+	fs.StringVar(&f.Address, "address", f.Address, "The IP address or host name on which to serve. Other machines can connect unless it is a loopback address.")
 	fs.IntVarP(&f.Port, "port", "p", f.Port, "The port on which to serve. Set to 0 to pick a random port.")
 	fs.StringVarP(&f.UnixSocket, "unix-socket", "u", f.UnixSocket, "Unix socket on which to serve, instead of a port. @NAME is a socket in Linux's abstract namespace.")
-	fs.StringVar(&f.APIPrefix, "api-prefix", f.APIPrefix, "Prefix to serve the proxied API under. It is not part of the path that reaches the API server, unless it begins with /api.")
-	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath, "If true, puts the path of the kubeconfig's server URL before the path of each request. The path /clusters/NAME of a kuberelay host is put there in any case.")
+	fs.StringVar(&f.APIPrefix, "api-prefix", f.APIPrefix, "Prefix to serve the proxied API under. It is stripped before a request is forwarded, unless it begins with /api.")
+	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath, "If true, prepend the path of the kubeconfig's server URL to each request path. A kuberelay "+
+		"host's /clusters/NAME path is always prepended.")
 	fs.StringVarP(&f.StaticDir, "www", "w", f.StaticDir, "Also serve static files from the given directory under the specified prefix.")
 	fs.StringVarP(&f.StaticPrefix, "www-prefix", "P", f.StaticPrefix, "Prefix to serve static files under, if a static file directory is specified.")
-	fs.StringVar(&f.AcceptHosts, "accept-hosts", f.AcceptHosts, "Comma-separated regular expressions for hosts that the proxy should accept: the host that a request names, not the client's address.")
+	fs.StringVar(&f.AcceptHosts, "accept-hosts", f.AcceptHosts, "Comma-separated regular expressions for hosts that the proxy should accept. They match the "+
+		"Host header, not the client's address.")
 	fs.StringVar(&f.AcceptPaths, "accept-paths", f.AcceptPaths, "Comma-separated regular expressions for paths that the proxy should accept.")
 	fs.StringVar(&f.RejectPaths, "reject-paths", f.RejectPaths, "Comma-separated regular expressions for paths that the proxy should reject, even if accepted by --accept-paths.")
 	fs.StringVar(&f.RejectMethods, "reject-methods", f.RejectMethods, "Comma-separated regular expressions for HTTP methods that the proxy should reject (example --reject-methods='POST,PUT,PATCH').")
 	fs.BoolVar(&f.DisableFilter, "disable-filter", f.DisableFilter, "If true, accept all hosts, paths and methods. This is dangerous, and can leave you vulnerable to XSRF attacks, when used with an accessible port.")
 	fs.DurationVar(&f.KeepAlive, "keepalive", f.KeepAlive, "Period of TCP keep-alive probes on the connections of exec, attach and port-forward. 0 means 15s, a negative value disables them.")
-	fs.DurationVar(&f.Grace, "grace-period", f.Grace, "Time that requests in flight get to finish after SIGTERM, SIGINT or SIGHUP.")
+	fs.DurationVar(&f.Grace, "grace-period", f.Grace, "How long to wait for requests in flight after SIGTERM, SIGINT or SIGHUP.")
 }
 
 // addServerFlags adds the flags that choose API servers.
 func addServerFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	fs.StringSliceVar(&f.Servers, "servers", f.Servers, "URLs of further API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
-	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, also use the API servers that the cluster lists in the endpoints of its Service default/kubernetes, or the other hosts of a kuberelay server. Unreachable ones do no harm.")
-	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig, "If true, go wherever the kubeconfig leads after a change, such as kubectl config use-context, even to another cluster. If false, keep the context and the cluster of the start.")
-	fs.StringVar(&f.Policy, "policy", f.Policy, "How API servers are chosen. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy.")
+	fs.StringSliceVar(&f.Servers, "servers", f.Servers, "URLs of additional API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
+	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, discover more API servers from the endpoints of the Service default/kubernetes. If the "+
+		"server is a kuberelay host, discover its peers. Unreachable servers are skipped.")
+	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig, "If true, follow kubeconfig changes such as \"kubectl config use-context\", even to another "+
+		"cluster. If false, keep the initial context and cluster.")
+	fs.StringVar(&f.Policy, "policy", f.Policy, "Load balancing policy. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy.")
 }
 
 func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	addServerFlags(fs, f)
-	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams, "Continue watches and kubectl logs -f on another API server when theirs fails.")
-	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches, "Serve identical watches from one watch at the API server. Needs --resume-streams.")
-	fs.BoolVar(&f.Hedge, "hedge", f.Hedge, "Send a read that its API server does not answer in time to another one as well. The first success counts.")
+	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams, `If true, resume watches and "kubectl logs -f" on another API server when their server fails.`)
+	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches, "If true, serve identical watches from a single watch on the API server. Requires --resume-streams.")
+	fs.BoolVar(&f.Hedge, "hedge", f.Hedge, "If true, also send a slow read to a second API server, and use the first successful response.")
 }
 
 func addObservabilityFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.StringVar(&f.AdminAddress, "admin-address", f.AdminAddress, "HOST:PORT on which to serve /metrics, /healthz, /readyz and /api/v1/status. Disabled if empty.")
 	fs.BoolVar(&f.AccessLog, "access-log", f.AccessLog, "If true, log a line for each request, including refused ones.")
-	fs.StringVar(&f.LogLevel, "log-level", f.LogLevel, "Least severe level to log. One of ("+strings.Join(config.Levels(), "|")+"). No level logs credentials.")
+	fs.StringVar(&f.LogLevel, "log-level", f.LogLevel, "Minimum log level. One of ("+strings.Join(config.Levels(), "|")+"). Credentials are never logged.")
 	fs.StringVar(&f.LogFormat, "log-format", f.LogFormat, "Format of the log. One of ("+strings.Join(config.Formats(), "|")+"). auto is console on a terminal, else json.")
 	fs.IntVarP(&f.Verbosity, "v", "v", f.Verbosity, "Log verbosity, as for kubectl. 3 and higher mean --log-level=debug.")
 }

@@ -18,22 +18,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 )
 
-const rbacLong = `Prints the RBAC roles and bindings that kuberelay needs on a cluster, for
-kubectl apply, and nothing more than the configuration uses: for each
-credential, the users and groups that grants name, and what their policies
-allow; for the user of the cluster's kubeconfig, what health checks and
-discovery ask for.
+const rbacLong = `Print the minimal RBAC roles and bindings that kuberelay needs on a cluster, for
+kubectl apply. Each credential gets permissions for the users, groups and
+policies in its grants. The user in the cluster's kubeconfig gets permissions
+for health checks and discovery.
 
-Kubernetes 1.36 and later has constrained impersonation: a credential can
-impersonate these users only for the requests that the policies allow. On older
-clusters, the verb impersonate allows it to do all that these users may do.
-On every version, a warning says if it may impersonate any user or group,
-which includes administrators.
+On Kubernetes 1.36 and later, the roles use constrained impersonation: a
+credential can impersonate users only for requests that the policies allow. On
+older clusters, the impersonate verb lets it do everything that those users can
+do. On any version, the command warns if a credential can impersonate arbitrary
+users or groups, since that includes administrators.
 
-The cluster is asked for its version, and who its credentials' users are.
---impersonation and --subject answer this if it cannot be asked. Nothing is
-changed, and no credential is printed. Credential plugins are run: if root runs
-this command, as the user that kuberelay runs as.`
+The command queries the cluster for its version and for each credential's user
+name. To run it offline, pass --impersonation and --subject. It changes nothing
+and prints no credentials, but it does run credential plugins. When run as root,
+it runs them as the user that kuberelay runs as.`
 
 // rbacFlags holds the command line's flags.
 type rbacFlags struct {
@@ -49,10 +48,10 @@ func newRBAC(s streams) *cobra.Command {
 		Use:   "rbac [--config=FILE] [--cluster=NAME] [options]",
 		Short: "Print the RBAC roles that kuberelay needs on a cluster",
 		Long:  rbacLong,
-		Example: `# As the cluster's administrator; again after changing grants or policies
+		Example: `# Apply as an administrator, and again after you change grants or policies
 COMMAND --cluster=prod | kubectl --context=prod apply -f -
 
-# Without asking the cluster
+# Print the roles without contacting the cluster
 COMMAND --cluster=prod --credential=broker \
   --impersonation=constrained --subject=ServiceAccount:kube-system/kuberelay`,
 		DisableFlagsInUseLine: true,
@@ -61,13 +60,14 @@ COMMAND --cluster=prod --credential=broker \
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return f.run(cmd, s) },
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.file, "config", defaultConfig, "Path of the configuration file.")
+		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
 		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one.")
-		fs.StringVar(&f.credential, "credential", "", "Name of the only credential to print roles for. Default: all, and the kubeconfig's user.")
-		fs.StringVar(&f.impersonation, "impersonation", "auto", "How users are impersonated. One of (auto|constrained|legacy): auto is constrained if the cluster's version has it.")
-		fs.StringVar(&f.subject, "subject", "", "Whom to bind the credential's roles to: User:NAME, Group:NAME or ServiceAccount:NAMESPACE/NAME. Default: the credential's user, as the cluster knows it.")
-		fs.StringVar(&f.prober, "probe-subject", "", "Whom to bind the roles for health checks and discovery to. Default: the kubeconfig's user, as the cluster knows it.")
-		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout of each step that uses the network.")
+		fs.StringVar(&f.credential, "credential", "", "Print roles for this credential only. Default: all credentials and the kubeconfig's user.")
+		fs.StringVar(&f.impersonation, "impersonation", "auto", "Impersonation mode. One of (auto|constrained|legacy). auto uses constrained if the cluster's version supports it.")
+		fs.StringVar(&f.subject, "subject", "", "Subject to bind the credential's roles to: User:NAME, Group:NAME or "+
+			"ServiceAccount:NAMESPACE/NAME. Default: the credential's user, as reported by the cluster.")
+		fs.StringVar(&f.prober, "probe-subject", "", "Subject to bind the health check and discovery roles to. Default: the kubeconfig's user, as reported by the cluster.")
+		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout for each network operation.")
 	})
 	complete(cmd, "impersonation", "auto", "constrained", "legacy")
 	for _, name := range []string{"subject", "probe-subject", "timeout"} {

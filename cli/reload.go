@@ -20,20 +20,22 @@ func newReload(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reload [--force]",
 		Short: "Reload the configuration file and wait for the result",
-		Long: `Makes the running process read its configuration file again, waits until the new
-configuration is in force, and prints what changed and whose rights. The process
-also loads a changed file by itself; if it was quicker, the command prints that
-change and its time. Unchanged parts are not disturbed.
+		Long: `Reload the configuration file in the running process, and wait for it to take
+effect. The output shows what changed, including whose permissions. Unchanged
+parts keep running without interruption. The audit log is reopened, so you can
+rotate it by renaming the file.
 
-If the file has a problem, nothing changes: all problems are printed, and the
-exit code is 1. The audit log is reopened, so that it can be rotated by
-renaming. A warning names each peer whose configuration now differs from this
-host's, and the sections that differ. A change of a Unix user's groups needs no
-reload, and takes up to half a minute with or without one.
+If the file is invalid, the current configuration stays in effect. The command
+prints every problem and exits with code 1. It also warns about each peer whose
+configuration now differs from this host's, and lists the sections.
 
-A new gossip key that replaces the old one is used once all live peers have it.
-Any other change of the keys is refused if it would cut off a live peer
-(docs/gossip.md). With --force, the keys change at once in both cases.`,
+kuberelay also reloads automatically when the file changes. If that has already
+happened, the command prints that change and its time. Changes to a Unix user's
+groups take up to 30 seconds, with or without a reload.
+
+When you replace the gossip key, the new key is used once all live peers have
+it. Any other key change is rejected if it would disconnect a live peer (see
+docs/gossip.md). In both cases, --force applies the change immediately.`,
 		Example:               "# Check the file first\nkuberelay check && COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

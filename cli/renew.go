@@ -12,40 +12,41 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
-const renewLong = `Renews the certificates and tokens that kuberelay init or join has written on
-this host. Run it as root. The running process uses the new files within
-seconds, without a reload. Kubeconfigs stay valid, unless the authority changes.
+const renewLong = `Renew the certificates and tokens that "kuberelay init" or "kuberelay join"
+wrote on this host. Run this command as root. The running process picks up the
+new files within seconds, without a reload. Users' kubeconfigs stay valid unless
+you replace the certificate authority (CA).
 
-On the host that has the key of the service's authority, it issues new
-certificates, for the names that the host has now. With --kubeconfig, it also
-requests a new token from the cluster, even after the old one was revoked. For a
-cluster that was rebuilt or has moved, use kuberelay clusters add --replace.
+On the host that has the CA key, the command issues new certificates for the
+host's current names. With --kubeconfig, it also requests a new token from the
+cluster, even if the old token was revoked. If the cluster was rebuilt or has
+moved, use "kuberelay clusters add --replace" instead.
 
-On any other host, it takes the certificates, the tokens and any file that is
-missing from BUNDLE, which kuberelay hosts add --replace writes. BUNDLE is a
-file, or - for standard input. With --with-config, it also takes the
-configuration and all files that it names, deletes those of removed clusters,
-and keeps the previous configuration as config.yaml.before.
+On other hosts, pass a BUNDLE from "kuberelay hosts add --replace", as a file or
+as - for standard input. The command installs the bundle's certificates and
+tokens, and any missing files. With --with-config, it also installs the
+configuration and every file that it refers to, deletes the files of removed
+clusters, and saves the previous configuration as config.yaml.before.
 
-With --new-authority, it replaces an authority whose key was stolen. Run it on
-one host, and then on each other host with a new bundle. Every kubeconfig must
-then be replaced; the command lists the certificates on record. In a terminal,
-it asks before it creates an authority. After an interruption, run it again.
+If the CA key is compromised, rotate the CA with --new-authority: first on one
+host, then on each other host with a new bundle. Every user then needs a new
+kubeconfig, so the command lists the issued certificates. In a terminal, it asks
+for confirmation before it creates a CA. If it is interrupted, run it again.
 
-Certificates of other authorities are left as they are. If a step fails, no file
-is replaced.`
+Certificates issued by other CAs are not renewed. If a step fails, no file is
+replaced.`
 
 func newRenew(s streams) *cobra.Command {
 	var o setup.RenewOptions
 	var kubeconfig string
 	cmd := &cobra.Command{
 		Use:   "renew [BUNDLE [--with-config]] [--kubeconfig=FILE] [options]",
-		Short: "Renew this host's certificates and token while it serves",
+		Short: "Renew this host's certificates and token without downtime",
 		Long:  renewLong,
-		Example: `# On the first host
+		Example: `# Renew the first host
 COMMAND --kubeconfig=admin.kubeconfig
 
-# From there, for each further host
+# From there, renew each additional host
 kuberelay hosts add --replace bastion-2.example.org |
   ssh bastion-2.example.org COMMAND -`,
 		DisableFlagsInUseLine: true,
@@ -77,12 +78,12 @@ kuberelay hosts add --replace bastion-2.example.org |
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.Config, "config", defaultConfig, "Path of the configuration file.")
-	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path of an administrator's kubeconfig, to request a new token. Default: the token is not renewed.")
+	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig, to request a new token. Default: the token is not renewed.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
-	fs.BoolVar(&o.WithConfig, "with-config", false, "If true, also replace the configuration and the files that it names with those in BUNDLE.")
-	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false, "If true, replace a self-signed certificate with one of the service's authority. Its clients then need a new kubeconfig.")
-	fs.BoolVar(&o.NewAuthority, "new-authority", false, "If true, replace the service's authority with a new one, or with that of BUNDLE. Every kubeconfig must then be replaced.")
+	fs.BoolVar(&o.WithConfig, "with-config", false, "If true, also install the configuration and the files that it refers to from BUNDLE.")
+	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false, "If true, replace a self-signed certificate with one issued by the installation's CA. Its clients then need a new kubeconfig.")
+	fs.BoolVar(&o.NewAuthority, "new-authority", false, "If true, replace the installation's CA with a new one, or with the CA in BUNDLE. Every user then needs a new kubeconfig.")
 	complete(cmd, "context")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd

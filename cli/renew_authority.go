@@ -22,10 +22,10 @@ func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromB
 	if err != nil {
 		return err
 	}
-	text := "This replaces the service's authority at once. Every kubeconfig for the service must then be replaced,\n" +
-		"also one with a token or a login, because it trusts the old authority. Users' certificates stop working.\n"
+	text := "This replaces the installation's CA immediately. Every kubeconfig for it must then be replaced,\n" +
+		"even one with a token or a login, because it trusts the old CA. Users' certificates stop working.\n"
 	if _, err := os.Lstat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil && !fromBundle {
-		text += "This host does not have the old authority's key. From now on, it is the one that issues certificates and bundles.\n"
+		text += "This host does not have the old CA key. From now on, it is the one that issues certificates and bundles.\n"
 	}
 	all, unread := recordedCertificates(ctx, cfg, file)
 	if unread != nil {
@@ -42,7 +42,7 @@ func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromB
 
 // confirmNewAuthority asks the person at a terminal.
 func confirmNewAuthority(in io.Reader, out io.Writer) error {
-	fmt.Fprint(out, "Type yes to replace the authority: ")
+	fmt.Fprint(out, "Type yes to replace the CA: ")
 	if answer, _ := bufio.NewReader(in).ReadString('\n'); strings.TrimSpace(answer) != "yes" {
 		return errors.New("not confirmed: nothing was changed")
 	}
@@ -53,7 +53,7 @@ func confirmNewAuthority(in io.Reader, out io.Writer) error {
 func afterNewAuthority(file string) string {
 	text := "\nLeft to do:\n"
 	if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {
-		text += "- Give every other host the new authority. Until then, it accepts the old certificates:\n" +
+		text += "- Give every other host the new CA. Until then, it accepts the old certificates:\n" +
 			"    kuberelay hosts add --replace HOST" + configFlag(file) + " | ssh HOST kuberelay renew --new-authority -\n"
 	}
 	return text + "- Give every user a new kubeconfig:\n" +

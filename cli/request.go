@@ -40,22 +40,23 @@ func newRequest(s streams) *cobra.Command {
 	f := &requestFlags{}
 	cmd := &cobra.Command{
 		Use:   "request [GRANT] [--reason=TEXT] [--for=DURATION] [--wait] [options]",
-		Short: "Request more rights on a cluster for a time",
-		Long: `Requests what the operators of kuberelay grant on request, at the cluster of the
-kubeconfig's context. Once enough of them have approved it, kubectl has these
-rights until the time is over, or until the request is ended with --end; then
-everything that was opened with them ends. Some grants need no approval, for
-emergencies. Operators see every request, and the reason.
+		Short: "Request temporary access to a cluster",
+		Long: `Request additional permissions for a limited time, on the cluster of your
+kubeconfig context. Without arguments, the command lists the grants that you can
+request. You can omit GRANT if there is only one.
 
-GRANT can be omitted if there is only one. Without arguments, the command lists
-what can be requested.`,
-		Example: `# What can I request here?
+Access begins once the request has enough approvals. Some grants, meant for
+emergencies, need no approval. Operators see every request and its reason.
+
+Access lasts until the time is up or you run the command with --end. Watches and
+sessions that use it are then closed.`,
+		Example: `# List the grants that you can request
 COMMAND
 
-# Request it, and continue once it is approved
+# Request the grant "everything", and wait for approval
 COMMAND everything --for=30m --reason='ticket 4711: stuck rollout' --wait
 
-# Give it back
+# End the access early
 COMMAND everything --end`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -73,10 +74,10 @@ COMMAND everything --end`,
 		},
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
-		fs.StringVar(&f.asked.Reason, "reason", "", "Why you need it. Operators read it, and it is recorded.")
-		fs.DurationVar(&f.time, "for", 0, "For how long, such as 30m. 0 means an hour, or less if the grant allows less.")
-		fs.BoolVar(&f.wait, "wait", false, "If true, wait until the request is approved or refused.")
-		fs.BoolVar(&f.asked.End, "end", false, "If true, give back what was granted, or withdraw the request.")
+		fs.StringVar(&f.asked.Reason, "reason", "", "Why you need access. The reason is recorded and shown to operators.")
+		fs.DurationVar(&f.time, "for", 0, "How long you need access, such as 30m. 0 means one hour, or the grant's maximum if that is shorter.")
+		fs.BoolVar(&f.wait, "wait", false, "If true, wait until the request is approved or denied.")
+		fs.BoolVar(&f.asked.End, "end", false, "If true, end the access or withdraw the pending request.")
 	})
 	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
 	complete(cmd, "reason")

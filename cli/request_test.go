@@ -53,7 +53,7 @@ func TestARequestAndItsApproval(t *testing.T) {
 		return found
 	}
 	do(`(?s)^GRANT +CLUSTER +AT MOST +APPROVALS +STATE\nall +test +4h +1 +-\n$`, "request")
-	do(`^Nobody requests anything`, "requests")
+	do(`^There are no pending or active access requests`, "requests")
 	id := do(`^Requested: all on cluster test for 30m; it has 0 of 1 approvals. An operator approves it with: kuberelay approve ([0-9a-f]{10})\n$`,
 		"request", "all", "--for=30m", "--reason=ticket 4711")[1]
 	do(`waits for approval \(0 of 1\)`, "request")

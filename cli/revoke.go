@@ -23,50 +23,52 @@ func newRevoke(s streams) *cobra.Command {
 	var lift bool
 	cmd := &cobra.Command{
 		Use:   "revoke CLIENT|- [--for=DURATION] [--reason=TEXT] [--lift]",
-		Short: "Refuse a client and end what it has open",
-		Long: `Refuses a client, whatever it presents, and ends its requests, watches, exec
-sessions and port-forwards within a second. Other clients are not affected. The
-revocation lasts until it is lifted or expires. It survives reloads, and
-restarts if the configuration has a stateFile.
+		Short: "Revoke access for a client, person, token or certificate",
+		Long: `Revoke a client's access, and end its requests, watches, exec sessions and port
+forwards within a second. The revocation lasts until it expires or you lift it.
+It survives reloads, and survives restarts if a stateFile is configured.
 
-Processes that the client has started in pods may go on. The containers in which
-it had a shell through this host are listed.
+CLIENT can be any of these:
 
-CLIENT can also be a person, as the cluster names them or as CLIENT/PERSON. That
-person is then refused in every client, also after a change of group. A Unix
-user may have any spelling that getent passwd finds. In other names, letter case
-matters. If somebody has called under another spelling, or a Unix user cannot be
-found, the given name is revoked, and the exit code is 1.
+  A client      Revokes the client, whichever credential it presents.
+  A person      The user name in the cluster, or CLIENT/PERSON. Revokes the
+                person in every client, even if their groups change.
+  An auth ID    A token, certificate, uid or OIDC subject, as shown in the audit
+                annotation kuberelay/auth-id. For a certificate, the serial
+                number is enough: certificate:1f00c3.
+  A token       A leaked token itself, which is never logged. Use - to read it
+                from standard input and keep it out of your shell history. An ID
+                token revokes its subject, and a token from
+                "kuberelay credential" revokes its uid.
 
-Or it is one piece of evidence, as the audit log has it in kuberelay/auth-id: a
-token, a certificate, a uid, or an OpenID Connect subject. For a certificate,
-the serial number alone is enough: certificate:1f00c3.
+Names are case-sensitive, except that a Unix user can have any spelling that
+"getent passwd" accepts. If someone has connected under a different spelling, or
+a Unix user is not found, the name is revoked as given and the exit code is 1. A
+name that can never match is an error.
 
-A leaked token can be given itself; with -, it is read from standard input and
-stays out of the shell's history. It is never logged. An ID token revokes its
-subject, and a token of kuberelay credential its uid. A name that can match
-nobody is an error.
+Revoking and lifting apply to this host and its gossip peers within a second.
+The output shows what each host has ended. Hosts that do not respond are listed,
+and apply the change when they return. You cannot use --lift while you are
+revoked yourself.
 
-It applies within a second on all hosts that gossip with this one, which are
-listed with what they have ended. Hosts that do not answer are named, and apply
-it once they are back. The same is true of --lift, which nobody can use who is
-revoked.`,
-		Example: `# Alice, whatever she presents
+Processes that the client started in pods may keep running. The output lists the
+containers in which it had an exec session through this host.`,
+		Example: `# Revoke the client alice
 COMMAND alice --reason='ticket 1234'
 
-# A person who logs in
+# Revoke a person who logs in with OIDC
 COMMAND ann@example.org
 
-# Only the certificate on her stolen laptop: see kuberelay certificates
+# Revoke one certificate, as listed by kuberelay certificates
 COMMAND certificate:1f00c3@9c41d2e0
 
-# A token that was found in a repository
+# Revoke a leaked token
 COMMAND - < leaked-token
 
-# For a day
+# Revoke alice for one day
 COMMAND alice --for=24h
 
-# She is back
+# Restore her access
 COMMAND alice --lift`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("CLIENT"),
@@ -104,8 +106,8 @@ COMMAND alice --lift`,
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&period, "for", 0, "How long to refuse the client, such as 24h. 0 means until the revocation is lifted.")
-	cmd.Flags().StringVar(&reason, "reason", "", "Reason, for the log and the state file.")
+	cmd.Flags().DurationVar(&period, "for", 0, "Duration of the revocation, such as 24h. 0 means until it is lifted.")
+	cmd.Flags().StringVar(&reason, "reason", "", "Reason to record in the log and the state file.")
 	cmd.Flags().BoolVar(&lift, "lift", false, "If true, lift the revocation.")
 	complete(cmd, "for")
 	complete(cmd, "reason")
@@ -195,7 +197,7 @@ func sentence(r admin.Revoked) string {
 func endedShells(r admin.Revoked) string {
 	var b strings.Builder
 	if r.Ended != nil {
-		b.WriteString("Shells were disconnected from:\n")
+		b.WriteString("Exec sessions were disconnected from:\n")
 		for _, sh := range r.Ended.Shells {
 			fmt.Fprintf(&b, "  %s\n", placeOf(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
 		}
@@ -208,7 +210,7 @@ func endedShells(r admin.Revoked) string {
 		}
 	}
 	if elsewhere > 0 {
-		b.WriteString("If shells were ended on other hosts, their processes may go on: kuberelay sessions list there names the pods of recorded ones.\n")
+		b.WriteString("If exec sessions were ended on other hosts, their processes may go on: kuberelay sessions list there names the pods of recorded ones.\n")
 	}
 	return b.String()
 }

@@ -72,12 +72,13 @@ func newCommand(program string, s streams) *cobra.Command {
 func newRoot(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kuberelay COMMAND",
-		Short: "One endpoint for all API servers of a cluster",
-		Long: `kuberelay is kubectl proxy with failover. It has three uses:
+		Short: "Highly available proxy for the Kubernetes API",
+		Long: `kuberelay is a highly available kubectl proxy, with health checks, load
+balancing and failover across API servers. You can use it in three ways:
 
-  kuberelay proxy      An API server dies, and reads and watches go on.
-  kuberelay autostart  kubectl is faster, because a connection is open already.
-  kuberelay serve      A team has one endpoint, with limits and an audit log.`,
+  kuberelay proxy      Keep reads and watches working when an API server fails.
+  kuberelay autostart  Speed up kubectl by keeping a connection open.
+  kuberelay serve      Give a team one endpoint, with rate limits and auditing.`,
 		Version:           version(),
 		Args:              knownCommand,
 		PersistentPreRunE: refuseSecrets,

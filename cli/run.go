@@ -20,20 +20,23 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
-const runLong = `Runs a command, or your shell, with failover between all API servers of the
-cluster, and with fewer rights if you ask for that. KUBECONFIG names a temporary
-file with your context's name and namespace, and a token that only works at this
-process. Your other contexts are refused. KUBERELAY_RUN has the context and the
-narrowing flags, for a prompt. The exit code is the command's.
+const runLong = `Run a command, or your shell, with failover across the cluster's API servers and
+optionally with restricted permissions. kuberelay exits with the command's exit
+code.
 
-For an agent, put run before the MCP server's command in the agent's
-configuration. Starting the agent itself under run does not restrict that
-server: MCP's SDKs start it without KUBECONFIG, so it finds ~/.kube/config and
-has all of your rights.
+The command gets a temporary KUBECONFIG with your context's name and namespace,
+and a token that works only with this process. It cannot use your other
+contexts. KUBERELAY_RUN contains the context and restrictions, for use in a
+shell prompt.
 
-The narrowing flags guard against mistakes. They are no security boundary: the
-command runs as you, and can read your own kubeconfig. Under --read-only,
-ConfigMaps, logs and the environment variables of pods stay readable.`
+To restrict an AI agent, put "kuberelay run" before the MCP server's command in
+the agent's configuration. Running the agent itself this way does not restrict
+the server: MCP SDKs start it without KUBECONFIG, so it uses ~/.kube/config and
+has all of your permissions.
+
+The restrictions protect against mistakes, but are not a security boundary. The
+command runs as you and can read your real kubeconfig. With --read-only, it can
+still read ConfigMaps, logs and pods' environment variables.`
 
 const runExample = `# Finish an upgrade even if an API server fails
 COMMAND -- helm upgrade shop ./chart
@@ -41,7 +44,7 @@ COMMAND -- helm upgrade shop ./chart
 # Show what would change, without being able to change it
 COMMAND --read-only --allow-dry-run -- kubectl diff -f shop.yaml
 
-# As the command of an MCP server: read in some namespaces, and keep a log
+# Give an MCP server read access to some namespaces, with an audit log
 COMMAND --read-only --only-namespaces='shop,shop-*' \
   --audit-log=agent.jsonl -- npx mcp-server-kubernetes
 
@@ -65,7 +68,7 @@ func newRun(s streams) *cobra.Command {
 	o.proxy.LogLevel, o.proxy.LogFormat = config.LevelError, config.FormatConsole // the terminal is the command's
 	cmd := &cobra.Command{
 		Use:     "run [--read-only] [--only-namespaces=NAMES] [options] [-- COMMAND ARG...]",
-		Short:   "Run a command with failover, and with fewer rights if you like",
+		Short:   "Run a command with failover and optional access restrictions",
 		Long:    runLong,
 		Example: runExample,
 		Args:    cobra.ArbitraryArgs,
@@ -94,18 +97,21 @@ func newRun(s streams) *cobra.Command {
 		},
 		DisableFlagsInUseLine: true,
 	}
-	addGroup(cmd, "Narrowing Options", func(fs *pflag.FlagSet) {
-		fs.BoolVar(&o.narrowing.ReadOnly, "read-only", false, "If true, refuse every write and dry run, exec, attach, port-forward and proxy, new tokens, and reading Secrets.")
-		fs.BoolVar(&o.narrowing.AllowDryRun, "allow-dry-run", false, "If true, --read-only lets through dry runs that are certain to change nothing, as kubectl diff and --dry-run=server send them.")
-		fs.BoolVar(&o.narrowing.AllowSecrets, "allow-secrets", false, "If true, --read-only lets Secrets be read. Helm needs that, as it keeps its releases in them.")
-		fs.StringSliceVar(&o.narrowing.OnlyNamespaces, "only-namespaces", nil, "Refuse all that is outside these namespaces, including cluster-wide resources. * stands for any characters. Comma-separated; can be repeated.")
-		fs.StringVar(&o.narrowing.Rules, "rules", "", "A file with rules as in a policy of kuberelay serve. What no rule allows is refused, except discovery.")
-		fs.StringVar(&o.narrowing.AuditLog, "audit-log", "", "A file to which an audit event is appended for each request of the command, including refused ones.")
+	addGroup(cmd, "Restriction Options", func(fs *pflag.FlagSet) {
+		fs.BoolVar(&o.narrowing.ReadOnly, "read-only", false, "If true, deny writes, dry runs, exec, attach, port-forward, proxy, token requests and reading Secrets.")
+		fs.BoolVar(&o.narrowing.AllowDryRun, "allow-dry-run", false, "If true, --read-only allows dry runs that are guaranteed to change nothing, such as those "+
+			"from \"kubectl diff\" and --dry-run=server.")
+		fs.BoolVar(&o.narrowing.AllowSecrets, "allow-secrets", false, "If true, --read-only allows reading Secrets. Helm needs this because it stores releases in Secrets.")
+		fs.StringSliceVar(&o.narrowing.OnlyNamespaces, "only-namespaces", nil, "Deny requests outside these namespaces, including for cluster-scoped resources. * matches "+
+			"any characters. Comma-separated; can be repeated.")
+		fs.StringVar(&o.narrowing.Rules, "rules", "", "Path to a file of policy rules, in the format that \"kuberelay serve\" uses. Requests that "+
+			"no rule allows are denied, except for API discovery.")
+		fs.StringVar(&o.narrowing.AuditLog, "audit-log", "", "Path to an audit log. An event is appended for each request, including denied requests.")
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &o.proxy) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &o.proxy) })
 	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) {
-		fs.StringVarP(&o.conn.overrides.Context.Namespace, "namespace", "n", "", "The command's default namespace, instead of the context's. It does not narrow anything.")
+		fs.StringVarP(&o.conn.overrides.Context.Namespace, "namespace", "n", "", "Default namespace for the command, instead of the context's. This does not restrict access.")
 		o.conn.addFlags(fs, pflag.NewFlagSet("not accepted", pflag.ContinueOnError))
 	})
 	cmd.Flags().SetInterspersed(false) // flags after the command's name are the command's

@@ -85,7 +85,7 @@ func TestWhatRunTellsBeforeItStartsItsCommand(t *testing.T) {
 		},
 		{
 			args: "-- bash -i", input: `echo "[$(bash -c "$PROMPT_COMMAND" 2>&1)]"`, // as an inner shell does before its prompt
-			want: result{0, "[]\n", "all of your rights"},
+			want: result{0, "[]\n", "all of your permissions"},
 		},
 		{
 			args: "--only-namespaces=a,b --read-only -- bash -i", input: `echo "$mine ${KUBECONFIG##*/} $KUBERELAY_RUN"` + "\nKUBECONFIG=/real\n" + `echo "[$KUBERELAY_RUN]"`,

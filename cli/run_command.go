@@ -49,7 +49,7 @@ func (o *runOptions) prepare(s streams, args []string, files *runfiles.Directory
 		if args, warning, err = files.GuardShell(args, environment); err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(s.err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, cmp.Or(strings.Join(o.limits, " "), "all of your rights"))
+		fmt.Fprintf(s.err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, cmp.Or(strings.Join(o.limits, " "), "all of your permissions"))
 		if warning != "" && limits.Narrowed {
 			fmt.Fprintln(s.err, "warning:", warning)
 		}

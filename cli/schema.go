@@ -10,10 +10,10 @@ func newSchema(s streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON Schema of the configuration file",
-		Long: `Prints the JSON Schema (draft 2020-12) of the configuration file, with the
-meaning, default and values of each field. Editors use it to complete and check
-the file. kuberelay check finds more problems than the schema does.`,
-		Example: `# Let editors with the YAML language server find it
+		Long: `Print the JSON Schema (draft 2020-12) for the configuration file, with each
+field's description, default and allowed values. Editors use it for completion
+and validation. For a full validation, run "kuberelay check".`,
+		Example: `# Use the schema in editors that have the YAML language server
 COMMAND > kuberelay.schema.json
 echo '# yaml-language-server: $schema=kuberelay.schema.json' | cat - config.yaml`,
 		DisableFlagsInUseLine: true,

@@ -19,13 +19,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
-const serveLong = `Serves the clusters of a configuration file on its listeners, until SIGTERM or
-SIGINT. A shared listener identifies each client by the user of its process, a
-token, a certificate or OpenID Connect. Each client has its own credential for
-the cluster, and its own policy and limits.
+const serveLong = `Run the kuberelay daemon with the clusters and listeners in a configuration
+file, until it receives SIGTERM or SIGINT.
 
-The file is read again when it changes, on SIGHUP, and by kuberelay reload. It
-is applied as a whole or not at all. Unchanged parts are not disturbed.`
+A shared listener authenticates each client by Unix user, bearer token, client
+certificate (mTLS) or OpenID Connect (OIDC). Each client has its own cluster
+credential, policy and rate limits.
+
+The file is reloaded when it changes, on SIGHUP, and when you run
+"kuberelay reload". A reload is atomic, and unchanged parts keep running without
+interruption.`
 
 const serveExample = `# Check a configuration, then serve it
 kuberelay check --config=/etc/kuberelay/config.yaml
@@ -36,7 +39,7 @@ func newServe(s streams) *cobra.Command {
 	file := defaultConfig
 	cmd := &cobra.Command{
 		Use:                   "serve [--config=FILE]",
-		Short:                 "Serve the clusters of a configuration file, each client as itself",
+		Short:                 "Run the daemon, with per-client credentials and policies",
 		Long:                  serveLong,
 		Example:               serveExample,
 		Args:                  noArguments,
@@ -44,7 +47,7 @@ func newServe(s streams) *cobra.Command {
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&file, "config", file, "The configuration file.")
+	cmd.Flags().StringVar(&file, "config", file, "Path to the configuration file.")
 	return cmd
 }
 

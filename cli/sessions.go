@@ -20,18 +20,18 @@ import (
 func newSessions(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sessions COMMAND",
-		Short: "List, search, play, export, verify and end shells",
-		Long: `Shows who has or had a shell (exec or attach) in which pod, and what was done in
-those that are recorded. Each host has its own shells and recordings.
+		Short: "Manage exec sessions and their recordings",
+		Long: `Show who has run exec or attach in which pod, and review the recorded sessions.
+Each host keeps its own sessions and recordings.
 
-The commands ask the running process, which writes an audit event with your user
-ID. With --directory they read copies of the recordings of one or more hosts
-instead, and nothing is audited.`,
-		Example: `# Who was in the pods of a namespace today, and what did one of them do?
+These commands query the running process, which writes an audit event with your
+user ID. With --directory, they read copies of one or more hosts' recordings
+instead, and no audit event is written.`,
+		Example: `# List the last day's sessions in a namespace, and replay one
 COMMAND list --namespace=shop --since=24h
 COMMAND play 3fa9c1d2
 
-# Who typed or saw this?
+# Find the sessions that contain some text
 COMMAND search 'DROP TABLE'`,
 		Args: knownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -47,7 +47,8 @@ type archive struct {
 }
 
 func (a *archive) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&a.directories, "directory", nil, "Path of a copy of recording.directory, to read instead of asking a process. Can be repeated, for several hosts. This is not audited.")
+	cmd.Flags().StringArrayVar(&a.directories, "directory", nil, "Read this copy of recording.directory instead of querying the running process. Repeat the "+
+		"flag for several hosts. This access is not audited.")
 	_ = cmd.MarkFlagDirname("directory")
 	a.control.addFlags(cmd.Flags())
 }
@@ -146,15 +147,15 @@ func newSessionsEnd(s streams) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use:   "end ID --reason=TEXT",
-		Short: "End a running shell",
-		Long: `Closes the connection of a shell that runs through this host. ID may be the
-beginning of one.
+		Short: "End a running exec session",
+		Long: `Disconnect an exec session that runs through this host. ID can be a prefix of
+the session's ID.
 
-A node does not stop the processes of a shell whose client has gone, so they may
-go on, unrecorded. Stop them in the container, or delete the pod.
+Kubernetes does not stop a session's processes on disconnect, so they may keep
+running, unrecorded. Stop them in the container, or delete the pod.
 
-The client of a recorded shell is shown the reason. It can open another shell,
-unless you also run kuberelay revoke.`,
+If the session is recorded, the user sees your reason. The user can start a new
+session unless you also run "kuberelay revoke".`,
 		Example:               "COMMAND 3fa9c1d2 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("ID"),
@@ -181,7 +182,7 @@ unless you also run kuberelay revoke.`,
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "Reason, for the client and the audit log. Required.")
+	cmd.Flags().StringVar(&reason, "reason", "", "Reason to show to the user and write to the audit log. Required.")
 	complete(cmd, "reason")
 	a.control.addFlags(cmd.Flags())
 	return cmd

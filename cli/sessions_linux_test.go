@@ -82,20 +82,20 @@ const hostile = "\x1b]52;c;eA==\x07\u009b6n"
 
 func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	b := newBastion(t)
-	b.want("0 No shell matches.\n$", "sessions", "list")
+	b.want("0 No session matches.\n$", "sessions", "list")
 	w, id := b.shell(testdaemon.AliceToken, "command=sh&command=%1B%5B2J%C2%9B%E2%80%AE&container=a%1Bb&tty=true", "$ id\r\n"+hostile+"root\r\n")
 	_, unrecorded := b.shell(testdaemon.CarolToken, "command=top", "x")
 
 	b.want(`0 ID .*`+id[:13]+` .* alice +test +team-a/p +running +yes +sh "\\x1b\[2J\\u009b\\u202e"\n.* carol .* running +none +top\n$`, "sessions", "list")
-	b.want(`0 ID [^\n]*\n[^\n]* carol [^\n]*\nThere are earlier shells`, "sessions", "list", "--limit=1", "--since=1d", "--running")
-	b.want("0 No shell", "sessions", "list", "--client=alice/ann")
-	b.want("0 No shell", "sessions", "list", "--until=2020-01-01 12:00")
+	b.want(`0 ID [^\n]*\n[^\n]* carol [^\n]*\nThere are earlier sessions`, "sessions", "list", "--limit=1", "--since=1d", "--running")
+	b.want("0 No session", "sessions", "list", "--client=alice/ann")
+	b.want("0 No session", "sessions", "list", "--until=2020-01-01 12:00")
 	var list shells.List
 	if r := b.want("0 {", "sessions", "list", "--client=alice", "-o", "json"); json.Unmarshal([]byte(r.stdout), &list) != nil ||
 		len(list.Sessions) != 1 || list.Sessions[0].Command[1] != "\x1b[2J\u009b\u202e" {
 		t.Errorf("JSON: %s", r.stdout)
 	}
-	b.want(`0 .*\nrecordings in .*sessions: \d+ B of 100.0 GiB.*\nSHELL .*\n`+id[:13]+` +alice +test +team-a/p +a b +\S+ +yes\n\S+ +carol .* no\n`, "status")
+	b.want(`0 .*\nrecordings in .*sessions: \d+ B of 100.0 GiB.*\nSESSION .*\n`+id[:13]+` +alice +test +team-a/p +a b +\S+ +yes\n\S+ +carol .* no\n`, "status")
 	if r := b.want("0 {", "status", "-o", "json"); strings.Contains(r.stdout, "2J") || !strings.Contains(r.stdout, id) {
 		t.Errorf("want the ID and no command in the status: %s", r.stdout)
 	}
@@ -106,7 +106,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 	}
 	b.want(`0 \$ id\nroot\nnote: [^\n]* not checked\n$`, "sessions", "export", strings.ToUpper(id[:8]), "--format=text") // it still runs
 	b.want("0 No recording is missing.*\nnote: not checked[^\n]*"+id, "sessions", "verify")
-	b.want("1 error: the shell "+unrecorded+" is not recorded", "sessions", "play", unrecorded)
+	b.want("1 error: the session "+unrecorded+" is not recorded", "sessions", "play", unrecorded)
 	b.end(w, id)
 	b.want("1 error: .*it has ended, at ", "sessions", "end", id, "--reason=again")
 
@@ -185,17 +185,17 @@ func TestListTakesWhatItsTablePrints(t *testing.T) {
 	day := time.Date(2000, 1, 2, 1, 0, 0, 0, time.UTC).Local()
 	for flags, want := range map[string]string{
 		"--pod=shop/web-0":              found,
-		"--pod=other/web-0":             "0 No shell matches.\n$",
+		"--pod=other/web-0":             "0 No session matches.\n$",
 		"--client=dev/ann":              found,
 		"--client=dev/ann --person=ann": found,
-		"--person=dev":                  "0 No shell matches.\n.*use --client=dev",
+		"--person=dev":                  "0 No session matches.\n.*use --client=dev",
 		day.Format("--since=2006-01-02 --until=2006-01-02"): found,
-		day.AddDate(0, 0, -2).Format("--until=2006-01-02"):  "0 No shell",
+		day.AddDate(0, 0, -2).Format("--until=2006-01-02"):  "0 No session",
 	} {
 		bastion{t: t}.want(want, strings.Fields("sessions list --directory="+storedRecordings+" "+flags)...)
 	}
 	var hints strings.Builder
-	if writeListHints(&hints, admin.SessionRequest{}, shells.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running shells are known") {
+	if writeListHints(&hints, admin.SessionRequest{}, shells.List{OnlyRunning: true}); !strings.HasPrefix(hints.String(), "Only running sessions are known") {
 		t.Errorf("without a directory: %q", &hints)
 	}
 }
@@ -284,7 +284,7 @@ func TestTheStatusIsDegradedWhileShellsAreRefused(t *testing.T) {
 	for blocks, want := range map[bool]string{true: "AND ARE REFUSED: disk full", false: "AND RUN UNRECORDED: disk full"} {
 		s := admin.Status{Recording: &admin.RecordingStatus{Directory: "/d", Bytes: 3 << 19, FreeBytes: -1, Blocks: blocks, Error: "disk full"}, ShellsTotal: 2}
 		table := statusTable(s, time.Now(), false)
-		if !strings.Contains(table, "recordings in /d: 1.5 MiB\nSHELLS CANNOT BE RECORDED, "+want) || !strings.Contains(table, "(2 more)") || (verdict(s) != nil) != blocks {
+		if !strings.Contains(table, "recordings in /d: 1.5 MiB\nEXEC SESSIONS CANNOT BE RECORDED, "+want) || !strings.Contains(table, "(2 more)") || (verdict(s) != nil) != blocks {
 			t.Errorf("blocks %v: %v\n%s", blocks, verdict(s), table)
 		}
 	}

@@ -31,33 +31,35 @@ func newSessionsList(s streams) *cobra.Command {
 	filter := sessionFilter{SessionRequest: admin.SessionRequest{Action: "list"}}
 	cmd := &cobra.Command{
 		Use:   "list [--since=TIME] [--running] [-o json]",
-		Short: "List running and recorded shells",
-		Long: `Lists the shells that run now, recorded or not, and those that have a recording,
-the oldest first. The table shortens IDs and commands; JSON has more.
+		Short: "List running and recorded exec sessions",
+		Long: `List all running exec sessions and all recorded ones, oldest first. The table
+truncates IDs and commands; use -o json for details.
 
-A TIME is a duration before now (90m, 24h, 7d), a local date or time
-(2026-03-01, 2026-03-01T14:30), or a time of RFC 3339 (2026-03-01T14:30:00Z).
-With --until, a date means the end of that day.
+TIME is a duration before now (90m, 24h, 7d), a local date or time (2026-03-01,
+2026-03-01T14:30), or an RFC 3339 timestamp (2026-03-01T14:30:00Z). With
+--until, a date means the end of that day.
 
 STATE is one of:
-  running      The shell has not ended.
-  exit N       The command has ended with this exit code.
-  error: TEXT  The cluster has reported an error; JSON has all of its text.
-  ended: WHY   The shell was cut off: by the client, the upstream (the API
-               server), an operator, a crash of kuberelay, a failure of the
-               recording, or for a reason such as revoked or shutdown.
-               Its processes in the pod may have gone on.
-  detached     The output of an attach has ended. A node does not report the
-               container's exit code.
 
-RECORDING is none, or yes while the shell runs, or the size of the file. It adds
-encrypted, and INCOMPLETE if a part of the shell is missing: play says why.
+  running      The session is still open.
+  exit N       The command exited with code N.
+  error: TEXT  The cluster reported an error. Use -o json for the full text.
+  ended: WHY   The session was disconnected by the client, the upstream (the API
+               server), an operator, a kuberelay crash or a recording failure,
+               or for a reason such as revoked or shutdown. Its processes in
+               the pod may have kept running.
+  detached     The output of an attach session ended. Kubernetes does not report
+               the container's exit code.
 
-For an attach after kubectl debug, the last column also has the image.`,
-		Example: `# Who is in which pod?
+RECORDING shows none, yes (still recording) or the file size. It also shows
+whether the recording is encrypted or INCOMPLETE. To see why a part is missing,
+run "kuberelay sessions play".
+
+For a session from "kubectl debug", the last column also shows the image.`,
+		Example: `# List the running sessions
 COMMAND --running
 
-# One person's shells of the last week
+# List one person's sessions from the last week
 COMMAND --person=corp:ann --since=7d`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -89,15 +91,15 @@ type sessionFilter struct {
 func (r *sessionFilter) addFlags(cmd *cobra.Command, limit int) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVar(&r.Client, "client", "", "Only the shells of this client, or of CLIENT/PERSON.")
-	fs.StringVar(&r.Person, "person", "", "Only the shells of this person.")
-	fs.StringVar(&r.Cluster, "cluster", "", "Only the shells in this cluster.")
-	fs.StringVarP(&r.Namespace, "namespace", "n", "", "Only the shells in this namespace.")
-	fs.StringVar(&r.Pod, "pod", "", "Only the shells in this pod, or in NAMESPACE/POD.")
-	fs.Var(moment{Time: &r.Since}, "since", "Only the shells that ran at this TIME or later.")
-	fs.Var(moment{Time: &r.Until, endOfDay: true}, "until", "Only the shells that ran at this TIME or earlier.")
-	fs.BoolVar(&r.Running, "running", false, "If true, only the shells that run now.")
-	fs.IntVar(&r.Limit, "limit", limit, "Only so many of the latest shells; 0 means all.")
+	fs.StringVar(&r.Client, "client", "", "Only include sessions of this client or CLIENT/PERSON.")
+	fs.StringVar(&r.Person, "person", "", "Only include sessions of this person.")
+	fs.StringVar(&r.Cluster, "cluster", "", "Only include sessions in this cluster.")
+	fs.StringVarP(&r.Namespace, "namespace", "n", "", "Only include sessions in this namespace.")
+	fs.StringVar(&r.Pod, "pod", "", "Only include sessions in this POD or NAMESPACE/POD.")
+	fs.Var(moment{Time: &r.Since}, "since", "Only include sessions that ran at or after this TIME.")
+	fs.Var(moment{Time: &r.Until, endOfDay: true}, "until", "Only include sessions that ran at or before this TIME.")
+	fs.BoolVar(&r.Running, "running", false, "If true, only include running sessions.")
+	fs.IntVar(&r.Limit, "limit", limit, "Number of most recent sessions to include. 0 means all.")
 	fs.StringVarP(&r.output, "output", "o", "table", "Output format. One of (table|json).")
 	complete(cmd, "output", "table", "json")
 	for _, name := range []string{"client", "person", "cluster", "namespace", "pod", "since", "until", "limit"} {
@@ -134,10 +136,10 @@ func (r *sessionFilter) check() error {
 // writeListHints says why shells may be missing from a list.
 func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
 	if list.More {
-		fmt.Fprintln(w, "There are earlier shells: raise --limit, or use --until.")
+		fmt.Fprintln(w, "There are earlier sessions: raise --limit, or use --until.")
 	}
 	if list.OnlyRunning && !r.Running {
-		fmt.Fprintln(w, "Only running shells are known: the configuration has no recording.directory.")
+		fmt.Fprintln(w, "Only running sessions are known: the configuration has no recording.directory.")
 	}
 	if len(list.Sessions) == 0 && r.Person != "" && r.Client == "" {
 		fmt.Fprintf(w, "A person is what follows the slash in the column CLIENT. For a client, use %s.\n", terminal.Quote([]string{"--client=" + r.Person}))
@@ -149,7 +151,7 @@ func writeSessions(s streams, list shells.List, asJSON, withHosts bool) error {
 		return writeJSON(s.out, list)
 	}
 	if len(list.Sessions) == 0 {
-		_, err := fmt.Fprintln(s.err, "No shell matches.")
+		_, err := fmt.Fprintln(s.err, "No session matches.")
 		return err
 	}
 	var rows [][]any

@@ -21,12 +21,13 @@ import (
 
 const recordingHelp = `
 
-ID may be the beginning of one; a shell that still runs is read as far as it has
-come. An argument with a dot or a slash is a FILE, whose use is not audited. An
-encrypted recording is decrypted by this command: the process never has the key.
+ID can be a prefix of the session's ID. For a running session, you get what has
+been recorded so far. An argument that contains a dot or slash is read as a
+FILE, without an audit event. This command decrypts encrypted recordings itself,
+so the daemon never sees the key.
 
-The recording of an ID is compared with its hash in the index while it is read.
-If it was changed, an error follows the output, and the exit code is 1.`
+When you pass an ID, the recording is verified against its hash in the index. If
+it was modified, an error follows the output and the exit code is 1.`
 
 // castReader finds and decrypts the recording that an argument names.
 type castReader struct {
@@ -35,7 +36,7 @@ type castReader struct {
 }
 
 func (r *castReader) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&r.identityFiles, "identity", "i", nil, "Path of a file of age-keygen, with the key for an encrypted recording. Can be repeated.")
+	cmd.Flags().StringArrayVarP(&r.identityFiles, "identity", "i", nil, "Path to an age identity file (from age-keygen) for decrypting recordings. Can be repeated.")
 	r.archive.addFlags(cmd)
 	if cmd.Args == nil {
 		cmd.Args, cmd.ValidArgsFunction = exactly("ID or FILE"), r.suggestRecordings
@@ -96,13 +97,15 @@ func newSessionsPlay(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "play ID|FILE [--from=OFFSET] [--speed=FACTOR]",
 		Short: "Play a recording in this terminal",
-		Long: `Shows what the client of a shell saw, until the end or Ctrl-C. Only what draws
-on the screen is passed to your terminal: a recording cannot set its clipboard
-or title, make it answer, or change its keyboard and mouse.` + recordingHelp,
-		Example: `# Four times as fast
+		Long: `Replay a recorded exec session. Press Ctrl-C to stop.
+
+Only output that draws on the screen reaches your terminal. A recording cannot
+set the clipboard or title, query the terminal, or change keyboard and mouse
+modes.` + recordingHelp,
+		Example: `# Play at four times the speed
 COMMAND 3fa9c1d2 --speed=4
 
-# An encrypted recording, with its pauses in full
+# Play an encrypted recording without shortening pauses
 COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -125,10 +128,10 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		},
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().DurationVar(&player.From, "from", 0, "Begin at this offset, as search prints it. Earlier output is shown at once.")
+	cmd.Flags().DurationVar(&player.From, "from", 0, `Start at this offset, as printed by "kuberelay sessions search". Earlier output appears immediately.`)
 	complete(cmd, "from")
-	cmd.Flags().Float64Var(&player.Speed, "speed", 1, "How many times as fast as it happened.")
-	cmd.Flags().DurationVar(&player.IdleLimit, "idle-limit", 2*time.Second, "Longer pauses are shortened to this; 0 keeps them.")
+	cmd.Flags().Float64Var(&player.Speed, "speed", 1, "Playback speed multiplier.")
+	cmd.Flags().DurationVar(&player.IdleLimit, "idle-limit", 2*time.Second, "Maximum length of a pause during playback. 0 means no limit.")
 	complete(cmd, "speed")
 	complete(cmd, "idle-limit")
 	r.addFlags(cmd)
@@ -147,24 +150,24 @@ func newSessionsExport(s streams) *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:   "export ID|FILE [--format=asciicast|text|binary]",
-		Short: "Write a recording as asciicast or as plain text",
-		Long: `Writes a recording to standard output, in one of three formats:
+		Short: "Export a recording as asciicast or plain text",
+		Long: `Write a recording to standard output in one of these formats:
 
-  asciicast  Everything, as asciicast v2. The file is safe to print, but other
-             players pass all its escape sequences to your terminal.
-  text       Lines without control characters, as the screen showed them: a
-             wrapped line is whole, and an edited command is as it was run.
-             Input is marked [input].
-  binary     The first 64 KiB of a binary stream, such as that of kubectl cp.
-             It is not written to a terminal.` + recordingHelp,
-		Example: `# For asciinema
+  asciicast  The full recording, as asciicast v2. The file is safe to print, but
+             other players pass all its escape sequences to your terminal.
+  text       The lines on the screen, without control characters. Wrapped lines
+             are joined, and edited commands appear as they were run. Input is
+             marked [input].
+  binary     The first 64 KiB of a binary stream, such as from kubectl cp. This
+             format cannot be written to a terminal.` + recordingHelp,
+		Example: `# Export for asciinema
 COMMAND 3fa9c1d2 > shell.cast
 
-# What was on the screen, and when?
+# Print a transcript with timestamps
 COMMAND 3fa9c1d2 --format=text --timestamps
 
-# Which files did kubectl cp begin with? An archive is cut after 64 KiB,
-# and tar then ends with an error
+# List the first files that kubectl cp copied. Only 64 KiB are recorded,
+# so tar reports an error for a larger archive
 COMMAND 3fa9c1d2 --format=binary | tar -t`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -188,7 +191,7 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 	cmd.Flags().SortFlags = false
 	cmd.Flags().StringVar(&format, "format", "asciicast", "Output format. One of (asciicast|text|binary).")
 	cmd.Flags().BoolVar(&timestamps, "timestamps", false, "If true, with --format=text, begin each line with its time.")
-	cmd.Flags().StringVar(&stream, "stream", "", "With --format=binary, one of (stdin|stdout|stderr); by default the first that is binary.")
+	cmd.Flags().StringVar(&stream, "stream", "", "Stream to export with --format=binary. One of (stdin|stdout|stderr). Default: the first binary stream.")
 	complete(cmd, "format", keys(formats)...)
 	complete(cmd, "stream", streamNames...)
 	r.addFlags(cmd)

@@ -24,20 +24,22 @@ func newSessionsSearch(s streams) *cobra.Command {
 	filter := sessionFilter{SessionRequest: admin.SessionRequest{Action: "search"}}
 	cmd := &cobra.Command{
 		Use:   "search TEXT [--since=TIME] [--ignore-case] [-o json]",
-		Short: "Find who typed or saw a text",
-		Long: `Searches what the screen showed, recorded input, and the command of each shell.
-It prints a row for each line that has TEXT, the oldest shell first. To watch
-that moment, run: kuberelay sessions play ID --from=OFFSET
+		Short: "Search recordings for text",
+		Long: `Search the output, recorded input and command of each exec session, and print
+every line that contains TEXT, oldest session first. To replay a match, run:
 
-TEXT is not a pattern, and any number of blanks match each other. The filters
-are those of kuberelay sessions list. The process is not told TEXT.
+  kuberelay sessions play ID --from=OFFSET
 
-A recording that is encrypted, damaged or missing is named on standard error.
-The exit code is 0 if TEXT was found, 1 if not, and 4 if no process answers.`,
-		Example: `# Who dropped a table this week?
+TEXT is matched literally, except that repeated spaces count as one. It is not
+sent to the daemon. The filters are the same as for "kuberelay sessions list".
+Encrypted, damaged and missing recordings are reported on standard error.
+
+The exit code is 0 if TEXT was found, 1 if it was not, and 4 if the daemon does
+not respond.`,
+		Example: `# Find who dropped a table in the last week
 COMMAND 'drop table' --ignore-case --since=7d
 
-# In copies of two hosts' directories
+# Search copies of two hosts' recordings
 COMMAND passwd --directory=host-a --directory=host-b`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -74,7 +76,7 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 		},
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().BoolVar(&ignoreCase, "ignore-case", false, "If true, upper and lower case match each other.")
+	cmd.Flags().BoolVar(&ignoreCase, "ignore-case", false, "If true, the search is case-insensitive.")
 	filter.addFlags(cmd, 0)
 	r.addFlags(cmd)
 	return cmd

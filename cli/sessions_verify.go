@@ -16,21 +16,21 @@ func newSessionsVerify(s streams) *cobra.Command {
 	var auditLogs []string
 	cmd := &cobra.Command{
 		Use:   "verify [--audit-log=FILE]...",
-		Short: "Find recordings that are missing or changed",
-		Long: `Reads every recording and compares it with the index, whose entries are chained
-by their hashes. That needs no key, and can take minutes.
+		Short: "Check for missing or modified recordings",
+		Long: `Verify every recording against the hash-chained index. This needs no decryption
+key, and can take several minutes.
 
-Whoever can write the directory can also rewrite the whole index. To find that,
-name copies of the audit log that were kept elsewhere. A log may have the events
-of several hosts.
+Anyone with write access to the directory can rewrite the whole index. To detect
+that, pass --audit-log with a copy of the audit log that was stored elsewhere.
+One log can contain events from several hosts.
 
-The exit code is 0 if all is intact; 1 otherwise, with a line for each problem;
-and 4 if no process answers. Notes, such as what was not checked, go to standard
-error and are no failure.`,
-		Example: `# With the audit log and its rotated part
+The exit code is 0 if everything is intact, 1 if there are problems (one is
+printed per line), and 4 if the daemon does not respond. Notes, such as skipped
+checks, go to standard error and do not affect the exit code.`,
+		Example: `# Verify against the current and the rotated audit log
 COMMAND --audit-log=audit.log --audit-log=audit.log.1.gz
 
-# Copies of two hosts' directories, and one audit log of both
+# Verify copies of two hosts' recordings against a combined audit log
 COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -73,7 +73,7 @@ COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 		},
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringArrayVar(&auditLogs, "audit-log", nil, "Path of an audit log, plain or in gzip, to compare the chain with. Can be repeated.")
+	cmd.Flags().StringArrayVar(&auditLogs, "audit-log", nil, "Path to an audit log, plain or gzipped, to verify the index against. Can be repeated.")
 	a.addFlags(cmd)
 	return cmd
 }

@@ -26,25 +26,30 @@ func newStatus(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [--config=FILE | --admin=HOST:PORT] [-o wide|json] [--watch]",
 		Short: "Show clusters, API servers, listeners and clients",
-		Long: `Shows the state of a running process: its clusters and their API servers,
-listeners, clients, shells, credentials, peers, the configuration in force, and
-the latest events. LATENCY is the 90th percentile of an API server's time to
-first byte, over the latest five seconds that had requests. With -o wide it also
-shows clients that have not called yet, the peers' addresses, key IDs and load,
-and how each peer sees each API server.
+		Long: `Show the state of a running kuberelay: clusters, API servers, listeners,
+clients, exec sessions, credentials, peers, configuration and recent events.
 
-The exit code is 3 if users suffer: requests fail, a cluster has no ready API
-server or refuses a credential, something that they need has expired, or no
-undrained host is left. It is also 3 if the last reload was refused, a file or
-socket cannot be used, or a part of the process is stuck. It is 4 if no process
-answers, and otherwise 0.`,
-		Example: `# The process of this machine's service
+LATENCY is the 90th percentile of an API server's time to first byte, over the
+last five-second interval that had requests. With -o wide, the output also
+includes clients that have made no requests, each peer's address, key IDs and
+load, and each peer's view of the API servers.
+
+The exit code is 4 if kuberelay does not respond. It is 3 in these cases, and 0
+otherwise:
+
+  - Requests are failing.
+  - A cluster has no ready API server, or rejects a credential.
+  - Something that users need, such as a certificate, has expired.
+  - No undrained host is left.
+  - The last reload failed.
+  - A file or socket is unusable, or a part of the process is stuck.`,
+		Example: `# Show the status of the daemon on this machine
 COMMAND
 
-# A process that is only reachable at its admin address
+# Query a process at its admin address
 COMMAND --admin=127.0.0.1:9801
 
-# Every two seconds, until Ctrl-C
+# Refresh every two seconds, until Ctrl-C
 COMMAND --watch`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -77,9 +82,10 @@ COMMAND --watch`,
 			return v.watch(ctx, tick.C)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "Output format. One of (table|wide|json). wide shows more about the peers; json is the document of /api/v1/status.")
+	cmd.Flags().StringVarP(&output, "output", "o", "table", "Output format. One of (table|wide|json). wide adds details about peers, and json is the same as /api/v1/status.")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "If true, refresh every two seconds until interrupted.")
-	cmd.Flags().BoolVar(&strict, "strict", false, "If true, exit with 3 for warnings too, such as an API server that is not ready, hosts that differ, or a host that is alone or drained.")
+	cmd.Flags().BoolVar(&strict, "strict", false, "If true, also exit with code 3 on warnings, such as an API server that is not ready, "+
+		"differences between hosts, or a host that is drained or has no live peers.")
 	cmd.Flags().StringVar(&address, "admin", "", "HOST:PORT of the process's admin server, instead of a control socket.")
 	complete(cmd, "output", "table", "wide", "json")
 	complete(cmd, "admin")
@@ -233,7 +239,7 @@ func verdict(s admin.Status, found ...string) error {
 		errs = append(errs, &degradedError{errors.New("audit events cannot be written; " + auditEffect(s.Audit))})
 	}
 	if r := s.Recording; r != nil && r.Blocks && r.Error != "" {
-		errs = append(errs, &degradedError{errors.New("shells cannot be recorded, and are refused")})
+		errs = append(errs, &degradedError{errors.New("exec sessions cannot be recorded, and are refused")})
 	}
 	for _, c := range s.Credentials {
 		if c.Refused {

@@ -53,7 +53,7 @@ func statusWarnings(s admin.Status, now time.Time) statusFindings {
 	found.add(s.StateLost != "", "revocations may be lost")
 	found.add(s.WebhookError != "", "the webhook does not accept notices")
 	found.add(s.Audit != nil && !s.Audit.Blocks && s.Audit.Error != "", "audit events are lost")
-	found.add(s.Recording != nil && !s.Recording.Blocks && s.Recording.Error != "", "shells are not recorded")
+	found.add(s.Recording != nil && !s.Recording.Blocks && s.Recording.Error != "", "exec sessions are not recorded")
 	found.add(s.Config != nil && len(s.Config.NeedRestart) > 0, "a change of the configuration waits for a restart")
 	for _, c := range s.Clusters {
 		for _, u := range c.Upstreams {

@@ -25,9 +25,9 @@ func writeRecording(b *strings.Builder, r *admin.RecordingStatus) {
 	switch {
 	case r.Error == "":
 	case r.Blocks:
-		fmt.Fprintf(b, "SHELLS CANNOT BE RECORDED, AND ARE REFUSED: %s\n", message.OneLine(r.Error))
+		fmt.Fprintf(b, "EXEC SESSIONS CANNOT BE RECORDED, AND ARE REFUSED: %s\n", message.OneLine(r.Error))
 	default:
-		fmt.Fprintf(b, "SHELLS CANNOT BE RECORDED, AND RUN UNRECORDED: %s\n", message.OneLine(r.Error))
+		fmt.Fprintf(b, "EXEC SESSIONS CANNOT BE RECORDED, AND RUN UNRECORDED: %s\n", message.OneLine(r.Error))
 	}
 }
 

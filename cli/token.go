@@ -14,10 +14,12 @@ func newToken(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token [--name=CLIENT]",
 		Short: "Generate a token for a client",
-		Long: `Generates a random token for a client, and the line of the configuration that
-matches it. The configuration contains only the token's SHA-256, from which the
-token cannot be recovered. This command writes no file and contacts no process.`,
-		Example: `# For alice
+		Long: `Generate a random bearer token for a client, and print the line to add to the
+client's match in the configuration. That line contains only a SHA-256 hash,
+from which the token cannot be recovered.
+
+The command does not write any files or contact the daemon.`,
+		Example: `# Generate a token for alice
 COMMAND --name=alice`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

@@ -33,8 +33,8 @@ func newVersion(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:                   "version [-o json]",
 		Short:                 "Print the version",
-		Long:                  "Prints the version of this program. It contacts no API server.",
-		Example:               "# For a script\nCOMMAND -o json",
+		Long:                  `Print the kuberelay version. The command does not contact an API server.`,
+		Example:               "# Print the version as JSON\nCOMMAND -o json",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,

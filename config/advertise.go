@@ -18,7 +18,7 @@ func (l *Listener) checkAdvertiseURL() error {
 		return nil
 	}
 	if l.Mode == Single || l.Mode.Passes() {
-		return errors.New("applies only to shared listeners, which tell it to identified clients: remove it, or set mode: shared")
+		return errors.New("applies only to shared listeners, which advertise it to authenticated clients: remove it, or set mode: shared")
 	}
 	if _, err := hosts.ParseURL(l.AdvertiseURL); err != nil {
 		return err

@@ -32,7 +32,7 @@ func (c *Configuration) checkClientApprover(name string, known []string, of *Cli
 		}
 		return fmt.Errorf("could never approve: there is no client %q, only %s", shorten(client), message.List(have))
 	case !slices.ContainsFunc(approver.Match, func(m identify.Match) bool { return c.accepts(methodOf(&m)) }):
-		return fmt.Errorf("could never approve: no listener accepts the evidence of client %s: add its method to the identify of a shared listener", shorten(client))
+		return fmt.Errorf("could never approve: no listener can authenticate client %s: add its method to the identify of a shared listener", shorten(client))
 	case approver.People == nil && one:
 		return fmt.Errorf("could never approve: client %s is one person or program: omit the slash and what follows it", shorten(client))
 	case approver.People == nil && approver == of:

@@ -24,7 +24,7 @@ func TestClientsAsApprovers(t *testing.T) {
 		"persons and a program":            {0, 3, approvers{"client:dev/corp:ann": nil, "client:admins/eve": {"corp:7f3a"}, "client:bot": {}}, ""},
 		"a team for a program":             {3, 1, approvers{"client:admins": {}}, ""},
 		"no such client":                   {0, 1, approvers{"client:lead": {}}, `"client:lead" could never approve: there is no client "lead", only dev, leads, admins`},
-		"no listener for it":               {0, 1, approvers{"client:certified": {}}, "could never approve: no listener accepts the evidence of client certified"},
+		"no listener for it":               {0, 1, approvers{"client:certified": {}}, "could never approve: no listener can authenticate client certified"},
 		"a person of a program":            {0, 1, approvers{"client:bot/ann": {}}, "could never approve: client bot is one person or program"},
 		"the requester":                    {3, 1, approvers{"client:bot": {}}, "could never approve: it is the requesting client"},
 		"a person without the prefix":      {0, 1, approvers{"client:dev/ann": {}}, `could never approve: want a name as in CLIENT/NAME, which begins with "corp:"`},

@@ -25,108 +25,110 @@ import (
 // Configuration is everything that a daemon is built from.
 // [Configuration.Validate] reports what is wrong with it.
 type Configuration struct {
-	// HostFile is the file with what differs between the hosts of a service. Its name and address
-	// replace {host} and {address} throughout the configuration file, and its peers are added to
-	// gossip's. If the configuration file's own directory has a file of the same name, that file is
-	// used. Default: none, and nothing is replaced.
+	// HostFile is the path to a file of per-host settings, so that all hosts can share one
+	// configuration file. Its name and address replace {host} and {address} throughout the
+	// configuration, and its peers are added to gossip.peers. A file of the same name next to the
+	// configuration file takes precedence. Default: none, and nothing is replaced.
 	HostFile string `yaml:"hostFile"`
 
 	// Host is the content of HostFile; nil without one.
 	Host *Host `yaml:"-" json:"-"`
 
-	// Installation is added to the names of the roles that kuberelay rbac prints, so that several
-	// installations on one cluster have separate roles. After a change, delete the roles with the old
-	// names. Default: nothing is added.
+	// Installation is a name to include in the role names from kuberelay rbac, so that several
+	// installations on one cluster have separate roles. If you change it, delete the old roles.
+	// Default: nothing is added.
 	Installation string `yaml:"installation"`
 
-	// Clusters are the Kubernetes clusters to proxy to; at least one.
+	// Clusters lists one or more Kubernetes clusters to proxy to.
 	Clusters []Cluster `yaml:"clusters"`
 
-	// Credentials are used to call clusters on behalf of clients.
+	// Credentials are the credentials that kuberelay uses to call clusters on behalf of clients.
 	Credentials []auth.CredentialConfig `yaml:"credentials"`
 
-	// Policies are the sets of rules that grants refer to.
+	// Policies are the authorization policies that grants refer to.
 	Policies []policy.Config `yaml:"policies"`
 
-	// Issuers are the OpenID Connect issuers that clients' matches name.
+	// Issuers are the OpenID Connect (OIDC) issuers that clients can authenticate with.
 	Issuers []identify.IssuerConfig `yaml:"issuers"`
 
-	// Clients are the users and programs that may call a shared listener.
+	// Clients are the users and programs that may use a shared listener.
 	Clients []Client `yaml:"clients"`
 
-	// ShareLimits makes each client's limits, but for maxInFlight, hold for all hosts together.
-	// It needs gossip, and the same value on every host. Default false: each host counts alone.
+	// ShareLimits enforces each client's limits across all hosts together instead of per host,
+	// except for maxInFlight. It requires gossip, and must have the same value on every host.
+	// Default false.
 	ShareLimits bool `yaml:"shareLimits"`
 
-	// Listeners are the addresses to serve; at least one.
+	// Listeners lists one or more addresses to serve on.
 	Listeners []Listener `yaml:"listeners"`
 
-	// Gossip lets instances on several hosts share what they know.
+	// Gossip lets several kuberelay hosts share API server health, drains, revocations and access
+	// requests.
 	Gossip gossip.Config `yaml:"gossip"`
 
-	// Admin is the server for metrics, health and status, and the control socket.
+	// Admin configures the admin server (metrics, health and status) and the control socket.
 	Admin admin.Config `yaml:"admin"`
 
-	// Log is what is logged, and how.
+	// Log configures logging.
 	Log LogConfig `yaml:"log"`
 
-	// Audit is the audit log of shared listeners.
+	// Audit configures the audit log for shared listeners.
 	Audit audit.Config `yaml:"audit"`
 
-	// Recording keeps the shells of grants with record: true.
+	// Recording configures the recording of exec sessions, for grants with record: true.
 	Recording recording.Config `yaml:"recording"`
 
-	// Webhook is notified when a grant is requested, approved, refused or over.
+	// Webhook receives a notification when an access request is created, approved, denied or ended.
 	Webhook webhook.Config `yaml:"webhook"`
 
-	// StateFile keeps operators' decisions (drains, revocations, grants on request) across
-	// restarts, and is replaced atomically. Default: state.json in systemd's state directory;
-	// without one, decisions end with the process.
+	// StateFile is the path of the file that keeps drains, revocations and access requests across
+	// restarts. It is replaced atomically. Default: state.json in systemd's state directory.
+	// Without that directory, the state is lost when the process exits.
 	StateFile string `yaml:"stateFile"`
 
-	// Grace is how long open requests and streams may continue after a shutdown begins, or a
-	// reload removes their cluster, upstream or listener. Then they are cut; zero cuts at
-	// once. Default 10s.
+	// Grace is how long open requests and streams may continue after a shutdown begins, or after a
+	// reload removes their cluster, upstream or listener. They are then aborted. Zero aborts them
+	// immediately. Default 10s.
 	Grace time.Duration `yaml:"gracePeriod"`
 }
 
-// Client is a user or program that may call: its identity, grants and limits.
+// Client is a user, group or program that may use kuberelay, with its grants and limits.
 type Client struct {
 	// Name identifies the client in logs, metrics and audit events.
 	Name string `yaml:"name"`
 
-	// Match lists ways to identify the client; one match is enough.
+	// Match lists the ways in which the client can authenticate. Any one match is enough.
 	Match []identify.Match `yaml:"match"`
 
-	// People makes the client many people, each with separate limits and the name
-	// CLIENT/PERSON in logs, audit events, the status and kuberelay revoke. Default: the
-	// client is one person or program.
+	// People treats everyone who matches the client as a separate person. Each person has their own
+	// limits, and is named CLIENT/PERSON in logs, audit events, the status and kuberelay revoke.
+	// Default: the client is one person or program.
 	People *identify.People `yaml:"people"`
 
-	// Grants are the clusters that the client may use, each at most once, plus grants on
-	// request.
+	// Grants lists the clusters that the client may use. Each cluster can have one permanent grant,
+	// plus grants with onRequest.
 	Grants []Grant `yaml:"grants"`
 
-	// FallThrough lets the rights of groups add up: at a cluster for which this client has no
-	// grant, whoever matches it is the next client that they match. Default false: this client
-	// counts at all clusters.
+	// FallThrough lets a person combine the access of several groups. If this client has no grant
+	// for a cluster, kuberelay uses the next client that the person matches. If false, this client
+	// is used for all clusters. Default false.
 	FallThrough bool `yaml:"fallThrough" json:",omitempty"`
 
-	// Limits are the client's rate and concurrency limits, for all clusters
-	// together; with people, those of each person. Each limit that is not set here is that of
-	// defaultLimits.
+	// Limits are the client's rate and concurrency limits, across all clusters. With People, they
+	// apply to each person. Unset limits come from defaultLimits.
 	Limits limit.Config `yaml:"limits"`
 
-	// AllowImpersonation is whom the client may impersonate with --as.
+	// AllowImpersonation lists the users and groups that the client may impersonate with --as and
+	// --as-group.
 	AllowImpersonation auth.AllowedImpersonation `yaml:"allowImpersonation"`
 }
 
-// Grant lets a client use a cluster.
+// Grant gives a client access to a cluster.
 type Grant struct {
 	// Cluster is the cluster's name.
 	Cluster string `yaml:"cluster"`
 
-	// Credential is the credential that calls the cluster.
+	// Credential is the name of the credential that kuberelay uses to call the cluster.
 	Credential string `yaml:"credential"`
 
 	// KubeconfigUser makes the grant call as the user of the cluster's kubeconfig, in the place of
@@ -136,59 +138,60 @@ type Grant struct {
 	// Impersonate is the user to impersonate. Default: the credential's own user.
 	Impersonate auth.Impersonation `yaml:"impersonate"`
 
-	// Policy is the policy that applies.
+	// Policy is the name of the policy that authorizes the client's requests.
 	Policy string `yaml:"policy"`
 
-	// ListNamespaces set to allowed lets the client list and watch exactly the namespaces that
-	// the policy's rules name. The credential's own user needs list and watch on namespaces for
-	// that. Default byRules: the policy's rules decide, and allow the whole list or none of it.
+	// ListNamespaces controls how the client lists and watches namespaces. With allowed, it sees
+	// only the namespaces named in the policy's rules; the credential's own user then needs list
+	// and watch on namespaces. With byRules, the policy allows either the whole list or nothing.
+	// Default byRules.
 	ListNamespaces NamespaceListing `yaml:"listNamespaces" json:",omitempty"`
 
-	// OnRequest makes the grant apply only for a time, once requested (kuberelay request) and
-	// approved. What its policy does not allow still uses the client's other grant for the
-	// cluster. Default: the grant always applies.
+	// OnRequest makes the grant temporary: it applies only after an access request (kuberelay
+	// request) is approved. API requests that its policy does not allow still use the client's
+	// permanent grant for the cluster. Default: the grant is permanent.
 	OnRequest *OnRequest `yaml:"onRequest"`
 
-	// RecordNotice is a line that people see when a recorded shell with a terminal begins. It
-	// needs record. Default: no notice.
+	// RecordNotice is a line of text to show at the start of a recorded exec session that has a
+	// terminal. It requires Record. Default: no notice.
 	RecordNotice string `yaml:"recordNotice" json:",omitempty" prose:"true"`
 
-	// Record keeps what happens in each exec and attach, in recording.directory. Default false.
+	// Record records every exec and attach session to recording.directory. Default false.
 	Record bool `yaml:"record" json:",omitempty"`
 }
 
-// Cluster is one Kubernetes cluster and how its API servers are reached.
+// Cluster is a Kubernetes cluster and the settings for reaching its API servers.
 type Cluster struct {
 	// Name identifies the cluster in logs, metrics, grants, listeners and the paths
 	// /clusters/NAME/.
 	Name string `yaml:"name"`
 
-	// Kubeconfig provides the first server, how to verify its certificate, the
-	// egress proxy, and the credential for health probes and single listeners.
+	// Kubeconfig provides the first API server, its CA, the egress proxy, and the credential for
+	// health checks and single listeners.
 	Kubeconfig auth.KubeconfigRef `yaml:"kubeconfig"`
 
 	// Connection is what the kubeconfig provides: the first server, how to
 	// verify its certificate, the egress proxy, and the credential.
 	Connection Connection `yaml:"-" json:"-"`
 
-	// Servers are more API servers of the cluster, as https://HOST[:PORT]. The kubeconfig's
-	// server is always included; duplicates are harmless. With at least one, kuberelay can
-	// start while the kubeconfig's server is down.
+	// Servers lists additional API servers, as https://HOST[:PORT]. The kubeconfig's server is
+	// always included, and duplicates are ignored. List at least one so that kuberelay can start
+	// while the kubeconfig's server is down.
 	Servers []string `yaml:"servers"`
 
-	// Discovery finds more API servers by asking the cluster.
+	// Discovery configures the automatic discovery of API servers.
 	Discovery Discovery `yaml:"discovery"`
 
-	// Balancer chooses an upstream for each request.
+	// Balancer configures load balancing across the cluster's upstreams.
 	Balancer balancer.Config `yaml:"balancer"`
 
-	// HealthCheck is the active probe of each upstream.
+	// HealthCheck configures active health checks.
 	HealthCheck health.Config `yaml:"healthCheck"`
 
-	// Streams controls the resuming and sharing of streams.
+	// Streams configures stream resumption and watch sharing.
 	Streams stream.Config `yaml:"streams"`
 
-	// Hedge controls hedged reads.
+	// Hedge configures hedged reads.
 	Hedge hedge.Config `yaml:"hedge"`
 }
 
@@ -230,14 +233,15 @@ const (
 	DiscoverNone DiscoveryMode = "none"
 )
 
-// Discovery finds more API servers of a cluster. A found address is used only once it
-// presents the cluster's certificate. A forbidden or failed lookup is harmless.
+// Discovery finds additional API servers automatically. A discovered address is used only after
+// it presents the cluster's certificate. A denied or failed lookup does not affect requests.
 type Discovery struct {
-	// Mode is how servers are found: endpoints reads the Service default/kubernetes, or follows
-	// the hosts that a kuberelay server advertises; none uses only the configured servers. Default endpoints.
+	// Mode selects how servers are discovered. With endpoints, kuberelay reads the endpoints of the
+	// Service default/kubernetes, or the hosts that an upstream kuberelay advertises. With none, it
+	// uses only the configured servers. Default endpoints.
 	Mode DiscoveryMode `yaml:"mode"`
 
-	// Interval is the time between two lookups, more than zero. Default 30s.
+	// Interval is the time between lookups. It must be greater than zero. Default 30s.
 	Interval time.Duration `yaml:"interval"`
 }
 
@@ -262,127 +266,133 @@ const (
 	Connect Mode = "connect"
 )
 
-// Listener is an address to serve, and what is served there.
+// Listener is an address on which kuberelay accepts connections.
 type Listener struct {
 	// Name identifies the listener in logs and metrics.
 	Name string `yaml:"name"`
 
-	// Address is host:port (an empty host means every address, port 0 a free port),
-	// unix:///absolute/path, unix:relative/path, unix:@name (Linux's abstract namespace), or
-	// systemd:NAME for a socket from systemd (FileDescriptorName=). If systemd has passed a
-	// socket with the same address, that one is used.
+	// Address is the address to listen on: host:port, unix:///absolute/path, unix:relative/path,
+	// unix:@name (a Linux abstract socket), or systemd:NAME (socket activation, by
+	// FileDescriptorName=). An empty host means all interfaces, and port 0 picks a free port. If
+	// systemd passes a socket with the same address, kuberelay uses that socket.
 	Address string `yaml:"address"`
 
-	// AdvertiseURL is where clients reach this shared listener, as https://HOST[:PORT]; its
-	// certificate must cover HOST. Listeners of one name on hosts that gossip are one service,
-	// and kuberelay proxy fails over between them. Default: clients are not told of this host.
+	// AdvertiseURL is the URL at which clients reach this shared listener, as https://HOST[:PORT].
+	// The listener's certificate must be valid for HOST. kuberelay proxy fails over between the
+	// listeners that have the same name on hosts connected by gossip. Default: this host is not
+	// advertised to clients.
 	AdvertiseURL string `yaml:"advertiseURL"`
 
-	// SharedName is the name by which users reach this listener on all hosts, and so the server
-	// of their contexts. NAME:PORT is for a load balancer or ingress that has only that port.
-	// Default: contexts name one host.
+	// SharedName is a name that reaches this listener on all hosts, such as a load balancer's. It
+	// becomes the server in users' contexts. Use NAME:PORT if the load balancer or ingress has only
+	// that port. Default: contexts point to one host.
 	SharedName string `yaml:"sharedName"`
 
-	// Cluster is the cluster served at the root. A shared listener serves every cluster under
-	// /clusters/NAME/ as well. Only a shared listener may have none, and then refuses other paths.
+	// Cluster is the cluster served at the root path. A shared listener also serves every cluster
+	// under /clusters/NAME/. Only a shared listener can omit this field, and it then rejects all
+	// other paths.
 	Cluster string `yaml:"cluster"`
 
-	// Mode is whether clients are identified: with single, anyone who reaches the listener
-	// acts as the kubeconfig's user, as with kubectl proxy; shared identifies each client.
-	// passthrough and connect (for a proxy-url) leave TLS and authentication to the API
-	// server. Required.
+	// Mode selects how clients are authenticated. With single, there is no authentication, and
+	// everyone has the permissions of the kubeconfig's user, as with kubectl proxy. With shared,
+	// kuberelay authenticates each client. With passthrough and connect (for a proxy-url), the API
+	// server handles TLS and authentication. Required.
 	Mode Mode `yaml:"mode"`
 
-	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) of a passthrough or connect
-	// listener's clients. Required if other machines can reach it. Default: loopback.
+	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) that may connect to a passthrough or
+	// connect listener. Required if other machines can reach the listener. Default: loopback.
 	AllowedCIDRs []string `yaml:"allowedCIDRs"`
 
-	// MaxConnectionsPerAddress is how many connections one IPv4 address or IPv6 /64 may have
-	// to a passthrough or connect listener. Zero means 1000.
+	// MaxConnectionsPerAddress limits the connections from one IPv4 address or IPv6 /64 to a
+	// passthrough or connect listener. Zero means 1000.
 	MaxConnectionsPerAddress int `yaml:"maxConnectionsPerAddress"`
 
-	// ProxyProtocol takes callers' addresses from a load balancer. Default: from nobody.
+	// ProxyProtocol reads client addresses from a load balancer's PROXY protocol header. Default:
+	// disabled.
 	ProxyProtocol *ProxyProtocol `yaml:"proxyProtocol"`
 
-	// Identify are the kinds of evidence that a shared listener accepts, at least one.
+	// Identify lists the authentication methods that a shared listener accepts. It needs at least
+	// one.
 	Identify []identify.Method `yaml:"identify"`
 
-	// TLS is required for a shared listener that other machines can reach, and to identify
-	// clients by certificate. kubectl sends tokens only over TLS; other programs also send
-	// them to a plain loopback listener.
+	// TLS enables HTTPS. It is required for a shared listener that other machines can reach, and
+	// for client certificates. kubectl sends tokens only over TLS, but other programs can send them
+	// to a plain loopback listener.
 	TLS *ListenerTLS `yaml:"tls"`
 
-	// Hosts are the host names that a shared listener answers to, without port. Default: its
-	// address and the localhost names. Those of AdvertiseURL and SharedName are added. Other hosts get 421.
+	// Hosts are the names, without a port, that a shared listener accepts in the Host header. The
+	// names in AdvertiseURL and SharedName are always added. Other names get 421. Default: the
+	// listener's address and the names of localhost.
 	Hosts []string `yaml:"hosts"`
 
-	// GraphicalClients lets a shared listener serve programs that pass on a browser's headers,
-	// such as Headlamp and Freelens. Such a request needs a token in Authorization, and cannot
-	// use a proxy subresource. Default false: it is refused.
+	// GraphicalClients lets a shared listener accept requests with browser headers, as sent by
+	// Headlamp and Freelens. These requests must have a token in the Authorization header, and
+	// cannot use a proxy subresource. Default false.
 	GraphicalClients bool `yaml:"graphicalClients"`
 
-	// HTTP2 offers HTTP/2 over TLS, so that a program's requests and watches share one
-	// connection. exec, attach and port-forward always use HTTP/1.1. Default true.
+	// HTTP2 enables HTTP/2 over TLS, so that a client's requests and watches share one connection.
+	// Exec, attach and port-forward always use HTTP/1.1. Default true.
 	HTTP2 bool `yaml:"http2"`
 
-	// MaxHeaderBytes is the limit for a request line with its header fields, from 4096 to
-	// 1048576 bytes. Larger heads get 431. A change needs a restart. Default 65536.
+	// MaxHeaderBytes is the maximum size of the request line and headers, from 4096 to 1048576
+	// bytes. Larger requests get 431. Changing it requires a restart. Default 65536.
 	MaxHeaderBytes int `yaml:"maxHeaderBytes"`
 
-	// SocketMode is the mode of a Unix socket's file, in octal. Default 0700.
+	// SocketMode is the file mode of a Unix socket, in octal. Default 0700.
 	SocketMode SocketMode `yaml:"socketMode"`
 
 	// Filter decides which hosts, paths and methods a single listener accepts.
 	Filter filter.Config `yaml:"filter"`
 
-	// APIPrefix is the path under which the API is served; it ends in a slash. It is removed
-	// before the filter and the upstream see the path, unless it begins with /api, as in
-	// kubectl proxy. Other paths get 404. Default "/".
+	// APIPrefix is the path under which the API is served. It ends in a slash. As in kubectl proxy,
+	// it is stripped before filtering and forwarding, unless it begins with /api. Other paths get
+	// 404. Default "/".
 	APIPrefix string `yaml:"apiPrefix"`
 
-	// StaticDir is a directory whose files are served under StaticPrefix, to
-	// every host that the filter accepts. Empty serves none.
+	// StaticDir is a directory of static files to serve under StaticPrefix, for any host name that
+	// the filter accepts. Default: no files are served.
 	StaticDir string `yaml:"staticDir"`
 
-	// StaticPrefix is the path under which StaticDir is served; it ends in a
-	// slash and differs from APIPrefix. Default "/static/".
+	// StaticPrefix is the path under which StaticDir is served. It ends in a slash and must differ
+	// from APIPrefix. Default "/static/".
 	StaticPrefix string `yaml:"staticPrefix"`
 
-	// AppendServerPath prepends the path of the kubeconfig's server URL to each request's,
-	// after the filter. Otherwise that path is ignored, as in kubectl proxy, unless it is /clusters/NAME.
+	// AppendServerPath prepends the path of the kubeconfig's server URL to each request path, after
+	// filtering. If false, that path is ignored, as in kubectl proxy, unless it is /clusters/NAME.
 	AppendServerPath bool `yaml:"appendServerPath"`
 
-	// KeepAlive is the period of TCP keep-alive probes on upgraded connections (exec, attach,
-	// port-forward) and passed ones. Zero means Go's default of 15s, as with kubectl proxy (despite its help);
-	// a negative value disables them.
+	// KeepAlive is the TCP keep-alive period for upgraded connections (exec, attach, port-forward)
+	// and passthrough connections. Zero means Go's default of 15s, as it does in kubectl proxy. A
+	// negative value disables keep-alives.
 	KeepAlive time.Duration `yaml:"keepAlive"`
 }
 
-// ProxyProtocol is HAProxy's PROXY protocol, version 1 or 2. The source in its header counts as the
-// caller's address.
+// ProxyProtocol enables HAProxy's PROXY protocol, version 1 or 2. The source address in the
+// header is used as the client's address.
 type ProxyProtocol struct {
-	// From are the networks (10.1.0.0/24, fd00::/8) of the load balancers. Their connections must
-	// begin with a header; those of others must not. Required.
+	// From lists the load balancers' networks (10.1.0.0/24, fd00::/8). Connections from these
+	// networks must begin with a PROXY header, and other connections must not. Required.
 	From []string `yaml:"from"`
 }
 
-// ListenerTLS is a listener's certificate, and the authority for its clients'
-// certificates. Changed files are reread.
+// ListenerTLS sets a listener's server certificate, and the CA for client certificates (mTLS).
+// The files are reloaded when they change.
 type ListenerTLS struct {
-	// CertFile is the certificate chain in PEM, the listener's own first.
+	// CertFile is the path to the certificate chain in PEM format, leaf certificate first.
 	CertFile string `yaml:"certFile"`
 
-	// KeyFile is the certificate's key in PEM.
+	// KeyFile is the path to the private key in PEM format.
 	KeyFile string `yaml:"keyFile"`
 
-	// ClientCAFile holds the authorities, in PEM, that sign clients' certificates. Dedicate
-	// one to the listener: any of its certificates may match a client. Required to identify by
-	// certificate.
+	// ClientCAFile is the path to the CA certificates, in PEM format, that verify client
+	// certificates. Use a dedicated CA, because any certificate that it signs can match a client.
+	// Required for certificate authentication.
 	ClientCAFile string `yaml:"clientCAFile"`
 
-	// ClientCRLFile holds a certificate revocation list, in PEM or DER, of each authority in
-	// ClientCAFile. A newly listed certificate's open requests end. An expired list refuses
-	// all its authority's certificates. Default: only kuberelay revoke refuses certificates.
+	// ClientCRLFile is the path to a PEM or DER file with a certificate revocation list (CRL) for
+	// each CA in ClientCAFile. When a certificate is added to a CRL, its open requests are ended.
+	// When a CRL expires, all certificates from its CA are rejected. Default: only kuberelay revoke
+	// revokes certificates.
 	ClientCRLFile string `yaml:"clientCRLFile"`
 }
 
@@ -407,17 +417,16 @@ func Levels() []string { return []string{LevelDebug, LevelInfo, LevelWarn, Level
 // Formats are the values of LogConfig.Format.
 func Formats() []string { return []string{FormatAuto, FormatConsole, FormatJSON} }
 
-// LogConfig is what is logged to standard error, and how. Credentials are never
-// logged, at any level.
+// LogConfig configures logging to standard error. Credentials are never logged, at any level.
 type LogConfig struct {
-	// Level is the lowest level logged. info has changes, such as an upstream's state, but no
-	// successful requests. Default info.
+	// Level is the minimum level to log. The info level includes changes, such as to an upstream's
+	// state, but not successful requests. Default info.
 	Level string `yaml:"level"`
 
-	// Format is console, json, or auto: console on a terminal, json otherwise.
-	// Default auto.
+	// Format is the log format. With auto, it is console on a terminal and json otherwise. Default
+	// auto.
 	Format string `yaml:"format"`
 
-	// AccessLog writes one line for each request, at level info. Default off.
+	// AccessLog logs one line for each request, at the info level. Default false.
 	AccessLog bool `yaml:"accessLog"`
 }

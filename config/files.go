@@ -249,7 +249,7 @@ func (c *Configuration) ExpiringRevocations(now time.Time) (all []string) {
 		}
 		lists, err := crl.Read(t.ClientCRLFile, crl.Authorities(pem))
 		if err == nil && now.Add(crl.Soon).After(lists.Expires()) {
-			all = append(all, fmt.Sprintf("listener %q: a revocation list in %s expires at %s; then all certificates of its authority are refused",
+			all = append(all, fmt.Sprintf("listener %q: a revocation list in %s expires at %s; then all certificates of its CA are refused",
 				c.Listeners[i].Name, t.ClientCRLFile, lists.Expires().UTC().Format(time.RFC3339)))
 		}
 	}

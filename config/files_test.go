@@ -127,7 +127,7 @@ func TestRevocationListsAreRead(t *testing.T) {
 			write(t, directory+"ca.crl", string(content))
 		}
 	}
-	if got := problemsOf(t, file(fakeapi.NewCA(t).RevocationList(t, time.Now())), with); !strings.Contains(got, "listeners[0].tls.clientCRLFile: ca.crl: list 1, of \"CN=fakeapi-ca\": the authority of that name has not signed it") {
+	if got := problemsOf(t, file(fakeapi.NewCA(t).RevocationList(t, time.Now())), with); !strings.Contains(got, "listeners[0].tls.clientCRLFile: ca.crl: list 1, of \"CN=fakeapi-ca\": the CA of that name has not signed it") {
 		t.Errorf("another authority's list: problems:\n%s", got)
 	}
 	for left, warns := range map[time.Duration]bool{time.Hour: true, -time.Hour: true, 24 * time.Hour: false} {

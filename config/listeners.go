@@ -54,7 +54,7 @@ func (l *Listener) validateProxyProtocol(field string, p *problems) {
 }
 
 func (l *Listener) validateSingle(field string, p *problems) {
-	const why = "applies only to shared listeners: a single one does not identify clients"
+	const why = "applies only to shared listeners: a single one does not authenticate clients"
 	if l.Identify != nil {
 		p.add(field+".identify", errors.New(why))
 	}
@@ -109,7 +109,7 @@ func (l *Listener) validateIdentify(field string, p *problems) {
 		case method == identify.UID && l.reach() == reachNetwork:
 			p.add(at, errors.New("clients can be identified by uid only on Unix sockets and loopback addresses"))
 		case method == identify.Certificate && (l.TLS == nil || l.TLS.ClientCAFile == ""):
-			p.add(at, errors.New("needs tls.clientCAFile, the authority of the clients' certificates"))
+			p.add(at, errors.New("needs tls.clientCAFile, the CA that signs the clients' certificates"))
 		default:
 			p.add(at, oneOf(string(method), methods()...))
 		}
@@ -133,7 +133,7 @@ func (l *Listener) validateTLS(field string, p *problems) {
 		p.add(field+".tls.clientCAFile", errors.New("has no effect: identify does not list certificate"))
 	}
 	if l.TLS.ClientCRLFile != "" && l.TLS.ClientCAFile == "" {
-		p.add(field+".tls.clientCRLFile", errors.New("needs clientCAFile, the authorities whose certificates it revokes"))
+		p.add(field+".tls.clientCRLFile", errors.New("needs clientCAFile, the CAs whose certificates it revokes"))
 	}
 }
 

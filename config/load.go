@@ -24,16 +24,16 @@ const (
 // File is the content of a configuration file: a [Configuration] with its
 // version.
 type File struct {
-	// APIVersion is kuberelay/v1alpha1.
+	// APIVersion is the version of the file format, kuberelay/v1alpha1.
 	APIVersion string `yaml:"apiVersion"`
 
-	// Kind is Configuration.
+	// Kind is always Configuration.
 	Kind string `yaml:"kind"`
 
 	Configuration
 
-	// DefaultLimits are the values of all limits that a client does not set. kuberelay init writes
-	// higher ones than the defaults, which are too low for large Helm charts.
+	// DefaultLimits provides the value for any limit that a client does not set. The built-in
+	// defaults are too low for large Helm charts, so kuberelay init writes higher values here.
 	DefaultLimits limit.Config `yaml:"defaultLimits"`
 }
 

@@ -12,21 +12,23 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
-// OnRequest are the terms of a grant that has to be requested.
+// OnRequest configures access requests (just-in-time access) for a grant.
 type OnRequest struct {
-	// MaxFor is the longest time that can be requested, from 1m to 168h. Required.
+	// MaxFor is the longest duration that can be requested, from 1m to 168h. Required.
 	MaxFor time.Duration `yaml:"maxFor"`
 
-	// Approvals is how many approvers a request needs: up to 5, never the requester. With 0,
-	// for emergencies, it applies at once, and is still recorded and reported. Default 1.
+	// Approvals is the number of approvals required, up to 5. Requesters cannot approve their own
+	// requests. Use 0 for emergency (break-glass) access, which starts immediately but is still
+	// audited and reported. Default 1.
 	Approvals int `yaml:"approvals"`
 
-	// Approvers are those who may approve requests: a Unix user by name, through the control
-	// socket; through a listener, "client:NAME" for a client or all its people, and
-	// "client:NAME/PERSON" for one of them. Each lists all the approver's names among the
-	// requesting client's people, as in CLIENT/NAME; [] if there are none, and for all people
-	// of a client. If the requesting client is one person or program, list only those who
-	// cannot call as it, each with []. Required, unless approvals is 0.
+	// Approvers lists who can approve. Each key is a Unix user, who approves through the control
+	// socket, or "client:NAME" (a client or all its people) or "client:NAME/PERSON", who approve
+	// through a listener. To prevent self-approval, each value lists all names that the approver
+	// has among the requesting client's people (NAME in CLIENT/NAME). Use [] if there are none, or
+	// if the key covers all people of a client. If the requesting client is one person or program,
+	// list only approvers who cannot authenticate as it, each with []. Required unless Approvals is
+	// 0.
 	Approvers map[string][]string `yaml:"approvers"`
 }
 
@@ -130,7 +132,7 @@ func (c *Configuration) validateOnRequest(p *problems) {
 			switch {
 			case asked == nil:
 			case !c.shared():
-				p.add(field, errors.New("cannot be requested: no listener has mode: shared, and others do not identify clients"))
+				p.add(field, errors.New("cannot be requested: no listener has mode: shared, and others do not authenticate clients"))
 			case asked.Approvals > 0 && c.Admin.ControlSocket == "" && (len(asked.Approvers) == 0 || len(asked.users()) > 0):
 				p.add(field+".approvals", errors.New("nobody could approve a request: set admin.controlSocket, through which Unix users do; or have only clients as approvers, or approvals: 0"))
 			}

@@ -43,7 +43,7 @@ func (c *Configuration) policyWarnings() (w []string) {
 		}
 		everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
 		if i, credential := slices.IndexFunc(of.Rules, storesObjects), c.actsItself(of.Name); i >= 0 && credential != "" && !compiled.Holds("", everything) {
-			warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose rights, not the policy, decide what a cluster's admission checks ask for, "+
+			warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose permissions, not the policy, decide what a cluster's admission checks ask for, "+
 				"such as use of a security context constraint: set impersonate in the grant, or give that user no more than kuberelay rbac prints", credential))
 		}
 		for i, r := range of.Rules {

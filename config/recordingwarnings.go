@@ -36,7 +36,7 @@ func (c *Configuration) recordingWarnings() (w []string) {
 	w = c.waysAroundRecords()
 	for i := range c.Listeners {
 		if l := &c.Listeners[i]; clusters[l.Cluster] && l.Mode == Single && passesShells(l.Filter) {
-			w = append(w, fmt.Sprintf("listener %q: shells through it at cluster %q are not recorded: keep exec and attach in filter.rejectPaths", l.Name, l.Cluster))
+			w = append(w, fmt.Sprintf("listener %q: exec sessions through it at cluster %q are not recorded: keep exec and attach in filter.rejectPaths", l.Name, l.Cluster))
 		}
 	}
 	if c.Recording.OnFailure == recording.OnFailureIgnore {
@@ -47,7 +47,7 @@ func (c *Configuration) recordingWarnings() (w []string) {
 	}
 	// Retention frees a twentieth more than it must.
 	if session, total := c.Recording.Limits(); c.Recording.MinAge == 0 && session >= total-total/20 {
-		w = append(w, fmt.Sprintf("one shell can displace all other recordings, as recording.maxSessionBytes is %d and maxTotalBytes %d: lower maxSessionBytes, or set minAge", session, total))
+		w = append(w, fmt.Sprintf("one exec session can displace all other recordings, as recording.maxSessionBytes is %d and maxTotalBytes %d: lower maxSessionBytes, or set minAge", session, total))
 	}
 	if c.Audit.File == "" || c.Audit.Level == audit.LevelNone {
 		w = append(w, "without an audit log, nothing outside recording.directory has the recordings' hashes, so whoever can write there can change them unnoticed: set audit.file, with a level other than None")
@@ -80,7 +80,7 @@ func (c *Configuration) waysAroundRecords() (w []string) {
 		}
 	}
 	for i, way := range w {
-		w[i] = "shells of " + message.List(clients[way]) + " can go unrecorded: " + way
+		w[i] = "exec sessions of " + message.List(clients[way]) + " can go unrecorded: " + way
 	}
 	return w
 }

@@ -52,10 +52,10 @@ func TestWaysAroundARecordAreNamed(t *testing.T) {
 		}
 	}
 	const (
-		both     = "shells of alice, bob can go unrecorded: "
+		both     = "exec sessions of alice, bob can go unrecorded: "
 		kubelet  = both + `policy "ops" allows nodes/proxy: remove that from its rules, or add except: [{resources: [nodes/proxy]}]`
 		tokens   = both + `policy "ops" allows serviceaccounts/token: remove that from its rules, or add except: [{resources: [serviceaccounts/token]}]`
-		listener = `listener "me": shells through it at cluster "prod" are not recorded: keep exec and attach in filter.rejectPaths`
+		listener = `listener "me": exec sessions through it at cluster "prod" are not recorded: keep exec and attach in filter.rejectPaths`
 		unhashed = "without an audit log, nothing outside recording.directory has the recordings' hashes, so whoever can write there can change them unnoticed: set audit.file, with a level other than None"
 	)
 	for _, tc := range []struct {
@@ -74,7 +74,7 @@ func TestWaysAroundARecordAreNamed(t *testing.T) {
 		{"every proxy", allow("*/proxy", whole), kubelet},
 		{"reading everything, which opens no proxy", allow("*", func(r *policy.Rule) { r.Verbs = []string{"get", "list"} }), ""},
 		{"attach on request without record", func(c *Configuration) { request(c, 0, "pods/attach", false) },
-			`shells of alice can go unrecorded: policy "more", on request at cluster "prod", allows exec or attach: add record: true to that grant`},
+			`exec sessions of alice can go unrecorded: policy "more", on request at cluster "prod", allows exec or attach: add record: true to that grant`},
 		{"attach on request with record", func(c *Configuration) { request(c, 0, "pods/attach", true) }, ""},
 		{"no shell on request", func(c *Configuration) { request(c, 0, "configmaps", false) }, ""},
 		{"only what is requested is recorded", func(c *Configuration) { request(c, 2, "pods/exec", true) }, ""},
@@ -94,7 +94,7 @@ func TestWaysAroundARecordAreNamed(t *testing.T) {
 			"recording.maxAge is 3m, so recordings are removed within a day: m means minutes, and 90 days are 2160h"},
 		{"a day", func(c *Configuration) { c.Recording.MaxAge = 24 * time.Hour }, ""},
 		{"room for one shell", func(c *Configuration) { c.Recording.MaxTotalBytes = 1e9 },
-			"one shell can displace all other recordings, as recording.maxSessionBytes is 1073741824 and maxTotalBytes 1000000000: lower maxSessionBytes, or set minAge"},
+			"one exec session can displace all other recordings, as recording.maxSessionBytes is 1073741824 and maxTotalBytes 1000000000: lower maxSessionBytes, or set minAge"},
 		{"room for one shell, with minAge", func(c *Configuration) { c.Recording.MaxTotalBytes, c.Recording.MinAge = 1e9, time.Hour }, ""},
 		{"room for ten shells", func(c *Configuration) { c.Recording.MaxTotalBytes, c.Recording.MaxSessionBytes = 1e9, 1e8 }, ""},
 		{"no audit log", func(c *Configuration) { c.Audit.File = "" }, unhashed},

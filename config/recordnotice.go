@@ -12,7 +12,7 @@ const maxRecordNotice = 500
 func (g *Grant) checkRecordNotice() error {
 	switch {
 	case g.RecordNotice != "" && !g.Record:
-		return errors.New("is shown only in recorded shells: add record: true")
+		return errors.New("is shown only in recorded exec sessions: add record: true")
 	case len(g.RecordNotice) > maxRecordNotice:
 		return fmt.Errorf("has %d bytes: want at most %d", len(g.RecordNotice), maxRecordNotice)
 	}

@@ -29,14 +29,14 @@ func TestRelayThatCheckRefuses(t *testing.T) {
 		field, advice string
 	}{
 		"all is well":        {func(*gossip.RelayConfig) {}, "", ""},
-		"no authority":       {func(r *gossip.RelayConfig) { r.CAFile = "" }, "caFile", "want the authority"},
+		"no CA":              {func(r *gossip.RelayConfig) { r.CAFile = "" }, "caFile", "want the CA"},
 		"no certificate":     {func(r *gossip.RelayConfig) { r.CertFile = "" }, "certFile", "want this host's"},
 		"no key":             {func(r *gossip.RelayConfig) { r.KeyFile = "" }, "keyFile", "want the key"},
 		"a relative path":    {func(r *gossip.RelayConfig) { r.CAFile = "ca.crt" }, "caFile", "absolute"},
 		"a readable key":     {func(r *gossip.RelayConfig) { chmod(r.KeyFile) }, "keyFile", "chmod"},
 		"a writable CA":      {func(r *gossip.RelayConfig) { chmod(r.CAFile) }, "caFile", "chmod"},
 		"the port of gossip": {func(r *gossip.RelayConfig) { r.BindAddress = ":7946" }, "bindAddress", "choose another, such as 7947"},
-		"another authority":  {func(r *gossip.RelayConfig) { _, _, r.CAFile = fakeapi.NewCA(t).RelayFiles(t, "a") }, "certFile", "have that authority sign it"},
+		"another CA":         {func(r *gossip.RelayConfig) { _, _, r.CAFile = fakeapi.NewCA(t).RelayFiles(t, "a") }, "certFile", "have that CA sign it"},
 		"no client use":      {issue(func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }), "certFile", "serverAuth,clientAuth"},
 		"no server use":      {issue(func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[1:] }), "certFile", "serverAuth,clientAuth"},
 		"no relay's name":    {issue(func(c *x509.Certificate) { c.URIs = nil }), "certFile", "URI:kuberelay:relay:a"},

@@ -44,7 +44,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 		w = append(w, "audit.level is None: neither requests nor operators' actions are recorded, and onFailure has no effect")
 	}
 	if single := c.single(); c.Audit.File != "" && len(single) > 0 {
-		w = append(w, "single listeners do not identify clients, so requests through them are not in the audit log: "+message.List(single))
+		w = append(w, "single listeners do not authenticate clients, so requests through them are not in the audit log: "+message.List(single))
 	}
 	if c.Webhook.Exposed() {
 		w = append(w, "webhook.url may be a secret, as it is at most chats, and others may read this file: put it into a file of its own, and set urlFile")

@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-const unrecorded = "single listeners do not identify clients, so requests through them are not in the audit log: me"
+const unrecorded = "single listeners do not authenticate clients, so requests through them are not in the audit log: me"
 
 func TestConfigurationWarnings(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

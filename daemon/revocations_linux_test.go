@@ -232,7 +232,7 @@ func TestOnlyGivingRightsNeedsAnAuditEvent(t *testing.T) {
 	r.Revoke("carol")
 	r.FillDisk()
 
-	const refused = "nothing was changed, because rights are given only with an audit event"
+	const refused = "nothing was changed, because permissions are granted only with an audit event"
 	_, err := r.operator.Approve(ctx, first, nil)
 	wantError(t, "an approval", err, refused)
 	_, err = r.operator.Lift(ctx, "carol")

@@ -34,5 +34,5 @@ func TestWhoeverIsRevokedCannotReadRecordings(t *testing.T) {
 	for _, action := range []string{"list", "play", "export", "verify"} {
 		wantError(t, action, ask(action), "are revoked as robot, and cannot read recordings")
 	}
-	wantError(t, "end", ask("end"), "there is no running shell")
+	wantError(t, "end", ask("end"), "there is no running session")
 }

@@ -83,7 +83,7 @@ func TestSharedLimitsHoldTheWatchesOfThreeHosts(t *testing.T) {
 	})
 	var refusal string
 	b.Await("a watch is refused", func() bool { refusal = refusalOfWatch(b, "alice"); return refusal != "" })
-	if !strings.Contains(refusal, "limit of 6 watches") || !strings.Contains(refusal, "the limit is the service's") {
+	if !strings.Contains(refusal, "limit of 6 watches") || !strings.Contains(refusal, "the limit applies to all hosts together") {
 		t.Errorf("refused with %s", refusal)
 	}
 
@@ -130,7 +130,7 @@ func useUpABurstElsewhere(t *testing.T) bool {
 	if refusal == "" {
 		return false
 	}
-	if !strings.Contains(refusal, "requests a second") || !strings.Contains(refusal, "the service's") {
+	if !strings.Contains(refusal, "requests a second") || !strings.Contains(refusal, "all hosts together") {
 		t.Errorf("alice's first request on b: %q", refusal)
 	}
 	if got := code(b, testdaemon.Pods, "token-of-bob"); got != http.StatusOK {

@@ -22,52 +22,53 @@ const (
 	maxCIDRs = 256
 )
 
-// Config is the gossip section; empty disables gossip.
+// Config configures gossip between kuberelay hosts. Leave it empty to disable gossip.
 type Config struct {
-	// BindAddress is host:port or host, for peers' packets (UDP) and connections (TCP).
-	// Default port 7946. Default host that of AdvertiseAddress; an empty host with a port,
-	// 0.0.0.0 or [::] is every address. With both addresses empty it is the host's private
-	// address, if it has exactly one, or else a pod's address.
+	// BindAddress is the host or host:port on which to listen for peers, over UDP and TCP. The port
+	// defaults to 7946, and the host to the one in AdvertiseAddress. To listen on all interfaces,
+	// use 0.0.0.0, [::] or :PORT. If both fields are empty, kuberelay uses the machine's private
+	// address if there is exactly one, and otherwise the pod's address.
 	BindAddress string `yaml:"bindAddress"`
 
-	// AdvertiseAddress is host:port or host, where peers reach this node: an address, or a
-	// name with exactly one. Default BindAddress. It is required if that is every address,
-	// unless the host has exactly one private address.
+	// AdvertiseAddress is the host or host:port at which peers reach this host. A DNS name must
+	// resolve to exactly one address. Required if BindAddress is all interfaces, unless the machine
+	// has exactly one private address. Default: the same as BindAddress.
 	AdvertiseAddress string `yaml:"advertiseAddress"`
 
-	// NodeName is this node's name among its peers: at most 128 letters, digits, dots, dashes
-	// and underscores. It must be unique, and survive restarts. Default the host's name.
+	// NodeName is this host's name among its peers: at most 128 letters, digits, dots, dashes and
+	// underscores. It must be unique and stay the same across restarts. Default: the machine's host
+	// name.
 	NodeName string `yaml:"nodeName"`
 
-	// Peers are where others are found: host:port or host, where a host name stands for all
-	// its addresses; an SRV record, beginning with an underscore (_gossip._tcp.example.org);
-	// or exec:COMMAND ARG…, a program, run without a shell, that prints addresses. One live
-	// peer is enough; the node itself may be listed. Lookups repeat every ten seconds while a
-	// peer is missing, otherwise every five minutes. Without peers, this node waits for
-	// others.
+	// Peers lists the hosts to join. An entry is a host or host:port (all addresses of a DNS name
+	// are used), an SRV record that begins with an underscore (_gossip._tcp.example.org), or
+	// exec:COMMAND ARG…, a program that prints addresses and is run without a shell. One live peer
+	// is enough, and the list can include this host. Lookups repeat every ten seconds while a peer
+	// is missing, and otherwise every five minutes. With no entries, this host waits for others to
+	// join it.
 	Peers []string `yaml:"peers"`
 
 	// PeerNames maps entries of Peers to their node names, as far as they are known. Such an
 	// address no longer counts as a missing peer once its node has moved or was removed.
 	PeerNames map[string]string `yaml:"-"`
 
-	// SecretKeyFiles are at least one file, each with a 32-byte key, raw or in base64 (kuberelay
-	// gossip-key). The first key encrypts; all decrypt. Passphrases (32 printable characters) and
-	// files that group or others can read are refused. To change the key, overwrite the file and
-	// reload, on one node after the other. With a node of v0.2.0 or older, follow the steps in
-	// docs/upgrading.md.
+	// SecretKeyFiles lists one or more files that each contain a 32-byte key, raw or base64-encoded
+	// (see kuberelay gossip-key). The first key encrypts, and all keys decrypt. Passphrases (32
+	// printable characters) are rejected, as are files that group or others can read. To rotate the
+	// key, overwrite the file and reload, one host at a time. If any host runs v0.2.0 or older,
+	// follow docs/upgrading.md instead.
 	SecretKeyFiles []string `yaml:"secretKeyFiles"`
 
-	// AllowedCIDRs are the networks (10.1.0.0/24, fd00::/8) from which packets
-	// and connections are accepted, and in which peers may be. Default all.
+	// AllowedCIDRs restricts gossip traffic and peer addresses to these networks (10.1.0.0/24,
+	// fd00::/8). Default all.
 	AllowedCIDRs []string `yaml:"allowedCIDRs"`
 
-	// Label separates meshes that can reach each other: at most 32 characters, sent in the
-	// clear with every packet. Default kuberelay.
+	// Label keeps installations on the same network separate. It has at most 32 characters, and is
+	// sent unencrypted in every packet. Default kuberelay.
 	Label string `yaml:"label"`
 
-	// Relay lets a host that is cut off from a cluster reach it through a peer, and lets
-	// peers do so through this host.
+	// Relay lets this host reach a cluster through a peer when its own route fails, and lets peers
+	// do the same through this host.
 	Relay RelayConfig `yaml:"relay"`
 }
 

@@ -9,22 +9,23 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
-// RelayConfig is the relay section; empty disables the relay.
+// RelayConfig configures relaying between hosts. Leave it empty to disable the relay.
 type RelayConfig struct {
-	// BindAddress is IP:port or systemd:NAME, for peers' connections (TCP). Peers are told this
-	// address; for 0.0.0.0, [::] or an empty host, the host of gossip.advertiseAddress with
-	// this port. A change needs a restart.
+	// BindAddress is the IP:port or systemd:NAME on which to accept TCP connections from peers.
+	// This address is advertised to them. For 0.0.0.0, [::] or an empty host, the host in
+	// gossip.advertiseAddress is advertised with this port. Changing it requires a restart.
 	BindAddress string `yaml:"bindAddress"`
 
-	// CertFile is this host's certificate (PEM), with any intermediates. It must be for server
-	// and client use, and have the URI kuberelay:relay:NODENAME among its alternative names.
+	// CertFile is the path to this host's certificate and any intermediates, in PEM format. The
+	// certificate must allow server and client authentication, and have the URI
+	// kuberelay:relay:NODENAME as a subject alternative name.
 	CertFile string `yaml:"certFile"`
 
-	// KeyFile is the certificate's private key (PEM).
+	// KeyFile is the path to the private key in PEM format.
 	KeyFile string `yaml:"keyFile"`
 
-	// CAFile has the authorities (PEM) of all hosts' relay certificates. A reload reads the
-	// three files again.
+	// CAFile is the path to the CA certificates, in PEM format, that verify all hosts' relay
+	// certificates. A reload reads all three files again.
 	CAFile string `yaml:"caFile"`
 }
 
@@ -46,7 +47,7 @@ func (c Config) validateRelay() error {
 		field("relay.bindAddress", c.validateRelayAddress()),
 		required("certFile", c.Relay.CertFile, "this host's relay certificate"),
 		required("keyFile", c.Relay.KeyFile, "the key of this host's relay certificate"),
-		required("caFile", c.Relay.CAFile, "the authority of all hosts' relay certificates: the gossip key does not identify a peer"),
+		required("caFile", c.Relay.CAFile, "the CA of all hosts' relay certificates: the gossip key does not identify a peer"),
 	)
 }
 

@@ -119,17 +119,17 @@ function clients(s, now) {
 
 function shells(s, now) {
   const running = s.shells ?? [], rest = (s.shellsTotal ?? 0) - running.length, r = s.recording;
-  list('shells', 'Who is in which pod', ['Client', 'Cluster', 'Pod', 'Began', 'Recording', 'ID'],
+  list('shells', 'Running exec sessions', ['Client', 'Cluster', 'Pod', 'Began', 'Recording', 'ID'],
     running.map(h => [h.id, { cls: 'id', text: h.person ? `${h.client}/${h.person}` : h.client }, h.cluster, [{ text: `${h.namespace}/${h.pod}` }, small(h.container)],
       ago(h.since, now, ' ago'), h.recorded ? label('good', '●', 'recorded') : 'not recorded', { tag: 'code', text: h.id.slice(0, 13) }]),
-    [rest > 0 && `${words.plural(rest, 'other shell')} not listed.`, r && running.length === 0 && 'None is running.',
+    [rest > 0 && `${words.plural(rest, 'other session')} not listed.`, r && running.length === 0 && 'None is running.',
       r && `Recordings in ${r.directory}: ${words.bytes(r.bytes)}${r.maxBytes ? ` of ${words.bytes(r.maxBytes)}` : ''}` +
         `${r.freeBytes >= 0 ? `, ${words.bytes(r.freeBytes)} free on the disk` : ''}.`,
     ].filter(Boolean).join(' '));
 }
 
 function grants(s, now) {
-  list('grants', 'Grants on request', ['Client', 'Cluster', 'Grant', 'State', 'Approved by', 'Reason', 'Request'],
+  list('grants', 'Access requests', ['Client', 'Cluster', 'Grant', 'State', 'Approved by', 'Reason', 'Request'],
     s.grants.map(g => [g.request, { cls: 'id', text: g.client }, g.cluster, g.policy,
       g.for ? [label('warn', '?', 'waits'), small(`for ${g.for}, ${(g.approvedBy ?? []).length} of ${words.plural(g.approvals, 'approval')}`)]
         : [label('good', '✓', 'granted'), ' ', { tag: 'time', text: `${words.span((Date.parse(g.until) - now) / 1000)} left`, attrs: { datetime: g.until, title: g.until } }],
@@ -151,7 +151,7 @@ function credentials(s, now) {
 }
 
 function listeners(s) {
-  list('listeners', 'Listeners', ['Listener', 'Address', 'Mode', 'Cluster', 'TLS', 'Identifies by'],
+  list('listeners', 'Listeners', ['Listener', 'Address', 'Mode', 'Cluster', 'TLS', 'Authentication'],
     s.listeners.map(l => [l.name, { cls: 'id', text: l.name }, [{ text: l.address }, small(l.advertiseURL)], l.mode, l.cluster, l.tls ? 'yes' : ['passthrough', 'connect'].includes(l.mode) ? 'untouched' : 'no', (l.identify ?? []).join(', ') || '–']));
 }
 

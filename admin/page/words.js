@@ -105,7 +105,7 @@ export function warnings(s, now = Date.now()) {
     const refused = s.audit.blocksReads ? 'all requests' : 'requests that change something';
     w.push(`Audit events cannot be written${s.audit.blocks ? `, and ${refused} are refused` : ''}: ${s.audit.error}.`);
   }
-  if (s.recording?.error) w.push(`Shells cannot be recorded, and ${s.recording.blocks ? 'are refused' : 'run unrecorded'}: ${s.recording.error}.`);
+  if (s.recording?.error) w.push(`Exec sessions cannot be recorded, and ${s.recording.blocks ? 'are refused' : 'run unrecorded'}: ${s.recording.error}.`);
   if (s.webhookError) w.push(`The webhook does not accept notices: ${s.webhookError}.`);
   for (const f of s.files ?? []) w.push(`The ${f.what} ${f.path} cannot be used: ${f.error}.`);
   if (s.gossipError) w.push(`Gossip is not running; kuberelay keeps trying: ${s.gossipError}.`);
@@ -136,7 +136,7 @@ export function warnings(s, now = Date.now()) {
       w.push(`Peer ${p.name} has a different configuration${p.configDiffersIn ? ` in ${p.configDiffersIn.join(', ')}` : ''}.`);
     }
     if (!p.self && p.state === 'alive' && p.observations.some(o => o.through)) w.push(`Peer ${p.name} reaches API servers through another host.`);
-    if (p.state === 'removed') w.push(`Host ${p.name} was removed from the service, but still runs: stop it.`);
+    if (p.state === 'removed') w.push(`Host ${p.name} was removed from the installation, but still runs: stop it.`);
     if (p.clockOffsetSeconds) w.push(`The clock of peer ${p.name} is ${Math.abs(p.clockOffsetSeconds)} s ${p.clockOffsetSeconds > 0 ? 'ahead of' : 'behind'} this host's: synchronise both with NTP.`);
     if (p.nameConflict) w.push(`Two instances are named ${p.name}, at ${p.address} and ${p.nameConflict}: change gossip.nodeName on one of them.`);
     if (p.udp === 'blocked') w.push(`UDP to peer ${p.name} is blocked: it answers over TCP only. Allow UDP on its gossip port, in both directions.`);

@@ -69,7 +69,7 @@ func (c *certificate) withdrawn(now time.Time) *Refusal {
 	case err == nil:
 		return nil
 	case errors.Is(err, crl.ErrRevoked):
-		return refuse(ReasonRevoked, "the client certificate was revoked by its authority; get a new one")
+		return refuse(ReasonRevoked, "the client certificate was revoked by its CA; get a new one")
 	default:
 		return refuse(ReasonUnknownStatus, "it is unknown whether the client certificate was revoked: "+err.Error()+"; an administrator must update the listener's clientCRLFile")
 	}

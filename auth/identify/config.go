@@ -37,92 +37,91 @@ type Client struct {
 	PassesGroups *bool
 }
 
-// People names each person of a client that is many people.
+// People controls how each person is named when a client matches many people.
 type People struct {
-	// Claim is the ID token's claim with the person's name; dots lead into nested claims.
-	// Default sub. With email, email_verified must be true, unless the issuer's managedClaims
-	// list email. A certificate names the person by its common name, and a process by its
-	// user's name.
+	// Claim is the ID token claim that contains the person's name. Use dots for nested claims. For
+	// email, email_verified must be true, unless the issuer's managedClaims include email. People
+	// who authenticate with a certificate or as a Unix user are named by their common name or user
+	// name. Default sub.
 	Claim string `yaml:"claim"`
 
-	// Prefix goes before each name, such as "corp:". Default none.
+	// Prefix is a prefix for each person's name, such as "corp:". Default none.
 	Prefix string `yaml:"prefix"`
 }
 
-// Match is one way to recognise a client. Exactly one of UID, UnixUser, UnixGroup,
-// TokenSHA256, Certificate and OIDC is set.
+// Match is one way for a client to authenticate. Set exactly one of UID, UnixUser, UnixGroup,
+// TokenSHA256, Certificate and OIDC.
 type Match struct {
-	// UID is the numeric user ID of the client's processes. 0 (root) must be
-	// configured by number.
+	// UID matches local processes by numeric user ID. Root can only be matched this way, as 0.
 	UID *uint32 `yaml:"uid"`
 
-	// UnixUser is the user of the client's processes. It is looked up at loading and every 30
-	// s, in /etc/passwd and with getent(1), which knows SSSD and LDAP. An unknown name
-	// identifies nobody; a vanished one keeps its uid for five minutes, unless another user
-	// gets it.
+	// UnixUser matches local processes by user name. The name is resolved when the configuration
+	// loads and every 30 s, using /etc/passwd and getent(1), so SSSD and LDAP work. An unknown name
+	// matches nobody. If a name stops resolving, its last uid still matches for five minutes,
+	// unless that uid is given to another user.
 	UnixUser string `yaml:"unixUser"`
 
-	// UnixGroup is a group of the users of the client's processes. It is looked up like
-	// UnixUser, and matched by its ID. A user's groups are looked up at the first request and
-	// every 30 s, with id(1). While that fails, the last result counts for five minutes. Root
-	// never matches.
+	// UnixGroup matches local processes whose user is in this group. The name is resolved like
+	// UnixUser, and compared by group ID. A user's groups are looked up with id(1) on the first
+	// request and every 30 s. If lookups fail, the last result is used for five minutes. Root never
+	// matches.
 	UnixGroup string `yaml:"unixGroup"`
 
-	// TokenSHA256 is the lower-case hex SHA-256 of a bearer token's bytes, as
-	// kuberelay token prints it.
+	// TokenSHA256 matches a bearer token by its SHA-256 hash in lowercase hex, as printed by
+	// kuberelay token.
 	TokenSHA256 string `yaml:"tokenSHA256"`
 
-	// Expires is when TokenSHA256 stops matching, in RFC 3339. Default never.
+	// Expires is when the token in TokenSHA256 expires, in RFC 3339 format. Default never.
 	Expires time.Time `yaml:"expires"`
 
-	// Certificate is a client certificate of the listener's own CA.
+	// Certificate matches a TLS client certificate (mTLS) signed by the listener's client CA.
 	Certificate *CertificateMatch `yaml:"certificate"`
 
-	// OIDC is an OpenID Connect ID token.
+	// OIDC matches an OpenID Connect ID token.
 	OIDC *OIDCMatch `yaml:"oidc"`
 }
 
-// CertificateMatch recognises a client certificate signed by the listener's CA for client
-// authentication. Exactly one field is set.
+// CertificateMatch matches a certificate that the listener's client CA has signed for client
+// authentication. Set exactly one field.
 type CertificateMatch struct {
 	// CommonName is the subject's common name.
 	CommonName string `yaml:"commonName"`
 
-	// Organization is one of the subject's organizations, Kubernetes' groups.
+	// Organization is one of the subject's organizations, which Kubernetes treats as groups.
 	Organization string `yaml:"organization"`
 }
 
-// OIDCMatch recognises an ID token by its issuer, audience and claims. Everything in
-// Value, Claims and Patterns must hold, and at least one of them is set.
+// OIDCMatch matches an ID token by its issuer, audience and claims. Set at least one of Value,
+// Claims and Patterns. A token must satisfy all of them.
 type OIDCMatch struct {
-	// Issuer is the name of a configured issuer, or a URL as in the token's iss claim.
+	// Issuer is the name of an entry in issuers, or the URL in the token's iss claim.
 	Issuer string `yaml:"issuer"`
 
-	// CAFile holds the PEM certificates that verify the issuer's. Only for an issuer given by
-	// URL. Default: the system's.
+	// CAFile is the path to the issuer's CA certificates, in PEM format. It applies only if Issuer
+	// is a URL. Default: the system trust store.
 	CAFile string `yaml:"caFile"`
 
-	// Audience is what the token's aud claim must contain: kuberelay's client
-	// ID at the issuer. Default: that of the named issuer.
+	// Audience is kuberelay's client ID at the issuer, which the token's aud claim must contain.
+	// Default: the named issuer's audience.
 	Audience string `yaml:"audience"`
 
 	// Claim is the claim that Value is compared with. Default sub.
 	Claim string `yaml:"claim"`
 
-	// Value is what the claim must equal or, as a list, contain.
+	// Value is the required value of Claim. If the claim is a list, it must contain the value.
 	Value string `yaml:"value"`
 
-	// Claims are claims by name, each with what it must equal or, as a list, contain. Dots
-	// lead into nested claims: realm_access.roles. With email, email_verified must be true,
-	// unless the issuer's managedClaims list email.
+	// Claims maps claim names to required values. If a claim is a list, it must contain the value.
+	// Use dots for nested claims, as in realm_access.roles. For email, email_verified must be true,
+	// unless the issuer's managedClaims include email.
 	Claims *ClaimValues `yaml:"claims" json:",omitempty"`
 
-	// Patterns are like Claims, but * in a value stands for any characters, slashes and
-	// colons included.
+	// Patterns works like Claims, but * in a value matches any characters, including slashes and
+	// colons.
 	Patterns *ClaimValues `yaml:"patterns" json:",omitempty"`
 
-	// List says that the claims may be lists of strings. Claims whose names end in
-	// groups, roles or memberOf always may; sub and email never.
+	// List allows the claims to be lists of strings. A claim whose name ends in groups, roles or
+	// memberOf can always be a list. The claims sub and email never can.
 	List bool `yaml:"list"`
 }
 
@@ -130,34 +129,35 @@ type OIDCMatch struct {
 // it can be compared with ==.
 type ClaimValues map[string]string
 
-// IssuerConfig is an OpenID Connect issuer, with the settings of the matches that name it.
-// Several may have the same URL.
+// IssuerConfig is an OpenID Connect (OIDC) issuer for single sign-on. Its settings apply to
+// every match that refers to it. Several entries can have the same URL.
 type IssuerConfig struct {
-	// Name is how matches refer to the issuer.
+	// Name is the name by which matches refer to the issuer.
 	Name string `yaml:"name"`
 
-	// URL is the issuer's URL (https) as in its tokens' iss claim, with or without a final
-	// slash.
+	// URL is the issuer's https address, as in the iss claim of its tokens. A trailing slash is
+	// optional.
 	URL string `yaml:"url"`
 
-	// CAFile holds the PEM certificates that verify the issuer's. Default: the system's.
+	// CAFile is the path to the issuer's CA certificates, in PEM format. Default: the system trust
+	// store.
 	CAFile string `yaml:"caFile"`
 
-	// Audience is what a token's aud claim must contain: kuberelay's client ID at the
-	// issuer.
+	// Audience is kuberelay's client ID at the issuer, which a token's aud claim must contain.
 	Audience string `yaml:"audience"`
 
-	// AuthorizedParties are other applications (the azp claim) whose tokens for the audience
-	// are accepted; * matches any characters. Each can call as everybody who logs in to it.
-	// Default: azp must be absent, or the audience.
+	// AuthorizedParties lists other applications (the azp claim) whose tokens for this audience are
+	// accepted; * matches any characters. Each of them can use kuberelay as anyone who logs in to
+	// it. Default: azp must be absent or equal to the audience.
 	AuthorizedParties []string `yaml:"authorizedParties"`
 
-	// ManagedClaims are claims that only the issuer's administrators can set, and that no two
-	// persons share. With email among them, a token needs no email_verified claim. User-chosen
-	// claims, such as preferred_username, identify nobody unless listed.
+	// ManagedClaims lists claims that are unique to each person, and that only the issuer's
+	// administrators can set. If you list email, tokens need no email_verified claim. Claims that
+	// users can usually change, such as preferred_username, must be listed before you can
+	// authenticate people by them.
 	ManagedClaims []string `yaml:"managedClaims"`
 
-	// AnyTokenType accepts JWTs besides ID tokens: with another typ, such as access tokens'
-	// at+jwt, or without a sub claim. Default false.
+	// AnyTokenType accepts JWTs other than ID tokens, such as access tokens (typ at+jwt) and tokens
+	// without a sub claim. Default false.
 	AnyTokenType bool `yaml:"anyTokenType"`
 }

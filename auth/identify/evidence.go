@@ -53,7 +53,7 @@ func CheckEvidence(name string) error {
 	kind, rest, _ := strings.Cut(name, ":")
 	switch of := evidenceForms[kind]; {
 	case of.form == nil:
-		return errors.New("evidence is a uid, a token, a certificate or an oidc subject")
+		return errors.New("a client credential is a uid, a token, a certificate or an oidc subject")
 	case len(name) > maxEvidenceName:
 		return fmt.Errorf("the name has %d bytes, and may have %d", len(name), maxEvidenceName)
 	case !of.form.MatchString(rest):

@@ -49,7 +49,7 @@ type gathering struct {
 
 func (g *gathering) gather(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) *Refusal {
 	if p.Stale {
-		return refuse(ReasonInvalidCertificate, "the client certificate was verified with an authority that has been replaced; connect again, with a certificate of the new authority")
+		return refuse(ReasonInvalidCertificate, "the client certificate was verified with a CA that has been replaced; connect again, with a certificate from the new CA")
 	}
 	var h carriers
 	h.read(r.Header)

@@ -1,22 +1,21 @@
 package limit
 
-// Config is one client's limits. 0 means no limit.
+// Config sets a client's rate and concurrency limits. 0 means no limit.
 type Config struct {
-	// RequestsPerSecond is the average rate of all requests, including refused ones. Default
-	// 50.
+	// RequestsPerSecond is the sustained request rate. Denied requests count too. Default 50.
 	RequestsPerSecond float64 `yaml:"requestsPerSecond"`
 
-	// Burst is how many requests may come at once after a pause. Default 100.
+	// Burst is the number of requests allowed in a burst. Default 100.
 	Burst int `yaml:"burst"`
 
-	// MaxInFlight is how many short requests may be in flight. Default 40.
+	// MaxInFlight is the maximum number of concurrent requests, excluding streams. Default 40.
 	MaxInFlight int `yaml:"maxInFlight"`
 
-	// MaxWatches is how many watches and followed logs may be open. Default 200.
+	// MaxWatches is the maximum number of open watches and log streams. Default 200.
 	MaxWatches int `yaml:"maxWatches"`
 
-	// MaxUpgrades is how many exec, attach, port-forward and other upgraded
-	// connections may be open. Default 10.
+	// MaxUpgrades is the maximum number of open exec, attach, port-forward and other upgraded
+	// connections. Default 10.
 	MaxUpgrades int `yaml:"maxUpgrades"`
 }
 

@@ -19,7 +19,7 @@ func (s *share) explain(e *Exceeded) error {
 	if s == nil {
 		return e
 	}
-	return fmt.Errorf("%w (the limit is the service's: all its hosts count together)", e)
+	return fmt.Errorf("%w (the limit applies to all hosts together)", e)
 }
 
 // Elsewhere is what a client uses on other hosts.

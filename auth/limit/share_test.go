@@ -24,7 +24,7 @@ func TestStreamsOfOtherHostsCountUntilUnshare(t *testing.T) {
 	}
 	for kind, want := range map[Kind]Exceeded{Short: {"maxInFlight", 1, 1}, Watch: {"maxWatches", 3, 5}, Upgrade: {"maxUpgrades", 2, 5}} {
 		err := l.Admit(kind)
-		if got, ok := errors.AsType[*Exceeded](err); !ok || *got != want || strings.Contains(err.Error(), "the service's") == (kind == Short) {
+		if got, ok := errors.AsType[*Exceeded](err); !ok || *got != want || strings.Contains(err.Error(), "all hosts together") == (kind == Short) {
 			t.Errorf("%s: %v", want.Limit, err)
 		}
 	}

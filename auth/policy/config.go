@@ -1,10 +1,10 @@
 package policy
 
-// Config is a policy: named rules, any of which allows a request.
+// Config is a named set of authorization rules. A request is allowed if any rule allows it.
 type Config struct {
-	// Name is what grants refer to.
+	// Name is the name by which grants refer to the policy.
 	Name string `yaml:"name"`
-	// Rules are at least one rule. What none allows is denied.
+	// Rules lists one or more rules. A request that no rule allows is denied.
 	Rules []Rule `yaml:"rules"`
 
 	// Within are policies that have to allow a request as well. Only kuberelay run sets it.
@@ -20,61 +20,56 @@ type Config struct {
 	CreatesNamespaces bool `yaml:"-" json:"-"`
 }
 
-// Rule allows the verbs on resources or on non-resource URLs, in the words of
-// RBAC's PolicyRule (https://kubernetes.io/docs/reference/access-authn-authz/rbac/).
-// It has Resources and APIGroups, or NonResourceURLs, and not both.
+// Rule allows verbs on resources or non-resource URLs, like a PolicyRule in RBAC
+// (https://kubernetes.io/docs/reference/access-authn-authz/rbac/). Set either Resources and
+// APIGroups, or NonResourceURLs.
 type Rule struct {
-	// Verbs are get, list, watch, create, update, patch, delete,
-	// deletecollection; for NonResourceURLs the HTTP methods get, head, post,
-	// put, patch, delete, options, and create for an upgrade;
-	// "*" is every verb. At least one.
-	//
-	// The subresources exec, attach and portforward need create, also for a
-	// GET. The subresource proxy, and other upgrades except watches and logs,
-	// need create besides the method's verb. As in RBAC, some writes
-	// need a second verb, such as escalate, bind or approve: see
-	// docs/policies.md.
+	// Verbs lists one or more of get, list, watch, create, update, patch, delete and
+	// deletecollection, or "*" for all. For NonResourceURLs, use the HTTP methods get, head, post,
+	// put, patch, delete and options, and create for a connection upgrade. The exec, attach and
+	// portforward subresources require create, even for a GET. The proxy subresource, and other
+	// upgrades except watches and logs, require both create and the method's verb. As in RBAC, some
+	// writes require a second verb, such as escalate, bind or approve: see docs/policies.md.
 	Verbs []string `yaml:"verbs"`
 
-	// APIGroups are the groups of Resources; "" is the core group, "*" every
-	// group.
+	// APIGroups are the API groups of Resources. Use "" for the core group and "*" for all groups.
 	APIGroups []string `yaml:"apiGroups"`
 
-	// Resources are plural names: pods (without its subresources), pods/log, "*" (every
-	// resource and subresource), "*/scale" (scale of every resource) or, unlike in RBAC,
-	// "pods/*" (every subresource of pods).
+	// Resources are plural resource names: pods (without its subresources), pods/log, "*" (every
+	// resource and subresource) or "*/scale" (scale of every resource). Unlike RBAC, kuberelay also
+	// accepts "pods/*" (every subresource of pods).
 	Resources []string `yaml:"resources"`
 
-	// Namespaces are the namespaces that Resources may be in: names, or patterns such as team-a-*,
-	// in which "*" stands for any characters. Default: all, and cluster-wide resources. Naming any,
-	// even "*", excludes cluster-wide resources and requests across all namespaces. A namespace
-	// counts as inside itself, so the rule's verbs also apply to it: get, and likewise patch and
-	// delete. For a list of namespaces, see a grant's listNamespaces.
+	// Namespaces restricts the rule to these namespaces. Use names, or patterns such as team-a-*.
+	// Any value, even "*", excludes cluster-scoped resources and requests across all namespaces. A
+	// Namespace object counts as inside itself, so the rule's verbs can apply to it, including
+	// patch and delete. To let clients list namespaces, see the grant's listNamespaces. Default:
+	// all namespaces, and cluster-scoped resources.
 	Namespaces []string `yaml:"namespaces"`
 
-	// ResourceNames are the names that a request may be for. Default: all, and requests that
-	// name none. With names, as in RBAC, list and watch need a field selector of
-	// metadata.name; deletecollection and create are refused, except create on a subresource.
+	// ResourceNames restricts the rule to objects with these names. As in RBAC, list and watch then
+	// require a metadata.name field selector. The rule then does not allow deletecollection, and
+	// allows create only on a subresource. Default: no restriction.
 	ResourceNames []string `yaml:"resourceNames"`
 
-	// NonResourceURLs are paths, decoded; a final "*" matches any rest.
+	// NonResourceURLs are URL paths, matched after decoding. A trailing "*" matches any suffix.
 	NonResourceURLs []string `yaml:"nonResourceURLs"`
 
-	// Except removes from a rule for Resources the requests that any entry matches. Another
-	// rule may still allow them.
+	// Except excludes the requests that match any entry from a rule with Resources. Another rule
+	// can still allow them.
 	Except []Exception `yaml:"except" json:",omitempty"` // hosts compare a hash of the JSON
 }
 
-// Exception matches the requests that match all of its fields. An omitted field matches
-// everything; at least one is set.
+// Exception excludes the requests that match all of its fields. Set at least one field. An
+// omitted field matches everything.
 type Exception struct {
-	// Verbs are as in a rule.
+	// Verbs are the verbs to exclude, written as in a rule.
 	Verbs []string `yaml:"verbs"`
 
-	// APIGroups are as in a rule.
+	// APIGroups are the API groups to exclude, written as in a rule.
 	APIGroups []string `yaml:"apiGroups"`
 
-	// Resources are as in a rule, but a resource includes its subresources: pods
-	// also stands for pods/exec.
+	// Resources are the resources to exclude. Unlike in a rule, a resource includes its
+	// subresources, so pods also excludes pods/exec.
 	Resources []string `yaml:"resources"`
 }

@@ -14,11 +14,11 @@ clusters:
   healthCheck: {path: /readyz, interval: 2s, timeout: 2s, unhealthyThreshold: 3, healthyThreshold: 2}
   breaker: {consecutiveFailures: 5, failureRatio: 0.5, minRequests: 20, window: 10s, openFor: 5s, maxOpenFor: 60s}
   retry: {maxAttempts: 3, budget: 0.2, maxBodyBytes: 4194304, holdWhenAllDown: 2s}
-  streams: {resume: true, share: auto} # streams outlive their API server; identical watches share one
+  streams: {resume: true, share: auto} # resume streams after a failure; share identical watches
 - name: staging # with every default
   kubeconfig: {path: /etc/kuberelay/staging.kubeconfig}
 
-# With which clusters are called on behalf of clients. Secrets are in files.
+# Credentials for calling clusters on behalf of clients. The secrets stay in separate files.
 credentials:
 - {name: prod-broker, tokenFile: /etc/kuberelay/prod.token}
 - {name: prod-cert, clientCertificate: {certFile: /etc/kuberelay/tls.crt, keyFile: /etc/kuberelay/tls.key}}
@@ -32,8 +32,8 @@ credentials:
 - name: deployer
   serviceAccountToken: {credential: prod-broker, cluster: prod, namespace: team, serviceAccount: deployer, ttl: 15m}
 
-# What grants allow, written as in RBAC. Anything that no rule allows is denied, except
-# questions about one's own rights, which kubectl auth can-i, k9s and Lens ask.
+# Rules are written as in RBAC, and requests that no rule allows are denied. Clients can always
+# check their own permissions, as kubectl auth can-i, k9s and Lens do.
 policies:
 - name: read-only
   rules:
@@ -49,7 +49,7 @@ policies:
   - {verbs: ["*"], apiGroups: ["*"], resources: ["*"]}
   - {verbs: ["*"], nonResourceURLs: ["*"]}
 
-# For each client or person: enough for Helm, stern and Argo CD, but not for a runaway loop.
+# Limits per client or person. They allow for Helm, stern and Argo CD, but stop a runaway loop.
 defaultLimits: {requestsPerSecond: 1000, burst: 5000, maxInFlight: 1000, maxWatches: 2000, maxUpgrades: 100}
 
 clients:
@@ -67,8 +67,8 @@ clients:
 - name: bob
   match: [{unixUser: bob}]
   grants:
-  - {cluster: prod, credential: prod-cert, policy: debug, record: true} # shells are recorded
-  limits: {maxWatches: 1000} # the others are those of defaultLimits
+  - {cluster: prod, credential: prod-cert, policy: debug, record: true} # records exec sessions
+  limits: {maxWatches: 1000} # the other limits come from defaultLimits
 - name: deploy-bot
   match: [{uid: 1002}]
   grants:
@@ -76,17 +76,17 @@ clients:
   - {cluster: staging, credential: eks, policy: everything}
 
 listeners:
-# Without a cluster of its own, a listener serves each under /clusters/NAME/ only.
+# A listener without a default cluster serves clusters under /clusters/NAME/ only.
 - name: team
   address: "127.0.0.1:8443"
   mode: shared
   tls: {certFile: /etc/kuberelay/tls.crt, keyFile: /etc/kuberelay/tls.key, clientCAFile: /etc/kuberelay/tls.crt}
   identify: [bearer, certificate, oidc]
   hosts: [kube.example.org]
-# Identifies the user of the process at the other end of a loopback connection.
+# Authenticates local processes by their user ID.
 - {name: local, address: "127.0.0.1:8001", mode: shared, identify: [uid]}
 - {name: sock, address: "unix:///run/kuberelay/api.sock", socketMode: "0666", mode: shared, cluster: prod, identify: [uid]}
-# Like kubectl proxy: anyone who can reach it acts as the kubeconfig's user.
+# Like kubectl proxy: anyone who can reach it has the permissions of the kubeconfig's user.
 - {name: me, address: "127.0.0.1:8002", mode: single, cluster: staging, filter: {rejectPaths: ["^/api/.*/secrets"]}}
 - {name: activated, address: "systemd:kuberelay.socket", mode: shared, identify: [uid]}
 

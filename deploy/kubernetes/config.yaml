@@ -1,7 +1,7 @@
-# The configuration of both pods; docs/configuration.md has every field.
+# Both pods use this configuration. See docs/configuration.md for all fields.
 apiVersion: kuberelay/v1alpha1
 kind: Configuration
-installation: pods    # in the names of the roles
+installation: pods    # included in the RBAC role names
 
 clusters:
 - {name: prod, kubeconfig: {path: /etc/kuberelay/in-cluster.kubeconfig}}
@@ -18,7 +18,7 @@ policies:    # the cluster's RBAC must allow a request, too
 issuers:    # ID tokens need the claims email, email_verified and groups: docs/identity-providers.md
 - {name: team, url: "https://login.example.org", audience: kuberelay}
 
-# For each client or person: enough for Helm, stern and Argo CD, but not for a runaway loop.
+# Limits per client or person. They allow for Helm, stern and Argo CD, but stop a runaway loop.
 defaultLimits: {requestsPerSecond: 1000, burst: 5000, maxInFlight: 1000, maxWatches: 2000, maxUpgrades: 100}
 
 clients:

@@ -17,37 +17,40 @@ const (
 	OnFailureIgnore = "ignore"
 )
 
-// Config is where and how shells are recorded, for grants with record: true.
+// Config configures the recording of exec and attach sessions, for grants with record: true.
 type Config struct {
-	// Directory holds one file for each shell, and their index. It is created with mode 0700,
-	// and belongs to one process. Required if a grant has record: true.
+	// Directory is the directory for the recordings (one file per session) and their index. It is
+	// created with mode 0700, and cannot be shared between processes. Required if a grant has
+	// record: true.
 	Directory string `yaml:"directory"`
 
-	// Input also records what is typed or piped in, passwords included. Default false.
+	// Input records typed and piped input as well as output. That includes passwords. Default
+	// false.
 	Input bool `yaml:"input"`
 
-	// OnFailure is what happens to a shell that cannot be recorded: block refuses it (503) or
-	// ends it; ignore lets it go on without a record. Default block.
+	// OnFailure controls what happens when a session cannot be recorded. With block, the session is
+	// rejected (503) or ended. With ignore, it continues unrecorded. Default block.
 	OnFailure string `yaml:"onFailure"`
 
-	// MaxSessionBytes is how large one file may grow; more is a failure. Zero means 1073741824
-	// (1 GiB).
+	// MaxSessionBytes is the maximum size of one recording. Beyond that size, OnFailure applies.
+	// Zero means 1073741824 (1 GiB).
 	MaxSessionBytes int64 `yaml:"maxSessionBytes"`
 
-	// MaxTotalBytes is how large all files may be together. The oldest finished ones are
-	// removed to make room; no room is a failure. Zero means 107374182400 (100 GiB).
+	// MaxTotalBytes is the maximum total size of all recordings. The oldest finished recordings are
+	// deleted to make room. If that is not enough, OnFailure applies. Zero means 107374182400 (100
+	// GiB).
 	MaxTotalBytes int64 `yaml:"maxTotalBytes"`
 
-	// MaxAge is how long a recording is kept after its end, such as 2160h. Zero means until
-	// maxTotalBytes removes it.
+	// MaxAge is how long to keep a recording after its session ends, such as 2160h. Zero keeps it
+	// until MaxTotalBytes is reached.
 	MaxAge time.Duration `yaml:"maxAge"`
 
-	// MinAge is how long a recording is kept in spite of maxTotalBytes, so that nobody can
-	// displace it with a flood of output. Default 0s.
+	// MinAge is how long to keep a recording even if MaxTotalBytes is reached, so that nobody can
+	// force its deletion by generating a lot of output. Default 0s.
 	MinAge time.Duration `yaml:"minAge"`
 
-	// Recipients are public keys of age (age1…). Only their owners can read the files then;
-	// the index stays readable. Default: files are not encrypted.
+	// Recipients lists the age public keys (age1…) to encrypt recordings for. Reading a recording
+	// then requires one of the private keys. The index is not encrypted. Default: no encryption.
 	Recipients []string `yaml:"recipients"`
 }
 

@@ -33,14 +33,14 @@ type counts struct {
 }
 
 var (
-	resultsMetric   = prometheus.NewDesc("kuberelay_recordings_total", "Shells that had to be recorded, by what became of the recording.", []string{"result"}, nil)
+	resultsMetric   = prometheus.NewDesc("kuberelay_recordings_total", "Exec sessions that required recording, by result.", []string{"result"}, nil)
 	removedMetric   = prometheus.NewDesc("kuberelay_recordings_removed_total", "Recordings that retention has removed, for their age or size.", []string{"reason"}, nil)
-	activeMetric    = prometheus.NewDesc("kuberelay_recordings_active", "Shells that are being recorded.", nil, nil)
-	writableMetric  = prometheus.NewDesc("kuberelay_recording_writable", "1 while shells can be recorded, else 0.", nil, nil)
+	activeMetric    = prometheus.NewDesc("kuberelay_recordings_active", "Exec sessions that are being recorded.", nil, nil)
+	writableMetric  = prometheus.NewDesc("kuberelay_recording_writable", "1 while exec sessions can be recorded, else 0.", nil, nil)
 	bytesMetric     = prometheus.NewDesc("kuberelay_recording_bytes", "Size of all recordings.", nil, nil)
 	protectedMetric = prometheus.NewDesc("kuberelay_recording_protected_bytes", "Size of the recordings that are running or younger than recording.minAge.", nil, nil)
 	maxBytesMetric  = prometheus.NewDesc("kuberelay_recording_max_bytes", "The setting recording.maxTotalBytes.", nil, nil)
-	freeMetric      = prometheus.NewDesc("kuberelay_recording_free_bytes", "Room on the file system of the recordings.", nil, nil)
+	freeMetric      = prometheus.NewDesc("kuberelay_recording_free_bytes", "Free space on the file system that holds the recordings.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

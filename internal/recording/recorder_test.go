@@ -29,7 +29,7 @@ func (r *rig) start() {
 func (r *rig) wantRefusal(why string, edit ...func(*Request)) {
 	r.t.Helper()
 	_, err := r.request(v5, edit...)
-	if wantError(r.t, err, "this shell must be recorded, and cannot be: "+why); r.config.Directory != "" && strings.Contains(err.Error(), r.config.Directory) {
+	if wantError(r.t, err, "this exec session must be recorded, and cannot be: "+why); r.config.Directory != "" && strings.Contains(err.Error(), r.config.Directory) {
 		r.t.Errorf("the client reads the host's paths: %v", err)
 	}
 }
@@ -314,16 +314,16 @@ func TestMetrics(t *testing.T) {
 	r.run("")
 	r.open(v5)
 	must(t, testutil.CollectAndCompare(r, strings.NewReader(`
-# HELP kuberelay_recordings_total Shells that had to be recorded, by what became of the recording.
+# HELP kuberelay_recordings_total Exec sessions that required recording, by result.
 # TYPE kuberelay_recordings_total counter
 kuberelay_recordings_total{result="complete"} 1
 kuberelay_recordings_total{result="failed"} 0
 kuberelay_recordings_total{result="malformed"} 0
 kuberelay_recordings_total{result="refused"} 0
-# HELP kuberelay_recordings_active Shells that are being recorded.
+# HELP kuberelay_recordings_active Exec sessions that are being recorded.
 # TYPE kuberelay_recordings_active gauge
 kuberelay_recordings_active 1
-# HELP kuberelay_recording_writable 1 while shells can be recorded, else 0.
+# HELP kuberelay_recording_writable 1 while exec sessions can be recorded, else 0.
 # TYPE kuberelay_recording_writable gauge
 kuberelay_recording_writable 1
 `), "kuberelay_recordings_total", "kuberelay_recordings_active", "kuberelay_recording_writable"))

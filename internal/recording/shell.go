@@ -220,7 +220,7 @@ func inBrief(err error) string {
 type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string {
-	return "this shell must be recorded, and cannot be: " + inBrief(e.Err)
+	return "this exec session must be recorded, and cannot be: " + inBrief(e.Err)
 }
 
 func (e *RefusedError) Unwrap() error { return e.Err }

@@ -50,7 +50,7 @@ func Load(c gossip.Config) (*Settings, error) {
 		return nil, fmt.Errorf("caFile: %w", err)
 	}
 	if !s.authorities.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the authority of all hosts' relay certificates", c.Relay.CAFile)
+		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the CA of all hosts' relay certificates", c.Relay.CAFile)
 	}
 	s.authorityExpires = expiry.Last(crl.Authorities(pem))
 	if err := s.loadOwn(c); err != nil {
@@ -84,7 +84,7 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 			return nil
 		}
 	}
-	return fmt.Errorf("does not verify under the authority in %s (%w): have that authority sign it, or add its own to the file", c.Relay.CAFile, err)
+	return fmt.Errorf("does not verify under the CA in %s (%w): have that CA sign it, or add its own to the file", c.Relay.CAFile, err)
 }
 
 // Current returns an error unless peers accept this host's certificate at the given time.

@@ -14,11 +14,11 @@ func TestFilesThatAreRefused(t *testing.T) {
 	ca := fakeapi.NewCA(t)
 	other := configOf(t, fakeapi.NewCA(t), "a").Relay
 	for want, edit := range map[string]func(*gossip.Config){
-		"no such file":                        func(c *gossip.Config) { c.Relay.CAFile += ".gone" },
-		"does not contain a PEM certificate":  func(c *gossip.Config) { c.Relay.CAFile = c.Relay.KeyFile },
-		"cannot be used with its keyFile":     func(c *gossip.Config) { c.Relay.KeyFile = other.KeyFile },
-		"does not verify under the authority": func(c *gossip.Config) { c.Relay.CAFile = other.CAFile },
-		"relay:b, or set gossip.nodeName":     func(c *gossip.Config) { c.NodeName = "b" },
+		"no such file":                       func(c *gossip.Config) { c.Relay.CAFile += ".gone" },
+		"does not contain a PEM certificate": func(c *gossip.Config) { c.Relay.CAFile = c.Relay.KeyFile },
+		"cannot be used with its keyFile":    func(c *gossip.Config) { c.Relay.KeyFile = other.KeyFile },
+		"does not verify under the CA":       func(c *gossip.Config) { c.Relay.CAFile = other.CAFile },
+		"relay:b, or set gossip.nodeName":    func(c *gossip.Config) { c.NodeName = "b" },
 		"extendedKeyUsage=serverAuth,clientAuth": func(c *gossip.Config) {
 			*c = configOf(t, ca, "a", func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] })
 		},

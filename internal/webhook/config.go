@@ -16,15 +16,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// Config is where notices go. At most one of URL and URLFile is set; with neither, it is off.
+// Config configures notifications about access requests. To enable them, set either URL or
+// URLFile.
 type Config struct {
-	// URLFile holds the webhook's address: https, or http on this machine. Each notice rereads
-	// the file, and is a POST of a JSON object, whose text is a sentence for Slack's and
-	// Mattermost's incoming webhooks; other fields are for programs. Only the owner may read
-	// the file, since anyone with the address can post.
+	// URLFile is the path to a file that contains the webhook's address, which must use https
+	// unless it is on this machine. The file is read for each notification. It must be readable
+	// only by its owner, because anyone with the address can post. A notification is a JSON POST
+	// with a text field for Slack and Mattermost incoming webhooks, and other fields for programs.
 	URLFile string `yaml:"urlFile"`
 
-	// URL is the address itself, instead of URLFile, if it is not secret.
+	// URL is the webhook's address. Use it instead of URLFile if the address is not secret.
 	URL string `yaml:"url"`
 }
 

@@ -18,25 +18,23 @@ const (
 	DisabledWarning = "Request filter disabled, your proxy is vulnerable to XSRF attacks, please be cautious"
 )
 
-// Config is one listener's filter. Each list holds regular expressions in Go's RE2 syntax,
-// case-sensitive, and matching anywhere unless anchored. An empty list matches nothing.
-// The defaults are kubectl proxy's.
+// Config filters the requests to a single listener, with the same defaults as kubectl proxy.
+// Each list contains regular expressions in Go's RE2 syntax. They are case-sensitive, and match
+// anywhere unless anchored. An empty list matches nothing.
 type Config struct {
-	// AcceptHosts are tried on the requested host, without its port. Other hosts are refused;
-	// an empty list refuses everything. This stops DNS rebinding; the client's address is not
-	// checked.
+	// AcceptHosts are the Host headers to accept, matched without the port. An empty list rejects
+	// every request. This prevents DNS rebinding, but does not check the client's address.
 	AcceptHosts []string `yaml:"acceptHosts"`
-	// AcceptPaths are tried on the decoded path, without API prefix and query. An empty list
-	// refuses everything.
+	// AcceptPaths are the paths to accept, matched after decoding and without the API prefix and
+	// query. An empty list rejects every request.
 	AcceptPaths []string `yaml:"acceptPaths"`
-	// RejectPaths are tried like AcceptPaths and win over them. An empty list makes exec and
-	// attach reachable.
+	// RejectPaths are the paths to reject, even if they match AcceptPaths. Use an empty list to
+	// allow exec and attach.
 	RejectPaths []string `yaml:"rejectPaths"`
-	// RejectMethods are tried on the request's method. An empty list refuses
-	// nothing.
+	// RejectMethods are the HTTP methods to reject. An empty list rejects none.
 	RejectMethods []string `yaml:"rejectMethods"`
-	// Disabled lets every request through, without compiling the lists. Not for a listener
-	// that a browser can reach.
+	// Disabled turns the filter off and ignores the lists. Do not use it on a listener that a
+	// browser can reach.
 	Disabled bool `yaml:"disabled"`
 }
 

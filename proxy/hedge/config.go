@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// Config controls when a slow read is also sent to another API server. The first good
-// answer counts.
+// Config configures hedged reads: a slow read is also sent to a second API server, and the
+// first successful response is used.
 type Config struct {
-	// After is how long a read waits for its first API server, 1ms to 1m. auto is the 95th
-	// percentile of such reads in the last minute, at least 50ms; while that is about 1s or more,
-	// the cluster is slow and nothing is hedged. off disables hedging.
-	// Only single objects and short lists of built-in resources are hedged.
+	// After is how long to wait for the first API server before hedging, from 1ms to 1m, or off to
+	// disable hedging. With auto, the delay is the 95th percentile latency of such reads in the
+	// last minute, and at least 50ms. If that latency reaches about 1s, hedging pauses because the
+	// whole cluster is slow. Only reads of single objects and short lists of built-in resources are
+	// hedged.
 	After After `yaml:"after"`
-	// Budget is the share of the requests that may be hedged, from 0 to 1. What is not used is
-	// saved up for 10 s, or up to 10 hedges.
+	// Budget is the fraction of requests that may be hedged, from 0 to 1. Unused budget accumulates
+	// for 10 s, or up to 10 hedges.
 	Budget float64 `yaml:"budget"`
 }
 

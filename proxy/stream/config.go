@@ -5,16 +5,15 @@ import (
 	"fmt"
 )
 
-// Config controls whether watches and followed logs outlive their API server, and whether
-// watches are shared.
+// Config configures failover for watches and log streams, and watch sharing.
 type Config struct {
-	// Resume continues them on another API server, without losing, repeating or reordering an
-	// event or a line; if that cannot be guaranteed, they end. With false, they always end
-	// with their API server.
+	// Resume moves watches and log streams to another API server when theirs fails, without losing,
+	// repeating or reordering events or lines. If that cannot be guaranteed, the stream ends. If
+	// false, a stream always ends when its API server fails.
 	Resume bool `yaml:"resume"`
-	// Share lets identical watches of one identity read from one watch at the API server. auto
-	// does so on single listeners only, because the API server's audit log then omits each
-	// client's watch. It needs resume.
+	// Share serves identical watches by the same identity from one watch on the API server. With
+	// auto, only single listeners share watches, because the API server's audit log then no longer
+	// shows each client's watch. It requires Resume.
 	Share Sharing `yaml:"share"`
 }
 

@@ -87,7 +87,7 @@ func (d *doctor) howToRenew(certFile string) string {
 	case len(chain) > 0 && authority.SelfSigned(chain[0]):
 		return "renew it: run kuberelay renew --replace-self-signed, and hand out new kubeconfigs"
 	case len(chain) == 0 || !slices.ContainsFunc(authorities, issued):
-		return "renew it with its own authority, and replace " + certFile + ": kuberelay reads it again by itself"
+		return "renew it with the CA that issued it, and replace " + certFile + ": kuberelay reads it again by itself"
 	case noKey != nil && d.own != nil:
 		return "renew it: on the host that has " + authority.KeyFile + ", run kuberelay hosts add --replace " + d.own.Name + " > BUNDLE; here, run kuberelay renew BUNDLE"
 	}

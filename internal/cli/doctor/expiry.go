@@ -37,7 +37,7 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 			if len(text) == 0 {
 				text = read(c.CAFile)
 			}
-			add("cluster "+cfg.Clusters[i].Name, "authority", "put the cluster's next authority into its kubeconfig", "the kubeconfig's authority", expiry.Last(crl.Authorities(text)))
+			add("cluster "+cfg.Clusters[i].Name, "authority", "put the cluster's next CA certificate into its kubeconfig", "the kubeconfig's CA", expiry.Last(crl.Authorities(text)))
 		}
 	}
 	for _, path := range configdiff.IssuerCAFiles(cfg) {

@@ -66,7 +66,7 @@ func issuerAdvice(cause, err string) string {
 	case cause == oidcclient.CauseURL:
 		return "correct the issuer's URL in the configuration: it is the iss claim of its tokens"
 	case strings.Contains(err, "x509:"):
-		return "set the issuer's caFile to the authority that has signed its certificate"
+		return "set the issuer's caFile to the CA that signed its certificate"
 	}
 	return "check that the issuer is up, and that this host can reach it; behind a proxy, set HTTPS_PROXY for kuberelay"
 }

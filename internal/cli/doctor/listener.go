@@ -148,7 +148,7 @@ func clientsCall(l *config.Listener) string {
 
 // revocations examines the revocation lists of client certificates.
 func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
-	const renew = "have the authority publish it again, and replace the file: kuberelay reads it by itself"
+	const renew = "have the CA publish it again, and replace the file: kuberelay reads it by itself"
 	authorities, err := textfile.Read(t.ClientCAFile)
 	if err != nil {
 		return // a finding of its own
@@ -184,7 +184,7 @@ func (d *doctor) clientAuthority(f *findings, path string) {
 	}
 	for _, c := range all {
 		if c.NotAfter.Sub(d.now()) < expiry.Soon {
-			f.warn("client-ca", addSuccessor+", and remove it once no client needs it", "the authority %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
+			f.warn("client-ca", addSuccessor+", and remove it once no client needs it", "the CA %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
 			return
 		}
 	}

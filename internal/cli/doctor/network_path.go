@@ -30,7 +30,7 @@ func (d *doctor) compareNetworkPaths(found []Finding, sites map[string]*site) {
 	for _, i := range d.running.Issuers {
 		fetched := slices.ContainsFunc(found, func(f Finding) bool { return f.Of == "issuer "+i.URL && f.Check == "keys" && f.Verdict == OK })
 		if u, err := url.Parse(i.URL); err == nil && fetched {
-			advise("issuers", i.URL, d.pathAdvice(http.ProxyFromEnvironment, u, "set HTTPS_PROXY and NO_PROXY for the service (docs/install.md#use-an-egress-proxy)"))
+			advise("issuers", i.URL, d.pathAdvice(http.ProxyFromEnvironment, u, "set HTTPS_PROXY and NO_PROXY for the systemd service (docs/install.md#use-an-egress-proxy)"))
 		}
 	}
 }

@@ -54,9 +54,9 @@ func (d *doctor) peer(f *findings, s admin.Status, p admin.PeerStatus) {
 	undo := "run kuberelay hosts remove --undo " + message.ShellWord(p.Name)
 	switch {
 	case p.State == admin.PeerRemoved && p.Self:
-		f.fail("gossip", "stop it, or take it back: "+undo, "this host was removed from the service, so proxies do not use it")
+		f.fail("gossip", "stop it, or take it back: "+undo, "this host was removed from the installation, so proxies do not use it")
 	case p.State == admin.PeerRemoved:
-		f.warn("gossip", "stop it, or take it back: "+undo, "it was removed from the service, but still runs")
+		f.warn("gossip", "stop it, or take it back: "+undo, "it was removed from the installation, but still runs")
 	case p.Self:
 	case p.State == admin.PeerLeft, slices.ContainsFunc(s.AbsentPeers, func(a admin.AbsentPeer) bool { return a.Name == p.Name }):
 		return

@@ -35,7 +35,7 @@ func relay(s admin.Status) []Finding {
 	}
 	for _, p := range s.Relay.Peers {
 		if p.Error != "" {
-			f.fail("relay", "open that TCP port between the hosts, have this host's address in the peer's gossip.allowedCIDRs, and give both certificates of one authority; the peer's log has its reason", "%s", p.Error)
+			f.fail("relay", "open that TCP port between the hosts, have this host's address in the peer's gossip.allowedCIDRs, and give both hosts certificates from the same CA; the peer's log has its reason", "%s", p.Error)
 		} else {
 			f.ok("relay", "%s at %s accepts this host", p.Name, p.Address)
 		}

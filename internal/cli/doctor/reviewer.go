@@ -54,7 +54,7 @@ func (r reviewer) review(ctx context.Context, f *findings, a rbac.Attributes) (a
 	case err != nil:
 		f.fail("impersonation", "see the findings of the cluster", "cannot check on cluster %s whether it may impersonate %s: %v", r.config.Name, a, err)
 	case code >= 300 || review.Kind != "SelfSubjectAccessReview":
-		f.warn("impersonation", "bind it to the ClusterRole system:basic-user, so that it may check its rights", "cannot check on cluster %s whether it may impersonate %s (%d)", r.config.Name, a, code)
+		f.warn("impersonation", "bind it to the ClusterRole system:basic-user, so that it may check its permissions", "cannot check on cluster %s whether it may impersonate %s (%d)", r.config.Name, a, code)
 	default:
 		return review.Status.Allowed
 	}
@@ -149,7 +149,7 @@ func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
 		f.warn("excess", applyRoles(u.Cluster)+", and delete the wider ones",
 			"cluster %s lets it impersonate the group system:masters, which no grant needs: anyone who steals it can do everything", u.Cluster)
 	case why != "":
-		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can act as an administrator", u.Cluster, why)
+		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can impersonate an administrator", u.Cluster, why)
 	}
 }
 

@@ -207,7 +207,7 @@ func (d *doctor) refusal(f *findings, target *server, err error) {
 		return
 	}
 	if strings.Contains(err.Error(), "tls: ") {
-		f.fail("tls", "the server may refuse the client certificate: compare its authority and expiry", "%s: %v", target.id, err)
+		f.fail("tls", "the server may refuse the client certificate: compare its CA and expiry", "%s: %v", target.id, err)
 		return
 	}
 	do := "see the API server's own log"

@@ -20,7 +20,7 @@ func recordingDirectory(f *findings, dir string) {
 		first = dir
 	}
 	if err := fileperm.Creatable(first); err != nil {
-		f.fail("recordings", "let kuberelay's user write the directory: shells cannot be recorded", "%v", err)
+		f.fail("recordings", "let kuberelay's user write the directory: exec sessions cannot be recorded", "%v", err)
 		return
 	}
 	f.ok("recordings", "%s can be written", dir)
@@ -31,11 +31,11 @@ func recordedShells(f *findings, s *admin.RecordingStatus) {
 	switch {
 	case s == nil:
 	case s.Error == "":
-		f.ok("shells", "shells can be recorded in %s", s.Directory)
+		f.ok("shells", "exec sessions can be recorded in %s", s.Directory)
 	case s.Blocks:
-		f.fail("shells", recordingAdvice(s), "shells are refused, as they cannot be recorded: %s", s.Error)
+		f.fail("shells", recordingAdvice(s), "exec sessions are refused, as they cannot be recorded: %s", s.Error)
 	default:
-		f.fail("shells", recordingAdvice(s), "shells run without a record: %s", s.Error)
+		f.fail("shells", recordingAdvice(s), "exec sessions run unrecorded: %s", s.Error)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestWhetherShellsCanBeRecorded(t *testing.T) {
 		"one that cannot be created":   {"DIR/none/sessions", nil, "recordings", "none", Failed},
 		"a process that records":       {"DIR", &admin.RecordingStatus{Directory: "/s"}, "shells", "can be recorded in /s", OK},
 		"one that refuses shells":      {"DIR", &admin.RecordingStatus{Blocks: true, Error: "disk full"}, "shells", "refused, as they cannot be recorded: disk full", Failed},
-		"one that ignores the failure": {"DIR", &admin.RecordingStatus{Error: "disk full"}, "shells", "without a record: disk full", Failed},
+		"one that ignores the failure": {"DIR", &admin.RecordingStatus{Error: "disk full"}, "shells", "unrecorded: disk full", Failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, f := brokered(t, &reviews{})

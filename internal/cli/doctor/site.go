@@ -163,7 +163,7 @@ func (d *doctor) hosts(f *findings, s *site) []cluster.KnownHost {
 		s.service = true
 	}
 	if s.service = s.service || len(known) > 1; s.service {
-		f.ok("hosts", "the service has %s", message.Count(len(known), "known host"))
+		f.ok("hosts", "the installation has %s", message.Count(len(known), "known host"))
 	}
 	return known
 }

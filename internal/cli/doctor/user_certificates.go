@@ -59,7 +59,7 @@ func (d *doctor) ownCertificate(f *findings, lease *auth.Lease) bool {
 	if c == nil || !authority.Generated(c.Issuer) {
 		return false
 	}
-	do := "ask the service's operator for a new kubeconfig, which this prints: kuberelay kubeconfig --client=" + message.OneLine(c.Subject.CommonName)
+	do := "ask kuberelay's operator for a new kubeconfig, which this prints: kuberelay kubeconfig --client=" + message.OneLine(c.Subject.CommonName)
 	d.expires(f, "credential", do, describe(lease)+",", c.NotAfter)
 	return true
 }

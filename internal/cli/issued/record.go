@@ -129,7 +129,7 @@ func read(path string) (c Certificate, err error) {
 func (f file) certificate() (Certificate, error) {
 	chain := crl.Authorities([]byte(f.Chain))
 	if f.Version < 1 || len(chain) != 2 {
-		return Certificate{}, errors.New("want a version, a certificate and its authority")
+		return Certificate{}, errors.New("want a version, a certificate and its CA")
 	}
 	leaf := chain[0]
 	return Certificate{

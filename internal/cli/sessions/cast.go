@@ -33,7 +33,7 @@ const (
 )
 
 // tornNote is the note about a last line without its end.
-const tornNote = "the last line is incomplete: the shell is still running, or its host has crashed"
+const tornNote = "the last line is incomplete: the session is still running, or its host has crashed"
 
 // Cast reads a recording in the format asciicast v2, one event at a time.
 type Cast struct {

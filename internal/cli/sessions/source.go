@@ -35,7 +35,7 @@ func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err 
 	case s.Entry == nil:
 		return notes, err
 	case s.Entry.SHA256 == "":
-		return append(notes, indexNotes(s.Entry, "the index has no hash of this recording, as while a shell runs: the file is not checked")...), err
+		return append(notes, indexNotes(s.Entry, "the index has no hash of this recording, as while a session runs: the file is not checked")...), err
 	case err != nil && (c == nil || c.err != nil):
 		// The file is damaged. Hash the rest of it, to learn whether it was changed after the shell
 		// ended. If this read fails, read.ended stays false.
@@ -47,7 +47,7 @@ func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err 
 	case !read.ended && read.bytes < s.Entry.Bytes:
 		notes = append(notes, "the file was not read to its end, so it is not checked")
 	case sum != s.Entry.SHA256:
-		err = fmt.Errorf("the recording %s was changed after the shell's end, so do not trust it: the index has %d bytes with the SHA-256 %s, but %d with %s were read; run kuberelay sessions verify",
+		err = fmt.Errorf("the recording %s was changed after the session ended, so do not trust it: the index has %d bytes with the SHA-256 %s, but %d with %s were read; run kuberelay sessions verify",
 			s.Entry.ID, s.Entry.Bytes, s.Entry.SHA256, read.bytes, sum)
 	}
 	for _, note := range indexNotes(s.Entry) {
@@ -61,13 +61,13 @@ func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err 
 // indexNotes appends to notes the facts about a recording that come from its index entry.
 func indexNotes(s *recording.Session, notes ...string) []string {
 	if s.EndedBy == recording.EndedByCrash {
-		notes = append(notes, "the shell was ended by a crash of kuberelay or its host")
+		notes = append(notes, "the session was ended by a crash of kuberelay or its host")
 	}
 	switch {
 	case s.Failure != "":
 		notes = append(notes, "the recording is incomplete: "+s.Failure)
 	case !s.Ended.IsZero() && s.Streams["stdout"].Bytes+s.Streams["stderr"].Bytes == 0:
-		notes = append(notes, "the shell had no output")
+		notes = append(notes, "the session had no output")
 	}
 	if typed := s.Streams["stdin"].Bytes; typed > 0 && !s.Input && !s.TTY { // a terminal echoes its input
 		notes = append(notes, fmt.Sprintf("%d bytes of input were not recorded (recording.input is false)", typed))

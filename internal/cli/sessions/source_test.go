@@ -63,14 +63,14 @@ func TestNotesOfTheIndex(t *testing.T) {
 		"a crash": {`[0,"o`, func(s *recording.Session) {
 			s.EndedBy, s.Failure, s.Streams = recording.EndedByCrash, "not closed", nil
 		},
-			"the shell was ended by a crash of kuberelay or its host; the recording is incomplete: not closed"},
+			"the session was ended by a crash of kuberelay or its host; the recording is incomplete: not closed"},
 		"a failure with its marker": {`[0,"m","the recording is incomplete: full"]`, func(s *recording.Session) { s.Failure = "full" }, "the recording is incomplete: full"},
-		"no output":                 {"", func(s *recording.Session) { s.Streams = nil }, "the shell had no output"},
+		"no output":                 {"", func(s *recording.Session) { s.Streams = nil }, "the session had no output"},
 		"piped input":               {"", func(s *recording.Session) { s.Streams = piped }, "7 bytes of input were not recorded (recording.input is false)"},
 		"recorded input":            {"", func(s *recording.Session) { s.Streams, s.Input = piped, true }, ""},
 		"typed input":               {"", func(s *recording.Session) { s.Streams, s.TTY = piped, true }, ""},
 		"a running shell": {`[0,"o`, func(s *recording.Session) { *s = recording.Session{} },
-			tornNote + "; the index has no hash of this recording, as while a shell runs: the file is not checked"},
+			tornNote + "; the index has no hash of this recording, as while a session runs: the file is not checked"},
 		"a binary stream": {`[0,"b","stdout:AA=="]`, func(*recording.Session) {}, "to get the start of stdout: kuberelay sessions export 3fa9 --format=binary --stream=stdout"},
 	} {
 		entry := entryOf(header + tc.events)

@@ -78,7 +78,7 @@ func (c *cluster) token(ctx context.Context) (token string, expires time.Time, e
 		o, code, err = c.request(ctx, "get", http.MethodGet, c.account(), nil)
 		maps.DeleteFunc(o.Metadata.Labels, func(key, _ string) bool { return rbac.ManagedBy[key] == "" })
 		if err == nil && !maps.Equal(o.Metadata.Labels, rbac.ManagedBy) {
-			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other rights: name a new one with --service-account", c.Namespace, c.ServiceAccount)
+			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other permissions: name a new one with --service-account", c.Namespace, c.ServiceAccount)
 		}
 	}
 	if err == nil {
@@ -138,7 +138,7 @@ func (c *cluster) undo(ctx context.Context) error {
 		return left
 	}
 	if code, _, err := c.call(ctx, http.MethodDelete, c.account(), nil); err != nil || code >= http.StatusMultipleChoices {
-		return errors.Join(left, fmt.Errorf("the new service account is left, without rights: kubectl delete serviceaccount %s --namespace=%s", c.ServiceAccount, c.Namespace))
+		return errors.Join(left, fmt.Errorf("the new service account is left, without permissions: kubectl delete serviceaccount %s --namespace=%s", c.ServiceAccount, c.Namespace))
 	}
 	return left
 }

@@ -175,7 +175,7 @@ func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) 
 		}
 	}
 	if taken && !o.Replace {
-		return nil, fmt.Errorf("the name %s is taken by a host of the service: choose another name, or add --replace to write a new bundle for that host", added.Name)
+		return nil, fmt.Errorf("the name %s is taken by a host of the installation: choose another name, or add --replace to write a new bundle for that host", added.Name)
 	}
 	return others, nil
 }
@@ -256,7 +256,7 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 			return fmt.Errorf("cannot read a file that the configuration names: %w", err)
 		}
 		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
-			return fmt.Errorf("the configuration names %s, which has the authority's key, and that key is never put into a bundle: use another file", path)
+			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}
 		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
 	}

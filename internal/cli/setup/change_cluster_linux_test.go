@@ -116,7 +116,7 @@ func TestAReplacedClusterKeepsAllButItsFiles(t *testing.T) {
 	wantText(t, string(must(os.ReadFile(beside(second.Config, "staging.kubeconfig")))), f.staging.api.URL)
 
 	write(t, added.Token, accountToken("of the cluster before its rebuild", Lifetime))
-	wantText(t, must(f.add(t)).Warnings, "same address and authority")
+	wantText(t, must(f.add(t)).Warnings, "same address and CA")
 
 	f.staging = newHost(t) // the same cluster at another address
 	write(t, added.Token, f.staging.issues(Lifetime))

@@ -48,7 +48,7 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		return r, err
 	}
 	if g.old = old; old.Host != nil {
-		return r, fmt.Errorf("this machine is already the host %s of a service: add others with kuberelay hosts add", old.Host.Name)
+		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add", old.Host.Name)
 	}
 	if err := g.identify(ctx, o); err != nil {
 		return r, err

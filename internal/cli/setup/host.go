@@ -123,7 +123,7 @@ func isLoopback(address string) bool {
 // encodeHost returns the content of a host file.
 func encodeHost(h *config.Host) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, `# What differs between the hosts of the service. Do not copy this file to another host.
+	fmt.Fprintf(&b, `# Settings for this host only. Do not copy this file to another host.
 name: %q    # where clients reach this host
 address: %q    # where the other hosts reach it
 `, h.Name, h.Address)
@@ -137,7 +137,7 @@ address: %q    # where the other hosts reach it
 		fmt.Fprintf(&b, "- {name: %q, address: %q}\n", p.Name, p.Address)
 	}
 	if len(h.Directories) > 0 {
-		b.WriteString("directories:    # of the configuration file, and where they are on this host\n")
+		b.WriteString("directories:    # maps the configuration file's directories to those on this host\n")
 	}
 	for _, d := range h.Directories {
 		fmt.Fprintf(&b, "- {from: %q, to: %q}\n", d.From, d.To)

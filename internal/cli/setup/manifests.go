@@ -37,7 +37,7 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 		if err != nil {
 			return nil, err
 		}
-		documents = append(documents, append([]byte("# What the users may do, here and wherever else they have these names.\n"), binding...))
+		documents = append(documents, append([]byte("# The users' permissions. They also apply when these users connect without kuberelay.\n"), binding...))
 	}
 	return bytes.Join(documents, []byte("---\n")), nil
 }

@@ -51,7 +51,7 @@ type Renewed struct {
 }
 
 // foreign is the warning about a certificate of another authority.
-const foreign = "%s %s, and was not written by kuberelay: have its own authority renew it, and replace the file"
+const foreign = "%s %s, and was not written by kuberelay: renew it with the CA that issued it, and replace the file"
 
 // renewal collects new files. None of them is in place before all have been written.
 type renewal struct {
@@ -83,7 +83,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	if o.NewAuthority && absent(filepath.Join(r.dir, authority.KeyFile)) != nil {
 		lock, err := lockAuthority(ctx, r.dir)
 		if err != nil {
-			return Renewed{}, fmt.Errorf("cannot replace the authority: %w", err)
+			return Renewed{}, fmt.Errorf("cannot replace the CA: %w", err)
 		}
 		defer lock.Close()
 	}
@@ -222,7 +222,7 @@ func (r *renewal) trustAuthority(old *x509.Certificate, a *authority.Authority) 
 	}
 	if text, err := clientcmd.Write(*k); err == nil && changed {
 		r.files = append(r.files, replacement{path, text})
-		r.Changes = append(r.Changes, path+" trusts the service's authority")
+		r.Changes = append(r.Changes, path+" trusts the installation's CA")
 	}
 }
 

@@ -27,7 +27,7 @@ func (r *renewal) formerAuthorities() ([]*x509.Certificate, error) {
 	file := filepath.Join(r.dir, authority.CertFile)
 	trusted, err := authority.ReadChain(file)
 	if err != nil {
-		return nil, fmt.Errorf("cannot tell which authority to replace, which is the first in %s: %w", file, err)
+		return nil, fmt.Errorf("cannot tell which CA to replace, which is the first in %s: %w", file, err)
 	}
 	former := trusted[:1:1] // an operator has added the others
 	for _, c := range hostCertificates(r.cfg) {
@@ -47,7 +47,7 @@ func issuedBy(c *x509.Certificate, authorities []*x509.Certificate) bool {
 // which may be gone with its host.
 func (r *renewal) fromNewAuthority() error {
 	if h := r.cfg.Host; h != nil && len(h.Directories) > 0 {
-		return fmt.Errorf("this host joined with another directory than %s, so it cannot write bundles: create the authority on a host that has its files there, and name a bundle here", h.Directories[0].From)
+		return fmt.Errorf("this host joined with another directory than %s, so it cannot write bundles: create the CA on a host that has its files there, and name a bundle here", h.Directories[0].From)
 	}
 	former, err := r.formerAuthorities()
 	if err != nil {
@@ -63,7 +63,7 @@ func (r *renewal) fromNewAuthority() error {
 	} else {
 		r.files = append(r.files, replacement{keyFile, a.Pair().Key})
 	}
-	r.Changes = append(r.Changes, keyFile+" is the new authority's key: back it up")
+	r.Changes = append(r.Changes, keyFile+" is the new CA key: back it up")
 	for _, c := range hostCertificates(r.cfg) {
 		chain, err := authority.ReadChain(c.certFile)
 		if err != nil {
@@ -94,7 +94,7 @@ func (r *renewal) takeAuthority(bundled map[string]bundleFile) error {
 	}
 	successor := leafOf(bundled[filepath.Join(r.dir, authority.CertFile)].Content)
 	if successor.NotBefore.Before(former[0].NotBefore) {
-		return fmt.Errorf("the bundle's authority is older than this host's, and may be the stolen one: write a new bundle with kuberelay hosts add --replace %s, "+
+		return fmt.Errorf("the bundle's CA is older than this host's, and may be the stolen one: write a new bundle with kuberelay hosts add --replace %s, "+
 			"on the host where kuberelay renew --new-authority was last run without a bundle", r.cfg.Host.Name)
 	}
 	if err := r.takeCertificates(bundled, former); err != nil {
@@ -102,7 +102,7 @@ func (r *renewal) takeAuthority(bundled map[string]bundleFile) error {
 	}
 	keyFile := filepath.Join(r.dir, authority.KeyFile)
 	if absent(keyFile) != nil && !successor.Equal(former[0]) {
-		r.warn("%s is the key of the former authority: delete it", keyFile)
+		r.warn("%s is the key of the former CA: delete it", keyFile)
 	}
 	return r.trustSuccessor(successor, former)
 }
@@ -116,7 +116,7 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 		if t := r.cfg.Listeners[i].TLS; t != nil {
 			paths = append(paths, t.ClientCAFile)
 			if t.ClientCRLFile != "" {
-				r.warn("%s needs a list of each authority that the listener %s trusts: add one of the new authority, or its certificates are refused and kuberelay does not start again", t.ClientCRLFile, r.cfg.Listeners[i].Name)
+				r.warn("%s needs a revocation list for each CA that the listener %s trusts: add one for the new CA, or its certificates are refused and kuberelay does not start again", t.ClientCRLFile, r.cfg.Listeners[i].Name)
 			}
 		}
 	}
@@ -126,11 +126,11 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 	for _, path := range append(paths, own) {
 		text, err := textfile.Read(path)
 		if err != nil {
-			return fmt.Errorf("cannot tell whether a file trusts the former authority: %w", err)
+			return fmt.Errorf("cannot tell whether a file trusts the former CA: %w", err)
 		}
 		if next, trusted := withSuccessor(text, successor, former); trusted {
 			r.files = append(r.files, replacement{path, next})
-			r.Changes = append(r.Changes, fmt.Sprintf("%s has the new authority, whose SHA-256 is %x", path, sha256.Sum256(successor.Raw)))
+			r.Changes = append(r.Changes, fmt.Sprintf("%s has the new CA, whose SHA-256 is %x", path, sha256.Sum256(successor.Raw)))
 		}
 	}
 	return nil
@@ -157,7 +157,7 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 	}
 	if text, err := clientcmd.Write(*k); err == nil && changed {
 		r.files = append(r.files, replacement{path, text})
-		r.Changes = append(r.Changes, path+" trusts the new authority")
+		r.Changes = append(r.Changes, path+" trusts the new CA")
 	}
 }
 

@@ -131,7 +131,7 @@ func TestANewAuthorityNeedsNoOldKey(t *testing.T) {
 	wantOnly(t, first, must(authority.Load(filepath.Dir(first))), before)
 
 	write(t, beside(second, authority.KeyFile), before[authority.KeyFile])
-	if r := must(newAuthority(t, second, newBundle(t, first, "bastion-2"))); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "former authority: delete it") {
+	if r := must(newAuthority(t, second, newBundle(t, first, "bastion-2"))); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "former CA: delete it") {
 		t.Errorf("with the old key on a further host: %q", r.Warnings)
 	}
 	if _, err := newAuthority(t, second, nil); err == nil || !strings.Contains(err.Error(), "cannot write bundles") {
@@ -161,7 +161,7 @@ func TestANewAuthorityLeavesOtherAuthoritiesAlone(t *testing.T) {
 		t.Errorf("the listener trusts %d authorities, want the new one and the company's", len(got))
 	}
 	if !strings.HasPrefix(contents(first)["tls.crt"], string(own.PEM)) || len(r.Warnings) < 2 ||
-		!strings.Contains(r.Warnings[0], "was not written by kuberelay") || !strings.Contains(r.Warnings[1], "/list needs a list") {
+		!strings.Contains(r.Warnings[0], "was not written by kuberelay") || !strings.Contains(r.Warnings[1], "/list needs a revocation list") {
 		t.Errorf("the company's certificate was replaced, or the warnings are %q", r.Warnings)
 	}
 

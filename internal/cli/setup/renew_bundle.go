@@ -81,7 +81,7 @@ func (r *renewal) takeUnderSameAuthority(ctx context.Context, b *bundle, bundled
 		return fmt.Errorf("%s: %w", authorityFile, err)
 	}
 	if !slices.ContainsFunc(trusted, leafOf(bundled[authorityFile].Content).Equal) {
-		return fmt.Errorf("the bundle is from another service: its authority is not in %s. If you have replaced this service's authority, add --new-authority", authorityFile)
+		return fmt.Errorf("the bundle is from another installation: its CA is not in %s. If you have replaced this installation's CA, add --new-authority", authorityFile)
 	}
 	if r.WithConfig {
 		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {

@@ -197,7 +197,7 @@ func TestRenewalThatIsRefusedChangesNothing(t *testing.T) {
 		"hosts add --replace bastion-2":         {Config: second.Config},
 		"is not newer":                          {Config: second.Config, Bundle: bytes.NewReader(installed)},
 		`is for the host "bastion-3"`:           {Config: second.Config, Bundle: bytes.NewReader(third)},
-		"from another service":                  {Config: second.Config, Bundle: bytes.NewReader(bundleFor(t, other.Config, "bastion-2"))},
+		"from another installation":             {Config: second.Config, Bundle: bytes.NewReader(bundleFor(t, other.Config, "bastion-2"))},
 		"incomplete or was altered":             {Config: second.Config, Bundle: bytes.NewReader(fresh[:len(fresh)/2])},
 		"choose that cluster with --kubeconfig": {Config: first.Config, Admin: h.Admin},
 	} {
@@ -302,7 +302,7 @@ func TestSelfSignedCertificateIsReplacedOnlyOnRequest(t *testing.T) {
 	}
 
 	pki.NewAuthority("company").Issue("listener", pki.Server("localhost")).Write(o.Layout.Config, "tls")
-	if _, err := Renew(t.Context(), RenewOptions{Config: file, SelfSigned: true}); err == nil || !strings.Contains(err.Error(), "have its own authority renew it") {
+	if _, err := Renew(t.Context(), RenewOptions{Config: file, SelfSigned: true}); err == nil || !strings.Contains(err.Error(), "renew it with the CA that issued it") {
 		t.Errorf("a company's certificate: %v", err)
 	}
 }

@@ -126,7 +126,7 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		}
 		switch name, same := r.writtenFor(c, path); {
 		case issued && name != "" && !same:
-			r.warn("the cluster %s keeps its address and authority, although the administrator's kubeconfig has others: to take them, run kuberelay clusters add %[1]s --replace", name)
+			r.warn("the cluster %s keeps its address and CA, although the administrator's kubeconfig has others: to take them, run kuberelay clusters add %[1]s --replace", name)
 		case !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount: // only such an account is created again
 			issued = true
 			r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt cluster, apply those of kuberelay rbac --cluster=%s", name)

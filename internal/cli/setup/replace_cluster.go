@@ -39,7 +39,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error
 		return err
 	}
 	if previous, _ := os.ReadFile(r.Kubeconfig); r.Former != nil && bytes.Equal(previous, kubeconfig) {
-		r.Warnings = append(r.Warnings, "the cluster has the same address and authority as before, so a running kuberelay may still expect the earlier cluster there: "+
+		r.Warnings = append(r.Warnings, "the cluster has the same address and CA as before, so a running kuberelay may still expect the earlier cluster there: "+
 			"if kuberelay status says that its servers belong to another cluster, restart each host")
 	}
 	manifests, err := r.manifests(ctx, c, r.Configuration)

@@ -183,7 +183,7 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 func Run(ctx context.Context, o Options) (r Result, err error) {
 	r.Paths = o.paths()
 	if absent(r.Config) == nil && absent(r.AuthorityKey) != nil {
-		return r, fmt.Errorf("%s exists without a configuration. To bring a service back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir", r.AuthorityKey)
+		return r, fmt.Errorf("%s exists without a configuration. To bring an installation back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir", r.AuthorityKey)
 	}
 	if err := absent(r.Config, r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
 		return r, err
@@ -241,7 +241,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("%s is a loopback address, so the clients and the other hosts must be on this machine", r.Host.Address))
 	}
 	if proxy := environmentProxy(o.Team.Issuer); proxy != nil {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the service too (docs/install.md#use-an-egress-proxy)", withoutUser(proxy)))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the systemd service too (docs/install.md#use-an-egress-proxy)", withoutUser(proxy)))
 	}
 	return r, o.Print(manifests)
 }

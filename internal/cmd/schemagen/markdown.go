@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // page writes the reference: the schema's sections, each a table of its fields.
@@ -19,11 +20,13 @@ type page struct {
 	order []string // the names of the definitions, as the page has them
 }
 
-const introduction = `# The configuration file
+const introduction = `# Configuration reference
 
-Look up any field of the file for ` + "`kuberelay serve --config=FILE`" + ` here. The page is generated from the source. For a first file, [run ` + "`kuberelay init`" + `](serve.md); [this example](https://github.com/kuberelay/kuberelay/blob/main/config/testdata/example.yaml) shows most sections in use.
+This page lists every field of the YAML file that ` + "`kuberelay serve --config=FILE`" + ` reads. It is generated from the source. To create your first file, [run ` + "`kuberelay init`" + `](serve.md). To see most sections in use, read the [example configuration](https://github.com/kuberelay/kuberelay/blob/main/config/testdata/example.yaml).
 
-The file is strict YAML: unknown fields, wrong types, durations without a unit and empty values are errors, and ` + "`kuberelay check`" + ` lists them all with their lines. ` + "`kuberelay schema`" + ` prints a JSON Schema for editors. The file holds no secrets, only their paths.
+To validate a file, run ` + "`kuberelay check`" + `, which lists every error with its line number. Unknown fields, wrong types, durations without a unit and empty values are all errors. For completion in your editor, use the JSON Schema from ` + "`kuberelay schema`" + `.
+
+The file contains no secrets. It refers to tokens and private keys by path.
 
 `
 
@@ -39,7 +42,7 @@ func document(w io.Writer, root string) error {
 	var b strings.Builder
 	b.WriteString(introduction)
 	p.contents(&b)
-	b.WriteString("\n## The file\n\n")
+	b.WriteString("\n## Top-level fields\n\n")
 	p.table(&b, top)
 	for _, name := range p.order {
 		p.section(&b, name)
@@ -69,7 +72,7 @@ func (p *page) place(s *schema, at string) {
 
 // contents lists the sections, each with its subsections on the same line.
 func (p *page) contents(b *strings.Builder) {
-	b.WriteString("- [the file](#the-file)")
+	b.WriteString("- [top-level fields](#top-level-fields)")
 	separator := ""
 	for _, name := range p.order {
 		path := p.paths[name]
@@ -94,14 +97,14 @@ func (p *page) section(b *strings.Builder, name string) {
 	fmt.Fprintf(b, "\n%s %s\n\n", level, path)
 	_, plainName, _ := strings.Cut(name, ".")
 	if text := withoutName(def.Description, plainName); text != "" {
-		fmt.Fprintf(b, "%s%s\n\n", strings.ToUpper(text[:1]), escape(text[1:]))
+		fmt.Fprintf(b, "%s\n\n", sentence(text))
 	}
 	p.table(b, def)
 }
 
 // table has a row for each field of s.
 func (p *page) table(b *strings.Builder, s *schema) {
-	b.WriteString("| field | type | default | |\n|---|---|---|---|\n")
+	b.WriteString("| Field | Type | Default | Description |\n|---|---|---|---|\n")
 	first := map[string]string{} // of those that have one description
 	for _, name := range s.order {
 		field := s.Properties[name]
@@ -111,11 +114,11 @@ func (p *page) table(b *strings.Builder, s *schema) {
 			standard, text = "**required**", strings.TrimSuffix(text, " Required.")
 		}
 		if other := first[field.Description]; other != "" && text != "" {
-			text = "see `" + other + "`"
+			text = "see `" + other + "`."
 		} else {
 			first[field.Description] = name
 		}
-		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", name, p.kind(field), standard, escape(text))
+		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", name, p.kind(field), standard, sentence(text))
 	}
 }
 
@@ -223,6 +226,12 @@ func escape(text string) string {
 		}
 		return `\` + found
 	})
+}
+
+// sentence capitalizes a description and escapes it for Markdown.
+func sentence(text string) string {
+	_, size := utf8.DecodeRuneInString(text)
+	return escape(strings.ToUpper(text[:size]) + text[size:])
 }
 
 // outer reports whether a section is at the top level of the file.

@@ -41,15 +41,15 @@ func TestReferenceIsWhole(t *testing.T) {
 func TestRowsSayWhatTheSourceSays(t *testing.T) {
 	text := reference(t)
 	for name, row := range map[string]string{
-		"a field that must be written": "| `mode` | `single`, `shared`, `passthrough`, `connect` | **required** | whether clients are identified",
-		"a default of the source":      "| `gracePeriod` | duration | `10s` | how long open requests",
-		"a default of the comment":     "| `timeout` | duration | `20s` | bounds one run",
-		"a default that is both":       "| `budget` | number | `0.2` | the share of the requests of the last 10 s that may be retries, ",
+		"a field that must be written": "| `mode` | `single`, `shared`, `passthrough`, `connect` | **required** | Selects how clients are authenticated",
+		"a default of the source":      "| `gracePeriod` | duration | `10s` | How long open requests",
+		"a default of the comment":     "| `timeout` | duration | `20s` | How long the plugin may run",
+		"a default that is both":       "| `budget` | number | `0.2` | The share of the requests of the last 10 s that may be retries, ",
 		"a default of a named type":    "| `policy` | `sticky`, `least-request`, `round-robin`, `random` | `sticky` | ",
-		"a list of patterns":           "| `acceptHosts` | list: string | `['^localhost$', '^127\\.0\\.0\\.1$', '^\\[::1\\]$']` | tried on",
-		"a section inside":             "| `tls` | [fields](#listenerstls) |  | required for",
-		"a shared comment":             "| `minRequests` | integer | `20` | see `failureRatio` |",
-		"a time":                       "| `expires` | time | never | when `tokenSHA256` stops matching, in RFC 3339. |",
+		"a list of patterns":           "| `acceptHosts` | list: string | `['^localhost$', '^127\\.0\\.0\\.1$', '^\\[::1\\]$']` | The Host headers",
+		"a section inside":             "| `tls` | [fields](#listenerstls) |  | Enables HTTPS",
+		"a shared comment":             "| `minRequests` | integer | `20` | See `failureRatio`. |",
+		"a time":                       "| `expires` | time | never | When the token in `tokenSHA256` expires, in RFC 3339 format. |",
 		"signs of Markdown":            `"\*/scale" (scale of every resource)`,
 	} {
 		if !strings.Contains(text, row) {

@@ -55,7 +55,7 @@ const (
 )
 
 // ErrNoKey means that a directory does not have the authority's key.
-var ErrNoKey = errors.New("the key of the service's authority is not on this host")
+var ErrNoKey = errors.New("the CA key is not on this host")
 
 // Pair is a certificate chain and its private key, in PEM.
 type Pair struct{ Certificate, Key []byte }
@@ -99,10 +99,10 @@ func Load(dir string) (*Authority, error) {
 	}
 	pair, err := textfile.KeyPair(certFile, keyFile)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, fmt.Errorf("cannot read the service's authority: %w: run this as root", err)
+		return nil, fmt.Errorf("cannot read the installation's CA: %w: run this as root", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s are not an authority and its key: %w; if kuberelay renew --new-authority was interrupted, run it again", certFile, keyFile, err)
+		return nil, fmt.Errorf("%s and %s are not a CA certificate and its key: %w; if kuberelay renew --new-authority was interrupted, run it again", certFile, keyFile, err)
 	}
 	if err := fileperm.Secret(keyFile); err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair,
 func (a *Authority) sign(role *x509.Certificate, key crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
 	now := time.Now()
 	if !now.Before(a.Expires()) {
-		return nil, fmt.Errorf("the service's authority expired on %s", a.Expires().UTC().Format(time.DateOnly))
+		return nil, fmt.Errorf("the installation's CA expired on %s", a.Expires().UTC().Format(time.DateOnly))
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		Subject: role.Subject, DNSNames: role.DNSNames, IPAddresses: role.IPAddresses, URIs: role.URIs,

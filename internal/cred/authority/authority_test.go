@@ -84,7 +84,7 @@ func TestNoCertificateOutlastsItsAuthority(t *testing.T) {
 			t.Errorf("expires at %v, and the authority at %v", c.NotAfter, a.Expires())
 		}
 		time.Sleep(time.Hour)
-		if _, err := a.Relay("a", HostLifetime); err == nil || !strings.Contains(err.Error(), "authority expired") {
+		if _, err := a.Relay("a", HostLifetime); err == nil || !strings.Contains(err.Error(), "CA expired") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -104,7 +104,7 @@ func TestLoad(t *testing.T) {
 		t.Errorf("without a key: %v", err)
 	}
 	key := write(KeyFile, must(New()).Pair().Key)
-	if _, err := Load(dir); err == nil || !strings.Contains(err.Error(), "are not an authority and its key") {
+	if _, err := Load(dir); err == nil || !strings.Contains(err.Error(), "are not a CA certificate and its key") {
 		t.Errorf("with another key: %v", err)
 	}
 	write(KeyFile, a.Pair().Key)

@@ -75,12 +75,12 @@ func (l *Lists) withdraw(authorities []*x509.Certificate) error {
 }
 
 func (l *List) uncovered(c *x509.Certificate) error {
-	return fmt.Errorf("the revocation list of the authority %s is only for some of its certificates (issuing distribution point), and not for that of %s; use the complete list",
+	return fmt.Errorf("the revocation list of the CA %s is only for some of its certificates (issuing distribution point), and not for that of %s; use the complete list",
 		l.Issuer, nameOf(c.Subject))
 }
 
 // ErrRevoked is of a certificate that its authority has revoked.
-var ErrRevoked = errors.New("the certificate was revoked by its authority")
+var ErrRevoked = errors.New("the certificate was revoked by its CA")
 
 // Check returns nil if one of a certificate's verified chains is good: each certificate in
 // it has an authority whose list is current and does not name it. Otherwise it returns
@@ -109,13 +109,13 @@ func (l *Lists) check(chain []*x509.Certificate, now time.Time) (unknown error) 
 	for n, c := range chain[:len(chain)-1] {
 		switch list := l.by(chain[n+1]); {
 		case list == nil:
-			unknown = fmt.Errorf("there is no revocation list of the authority %s", nameOf(c.Issuer))
+			unknown = fmt.Errorf("there is no revocation list of the CA %s", nameOf(c.Issuer))
 		case list.names(c):
 			return ErrRevoked
 		case !list.scope.covers(c):
 			unknown = list.uncovered(c)
 		case list.Expired(now):
-			unknown = fmt.Errorf("the revocation list of the authority %s expired at %s", list.Issuer, list.Expires.UTC().Format(time.RFC3339))
+			unknown = fmt.Errorf("the revocation list of the CA %s expired at %s", list.Issuer, list.Expires.UTC().Format(time.RFC3339))
 		}
 	}
 	return unknown
@@ -129,7 +129,7 @@ func (l *Lists) After(before *Lists) error {
 	}
 	for _, list := range l.All {
 		if old := before.by(list.authority); old != nil && list.precedes(old) {
-			return fmt.Errorf("the list of the authority %s is older (%s) than the one in force (%s): get the authority's latest list, or restart kuberelay if this is the right one",
+			return fmt.Errorf("the list of the CA %s is older (%s) than the one in force (%s): get the CA's latest list, or restart kuberelay if this is the right one",
 				list.Issuer, list.edition(), old.edition())
 		}
 	}

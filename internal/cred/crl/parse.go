@@ -65,7 +65,7 @@ func Parse(file []byte, authorities []*x509.Certificate) (*Lists, error) {
 	}
 	for _, a := range authorities {
 		if a.IsCA && all.by(a) == nil {
-			return nil, fmt.Errorf("there is no list of the authority %s; add its current one, even if that is empty", nameOf(a.Subject))
+			return nil, fmt.Errorf("there is no list of the CA %s; add its current one, even if that is empty", nameOf(a.Subject))
 		}
 	}
 	if err := all.withdraw(authorities); err != nil {
@@ -108,7 +108,7 @@ func split(file []byte) (all [][]byte, err error) {
 // support.
 var extensions = map[string]string{
 	"2.5.29.27": "it is a delta list, which has only changes; use the complete one",
-	"2.5.29.29": "it also has certificates of other authorities (certificate issuer); use a list for each authority",
+	"2.5.29.29": "it also has certificates of other CAs (certificate issuer); use a list for each CA",
 }
 
 // understood refuses what would be wrong if it were ignored.
@@ -133,14 +133,14 @@ func (l *Lists) add(parsed *x509.RevocationList, authorities []*x509.Certificate
 			continue
 		}
 		if err := parsed.CheckSignatureFrom(a); err != nil {
-			refused = fmt.Errorf("the authority of that name has not signed it: %w", err)
+			refused = fmt.Errorf("the CA of that name has not signed it: %w", err)
 			if a.KeyUsage != 0 && a.KeyUsage&x509.KeyUsageCRLSign == 0 {
-				refused = errors.New("the authority's certificate does not allow it to sign revocation lists (key usage cRLSign)")
+				refused = errors.New("the CA's certificate does not allow it to sign revocation lists (key usage cRLSign)")
 			}
 			continue
 		}
 		if l.by(a) != nil {
-			return errors.New("there is another list of the same authority; keep the latest")
+			return errors.New("there is another list of the same CA; keep the latest")
 		}
 		if parsed.NextUpdate.IsZero() {
 			return errors.New("it does not say when there will be a newer one (nextUpdate)")

@@ -46,7 +46,7 @@ func scopeOf(extensions []pkix.Extension) (s scope, err error) {
 	case point.Reasons.Bytes != nil:
 		return s, errors.New("it is only for some reasons of revocation (issuing distribution point); use the complete list")
 	case point.Indirect:
-		return s, errors.New("it also has certificates of other authorities (issuing distribution point); use a list for each authority")
+		return s, errors.New("it also has certificates of other CAs (issuing distribution point); use a list for each CA")
 	}
 	s.usersOnly = point.UsersOnly
 	if point.Name.FullBytes == nil {

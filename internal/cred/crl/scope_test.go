@@ -51,18 +51,18 @@ func TestAListCountsForTheCertificatesOfItsDistributionPoint(t *testing.T) {
 		of    *x509.Certificate
 		want  string // part of the error
 	}{
-		"a certificate that names the list":      {point(publishedAt("ldap://ca", here)), client(5, elsewhere, here), ""},
-		"a certificate that names no list":       {point(publishedAt(here)), client(5), ""},
-		"a revoked certificate":                  {point(publishedAt(here)), client(7, here), ErrRevoked.Error()},
-		"a certificate of another part":          {point(publishedAt(here)), client(5, elsewhere), part},
-		"a part with a relative name":            {point(element(0xa0, element(0xa1, element(0x30)))), client(5, here), part},
-		"a list for users, and a user":           {point(flag(1)), client(5, here), ""},
-		"a list for users, and an authority":     {point(publishedAt(here), flag(1)), between.Certificate, part},
-		"a list for authorities":                 {point(publishedAt(here), flag(2)), client(5), "not for the certificates of clients"},
-		"a list for some reasons":                {point(element(0x83, []byte{6, 0x40})), client(5), "only for some reasons"},
-		"a list with other authorities' entries": {point(flag(4)), client(5), "certificates of other authorities"},
-		"a list for attribute certificates":      {point(flag(5)), client(5), "not for the certificates of clients"},
-		"an unknown restriction":                 {point(flag(6)), client(5), errDamagedScope.Error()},
+		"a certificate that names the list":  {point(publishedAt("ldap://ca", here)), client(5, elsewhere, here), ""},
+		"a certificate that names no list":   {point(publishedAt(here)), client(5), ""},
+		"a revoked certificate":              {point(publishedAt(here)), client(7, here), ErrRevoked.Error()},
+		"a certificate of another part":      {point(publishedAt(here)), client(5, elsewhere), part},
+		"a part with a relative name":        {point(element(0xa0, element(0xa1, element(0x30)))), client(5, here), part},
+		"a list for users, and a user":       {point(flag(1)), client(5, here), ""},
+		"a list for users, and an authority": {point(publishedAt(here), flag(1)), between.Certificate, part},
+		"a list for authorities":             {point(publishedAt(here), flag(2)), client(5), "not for the certificates of clients"},
+		"a list for some reasons":            {point(element(0x83, []byte{6, 0x40})), client(5), "only for some reasons"},
+		"a list with other CAs' entries":     {point(flag(4)), client(5), "certificates of other CAs"},
+		"a list for attribute certificates":  {point(flag(5)), client(5), "not for the certificates of clients"},
+		"an unknown restriction":             {point(flag(6)), client(5), errDamagedScope.Error()},
 	} {
 		l, err := Parse(a.list(t, c.point, 7), certificates(a))
 		if err == nil {

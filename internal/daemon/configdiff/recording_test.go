@@ -22,9 +22,9 @@ func TestChangesOfRecordingAreNamed(t *testing.T) {
 	if d := cmp.Diff([]string{
 		"client alice changed",
 		"recording changed (input, maxAge)",
-		"alice: shells are now recorded at cluster prod",
-		"alice: new shells are no longer recorded at cluster prod when using policy ops on request",
-		"alice: may now use cluster test (policy ops); shells are recorded",
+		"alice: exec sessions are now recorded at cluster prod",
+		"alice: new exec sessions are no longer recorded at cluster prod when using policy ops on request",
+		"alice: may now use cluster test (policy ops); exec sessions are recorded",
 	}, Changes(old, now)); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}

@@ -55,7 +55,7 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 			sentences = append(sentences, sentence)
 		}
 	}
-	return slices.Concat(sentences, shorten(less, "rights that are gone"), earlierRecordings(old, now)) // what is new is never left out
+	return slices.Concat(sentences, shorten(less, "permissions that are gone"), earlierRecordings(old, now)) // what is new is never left out
 }
 
 const (
@@ -140,9 +140,9 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	}
 	switch {
 	case after.Record && !before.Record:
-		changes = append(changes, "shells are now recorded at cluster "+after.Cluster+whom)
+		changes = append(changes, "exec sessions are now recorded at cluster "+after.Cluster+whom)
 	case before.Record && !after.Record:
-		changes = append(changes, "new shells are no longer recorded at cluster "+after.Cluster+whom)
+		changes = append(changes, "new exec sessions are no longer recorded at cluster "+after.Cluster+whom)
 	}
 	return changes
 }
@@ -157,7 +157,7 @@ func listedNamespaces(g *config.Grant, policies map[string]*policy.Config) []str
 
 func recordedText(g *config.Grant) string {
 	if g.Record {
-		return "; shells are recorded"
+		return "; exec sessions are recorded"
 	}
 	return ""
 }

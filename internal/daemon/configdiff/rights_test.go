@@ -89,7 +89,7 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 	if got := Rights(base(), many); len(got) != 30 {
 		t.Errorf("of 30 new rights, these are named: %q", got)
 	}
-	if got := Rights(many, base()); len(got) != maxNamed+1 || got[maxNamed] != "and 10 more rights that are gone" {
+	if got := Rights(many, base()); len(got) != maxNamed+1 || got[maxNamed] != "and 10 more permissions that are gone" {
 		t.Errorf("of many rights that are gone, these are named: %q", got)
 	}
 }

@@ -96,7 +96,7 @@ func TestRevocationListsAreReloaded(t *testing.T) {
 	moved := files
 	moved.ClientCRLFile = filepath.Join(dir, "moved.crl")
 	write(moved.ClientCRLFile, append(next.RevocationList(t, until), stale...))
-	if _, err := l.CertificatesOf(moved); err == nil || !strings.Contains(err.Error(), moved.ClientCRLFile+": the list of the authority") {
+	if _, err := l.CertificatesOf(moved); err == nil || !strings.Contains(err.Error(), moved.ClientCRLFile+": the list of the CA") {
 		t.Errorf("last week's list in another file: %v", err)
 	}
 	serve(nil)

@@ -16,7 +16,7 @@ import (
 )
 
 // ErrRemoved is why a host that an operator has removed is not ready.
-var ErrRemoved = errors.New("this host was removed from the service: stop it, or run kuberelay hosts remove --undo")
+var ErrRemoved = errors.New("this host was removed from the installation: stop it, or run kuberelay hosts remove --undo")
 
 var errNoGossip = &admin.InvalidError{Err: errors.New("this host has no peers, because its configuration has no gossip section")}
 
@@ -66,7 +66,7 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 	case len(found) == 0:
 		return i, false, nil
 	case on && found[0].Name == d.name && len(all) == 1:
-		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the service: stop it instead", d.name)}
+		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the installation: stop it instead", d.name)}
 	}
 	return found[0], alive[found[0].Name], nil
 }

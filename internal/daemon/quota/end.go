@@ -7,7 +7,7 @@ import (
 
 var errExcess = &flight.EndedError{
 	Reason:  flight.CloseLimit,
-	Message: "client over its limit of watches (the limit is the service's: all its hosts count together); close some, or ask for a higher maxWatches in the client's limits or in defaultLimits",
+	Message: "client over its limit of watches (the limit applies to all hosts together); close some, or ask for a higher maxWatches in the client's limits or in defaultLimits",
 }
 
 // EndWatches returns the [Options].EndWatches for the requests of a registry. It spares followed

@@ -170,7 +170,7 @@ func TestThreeHostsAllowTheWatchesOnce(t *testing.T) {
 		if open < 190 || open > 210 || over > 10*time.Second || ended > 450 {
 			t.Errorf("%d open, %d ended, over the limit for %v", open, ended, over)
 		}
-		if err := c.limiters["alice"].Admit(limit.Watch); err == nil || !strings.Contains(err.Error(), "the service's") {
+		if err := c.limiters["alice"].Admit(limit.Watch); err == nil || !strings.Contains(err.Error(), "all hosts together") {
 			t.Errorf("one more: %v", err)
 		}
 		b.do(func() { a.cut, b.cut = true, true })

@@ -63,7 +63,7 @@ func (s Shells) open(id string) (admin.SessionAnswer, error) {
 		return admin.SessionAnswer{}, err
 	}
 	if !session.Recorded {
-		return admin.SessionAnswer{}, &admin.InvalidError{Err: fmt.Errorf("the shell %s is not recorded: %s", session.ID, cmp.Or(session.Failure, "its grant does not have record: true"))}
+		return admin.SessionAnswer{}, &admin.InvalidError{Err: fmt.Errorf("the session %s is not recorded: %s", session.ID, cmp.Or(session.Failure, "its grant does not have record: true"))}
 	}
 	file, size, err := found[0].Open()
 	if err != nil {

@@ -198,7 +198,7 @@ func one(found []recording.Session, kind, id string) (recording.Session, error) 
 }
 
 func (s Shells) end(id, reason string) (recording.Session, error) {
-	const kind = "running shell"
+	const kind = "running session"
 	running := s.running(recording.Filter{ID: id})
 	session, err := one(running, kind, id)
 	if len(running) == 0 {

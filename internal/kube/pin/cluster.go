@@ -95,9 +95,9 @@ func (c *Cluster) doubt(ctx context.Context, next *kubeconfig) string {
 		return "it names " + server + " without verifying its certificate"
 	case inUse.sameToken(next) && inUse.endpoint.URL.Host != next.endpoint.URL.Host && !inUse.sharesAuthority(next):
 		// Asking would show this cluster's token to a stranger.
-		return "it names " + server + " with another authority"
+		return "it names " + server + " with another CA"
 	case uid == "" && !byCredential:
-		return "its server (" + server + ") or authority has changed, and the UID of kube-system, which would identify the cluster, is not known"
+		return "its server (" + server + ") or CA has changed, and the UID of kube-system, which would identify the cluster, is not known"
 	case c.options.Resting != nil && c.options.Resting():
 		return "it names " + server + ", which is asked for its cluster after the next request"
 	}

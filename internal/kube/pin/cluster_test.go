@@ -124,7 +124,7 @@ func TestChangedKubeconfig(t *testing.T) {
 			r.file.CAData, r.file.Insecure, r.file.BearerToken = nil, true, "new"
 			return r.home
 		}, false, "without verifying"},
-		"a stranger with this cluster's token": {func(r *rig) *fakeapi.Server { return r.name(r.server("home", nil), "old") }, false, "with another authority"},
+		"a stranger with this cluster's token": {func(r *rig) *fakeapi.Server { return r.name(r.server("home", nil), "old") }, false, "with another CA"},
 		"another address while the UID is not known": {func(r *rig) *fakeapi.Server {
 			r.uid = ""
 			return r.name(r.server("home", r.home.CA), "old")

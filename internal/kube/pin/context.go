@@ -82,7 +82,7 @@ func (p *Context) apply(k *api.Config, overrides *clientcmd.ConfigOverrides) (lo
 		k.Contexts[p.name] = entry
 	}
 	if replacedByFlags(k, entry, overrides) != p.replaced {
-		return nil, "the server or the authority that a flag replaces has changed, so the credential may be another cluster's"
+		return nil, "the server or the CA that a flag replaces has changed, so the credential may be another cluster's"
 	}
 	if k.CurrentContext != p.current && k.CurrentContext != p.name && overrides.CurrentContext == "" {
 		log = p.log

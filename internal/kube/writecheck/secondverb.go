@@ -104,7 +104,7 @@ var escalate = &second{
 	settled: func(w *Write) bool { return w.allows("escalate") },
 	check: func(w *Write, role *object, ask Ask) error {
 		if !w.Policy.Holds(w.Info.Namespace, role.Rules...) {
-			return forbid("%s would have rights that the policy does not have: that needs the verb escalate on %s", w.subject(), w.Info.Resource)
+			return forbid("%s would have permissions that the policy does not have: that needs the verb escalate on %s", w.subject(), w.Info.Resource)
 		}
 		aggregates := role.AggregationRule != nil
 		if !aggregates && w.Info.Resource == "clusterroles" && w.Method != http.MethodPost {
@@ -136,7 +136,7 @@ var bind = &second{
 		}
 		role, _, err := stored(path+resource+"/"+url.PathEscape(name), ask)
 		if err == nil && (role == nil || !w.Policy.Holds(namespace, role.Rules...)) {
-			return forbid("%.200q has rights that the policy does not have, or cannot be read: binding it needs the verb bind on %s", resource+"/"+name, resource)
+			return forbid("%.200q has permissions that the policy does not have, or cannot be read: binding it needs the verb bind on %s", resource+"/"+name, resource)
 		}
 		return err
 	},

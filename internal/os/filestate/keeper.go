@@ -84,7 +84,7 @@ func (k *Keeper) announce(before, now Report) {
 		k.Event(name + " cannot be used: " + now.Err.Error())
 	case now.Restored > before.Restored:
 		log.Warn("a file was deleted or changed by another program, and has been made anew")
-		k.Event(name + " was deleted or changed, and has been made anew")
+		k.Event(name + " was deleted or changed, and has been recreated")
 	case now.Err == nil && before.Err != nil:
 		if !errors.As(before.Err, new(Logged)) {
 			log.Info("a file can be used again")

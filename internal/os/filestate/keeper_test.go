@@ -22,7 +22,7 @@ func TestEachChangeOfAKeptFileIsReportedOnce(t *testing.T) {
 	} {
 		k.Round(round)
 	}
-	want := []string{"log /a was deleted or changed, and has been made anew", "log /a cannot be used: full", "log /a can be used again", "log /a cannot be used: full"}
+	want := []string{"log /a was deleted or changed, and has been recreated", "log /a cannot be used: full", "log /a can be used again", "log /a cannot be used: full"}
 	if diff := cmp.Diff(want, events); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}

@@ -60,7 +60,7 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	case grant == nil:
 		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client's grant was removed from the configuration"}
 	case grant.Record && !c.Grant.Record && isShell(&c.Request):
-		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "shells are recorded from now on: open a new one"}
+		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "exec sessions are recorded from now on: open a new one"}
 	case !a.sameAs(c, client, grant):
 		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "the client may no longer act as that user"}
 	}

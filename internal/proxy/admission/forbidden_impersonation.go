@@ -19,7 +19,7 @@ var ForbiddenImpersonation = answer.Status{
 	Message: "the cluster does not let kuberelay act as you, which is not your fault: ask kuberelay's operator to apply its roles",
 }
 
-var errForbiddenImpersonation = errors.New("the cluster does not let the credential act as a client's user")
+var errForbiddenImpersonation = errors.New("the cluster does not let the credential impersonate a client's user")
 
 // Impersonates implements [forward.Impersonator]. A filtered list of namespaces handles a 403 itself.
 func (s shared) Impersonates() bool {

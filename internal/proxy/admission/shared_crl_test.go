@@ -56,7 +56,7 @@ func TestSharedCertificateOfANewRevocationListEnds(t *testing.T) {
 	r.AwaitCut("revoked", map[string]int{"alice": 1})
 	connection.Send(testdaemon.Lines(getPods))
 	for where, got := range map[string]testdaemon.WireReply{"the same connection": connection.Receive("GET"), "another connection": askWith(r, lost)} {
-		if got.Code != 401 || !strings.Contains(got.Body, "the client certificate was revoked by its authority") {
+		if got.Code != 401 || !strings.Contains(got.Body, "the client certificate was revoked by its CA") {
 			t.Errorf("on %s: answer %d %s", where, got.Code, got.Body)
 		}
 	}

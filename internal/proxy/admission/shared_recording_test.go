@@ -206,7 +206,7 @@ func TestAReloadThatRecordsEndsUnrecordedShells(t *testing.T) {
 	r := testdaemon.StartShared(t, 1)
 	shell, forward := openShell(r, testdaemon.AliceToken, testdaemon.PodExec, overV5), openShell(r, testdaemon.AliceToken, testdaemon.Pods+"/p/portforward", testdaemon.WebSocket)
 	r.Reload(func(cfg *config.Configuration) { recordAlice(r, cfg) })
-	if rest := shell.Rest(); !strings.Contains(rest, "shells are recorded from now on") {
+	if rest := shell.Rest(); !strings.Contains(rest, "exec sessions are recorded from now on") {
 		t.Errorf("the client has got %q", rest)
 	}
 	forward.Echoes()

@@ -32,7 +32,7 @@ var credentialFaults = []fault{
 		h.run("cp $DIR/tls.crt $DIR/tls.key .")
 		company := pki.NewAuthority("company", pki.Until(time.Now().Add(year)))
 		h.serveWith(company.Issue("relay", pki.Server(h.address)))
-		h.advice("certificate", "with its own authority, and replace "+h.path("tls.crt"))
+		h.advice("certificate", "with the CA that issued it, and replace "+h.path("tls.crt"))
 		h.serveWith(company.Issue("relay", pki.Server(h.address), pki.Until(company.NotAfter)))
 		h.awaitHealth()
 		h.run("cp tls.crt tls.key $DIR")

@@ -38,7 +38,7 @@ var peerFaults = []fault{
 		first.follow(first.advice("gossip", "it was stopped"))
 		first.awaitHealthAlone()
 		second.start()
-		first.advice("gossip", "it was removed from the service, but still runs")
+		first.advice("gossip", "it was removed from the installation, but still runs")
 		second.follow(second.advice("gossip", "this host was removed"))
 	}},
 	{"a host was added and never set up", func(t *testing.T, first, second *host) {

@@ -102,18 +102,10 @@ func isKubernetesObject(body []byte) bool {
 
 // namespaceUID reads metadata.uid of the kube-system namespace.
 func namespaceUID(body []byte) (string, bool) {
-	var object struct {
-		Metadata struct {
-			Name string `json:"name"`
-			UID  string `json:"uid"`
-		} `json:"metadata"`
-	}
-	if json.Unmarshal(body, &object) != nil || object.Metadata.Name != "kube-system" {
+	var object struct{ Metadata struct{ Name, UID string } }
+	err := json.Unmarshal(body, &object)
+	if err != nil || object.Metadata.Name != "kube-system" || !validName([]byte(object.Metadata.UID)) {
 		return "", false
 	}
-	uid := object.Metadata.UID
-	if !validName([]byte(uid)) {
-		return "", false
-	}
-	return uid, true
+	return object.Metadata.UID, true
 }

@@ -86,6 +86,8 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 	if x.deniedImpersonator(resp) == nil {
 		return nil
 	}
+	cancel := x.at.cancel
+	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	get := func(path string) (status int, body []byte) {
 		at := x.Cluster.Pool.Force(x.at.ID(), x.at.Value(), balancer.CachedRead)
 		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{ // on error, the client gets the 403

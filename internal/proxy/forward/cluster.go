@@ -102,8 +102,8 @@ func (c *Cluster) origin() string {
 type Hooks struct {
 	// Arrive is called for each client request, before any other use of the cluster.
 	Arrive func(ctx context.Context)
-	// Use is called before an attempt for a client. It may wait for news about the upstream if the
-	// request is a write, and then returns true: the upstream has to be chosen again.
+	// Use is called before each attempt for a client. If it returns true, the upstream is chosen again.
+	// That result is deprecated: kuberelay's own hook only records the use, and always returns false.
 	Use func(ctx context.Context, upstream string, write bool) (waited bool)
 	// LastTry returns the fallback upstream for a request that the balancer cannot place, or nil if there
 	// is none. It skips the upstreams in tried.

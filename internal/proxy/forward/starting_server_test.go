@@ -16,6 +16,10 @@ func TestAStartingServersRefusalIsNotReportedAsMissingRoles(t *testing.T) {
 	ok, forbidden := fakeapi.Text(200, "ok"), fakeapi.Text(403, "forbidden")
 	failing := func(check string) http.Handler { return fakeapi.Text(500, "[-]"+check+" failed: reason withheld") }
 	refusal := fakeapi.Text(403, `{"message":"User \"relay\" cannot impersonate resource \"users\""}`)
+	stalls := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
 	for _, c := range []struct {
 		name              string
 		api, readyz, then http.Handler // then responds to repeats of the request
@@ -30,6 +34,7 @@ func TestAStartingServersRefusalIsNotReportedAsMissingRoles(t *testing.T) {
 			"while it starts"},
 		{"it is ready", ok, ok, ok, time.Minute, 403, "apply its roles"},
 		{"it hides its readiness", ok, forbidden, ok, time.Minute, 403, "apply its roles"},
+		{"it never finishes its response", stalls, ok, ok, time.Minute, 403, "apply its roles"},
 		{"it has lost etcd", ok, failing("etcd"), ok, time.Minute, 403, "apply its roles"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -20,7 +20,7 @@ type promisedFault struct {
 	promisedTimes
 }
 
-// promisedTimes are counted from the fault.
+// promisedTimes are counted from the fault. "Failover time" in docs/failover.md has those of API servers.
 type promisedTimes struct {
 	read, hedged, write time.Duration // until a request that is sent right after it is answered
 	watch, log          time.Duration // until a stream continues

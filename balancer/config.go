@@ -29,49 +29,50 @@ func Policies() []Policy {
 	return []Policy{PolicySticky, PolicyLeastRequest, PolicyRoundRobin, PolicyRandom}
 }
 
-// Config is how a cluster's upstreams are chosen, avoided and retried.
+// Config configures load balancing across a cluster's upstreams.
 type Config struct {
-	// Policy chooses among the upstreams of the best class. Default sticky.
+	// Policy is the load balancing policy, which chooses among the healthiest upstreams. Default
+	// sticky.
 	Policy Policy `yaml:"policy"`
-	// SlowStart is how long an upstream that was DOWN gets less than its share: a tenth at
-	// first, growing evenly; 0 disables that. Default 30s.
+	// SlowStart is how long traffic takes to ramp up to an upstream that was DOWN. Its share grows
+	// linearly from one tenth. 0 disables slow start. Default 30s.
 	SlowStart time.Duration `yaml:"slowStart"`
-	// Breaker is when an upstream is avoided because its requests fail.
+	// Breaker configures each upstream's circuit breaker.
 	Breaker BreakerConfig `yaml:"breaker" strict:"sibling"`
-	// Retry is which requests are sent again.
+	// Retry configures retries.
 	Retry RetryConfig `yaml:"retry" strict:"sibling"`
 }
 
-// BreakerConfig is when an upstream's circuit breaker opens, and for how long.
+// BreakerConfig controls when an upstream's circuit breaker opens, and for how long.
 type BreakerConfig struct {
-	// ConsecutiveFailures is how many failures in a row open it. Default 5.
+	// ConsecutiveFailures is the number of failures in a row that opens the breaker. Default 5.
 	ConsecutiveFailures uint32 `yaml:"consecutiveFailures"`
-	// FailureRatio is the share of failures, out of at least MinRequests within
-	// Window, that opens it. Default 0.5 of 20 in 10 s. Window is rounded up to
-	// whole seconds; older failures are forgotten, including consecutive ones.
+	// FailureRatio is the fraction of failed requests that opens the breaker, once there are at
+	// least MinRequests within Window. Window is rounded up to whole seconds. Older failures do not
+	// count, even toward ConsecutiveFailures. The defaults are 0.5, 20 and 10s.
 	FailureRatio float64       `yaml:"failureRatio"`
 	MinRequests  uint32        `yaml:"minRequests"`
 	Window       time.Duration `yaml:"window"`
-	// OpenFor is how long it stays open the first time, ± 20 %. That doubles with each failed
-	// probe, and whenever the breaker opens again within MaxOpenFor of closing, up to
-	// MaxOpenFor, ± 20 %. Default 5 s and 60 s.
+	// OpenFor is how long the breaker first stays open. The time then backs off exponentially up to
+	// MaxOpenFor, with 20 % jitter. It doubles after each failed trial, and whenever the breaker
+	// reopens within MaxOpenFor of closing. The defaults are 5s and 1m.
 	OpenFor    time.Duration `yaml:"openFor"`
 	MaxOpenFor time.Duration `yaml:"maxOpenFor"`
 }
 
-// RetryConfig limits retries. No request is sent again later than 10 s after its arrival,
-// unless its upstream has died, or hangs while another answers.
+// RetryConfig limits retries. A request is not retried more than 10 s after it arrived, unless
+// its upstream has died, or hangs while another upstream responds.
 type RetryConfig struct {
-	// MaxAttempts is how often a request is sent at most. Default 3.
+	// MaxAttempts is the maximum number of attempts for a request, including the first. Default 3.
 	MaxAttempts int `yaml:"maxAttempts"`
 	// Budget is the share of the requests of the last 10 s that may be retries, plus 3 per
 	// second. A read whose upstream has died is retried once even beyond that. Default 0.2.
 	Budget float64 `yaml:"budget"`
-	// MaxBodyBytes is the largest request body that is kept for a retry. All kept bodies may
-	// take 256 MiB; one that does not fit is streamed and never retried. Default 4 MiB.
+	// MaxBodyBytes is the largest request body that is buffered for retries. All buffers together
+	// can use 256 MiB. A body that does not fit is streamed and never retried. Default 4 MiB.
 	MaxBodyBytes int64 `yaml:"maxBodyBytes"`
-	// HoldWhenAllDown is how long a request waits for an upstream to come back, after all
-	// have failed it. Default 2 s.
+	// HoldWhenAllDown is how long a request waits for an upstream to recover after it has failed on
+	// all of them. Default 2s.
 	HoldWhenAllDown time.Duration `yaml:"holdWhenAllDown"`
 }
 

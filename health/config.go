@@ -7,25 +7,26 @@ import (
 	"time"
 )
 
-// Config is how upstreams are probed. A zero field takes its default.
+// Config configures the active health checks of upstreams. A zero value selects the default.
 type Config struct {
-	// Path is appended to the upstream's URL, and may have a query. Default /readyz.
+	// Path is the path to probe, relative to the upstream's URL. It can include a query. Default
+	// /readyz.
 	Path string `yaml:"path"`
 
 	// Interval is the time between two probes of a READY upstream, ±20 %. It is at most 500ms
 	// while the state is changing, and grows to 10s for a DOWN upstream. Default 2s.
 	Interval time.Duration `yaml:"interval"`
 
-	// Timeout bounds one probe from dialling to the end of the answer. It is raised to three times
-	// the time that connections to the upstream need, if that is more. Default 2s.
+	// Timeout is the time limit for one probe, from dialing to the end of the response. On slow
+	// networks, it is raised to three times the upstream's connection time. Default 2s.
 	Timeout time.Duration `yaml:"timeout"`
 
-	// UnhealthyThreshold is how many failed samples in a row make an upstream DOWN; two if it
-	// refuses connections or is unreachable. Default 3.
+	// UnhealthyThreshold is the number of consecutive failures that mark an upstream DOWN. Two are
+	// enough if it refuses connections or is unreachable. Default 3.
 	UnhealthyThreshold int `yaml:"unhealthyThreshold"`
 
-	// HealthyThreshold is how many passing probes in a row make it READY again; one for a
-	// first verdict, or when no other upstream is usable. Default 2.
+	// HealthyThreshold is the number of consecutive successful probes that mark an upstream READY
+	// again. One is enough for a new upstream, or when no other upstream is usable. Default 2.
 	HealthyThreshold int `yaml:"healthyThreshold"`
 }
 

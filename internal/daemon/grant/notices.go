@@ -116,10 +116,10 @@ func (s *Service) textOf(g Grant) string {
 // The annotations that only the events of writeAudit have.
 const (
 	annotationUntil      = "kuberelay/grant-until"       // when the grant ends
-	annotationApprovedBy = "kuberelay/grant-approved-by" // the approvers of a grant on request
+	annotationApprovedBy = "kuberelay/grant-approved-by" // the approvers of an access request
 )
 
-// writeAudit writes an audit event about a grant on request that has begun or ended on this
+// writeAudit writes an audit event about an access request that has begun or ended on this
 // host, whichever host has decided that. Requests and approvals have audit events of their own.
 func writeAudit(log *audit.Log, g Grant) {
 	if g.State != Active && g.State != Ended {

@@ -41,7 +41,7 @@ const (
 
 // Annotations of a request for a grant.
 const (
-	annotationGrant        = "kuberelay/grant"         // the policy of a grant on request
+	annotationGrant        = "kuberelay/grant"         // the policy of an access request
 	annotationGrantFor     = "kuberelay/grant-for"     // for how long it is requested
 	annotationGrantReason  = "kuberelay/grant-reason"  // the requester's reason
 	annotationGrantRequest = "kuberelay/grant-request" // the request's ID

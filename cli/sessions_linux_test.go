@@ -95,7 +95,7 @@ func TestAnOperatorListsPlaysEndsAndVerifiesShells(t *testing.T) {
 		len(list.Sessions) != 1 || list.Sessions[0].Command[1] != "\x1b[2J\u009b\u202e" {
 		t.Errorf("JSON: %s", r.stdout)
 	}
-	b.want(`0 .*\nrecordings in .*sessions: \d+ B of 100.0 GiB.*\nSESSION .*\n`+id[:13]+` +alice +test +team-a/p +a b +\S+ +yes\n\S+ +carol .* no\n`, "status")
+	b.want(`0 .*\nrecordings in .*sessions: \d+ B of 100.0 GiB.*\nSHELL .*\n`+id[:13]+` +alice +test +team-a/p +a b +\S+ +yes\n\S+ +carol .* no\n`, "status")
 	if r := b.want("0 {", "status", "-o", "json"); strings.Contains(r.stdout, "2J") || !strings.Contains(r.stdout, id) {
 		t.Errorf("want the ID and no command in the status: %s", r.stdout)
 	}

@@ -70,7 +70,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		writeTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
 	}
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
-	writeTable(&b, "SESSION\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", shellRows(s, now))
+	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", shellRows(s, now))
 	writeTable(&b, grantHeading, grantRows(s, now))
 	if wide {
 		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS", widePeerRows(s, now))

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
@@ -218,12 +220,23 @@ func TestAKilledRunLeavesNothingUsable(t *testing.T) {
 	r := startRun(t, fakeapi.New(t, fakeapi.Options{}), printKubeconfig)
 	kubeconfig := r.line()
 	r.cmd.Process.Kill()
+	// The command still runs. Another child that is between fork and exec has the socket for a moment.
+	address := strings.TrimPrefix(configOf(t, kubeconfig).Host, "https://")
+	for end, tick := time.Now().Add(deadline), time.Tick(50*time.Millisecond); ; <-tick {
+		c, err := net.DialTimeout("tcp", address, deadline)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			break
+		}
+		if err == nil {
+			c.Close()
+		}
+		if time.Now().After(end) {
+			t.Error("the port is still open")
+			break
+		}
+	}
 	r.stdin.Close()
 	r.cmd.Wait()
-	if c, err := net.Dial("tcp", strings.TrimPrefix(configOf(t, kubeconfig).Host, "https://")); err == nil {
-		c.Close()
-		t.Error("the port is still open")
-	}
 	left, _ := filepath.Glob(filepath.Join(r.tmp, "*", "*"))
 	for _, file := range left {
 		if text, _ := os.ReadFile(file); strings.Contains(string(text), realToken) {

@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
+	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -260,7 +261,7 @@ func TestAFailedHandshakeIsNoError(t *testing.T) {
 }
 
 func TestARetiredListenerLosesNoRequest(t *testing.T) {
-	f := start(t, listener("127.0.0.1:0", config.Shared))
+	f := start(t, listener(port.Reserve(t), config.Shared))
 	arrived, answer := make(chan struct{}), make(chan struct{})
 	s := f.service(f.Config())
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

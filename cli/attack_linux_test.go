@@ -3,6 +3,8 @@
 package cli
 
 import (
+	"bufio"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -304,14 +306,34 @@ func TestAttackOnTheAdminServer(t *testing.T) {
 	a.wantHealthy()
 }
 
+// openWatch has alice open a watch on a new connection, and read only the response's headers.
+func (a *target) openWatch(path string) {
+	a.t.Helper()
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: deadline}, "tcp", a.listener, &tls.Config{RootCAs: a.roots, ServerName: "localhost"})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	a.t.Cleanup(func() { c.Close() })
+	_ = c.SetDeadline(time.Now().Add(deadline))
+	fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer alice\r\n\r\n", path, a.listener)
+	if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != http.StatusOK {
+		a.t.Fatalf("a watch gets %+v, %v", resp, err)
+	}
+}
+
 // TestAttackWithWatchesThatNobodyReads has one client open many watches
 // on a busy resource, and read none.
 func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	t.Parallel()
 	a := attack(t, 4096)
 	var sent, begun atomic.Int64
+	// The events wait until all watches are open, or they would take the CPU from the later handshakes.
+	opening, opened := context.WithCancel(t.Context())
+	defer opened()
 	a.api.Handle("GET /api/v1/namespaces/a/pods", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
+		http.NewResponseController(w).Flush()
+		<-opening.Done()
 		note := strings.Repeat("x", 6<<10)
 		for version := 1; r.Context().Err() == nil; version++ {
 			n, err := fmt.Fprintf(w, `{"type":"MODIFIED","object":{"metadata":{"resourceVersion":"%d","annotations":{"note":"%s"}}}}`+"\n", version, note)
@@ -326,11 +348,10 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 	a.ask(3)
 	before := a.peak()
 	const watches = 200
-	watch := a.overTLS([]byte("GET /api/v1/namespaces/a/pods?watch=1 HTTP/1.1\r\nHost: " + a.listener + "\r\nAuthorization: Bearer alice\r\n\r\n"))
-	a.strangers(a.listener, watches, func(c net.Conn) {
-		_ = c.SetDeadline(time.Now().Add(deadline)) // nobody throws these out, and all of them count
-		watch(c)
-	})
+	for range watches {
+		a.openWatch("/api/v1/namespaces/a/pods?watch=1")
+	}
+	opened()
 	for end := time.Now().Add(deadline); begun.Load() < watches; {
 		if time.Now().After(end) {
 			t.Fatalf("%d of %d watches have begun", begun.Load(), watches)

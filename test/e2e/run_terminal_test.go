@@ -33,7 +33,7 @@ def report():
         interrupted = signal.sigwait(signals) == signal.SIGINT
         os.write(1, b"<interrupted>\n" if interrupted else b"<%dx%d>\n" % tuple(os.get_terminal_size()))
 threading.Thread(target=report, daemon=True).start()
-print("<started>", flush=True)
+print("<started>%d<pid>" % os.getpid(), flush=True)
 for line in sys.stdin:
     os.system(line)
 sys.exit(5)
@@ -62,6 +62,7 @@ func TestRunInATerminal(t *testing.T) {
 	w.expect("Your token: ")
 	w.press(cluster.Token("admin") + "\n")
 	w.expect("<started>")
+	pid := w.expect("<pid>")
 	w.press(getDefault)
 	w.expect("namespace/default")
 
@@ -77,6 +78,12 @@ func TestRunInATerminal(t *testing.T) {
 	w.press("\x1a")
 	w.expect("Stopped")
 	w.expect(prompt)
+	// bash waits only for kuberelay. Until the command has stopped too, its read takes what is typed.
+	await(t, "stop of the command", func() bool {
+		status, err := os.ReadFile("/proc/" + pid + "/status")
+		check(t, err)
+		return strings.Contains(string(status), "T (stopped)")
+	})
 	w.press("fg\n")
 	w.expect("reporter.py")
 	w.press(getDefault)

@@ -24,9 +24,15 @@ type teamHost struct {
 	address string
 }
 
-func newTeamHosts(t *testing.T) (first, second teamHost, issuer *fakeissuer.Issuer) {
-	network, issuer := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), fakeissuer.Start(t)
+// loopbackNetwork returns the first three numbers of loopback addresses that no other test uses.
+func loopbackNetwork(t *testing.T) string {
+	network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
 	testenv.NeedAddress(t, network+"1")
+	return network
+}
+
+func newTeamHosts(t *testing.T) (first, second teamHost, issuer *fakeissuer.Issuer) {
+	network, issuer := loopbackNetwork(t), fakeissuer.Start(t)
 	first, second = teamHost{issuingHost{t, t.TempDir()}, network + "1"}, teamHost{issuingHost{t, t.TempDir()}, network + "2"}
 	write(t, first.path("login.crt"), string(issuer.Authority()))
 	expectRun(t, 0, "state.json, which has the revocations", "init", emptyCluster(t, "prod"), "--dir="+first.dir, "--host="+first.address, "--users=alice",
@@ -97,6 +103,16 @@ func TestRevokeNamesAnotherSpelling(t *testing.T) {
 	h.expect(0, "is refused", "revoke ann@example.org")
 	if h.expect(0, "may call again", "revoke Ann@example.org --lift"); !h.serves(ann) {
 		t.Error("Ann is still refused")
+	}
+}
+
+func TestReloadWarnsOfAnUnknownGroup(t *testing.T) {
+	h, _, _ := newTeamHosts(t)
+	h.start()
+	write(t, h.path("config.yaml"), strings.Replace(read(t, h.path("config.yaml")), "\nclients:\n",
+		"\nclients:\n- {name: staff, match: [{unixGroup: no-such-group}], people: {}}\n", 1))
+	for _, command := range []string{"check", "reload"} {
+		h.expect(0, `warning: client "staff" .* unixGroup "no-such-group"`, command)
 	}
 }
 

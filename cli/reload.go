@@ -10,8 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 func newReload(s streams) *cobra.Command {
@@ -48,8 +50,8 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 				}
 				_, err = fmt.Fprintln(s.out, reloadText(changed, last, time.Now()))
 				status, _ := client.Status(ctx) // the reload has succeeded in any case
-				for _, difference := range configdiff.BetweenHosts(status, time.Now()) {
-					fmt.Fprintln(s.err, "warning: "+message.OneLine(difference))
+				for _, warning := range append(absentUsers(status.Config), configdiff.BetweenHosts(status, time.Now())...) {
+					fmt.Fprintln(s.err, "warning: "+message.OneLine(warning))
 				}
 				return err
 			})
@@ -58,6 +60,23 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 	cmd.Flags().BoolVar(&force, "force", false, "If true, use new gossip keys even if a peer lacks them.")
 	c.addFlags(cmd.Flags())
 	return cmd
+}
+
+// absentUsers returns check's warnings about the Unix users and groups in a process's file. If the
+// caller cannot read that file, unknown names are reported only in the process's log.
+func absentUsers(running *admin.ConfigStatus) []string {
+	if running == nil {
+		return nil
+	}
+	content, err := strictyaml.ReadFile(running.File)
+	if err != nil {
+		return nil
+	}
+	cfg, err := config.Parse(content, running.File)
+	if err != nil {
+		return nil
+	}
+	return cfg.AbsentUsers()
 }
 
 // reloadText says what a reload has changed, and what the last change was if that is an earlier one.

@@ -58,6 +58,14 @@ func Sign(template *x509.Certificate, key crypto.Signer, issuer *Pair) *Pair {
 	}
 }
 
+// Redate signs one of this CA's certificates again, and returns it in PEM. Its lifetime begins an
+// hour ago. Its key, serial number, names and extensions stay.
+func (p *Pair) Redate(c *x509.Certificate) []byte {
+	template, since := *c, time.Now().Add(-time.Hour)
+	template.NotBefore, template.NotAfter, template.ExtraExtensions = since, since.Add(c.NotAfter.Sub(c.NotBefore)), c.Extensions
+	return encode("CERTIFICATE", must(x509.CreateCertificate(rand.Reader, &template, p.Certificate, c.PublicKey, p.Key)))
+}
+
 // NewKey creates an ECDSA P-256 key.
 func NewKey() crypto.Signer { return must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) }
 

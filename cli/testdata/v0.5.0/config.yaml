@@ -1,0 +1,52 @@
+# Every field: kuberelay schema, or docs/configuration.md. After a change: kuberelay check.
+# After a change of policies or clients, also: kuberelay rbac | kubectl apply -f -
+apiVersion: kuberelay/v1alpha1
+kind: Configuration
+installation: "kube-system.kuberelay" # in the names of the roles
+hostFile: "/tmp/kuberelay-v0.5.0/host.yaml" # this host's name and address; all else is the same on all hosts
+
+clusters:
+- name: "prod"
+  kubeconfig: {path: "/tmp/kuberelay-v0.5.0/prod.kubeconfig"} # the API server, and the user for health checks
+  # servers: [https://10.0.0.12:6443]    # another API server, to start while the first is down
+
+credentials: # the service account kube-system/kuberelay, which may act as the users below
+- {name: "prod", tokenFile: "/tmp/kuberelay-v0.5.0/prod.token"}
+
+policies: # the cluster's RBAC must allow a request, too
+- name: read-only
+  rules:
+  - {verbs: [get, list, watch], apiGroups: ["*"], resources: ["*"], except: [{apiGroups: [""], resources: [secrets]}]}
+  - {verbs: [get], nonResourceURLs: [/version, /livez, /readyz, /api, /api/*, /apis, /apis/*, /openapi/*]}
+
+clients:
+- name: "alice"
+  match: [{unixUser: "alice"}, {certificate: {commonName: "alice"}}]
+  grants: [{cluster: "prod", credential: "prod", impersonate: {user: "alice"}, policy: read-only}]
+- name: "bob"
+  match: [{unixUser: "bob"}, {certificate: {commonName: "bob"}}]
+  grants: [{cluster: "prod", credential: "prod", impersonate: {user: "bob"}, policy: read-only}]
+
+listeners:
+- {name: curl, address: "{address}:8001", mode: shared, cluster: "prod", identify: [uid]}
+- {name: tokens, address: "unix:///tmp/kuberelay-v0.5.0/api.sock", socketMode: "0666", mode: shared, cluster: "prod", identify: [uid]}
+- name: kubectl
+  mode: shared
+  cluster: "prod"
+  address: "{address}:8443"
+  advertiseURL: "https://{host}:8443"
+  identify: [bearer, certificate]
+  tls: {certFile: "/tmp/kuberelay-v0.5.0/tls.crt", keyFile: "/tmp/kuberelay-v0.5.0/tls.key", clientCAFile: "/tmp/kuberelay-v0.5.0/authority.crt"}
+
+gossip:
+  bindAddress: "{address}:7946"
+  secretKeyFiles: ["/tmp/kuberelay-v0.5.0/gossip.key"]
+  relay:
+    bindAddress: "{address}:7947"
+    certFile: "/tmp/kuberelay-v0.5.0/relay.crt"
+    keyFile: "/tmp/kuberelay-v0.5.0/relay.key"
+    caFile: "/tmp/kuberelay-v0.5.0/authority.crt"
+
+admin: {address: "{address}:9801", controlSocket: "/tmp/kuberelay-v0.5.0/admin.sock"}
+audit: {file: "/tmp/kuberelay-v0.5.0/audit.jsonl"}
+stateFile: "/tmp/kuberelay-v0.5.0/state.json"

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"crypto"
+	"crypto/tls"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/cert"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
+)
+
+// released is a directory that kuberelay v0.5.0 wrote, with these commands and fake API servers. Its
+// keys were made for this test, and protect nothing.
+//
+//	init --dir=/tmp/kuberelay-v0.5.0 --host=bastion-1.example.org --address=127.50.0.1 --users=alice,bob
+//	clusters add staging --grants-like=prod
+//	serve &
+//	kubeconfig --client=alice >stolen.kubeconfig
+//	revoke certificate:…
+//	kubeconfig --client=alice >alice.kubeconfig
+//	kubeconfig --client=bob >bob.kubeconfig
+//	revoke bob
+//	clusters remove staging
+const released = "testdata/v0.5.0"
+
+// installReleased copies that directory. It changes only paths, the host's address, the API server,
+// the certificates' dates, and alice's Unix user, who becomes the current one.
+func installReleased(t *testing.T, prod *fakeapi.Server) teamHost {
+	t.Helper()
+	h := teamHost{issuingHost{t, t.TempDir()}, loopbackNetwork(t) + "1"}
+	here := strings.NewReplacer("/tmp/kuberelay-v0.5.0", h.dir, "127.50.0.1", h.address,
+		`unixUser: "alice"`, fmt.Sprint("uid: ", os.Getuid()), `unixUser: "bob"`, `unixUser: "no-such-user"`)
+	err := fs.WalkDir(os.DirFS(released), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir():
+			return os.MkdirAll(h.path(name), 0o700)
+		}
+		content := []byte(here.Replace(read(t, released+"/"+name)))
+		if strings.HasSuffix(name, ".crt") {
+			content = validNow(t, content)
+		}
+		return os.WriteFile(h.path(name), content, 0o600)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := clientcmd.GetConfigFromFileOrDie(h.path("prod.kubeconfig"))
+	k.Clusters["prod"] = &api.Cluster{Server: prod.URL, CertificateAuthorityData: prod.CAPEM}
+	if err := clientcmd.WriteToFile(*k, h.path("prod.kubeconfig")); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+// validNow signs certificates of the released CA again, with current dates and all else unchanged.
+func validNow(t *testing.T, chain []byte) (signed []byte) {
+	t.Helper()
+	ca, err := tls.LoadX509KeyPair(released+"/authority.crt", released+"/authority.key")
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificates, err := cert.ParseCertsPEM(chain)
+	if err != nil {
+		t.Fatal(err)
+	}
+	issuer := &pki.Pair{Certificate: ca.Leaf, Key: ca.PrivateKey.(crypto.Signer)}
+	for _, c := range certificates {
+		signed = append(signed, issuer.Redate(c)...)
+	}
+	return signed
+}
+
+// releasedClient loads one of the released kubeconfigs. Its exec plugin is this program.
+func releasedClient(h teamHost, kubeconfig string) *rest.Config {
+	c := configOf(h.t, h.path(kubeconfig))
+	c.ServerName, c.CAData = "bastion-1.example.org", validNow(h.t, c.CAData)
+	c.Host = strings.Replace(c.Host, c.ServerName, h.address, 1)
+	if c.ExecProvider == nil {
+		c.CertData = validNow(h.t, c.CertData)
+		return c
+	}
+	program := command(h.t, c.ExecProvider.Command)
+	c.ExecProvider.Command = program.Path
+	for _, variable := range program.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		c.ExecProvider.Env = append(c.ExecProvider.Env, api.ExecEnvVar{Name: name, Value: value})
+	}
+	return c
+}
+
+func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
+	prod := fakeapi.New(t, fakeapi.Options{UID: "prod"})
+	prod.RequireToken("not-a-secret")
+	prod.Handle(shopPods, fakeapi.Text(http.StatusOK, "pods"))
+	h := installReleased(t, prod)
+	h.expect(0, "ok, 1 cluster, 2 clients, 3 listeners", "check")
+	h.start()
+	for kubeconfig, want := range map[string]string{
+		"kubeconfig": "^200 pods$", "alice.kubeconfig": "^200 pods$", "stolen.kubeconfig": "^401 .*revoked", "bob.kubeconfig": "^401 .*revoked",
+	} {
+		code, body := askWith(t, releasedClient(h, kubeconfig), http.MethodGet, shopPods)
+		if got := fmt.Sprint(code, " ", body); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s: %s, want %s", kubeconfig, got, want)
+		}
+	}
+	h.expect(0, `^(certificate:\w+@0e052842\n){2}$`, "certificates --client=alice -o name")
+	h.issue("--client=alice")
+
+	// Only ports.json says that staging had 8444 and 8002.
+	h.expect(0, `8445 \(listener kubectl-next\), 8003 `, "clusters add next --grants-like=prod "+emptyCluster(t, "next"))
+}

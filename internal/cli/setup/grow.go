@@ -53,6 +53,7 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	if err := g.identify(ctx, o); err != nil {
 		return r, err
 	}
+	g.Warnings = loopbackWarnings(g.Host)
 	if g.file, err = parseDocument(text); err != nil {
 		return r, err
 	}

@@ -116,6 +116,15 @@ func isLocal(ctx context.Context, address string) bool {
 	return err == nil
 }
 
+// loopbackWarnings says what follows if a host, which may be nil, has a loopback address.
+func loopbackWarnings(h *config.Host) []string {
+	if h == nil || !isLoopback(h.Address) {
+		return nil
+	}
+	return []string{h.Address + " is a loopback address, so the clients and the other hosts must be on this machine. " +
+		"Before you give this host another address, replace any {address} in admin.address and in the local listeners with 127.0.0.1"}
+}
+
 func isLoopback(address string) bool {
 	return address == "localhost" || net.ParseIP(address).IsLoopback()
 }

@@ -370,6 +370,20 @@ func TestAnEarlierInstallationGrows(t *testing.T) {
 	}
 }
 
+// Hosts on one machine cannot share 127.0.0.1:9801, so the admin server follows the host's address.
+func TestGrowingOnLoopbackWarnsThatTheAdminServerFollowsTheHost(t *testing.T) {
+	o, file := earlierInstallation(t)
+	o.Host = "127.0.0.1"
+	wantText(t, strings.Join(must(Grow(t.Context(), o)).Warnings, "\n"), "127.0.0.1 is a loopback address", "{address} in admin.address")
+	joined := must(config.Check(must(join(t, bundleFor(t, file, "bastion-3"), t.TempDir())).Config))
+	if got := joined.Admin.Address; got != "127.0.0.3:9801" {
+		t.Errorf("the second host's admin server is at %s", got)
+	}
+	if _, _, err := add(t, AddOptions{Config: file, Name: "192.0.2.7"}); err == nil || !strings.Contains(err.Error(), "cannot reach each other") {
+		t.Errorf("a host whose admin server would not be on loopback: %v", err)
+	}
+}
+
 func TestAServiceWithACompanysCertificatesGrows(t *testing.T) {
 	o, file := earlierInstallation(t)
 	company, dir := pki.NewAuthority("company"), o.Layout.Config

@@ -237,9 +237,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		r.Warnings = append(r.Warnings, "the service account exists already: if another installation uses it, the printed roles replace its roles or add to them. "+
 			"To add a host to that installation, use kuberelay hosts add instead")
 	}
-	if r.Host != nil && isLoopback(r.Host.Address) {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("%s is a loopback address, so the clients and the other hosts must be on this machine", r.Host.Address))
-	}
+	r.Warnings = append(r.Warnings, loopbackWarnings(r.Host)...)
 	if proxy := environmentProxy(o.Team.Issuer); proxy != nil {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the systemd service too (docs/install.md#use-an-egress-proxy)", withoutUser(proxy)))
 	}

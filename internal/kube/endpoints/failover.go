@@ -61,8 +61,9 @@ func (f Failover) Describe() (line string, available bool) {
 func (f Failover) explain() (reason, remedy string) {
 	const otherwise = "Behind a load balancer, as on a managed cluster, nothing is needed; otherwise "
 	nameServers, setName := "add the other servers to clusters[].servers", "set tls-server-name: "+serviceName+" in the kubeconfig"
-	if f.Flags {
-		nameServers, setName = "name the other servers with --servers", "use --tls-server-name="+serviceName
+	if f.Flags { // also for autostart, which takes neither flag
+		nameServers = "give kuberelay proxy or run the other servers with --servers"
+		setName += ", or give kuberelay proxy or run --tls-server-name=" + serviceName
 	}
 	failing := f.count(func(a Address) bool { return !a.Works })
 	switch {

@@ -32,3 +32,16 @@ func TestDescribeFailover(t *testing.T) {
 		t.Errorf("%q, although no address works", line)
 	}
 }
+
+// autostart and its proxy print these lines too, and autostart has no such flags.
+func TestARemedyNamesTheCommandsThatTakeItsFlag(t *testing.T) {
+	own := Address{ID: "own", Works: true}
+	for want, addresses := range map[string][]Address{
+		"kuberelay proxy or run the other servers with --servers":             {own},
+		"in the kubeconfig, or give kuberelay proxy or run --tls-server-name": {own, {ID: "a", WrongName: true}},
+	} {
+		if line, _ := (Failover{Discovery: Failed, Addresses: addresses, Flags: true}).Describe(); !strings.Contains(line, want) {
+			t.Errorf("%q, want %q", line, want)
+		}
+	}
+}

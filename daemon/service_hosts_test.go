@@ -11,14 +11,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	protocol "github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
 
@@ -372,39 +370,6 @@ func TestAHostOfAnEarlierReleaseStaysUsable(t *testing.T) {
 	}
 }
 
-// The hosts do not gossip, so the other one never hears that the grant has ended.
-func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
-	t.Parallel()
-	s := newService(t)
-	a, b := s.plan("a", 1), s.plan("b", 1)
-	grants := func(h *bastion, body string) {
-		t.Helper()
-		if got := h.Do(http.MethodPost, proxy.GrantsPath, body, "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != http.StatusOK {
-			t.Fatalf("%s: %d %s", body, got.Code, got.Body)
-		}
-	}
-	for _, h := range []*bastion{a, b} {
-		cfg := h.config
-		cfg.Gossip = gossip.Config{}
-		cfg.Policies = append(cfg.Policies, policy.Config{Name: "pods", Rules: cfg.Policies[0].Rules[:1]})
-		alice := &cfg.Clients[0]
-		alice.Grants[0].OnRequest = &config.OnRequest{MaxFor: time.Hour}
-		alice.Grants = append(alice.Grants, config.Grant{Cluster: "test", Credential: "broker", Policy: "pods"})
-		grants(s.start(h), `{"reason":"ticket"}`)
-	}
-	p := s.proxy(s.laptop(a, b))
-	awaitHosts(p, a, b)
-	used, spare := inUse(p, a, b)
-	next, rest := s.watchWidgets(p)
-	next("before")
-	grants(used, `{"end":true}`)
-	s.history.Happen("ADDED", "after")
-	if text := rest(); !isOnlyError(text, "no longer allow the stream") || spare.Received(widgets) != 0 {
-		t.Errorf("the watch went on at the other host: %s", text)
-	}
-	served(p, http.MethodGet) // the client keeps its other rights
-}
-
 func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) {
 	t.Parallel()
 	s := newService(t)
@@ -431,9 +396,4 @@ func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) 
 	p := s.proxy(s.laptop(s.start(alone)))
 	awaitHost(p, alone, "DEGRADED", "does not know its peers' revocations")
 	served(p, http.MethodGet) // losing gossip takes no host out of service
-}
-
-// isOnlyError reports whether the rest of a watch is one ERROR event with the reason.
-func isOnlyError(rest, reason string) bool {
-	return strings.HasPrefix(rest, `{"type":"ERROR"`) && strings.Contains(rest, reason) && strings.Count(rest, `{"type":`) == 1
 }

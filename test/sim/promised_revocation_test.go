@@ -6,6 +6,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // SECURITY.md: "Failover does not bypass a revocation." The hosts are partitioned, so the other one
@@ -52,6 +56,48 @@ func TestARevocationIsNotOutrun(t *testing.T) {
 				s.within("lifting it", s.await(func() bool { return s.ask(stageList).code == http.StatusOK }), 15*time.Second)
 			})
 		})
+	}
+}
+
+// The hosts are partitioned, so the other one never hears that the grant has ended.
+func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
+	watchOnRequest := func(c *config.Configuration) {
+		c.Policies = append(c.Policies, policy.Config{Name: "get", Rules: []policy.Rule{{Verbs: []string{"get"}, APIGroups: []string{"*"}, Resources: []string{"*"}}}})
+		requested, standing := c.Clients[0].Grants[0], c.Clients[0].Grants[0]
+		requested.OnRequest, standing.Policy = &config.OnRequest{MaxFor: time.Hour}, "get"
+		c.Clients[0].Grants = []config.Grant{requested, standing}
+	}
+	onStage(t, stagePlan{servers: 1, hosts: 2, proxy: true, edit: watchOnRequest}, func(s *stage) {
+		granted := func(host *relay) bool { return len(host.running().Status().Grants) == 1 }
+		s.postGrants(s.relays[0], `{"reason":"ticket"}`)
+		s.await(func() bool { return granted(s.relays[1]) })
+		watch := s.mustSend(stageWatch)
+		used := s.hostOn(watch.Header.Get(serverHeader))
+		spare := s.relays[1-used.n]
+		s.part(used.name(), spare.name())
+		s.opened.Go(func() { s.postGrants(used, `{"end":true}`) }) // it waits for the other host
+		events := bodyOf(watch)
+		_, end, _ := strings.Cut(events, `{"type":"ERROR"`)
+		if strings.Contains(events, spare.name()) || !strings.Contains(end, "no longer allow the stream") || strings.Contains(end, `{"type":`) {
+			s.t.Errorf("the watch went on, or does not say why it ends: %.500s", events)
+		}
+		if !s.proxySees(spare, "READY", "") || !granted(spare) {
+			s.t.Error("this test shows nothing: the proxy had no other host that would serve the watch")
+		}
+		s.expect(stageObject, http.StatusOK, stageTravel) // the client keeps its other permissions
+	})
+}
+
+// postGrants makes or ends the client's access request at a host.
+func (s *stage) postGrants(host *relay, body string) {
+	r, _ := http.NewRequest(http.MethodPost, host.url()+proxy.GrantsPath, strings.NewReader(body))
+	r.Header.Set("Authorization", "Bearer "+tokenOf(clientName(0)))
+	r.Close = true
+	resp, err := s.http.Do(r)
+	if err != nil {
+		s.t.Errorf("%s: %v", body, err)
+	} else if text := bodyOf(resp); resp.StatusCode != http.StatusOK {
+		s.t.Errorf("%s: %d %s", body, resp.StatusCode, text)
 	}
 }
 

@@ -25,16 +25,24 @@ func (c *Cluster) verifiedDial(m *member, dial h1.DialFunc) h1.DialFunc {
 			return nil, err
 		}
 		// Ask again, because another process may have taken over the address during the dial.
-		for waiting := new(verify.Dial); err == nil; {
-			changed, allowed := m.identity.Changed(), false
-			if allowed, err = c.mayDial(m, waiting); allowed {
-				return conn, nil
-			} else if err == nil && !sleep(ctx, changed, nil) {
-				err = ctx.Err()
-			}
+		if err := c.awaitDialAllowed(ctx, m); err != nil {
+			conn.Close()
+			return nil, h1.DeclinedError{Err: err}
 		}
-		conn.Close()
-		return nil, h1.DeclinedError{Err: err}
+		return conn, nil
+	}
+}
+
+// awaitDialAllowed waits until a new connection to the member may be used, or returns why it may not.
+func (c *Cluster) awaitDialAllowed(ctx context.Context, m *member) error {
+	for dial := new(verify.Dial); ; {
+		changed := m.identity.Changed()
+		if allowed, denied := c.mayDial(m, dial); allowed || denied != nil {
+			return denied
+		}
+		if !sleep(ctx, changed, nil) {
+			return ctx.Err()
+		}
 	}
 }
 

@@ -137,6 +137,9 @@ func (h *host) endsInTime(t *testing.T, watch <-chan ending, decidedAt time.Time
 
 // drainHolds drains, on host 1, the server that host 2 uses.
 func drainHolds(t *testing.T, hosts []*host) {
+	for _, h := range hosts { // a resumed watch would not show its client when it has left the server
+		h.run(`sed -i 's/^  discovery: .*/&\n  streams: {resume: false}/' ` + configFile + " && systemctl reload kuberelay")
+	}
 	first, second := hosts[0], hosts[1]
 	victim, n, _ := second.reads(t)
 	if n < 90 {

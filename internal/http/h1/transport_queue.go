@@ -34,6 +34,10 @@ const (
 	// progressWithin is how recently a connection must have been made or returned for a request to wait
 	// for the next one, although another upstream could take the request.
 	progressWithin = time.Second
+	// dialBacklog is the number of unfinished dials at which further requests prefer the spare
+	// connection. A TLS handshake costs more CPU than a request. If every request dialled, a short
+	// delay would cause handshakes that prolong the delay, and so cause more of them.
+	dialBacklog = 16
 )
 
 // queue has the requests that wait for a connection. It is guarded by Transport.mu.
@@ -109,6 +113,19 @@ func (w *waiter) reuse(t *Transport) *conn {
 	return t.reuse(w.request.chosen(), w.heard, w.timeout-w.timeout/16, w.timeout)
 }
 
+// skipsDial reports whether a request takes the spare connection because of [dialBacklog]. Dials also
+// accumulate at a dead server, so the spare must have received something since the oldest one began.
+func (w *waiter) skipsDial(ctx context.Context, t *Transport) bool {
+	since := w.spareHeard()
+	t.mu.Lock()
+	backlog := len(t.queue.dials) >= dialBacklog
+	if backlog && t.queue.dials[0].began.After(since) {
+		since = t.queue.dials[0].began
+	}
+	t.mu.Unlock()
+	return backlog && !w.request.Fresh && t.o.Spare.Answers(ctx, len(w.request.Payload), since, 0)
+}
+
 // await waits for a connection. The error is errSpare if the request has to use the spare one.
 func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 	w.wake = make(chan struct{}, 1)
@@ -120,6 +137,9 @@ func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 	t.mu.Unlock()
 	defer t.leave(ctx, &w)
 	shares := w.x.mayUseSpare(w.request)
+	if shares && w.skipsDial(ctx, t) {
+		return nil, errSpare
+	}
 	if shares && t.o.Evidence().SlowToConnect() {
 		t.o.Spare.Keep() // a watch that comes next must not begin to connect only then
 	}

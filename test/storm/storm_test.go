@@ -21,7 +21,7 @@ import (
 func TestAShortStormFindsNothing(t *testing.T) {
 	testenv.NeedLinux(t, "/proc")
 	if testing.Short() {
-		t.Skip("it links kuberelay and loads it for seconds; .ci/run runs it")
+		t.Skip("it links kuberelay and loads it for seconds; make nightly runs it")
 	}
 	o := options{binary: filepath.Join(t.TempDir(), "kuberelay"), duration: 8 * time.Second, clients: 8, kinds: clumsies, ways: ways}
 	if err := build(t.Context(), o.binary); err != nil {

@@ -34,7 +34,7 @@ const (
 	// progressWithin is how recently a connection must have been made or returned for a request to wait
 	// for the next one, although another upstream could take the request.
 	progressWithin = time.Second
-	// dialBacklog is the number of unfinished dials at which further requests prefer the spare
+	// dialBacklog is the number of unfinished dials at which further reads prefer the spare
 	// connection. A TLS handshake costs more CPU than a request. If every request dialled, a short
 	// delay would cause handshakes that prolong the delay, and so cause more of them.
 	dialBacklog = 16
@@ -113,17 +113,23 @@ func (w *waiter) reuse(t *Transport) *conn {
 	return t.reuse(w.request.chosen(), w.heard, w.timeout-w.timeout/16, w.timeout)
 }
 
-// skipsDial reports whether a request takes the spare connection because of [dialBacklog]. Dials also
-// accumulate at a dead server, so the spare must have received something since the oldest one began.
-func (w *waiter) skipsDial(ctx context.Context, t *Transport) bool {
-	since := w.spareHeard()
+// skipsDial reports whether a read takes the spare connection because of [dialBacklog]. Dials also
+// accumulate at a dead server, so the spare must have received something recently, and after the
+// oldest dial began.
+//
+// A write has tried the spare already, and a [Request.Fresh] needs a new connection.
+func (t *Transport) skipsDial(ctx context.Context, r *Request) bool {
+	var oldest *dialing
 	t.mu.Lock()
-	backlog := len(t.queue.dials) >= dialBacklog
-	if backlog && t.queue.dials[0].began.After(since) {
-		since = t.queue.dials[0].began
+	if len(t.queue.dials) >= dialBacklog {
+		oldest = t.queue.dials[0]
 	}
 	t.mu.Unlock()
-	return backlog && !w.request.Fresh && t.o.Spare.Answers(ctx, len(w.request.Payload), since, 0)
+	if oldest == nil || r.Write || r.Fresh {
+		return false
+	}
+	within := min(time.Since(oldest.began), t.o.Evidence().Patience())
+	return t.o.Spare.Answers(ctx, len(r.Payload), time.Now().Add(-within), 0)
 }
 
 // await waits for a connection. The error is errSpare if the request has to use the spare one.
@@ -137,7 +143,7 @@ func (t *Transport) await(ctx context.Context, w waiter) (*conn, *Error) {
 	t.mu.Unlock()
 	defer t.leave(ctx, &w)
 	shares := w.x.mayUseSpare(w.request)
-	if shares && w.skipsDial(ctx, t) {
+	if shares && t.skipsDial(ctx, w.request) {
 		return nil, errSpare
 	}
 	if shares && t.o.Evidence().SlowToConnect() {

@@ -243,35 +243,37 @@ func (s spareUntil) Answers(_ context.Context, _ int, since time.Time, _ time.Du
 	return s.end.After(since)
 }
 
-func TestRequestsDoNotAddToABacklogOfDials(t *testing.T) {
-	read, write := h1.Request{Shareable: true}, h1.Request{Shareable: true, Write: true}
+func TestReadsDoNotAddToABacklogOfDials(t *testing.T) {
+	const ms = time.Millisecond
+	read := h1.Request{Shareable: true}
 	for name, test := range map[string]struct {
-		pending    int           // dials that began 1.2 s before the request
-		answersFor time.Duration // how long the spare has answered since they began
+		pending    int           // unfinished dials
+		oldest     time.Duration // the age of the first one; the others have just begun
+		answersFor time.Duration // how long the spare answers after the first dial began
 		request    h1.Request
 		dials      bool
 	}{
-		"a read takes the spare":                {16, time.Hour, read, false},
-		"so does a write":                       {16, time.Hour, write, false},
-		"not beside fewer dials":                {15, time.Hour, read, true},
-		"not if the server may have died":       {16, 0, read, true},
-		"a read accepts an older answer":        {16, time.Millisecond, read, false},
-		"a write needs a recent one":            {16, time.Millisecond, write, true},
-		"not with a client's own credential":    {16, time.Hour, h1.Request{}, true},
-		"not if it asks for another connection": {16, time.Hour, h1.Request{Shareable: true, Fresh: true}, true},
+		"a read takes the spare":             {16, 300 * ms, ms, read, false},
+		"not beside fewer dials":             {15, 300 * ms, ms, read, true},
+		"not if the server died before":      {16, 300 * ms, 0, read, true},
+		"not if it has frozen since":         {16, 600 * ms, ms, read, true},
+		"not with a client's own credential": {16, 300 * ms, ms, h1.Request{}, true},
+		"not if it needs a new connection":   {16, 300 * ms, ms, h1.Request{Shareable: true, Fresh: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := &balancer{limit: 100, delay: 1500 * time.Millisecond}
+				b := &balancer{limit: 100, delay: time.Second}
 				tr := h1.New(h1.Options{Address: "api:80", Dial: b.dial, Spare: spareUntil{end: time.Now().Add(test.answersFor)}})
 				defer tr.Close()
 				var others sync.WaitGroup
 				defer others.Wait()
-				others.Go(func() { burst(t, tr, test.pending, *get("/")) })
-				<-time.After(1200 * time.Millisecond)
+				others.Go(func() { burst(t, tr, 1, *get("/")) })
+				<-time.After(test.oldest)
+				others.Go(func() { burst(t, tr, test.pending-1, *get("/")) })
+				synctest.Wait()
 
 				r := test.request
-				r.Method, r.Target, r.Host = "POST", "/", "api"
+				r.Method, r.Target, r.Host = "GET", "/", "api"
 				got := burst(t, tr, 1, r)
 				if dialed := b.dials.Load() > int64(test.pending); got[0] != 0 || dialed != test.dials {
 					t.Errorf("statuses %v, dialed: %t, want a response and %t", got, dialed, test.dials)

@@ -2,7 +2,7 @@
 # Checks what is shipped for Prometheus and Grafana: promtool on the rules and
 # their tests, then every expression of the rules and of the dashboard against
 # a real Prometheus that scrapes a real kuberelay (test/prometheus). It takes
-# about a minute and leaves nothing running. With the argument incidents, it runs
+# a few minutes and leaves nothing running. With the argument incidents, it runs
 # test/lab/cmd/incidents instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -41,6 +41,10 @@ if [ "${1-}" = incidents ]; then
 fi
 
 promtool check rules deploy/prometheus/kuberelay.rules.yml
-promtool test rules deploy/prometheus/kuberelay.rules_test.yml
 go build -ldflags=-w -o "$built/check" ./test/prometheus
-"$built/check" -kuberelay "$built/kuberelay"
+# The rules' tests only compute, and the check mostly waits.
+(trap - INT && GOGC=400 nice promtool test rules deploy/prometheus/kuberelay.rules_test.yml) &
+failed=0
+"$built/check" -kuberelay "$built/kuberelay" || failed=1
+wait $! || failed=1
+exit "$failed"

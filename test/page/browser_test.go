@@ -347,6 +347,9 @@ func (p *tab) screenshotDownTo(name string, height float64) {
 	if dir == "" {
 		return
 	}
+	// Chromium may never answer if the capture begins before the page has been painted.
+	p.await("performance.getEntriesByName('first-contentful-paint').length")
+	p.eval("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))", nil)
 	var metrics struct {
 		CSSContentSize struct{ Width, Height float64 }
 	}

@@ -32,8 +32,8 @@ build: ## Build bin/kuberelay, and bin/kubectl-relay for kubectl.
 	@ln -sf kuberelay bin/kubectl-relay
 
 .PHONY: test
-test: ## Run the unit tests with the race detector, without a cluster.
-	@hack/test.sh -count=1 $(ARGS) .
+test: ## Run the unit tests, without a cluster.
+	@hack/test.sh -short $(ARGS) .
 
 .PHONY: lint
 lint: ## Run go vet, golangci-lint, and the checks of locks and format.
@@ -65,9 +65,13 @@ install: build ## Install both programs into PREFIX/bin (/usr/local).
 
 ##@ More tests, which docs/testing.md describes
 
+.PHONY: race
+race: ## Run the unit tests with the race detector.
+	@hack/suite.sh race -short $(ARGS)
+
 .PHONY: e2e
 e2e: ## Run the end-to-end tests on real API servers.
-	@hack/test.sh $(ARGS) test/e2e
+	@hack/e2e.sh $(ARGS)
 
 .PHONY: clients
 clients: ## Run Helm, k9s, OpenTofu and others while API servers die.
@@ -78,7 +82,7 @@ suite: ## List the long forms and other suites, or run one: NAME=mesh.
 	@hack/suite.sh $(NAME) $(ARGS)
 
 .PHONY: nightly
-nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos fuzz".
+nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos mesh".
 	@.ci/nightly $(PARTS)
 
 .PHONY: sim
@@ -154,7 +158,7 @@ soak:
 
 .PHONY: pgo
 pgo:
-	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=8s $(ARGS)
+	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=7s $(ARGS)
 	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
 
 .PHONY: clean

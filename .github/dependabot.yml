@@ -10,17 +10,13 @@ updates:
   - /hack/lint
   - /hack/package
   - /hack/protobuf
-  - /test/clients
-  - /test/clients/conformance
-  - /test/docs
   - /test/e2e
   - /test/lab
+  - /test/lab/clients/conformance
   - /test/lab/components
   - /test/lab/kwok
   - /test/logs
-  - /test/parity
   - /test/oidc
-  - /test/systemd
   schedule: {interval: weekly}
   # Kubernetes' modules only work in one version.
   groups:

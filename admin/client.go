@@ -20,26 +20,24 @@ const (
 	// dialTimeout suits a process on this machine or a nearby one.
 	dialTimeout = 5 * time.Second
 
-	// statusTimeout is generous: a status waits for nothing longer than a
-	// second.
+	// statusTimeout is generous: collecting the status never blocks on anything for more than a second.
 	statusTimeout = 10 * time.Second
 
-	// answerTimeout bounds everything else except a reload.
-	answerTimeout = 30 * time.Second
+	// responseTimeout bounds everything else except a reload.
+	responseTimeout = 30 * time.Second
 
-	// maxAnswer bounds what a client reads. It has room for the status of many
-	// clusters with as many clients as are listed.
-	maxAnswer = 16 << 20
+	// maxResponse bounds the size of a response. It has room for a status with many clusters and the
+	// maximum number of listed clients.
+	maxResponse = 16 << 20
 )
 
-// Client talks to a running kuberelay through its control socket or, read-only,
-// through its admin address. Its methods return an error that is
-// [ErrNotRunning] if nothing listens there, [ErrSilent] if there is no answer
-// in time, and a [*RefusedError] if the process refuses. It is safe for
-// concurrent use.
+// Client talks to a running kuberelay through its control socket or, read-only, through its admin
+// address. Its methods return an error that is [ErrNotRunning] if nothing listens there, [ErrSilent] if
+// there is no response in time, and a [*RefusedError] if the process refuses. It is safe for concurrent
+// use.
 type Client struct {
-	// Login is the ID of the user who logged in, if that is known: sudo does not change it.
-	// Whoever is revoked cannot lift a revocation. Set it before the first request.
+	// Login is the login UID, which sudo does not change, or nil if it is unknown. The server uses it
+	// to keep a revoked user from lifting revocations. Set it before the first request.
 	Login *uint32
 
 	where string // the socket or the address, for errors
@@ -95,30 +93,30 @@ func (c *Client) Reload(ctx context.Context, force bool) (changed []string, err 
 	return changed, err
 }
 
-// Compare returns whose rights would change with the content of a configuration file.
+// Compare returns whose permissions would change with the content of a configuration file.
 func (c *Client) Compare(ctx context.Context, file []byte) (changes []string, err error) {
-	var answer reloadAnswer
-	err = c.do(ctx, http.MethodPost, "/control/v1/compare", compareRequest{string(file)}, &answer)
-	return answer.Changed, err
+	var result reloadResponse
+	err = c.do(ctx, http.MethodPost, "/control/v1/compare", compareRequest{string(file)}, &result)
+	return result.Changed, err
 }
 
 // Drain takes an upstream of a cluster out of service.
 func (c *Client) Drain(ctx context.Context, cluster, upstream string) (DrainEffect, error) {
-	var answer drainAnswer
-	err := c.do(ctx, http.MethodPost, "/control/v1/drain", drainRequest{cluster, upstream}, &answer)
-	return answer.DrainEffect, err
+	var result drainResponse
+	err := c.do(ctx, http.MethodPost, "/control/v1/drain", drainRequest{cluster, upstream}, &result)
+	return result.DrainEffect, err
 }
 
 // Undrain puts an upstream back into service.
 func (c *Client) Undrain(ctx context.Context, cluster, upstream string) (DrainEffect, error) {
-	var answer drainAnswer
-	err := c.do(ctx, http.MethodPost, "/control/v1/undrain", drainRequest{cluster, upstream}, &answer)
-	return answer.DrainEffect, err
+	var result drainResponse
+	err := c.do(ctx, http.MethodPost, "/control/v1/undrain", drainRequest{cluster, upstream}, &result)
+	return result.DrainEffect, err
 }
 
-// do sends a request and decodes the answer, which may be nil.
-func (c *Client) do(ctx context.Context, method, path string, request, answer any) error {
-	timeout := answerTimeout
+// do sends a request and decodes the response into a value that may be nil.
+func (c *Client) do(ctx context.Context, method, path string, request, result any) error {
+	timeout := responseTimeout
 	switch {
 	case method == http.MethodGet:
 		timeout = statusTimeout
@@ -140,25 +138,27 @@ func (c *Client) do(ctx context.Context, method, path string, request, answer an
 		return err
 	}
 	defer response.Body.Close()
-	read, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
+	read, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s: read the answer: %w", c.where, err)
-	case len(read) > maxAnswer:
-		return fmt.Errorf("%s: the answer is larger than %d bytes", c.where, maxAnswer)
+		return fmt.Errorf("%s: read the response: %w", c.where, err)
+	case len(read) > maxResponse:
+		return fmt.Errorf("%s: the response is larger than %d bytes", c.where, maxResponse)
 	case response.StatusCode != http.StatusOK:
 		return c.refused(response.StatusCode, read)
-	case answer == nil:
+	case result == nil:
 		return nil
 	}
-	if err := json.Unmarshal(read, answer); err != nil {
-		return fmt.Errorf("%s does not answer like kuberelay: %w", c.where, err)
+	if err := json.Unmarshal(read, result); err != nil {
+		return fmt.Errorf("%s does not respond like kuberelay: %w", c.where, err)
 	}
 	return nil
 }
 
-// send sends a request, whose body may be nil, and returns the beginning of the answer.
-func (c *Client) send(ctx context.Context, through *http.Client, method, path, contentType string, body io.Reader) (*http.Response, error) {
+// send sends a request, whose body may be nil, and returns once the response headers have arrived.
+func (c *Client) send(
+	ctx context.Context, client *http.Client, method, path, contentType string, body io.Reader,
+) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.where, err)
@@ -169,7 +169,7 @@ func (c *Client) send(ctx context.Context, through *http.Client, method, path, c
 	if c.Login != nil {
 		r.Header.Set(loginHeader, fmt.Sprint(*c.Login))
 	}
-	response, err := through.Do(r)
+	response, err := client.Do(r)
 	if err != nil {
 		err = c.unreachable(err)
 		if method != http.MethodGet && errors.Is(err, ErrSilent) {
@@ -180,7 +180,7 @@ func (c *Client) send(ctx context.Context, through *http.Client, method, path, c
 	return response, nil
 }
 
-// RefusedError is the answer of a process that refuses a request.
+// RefusedError is the response of a process that refuses a request.
 type RefusedError struct {
 	Code     int      // HTTP status
 	Problems []string // the reasons, at least one
@@ -192,7 +192,7 @@ func (e *RefusedError) Error() string { return strings.Join(e.Problems, "\n") }
 func (c *Client) refused(code int, body []byte) error {
 	var s metav1.Status
 	if err := json.Unmarshal(body, &s); err != nil || s.Kind != "Status" || s.Message == "" {
-		return fmt.Errorf("%s does not answer like kuberelay: HTTP status %d", c.where, code)
+		return fmt.Errorf("%s does not respond like kuberelay: HTTP status %d", c.where, code)
 	}
 	e := &RefusedError{Code: code}
 	if s.Details != nil {
@@ -209,8 +209,8 @@ func (c *Client) refused(code int, body []byte) error {
 // ErrNotRunning means that nothing listens where kuberelay should.
 var ErrNotRunning = errors.New("kuberelay is not running")
 
-// ErrNoSocket means, with [ErrNotRunning], that the process may use another socket.
+// ErrNoSocket accompanies [ErrNotRunning] if the socket does not exist. The process may be using another one.
 var ErrNoSocket = errors.New("there is no socket")
 
-// ErrSilent means that a process accepts connections but does not answer.
-var ErrSilent = errors.New("kuberelay does not answer")
+// ErrSilent means that a process accepts connections but does not respond.
+var ErrSilent = errors.New("kuberelay does not respond")

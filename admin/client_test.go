@@ -126,7 +126,7 @@ func TestErrorsWhenNothingListens(t *testing.T) {
 	}
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
 	l.Close()
-	for path, want := range map[string]string{filepath.Join(dir, "none"): "there is no socket", stale: "nothing answers on"} {
+	for path, want := range map[string]string{filepath.Join(dir, "none"): "there is no socket", stale: "nothing responds on"} {
 		_, err := NewClient(path).Status(t.Context())
 		if !errors.Is(err, ErrNotRunning) || !strings.Contains(err.Error(), want+" "+path) {
 			t.Errorf("%v, want ErrNotRunning with %q", err, want)
@@ -193,12 +193,12 @@ func TestAnswersOfSomethingElse(t *testing.T) {
 		body string
 		want string
 	}{
-		"a page":               {200, "<html>", "does not answer like kuberelay"},
-		"a page that is error": {502, "<html>", "does not answer like kuberelay: HTTP status 502"},
-		"another object":       {404, `{"kind":"Pod"}`, "does not answer like kuberelay: HTTP status 404"},
+		"a page":               {200, "<html>", "does not respond like kuberelay"},
+		"a page that is error": {502, "<html>", "does not respond like kuberelay: HTTP status 502"},
+		"another object":       {404, `{"kind":"Pod"}`, "does not respond like kuberelay: HTTP status 404"},
 		"a Status of no cause": {403, `{"kind":"Status","message":"no"}`, "no"},
-		"a redirect":           {302, "", "does not answer like kuberelay: HTTP status 302"},
-		"an endless answer":    {200, strings.Repeat(" ", maxAnswer+1), "larger than"},
+		"a redirect":           {302, "", "does not respond like kuberelay: HTTP status 302"},
+		"an endless answer":    {200, strings.Repeat(" ", maxResponse+1), "larger than"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// compressFrom is the size from which a body is worth compressing. The page fetches the
-// status every two seconds, often through ssh, and that of 300 clusters exceeds a megabyte.
-const compressFrom = 64 << 10
+// minCompressSize is the smallest body that is worth compressing. The status page fetches the status
+// every two seconds, often through ssh, and with 300 clusters the status exceeds a megabyte.
+const minCompressSize = 64 << 10
 
 // writeCompressed writes a body, with gzip if it is large and the client accepts that.
 func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
 	w.Header().Set("Vary", "Accept-Encoding")
-	if len(body) < compressFrom || !acceptsGzip(r) {
+	if len(body) < minCompressSize || !acceptsGzip(r) {
 		_, _ = w.Write(body) // the client may be gone
 		return
 	}
@@ -23,7 +23,8 @@ func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
 	_ = packed.Close()
 }
 
-// acceptsGzip ignores a gzip with a weight, which may be 0: plain text is always right.
+// acceptsGzip reports whether Accept-Encoding lists gzip without a q-value. A q-value could be 0, and
+// an uncompressed response is always acceptable.
 func acceptsGzip(r *http.Request) bool {
 	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
 		if strings.TrimSpace(coding) == "gzip" {

@@ -2,13 +2,13 @@ package admin
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Connections are the numbers of connections of one listener.
+// Connections holds the connection counts of one listener.
 type Connections struct {
-	Open    int               // now
-	Refused map[string]uint64 // so far, by reasons fixed in the code
+	Open    int               // currently open
+	Refused map[string]uint64 // totals by reason, from a fixed set of reasons
 }
 
-// Connections returns the numbers of the admin server's own connections.
+// Connections returns the admin server's own connection counts.
 func (s *Server) Connections() Connections { return Connections{s.limiter.Len(), s.limiter.Refused()} }
 
 // connections reads the listeners' connections at each scrape.
@@ -20,9 +20,11 @@ type connections struct {
 // Connections exports what read returns at each scrape.
 func (m *Metrics) Connections(read func() map[string]Connections) {
 	m.registry.MustRegister(&connections{
-		open:    prometheus.NewDesc("kuberelay_connections", "Open connections of clients.", []string{"listener"}, nil),
-		refused: prometheus.NewDesc("kuberelay_connections_refused_total", "Connections closed, or requests refused, because a peer or a listener had too many, or because of the PROXY protocol, by reason.", []string{"listener", "reason"}, nil),
-		read:    read,
+		open: prometheus.NewDesc("kuberelay_connections", "Open connections of clients.", []string{"listener"}, nil),
+		refused: prometheus.NewDesc("kuberelay_connections_refused_total",
+			"Connections closed, or requests refused, because a peer or a listener had too many, or because of the PROXY protocol, by reason.",
+			[]string{"listener", "reason"}, nil),
+		read: read,
 	})
 }
 

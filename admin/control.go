@@ -14,26 +14,26 @@ import (
 	guarded "github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// ControlOptions are what a control socket serves and does.
+// ControlOptions configures a [Control].
 type ControlOptions struct {
-	Options    // as of the admin server; Source is not used
+	Options    // as for the admin server, except that Source is not used
 	Operations Operations
 
-	// Intended is called before an operation gives rights: an approval, a lift, or a
-	// revocation that shortens another; and before recordings are listed, verified or sent.
-	// Its error refuses the operation (503). May be nil.
+	// Intended writes an audit event ahead of an operation. It is called before permissions are
+	// granted (by an approval, by lifting a revocation, or by a revocation that shortens another), and
+	// before recordings are listed, verified or sent. If it fails, the operation is refused with 503.
+	// May be nil.
 	Intended func(Operated) error
 
-	// Operated is called after each operation, done or refused. The answer waits a
-	// second for it at most. May be nil.
+	// Operated is called after each operation, done or refused. The response waits for it for at most a
+	// second. May be nil.
 	Operated func(Operated)
 
-	// NameOfToken returns the name under which a token is revoked, and any other text as it
-	// is. May be nil.
+	// NameOfToken returns the name under which a token is revoked. It returns text that is not a token
+	// unchanged. May be nil.
 	NameOfToken func(string) string
 
-	// Scrub returns a text that an operator has typed without the secrets in it. Default:
-	// without those of a known form.
+	// Scrub removes secrets from an operator's input. The default removes secrets of known formats.
 	Scrub func(string) string
 
 	// PeerUID returns the user ID of the process at the other end of an
@@ -48,7 +48,7 @@ type Control struct {
 	options ControlOptions
 	http    *http.Server
 	now     func() time.Time
-	reports chan struct{} // has an element for each call of Operated that is under way
+	reports chan struct{} // semaphore for concurrent calls of Operated
 }
 
 var lookingUpPeer = guarded.At("control socket peer")
@@ -68,7 +68,8 @@ func NewControl(o ControlOptions) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.more = `/control/v1/    reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level, sessions/
+	p.more = `/control/v1/    reload, compare, drain, undrain, revoke, unrevoke, approve, deny, log-level, sessions/,
+                remove-host, restore-host, drain-host, undrain-host
 /debug/pprof/   profiles
 `
 	c := &Control{options: o, now: time.Now, reports: make(chan struct{}, maxReports)}
@@ -91,9 +92,9 @@ func NewControl(o ControlOptions) (*Control, error) {
 	return c, nil
 }
 
-// Serve answers the connections of l, and closes it at the end. It returns nil
-// after [Control.Shutdown]. The number of connections is bounded by l. It can
-// be called for several listeners.
+// Serve accepts connections on l, and closes l before it returns. It returns nil after
+// [Control.Shutdown]. The number of connections is bounded by l. It can be called for several
+// listeners.
 func (c *Control) Serve(l net.Listener) error {
 	if err := c.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("control socket %s: %w", l.Addr(), err)
@@ -101,8 +102,8 @@ func (c *Control) Serve(l net.Listener) error {
 	return nil
 }
 
-// Shutdown stops accepting and waits until the running requests are answered.
-// When ctx ends first, it cuts them off and returns ctx's error.
+// Shutdown stops accepting connections and waits for requests in flight. If ctx ends first, it aborts
+// them and returns ctx's error.
 func (c *Control) Shutdown(ctx context.Context) error {
 	if err := c.http.Shutdown(ctx); err != nil {
 		_ = c.http.Close()
@@ -111,20 +112,20 @@ func (c *Control) Shutdown(ctx context.Context) error {
 	return nil
 }
 
-// uidKey finds the peer's user ID in the context of a connection.
+// uidKey is the context key for the user ID of a connection's peer.
 type uidKey struct{}
 
-// by is the log field with the operator's user ID.
-func by(ctx context.Context) zap.Field {
+// uidField is the log field with the operator's user ID.
+func uidField(ctx context.Context) zap.Field {
 	if uid, ok := ctx.Value(uidKey{}).(uint32); ok {
 		return zap.Uint32("uid", uid)
 	}
 	return zap.String("uid", "unknown")
 }
 
-// extend gives a slow request d more time. The server's read timeout would end
-// the request's context, too.
-func extend(w http.ResponseWriter, d time.Duration) {
+// extendDeadlines gives a slow request d more time. It also extends the read deadline, because a read
+// timeout would cancel the request's context.
+func extendDeadlines(w http.ResponseWriter, d time.Duration) {
 	rc := http.NewResponseController(w)
 	at := time.Now().Add(d)
 	_ = rc.SetReadDeadline(at)                    // a recorder in a test has no deadlines

@@ -25,22 +25,23 @@ type Operated struct {
 	UID       uint32 // of the operator's process
 	UIDKnown  bool
 	Fields    []zap.Field // the request and its outcome
-	Code      int         // of the answer
-	Err       error       // nil: done
+	Code      int         // HTTP status of the response
+	Err       error       // nil on success
 	Begun     time.Time
 }
 
 func operatedOf(r *http.Request, fields []zap.Field) Operated {
 	o := Operated{
-		ID: uuid.NewString(), Name: strings.TrimPrefix(r.URL.Path, "/control/v1/"), Verb: strings.ToLower(r.Method), Path: r.URL.Path,
+		ID: uuid.NewString(), Name: strings.TrimPrefix(r.URL.Path, "/control/v1/"),
+		Verb: strings.ToLower(r.Method), Path: r.URL.Path,
 		UserAgent: r.UserAgent(), Fields: withLogin(r, fields), Begun: time.Now(),
 	}
 	o.UID, o.UIDKnown = r.Context().Value(uidKey{}).(uint32)
 	return o
 }
 
-// withLogin adds the user who logged in, if that is not the user of the process, as under sudo. The
-// client reports that user, so it is not verified.
+// withLogin appends the login UID if it differs from the UID of the operator's process, as under sudo.
+// The client reports the login UID, so it is not verified.
 func withLogin(r *http.Request, fields []zap.Field) []zap.Field {
 	if users := usersOf(r); len(users) > 1 {
 		return append(fields, zap.Uint32("login-uid", users[1]))
@@ -48,10 +49,10 @@ func withLogin(r *http.Request, fields []zap.Field) []zap.Field {
 	return fields
 }
 
-// call is what an operation knows of its request besides the body.
+// call holds the request data that an operation needs besides the body.
 type call struct {
 	users  []uint32
-	record func() error // before rights are given
+	record func() error // writes the audit event; call it before granting permissions
 }
 
 type callKey struct{}
@@ -74,7 +75,8 @@ func (c *Control) withCall(r *http.Request, o Operated) context.Context {
 	}})
 }
 
-// unrecordedError refuses an operation that would give rights, or show recordings, without a record.
+// unrecordedError refuses an operation that would grant permissions, or show recordings, without an
+// audit event.
 type unrecordedError struct {
 	rule string
 	err  error
@@ -85,32 +87,34 @@ func (e *unrecordedError) Error() string {
 }
 
 const (
-	// reportTime is how long an answer waits for [ControlOptions].Operated.
-	reportTime = time.Second
-	// maxReports is how many calls of it may be under way. Further operations are only logged.
+	// reportTimeout is how long a response waits for [ControlOptions].Operated.
+	reportTimeout = time.Second
+	// maxReports bounds concurrent calls of Operated. Further operations are only logged.
 	maxReports = 64
 )
 
 var reporting = guarded.At("report of an operation")
 
-// record logs an operation and reports it to Operated. An operator who has taken rights away
-// learns that even while the audit log's disk hangs.
-func (c *Control) record(ctx context.Context, o Operated) {
-	logAtAnyLevel(c.options.Log, "operator's request", append([]zap.Field{zap.String("operation", o.Name), by(ctx)}, append(o.Fields, zap.Error(o.Err))...))
+// recordOutcome logs an operation and reports it to Operated. It waits at most reportTimeout, so that an
+// operator who removes permissions gets a response even while the audit log's disk hangs.
+func (c *Control) recordOutcome(ctx context.Context, o Operated) {
+	logAtAnyLevel(c.options.Log, "operator's request",
+		append([]zap.Field{zap.String("operation", o.Name), uidField(ctx)}, append(o.Fields, zap.Error(o.Err))...))
 	if c.options.Operated == nil {
 		return
 	}
 	select {
 	case c.reports <- struct{}{}:
 	default:
-		c.options.Log.Error("an operator's request is not in the audit log: its disk is too slow", zap.String("operation", o.Name))
+		c.options.Log.Error("an operator's request is not in the audit log: its disk is too slow",
+			zap.String("operation", o.Name))
 		return
 	}
 	done := make(chan struct{})
 	reporting.Go(func() { c.options.Operated(o) }, func() { <-c.reports }, func() { close(done) })
 	select {
 	case <-done:
-	case <-time.After(reportTime):
+	case <-time.After(reportTimeout):
 	}
 }
 
@@ -121,6 +125,7 @@ func logAtAnyLevel(log *zap.Logger, message string, fields []zap.Field) {
 		entry.Write(fields...)
 		return
 	}
-	// The core does not check the level; the logger does so before.
-	_ = log.Core().Write(zapcore.Entry{Level: zapcore.InfoLevel, Time: time.Now(), LoggerName: log.Name(), Message: message}, fields)
+	// Write to the core directly: only the logger checks the level.
+	entry := zapcore.Entry{Level: zapcore.InfoLevel, Time: time.Now(), LoggerName: log.Name(), Message: message}
+	_ = log.Core().Write(entry, fields)
 }

@@ -13,7 +13,7 @@ type (
 	reloadRequest struct {
 		Force bool `json:"force,omitempty"` // see Operations.Reload
 	}
-	reloadAnswer struct {
+	reloadResponse struct {
 		Changed []string `json:"changed"`
 		Last    Change   `json:"last,omitzero"`
 	}
@@ -24,7 +24,7 @@ type (
 		Cluster  string `json:"cluster"`
 		Upstream string `json:"upstream"`
 	}
-	drainAnswer struct {
+	drainResponse struct {
 		Cluster  string `json:"cluster"`
 		Upstream string `json:"upstream"`
 		Draining bool   `json:"draining"`
@@ -50,4 +50,4 @@ func (r drainRequest) fields() []zap.Field {
 
 func (r levelRequest) fields() []zap.Field { return []zap.Field{zap.String("level", r.Level)} }
 
-func (a reloadAnswer) outcome() []zap.Field { return []zap.Field{zap.Strings("changed", a.Changed)} }
+func (a reloadResponse) outcome() []zap.Field { return []zap.Field{zap.Strings("changed", a.Changed)} }

@@ -22,7 +22,7 @@ const (
 	// maxBody bounds the body of an operator's request.
 	maxBody = 64 << 10
 
-	// maxFile bounds it if it has a configuration file, which may have 16 MiB.
+	// maxFile bounds a body that contains a configuration file, which may be up to 16 MiB.
 	maxFile = 32 << 20
 
 	// maxReason bounds an operator's reason, in bytes; it goes to logs and
@@ -53,42 +53,43 @@ func (c *Control) mount(mux *http.ServeMux) {
 	c.mountSessions(mux)
 }
 
-// operation decodes a request, carries it out, logs it with the operator's user
-// ID, and answers.
-func operation[Request loggedRequest](c *Control, method string, able bool, do func(context.Context, Request) (answer any, err error)) http.Handler {
+// operation decodes a request, carries it out, logs it with the operator's user ID, and responds.
+func operation[Request loggedRequest](
+	c *Control, method string, implemented bool, do func(context.Context, Request) (result any, err error),
+) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request Request
-		if !supported(w, r, method, able) || !decoded(w, r, &request) {
+		if !checkSupported(w, r, method, implemented) || !decodeOrRefuse(w, r, &request) {
 			return
 		}
 		limit := decisionTimeout
 		if strings.HasSuffix(r.URL.Path, "/reload") {
 			limit = reloadTimeout
 		}
-		extend(w, limit+readTimeout)
+		extendDeadlines(w, limit+readTimeout)
 		c.scrub(&request)
 		o := operatedOf(r, request.fields())
-		answer, err := c.perform(c.withCall(r, o), limit, func(ctx context.Context) (any, error) { return do(ctx, request) })
+		result, err := c.perform(c.withCall(r, o), limit, func(ctx context.Context) (any, error) { return do(ctx, request) })
 		if err != nil {
-			refused := request // the operation may still be reading its own
+			refused := request // a copy, because a timed-out operation may still be reading request
 			scrub := scrubRefused(&refused)
 			o.Fields, o.Err = withLogin(r, refused.fields()), errors.New(scrub(err.Error()))
 			if o.Err.Error() == err.Error() {
 				o.Err = err
 			}
-			o.Code, _, _ = meaning(err)
-			c.record(r.Context(), o)
+			o.Code, _, _ = errorStatus(err)
+			c.recordOutcome(r.Context(), o)
 			fail(w, err, scrub)
 			return
 		}
-		if loggedResponse, ok := answer.(loggedResponse); ok {
+		if loggedResponse, ok := result.(loggedResponse); ok {
 			o.Fields = append(o.Fields, loggedResponse.outcome()...)
 		}
 		o.Code = http.StatusOK
-		c.record(r.Context(), o)
-		body, err := json.Marshal(answer)
+		c.recordOutcome(r.Context(), o)
+		body, err := json.Marshal(result)
 		if err != nil { // impossible: structs of strings and numbers
-			fail(w, fmt.Errorf("encode the answer: %w", err), secret.Scrub)
+			fail(w, fmt.Errorf("encode the response: %w", err), secret.Scrub)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -96,21 +97,23 @@ func operation[Request loggedRequest](c *Control, method string, able bool, do f
 	})
 }
 
-// supported refuses another method, and an operation that this process is not able to do.
-func supported(w http.ResponseWriter, r *http.Request, method string, able bool) bool {
+// checkSupported responds with an error and returns false if the method is wrong, or if this process
+// does not implement the operation.
+func checkSupported(w http.ResponseWriter, r *http.Request, method string, implemented bool) bool {
 	if r.Method != method {
 		w.Header().Set("Allow", method)
 		refuse(w, http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed, "Method", "only "+method+" is served here")
 		return false
 	}
-	if !able {
-		refuse(w, http.StatusNotImplemented, "NotImplemented", "Operation", "this process does not support that: it was not started with kuberelay serve")
+	if !implemented {
+		refuse(w, http.StatusNotImplemented, "NotImplemented", "Operation",
+			"this process does not support that: it was not started with kuberelay serve")
 	}
-	return able
+	return implemented
 }
 
-// decoded reads the body of a request, or refuses the request.
-func decoded(w http.ResponseWriter, r *http.Request, into any) bool {
+// decodeOrRefuse decodes a request's body. If that fails, it responds with an error and returns false.
+func decodeOrRefuse(w http.ResponseWriter, r *http.Request, into any) bool {
 	code, err := decode(w, r, into)
 	if err != nil {
 		reason := metav1.StatusReasonBadRequest
@@ -149,7 +152,7 @@ func decode(w http.ResponseWriter, r *http.Request, into any) (code int, err err
 	return 0, nil
 }
 
-// fail answers with an operation's error, as far as scrub leaves it.
+// fail responds with an operation's error, after scrub has removed secrets from it.
 func fail(w http.ResponseWriter, err error, scrub func(string) string) {
 	var more []string
 	if invalid, ok := errors.AsType[*InvalidError](err); ok {
@@ -157,12 +160,12 @@ func fail(w http.ResponseWriter, err error, scrub func(string) string) {
 			more = append(more, scrub(err.Error()))
 		}
 	}
-	code, reason, cause := meaning(err)
+	code, reason, cause := errorStatus(err)
 	refuse(w, code, reason, cause, scrub(err.Error()), more...)
 }
 
-// meaning returns how to answer an operation's error.
-func meaning(err error) (code int, reason metav1.StatusReason, cause string) {
+// errorStatus maps an operation's error to an HTTP status code, reason and cause.
+func errorStatus(err error) (code int, reason metav1.StatusReason, cause string) {
 	switch {
 	case errors.As(err, new(*timeoutError)):
 		return http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Operation"
@@ -183,11 +186,11 @@ func (c *Control) reload(ctx context.Context, r reloadRequest) (any, error) {
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	answer := reloadAnswer{Changed: append([]string{}, changed...)}
+	result := reloadResponse{Changed: append([]string{}, changed...)}
 	if last := c.options.Operations.LastChange; last != nil {
-		answer.Last = last()
+		result.Last = last()
 	}
-	return answer, nil
+	return result, nil
 }
 
 func (c *Control) compare(_ context.Context, r compareRequest) (any, error) {
@@ -195,7 +198,7 @@ func (c *Control) compare(_ context.Context, r compareRequest) (any, error) {
 	if err != nil {
 		return nil, &InvalidError{err}
 	}
-	return reloadAnswer{Changed: append([]string{}, changes...)}, nil
+	return reloadResponse{Changed: append([]string{}, changes...)}, nil
 }
 
 func (c *Control) drain(on bool) func(context.Context, drainRequest) (any, error) {
@@ -207,12 +210,12 @@ func (c *Control) drain(on bool) func(context.Context, drainRequest) (any, error
 		if err != nil {
 			return nil, err
 		}
-		return drainAnswer{r.Cluster, r.Upstream, on, effect}, nil
+		return drainResponse{r.Cluster, r.Upstream, on, effect}, nil
 	}
 }
 
 func (c *Control) logLevel(ctx context.Context, r levelRequest) (any, error) {
 	// Logged first: the new level might suppress this line.
-	c.options.Log.Info("operator sets the log level", zap.String("level", r.Level), by(ctx))
+	c.options.Log.Info("operator sets the log level", zap.String("level", r.Level), uidField(ctx))
 	return r, c.options.Operations.LogLevel(r.Level)
 }

@@ -25,7 +25,7 @@ var operating = guarded.At("operation of the control socket")
 // details.
 var errFailed = errors.New("kuberelay failed during this operation: see its log")
 
-// timeoutError is the error of an operation that is no longer waited for.
+// timeoutError reports that an operation exceeded its time limit. It may still be running.
 type timeoutError struct {
 	after   time.Duration
 	stalled error // the part that is stuck; nil if unknown
@@ -43,19 +43,19 @@ func (e *timeoutError) Error() string {
 // context ends after the limit.
 func (c *Control) perform(ctx context.Context, limit time.Duration, do func(context.Context) (any, error)) (any, error) {
 	type result struct {
-		answer any
-		err    error
+		value any
+		err   error
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	late := time.NewTimer(limit + cancelGrace)
 	defer late.Stop()
 	done := make(chan result, 1)
-	own := result{err: errFailed} // unless it ends in another way
-	operating.Go(func() { own.answer, own.err = do(ctx) }, cancel, func() { done <- own })
+	outcome := result{err: errFailed} // replaced unless do panics
+	operating.Go(func() { outcome.value, outcome.err = do(ctx) }, cancel, func() { done <- outcome })
 	select {
 	case r := <-done:
-		return r.answer, r.err
+		return r.value, r.err
 	case <-late.C:
-		return nil, &timeoutError{limit, c.options.moving()}
+		return nil, &timeoutError{limit, c.options.checkStalled()}
 	}
 }

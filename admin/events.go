@@ -7,8 +7,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// The number of events that an [Events] keeps, and the number of bytes of a
-// text, which may come from an API server.
+// Limits on the number of events that an [Events] keeps, and on the bytes of an event's text, which
+// may come from an API server.
 const (
 	maxEvents    = 200
 	maxEventText = 512
@@ -18,16 +18,16 @@ const (
 const (
 	EventState      = "state"      // an API server changed state
 	EventBreaker    = "breaker"    // a circuit breaker changed state
-	EventMismatch   = "mismatch"   // an API server gave a request the answer of another
+	EventMismatch   = "mismatch"   // an API server sent a response that belonged to another request
 	EventReload     = "reload"     // the configuration file was read again, or refused
 	EventDrain      = "drain"      // an API server was taken out of service, or put back
 	EventRevoke     = "revoke"     // a client was revoked, or its revocation lifted
-	EventGrant      = "grant"      // a grant was requested, approved or refused, or is over
+	EventGrant      = "grant"      // an access request was made, approved or denied, or its grant ended
 	EventPeer       = "peer"       // a peer joined, failed or left
-	EventIsolated   = "isolated"   // most peers reach API servers that this process does not, or that is over
+	EventIsolated   = "isolated"   // this process cannot reach API servers that most peers reach, or can again
 	EventRoute      = "route"      // a cluster is reached through other peers than before, or directly again
 	EventCredential = "credential" // a credential cannot be obtained, or is available again
-	EventFile       = "file"       // a file or socket was made anew, cannot be used, or can be used again
+	EventFile       = "file"       // a file or socket was recreated, cannot be used, or can be used again
 	EventProcess    = "process"    // the process started or is stopping, or its admin server failed
 )
 

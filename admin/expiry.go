@@ -6,13 +6,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The kinds of certificate, with what [CertificateStatus.Name] is for each.
+// The kinds of certificate. Each comment also says, after the semicolon, what [CertificateStatus.Name] holds.
 const (
 	CertificateListener  = "listener"   // a listener's own certificate; the listener
 	CertificateClientCA  = "client-ca"  // a listener's clientCAFile; the listener
 	CertificateRelay     = "relay"      // the relay's own certificate; no name
 	CertificateRelayCA   = "relay-ca"   // the relay's caFile; no name
-	CertificateClusterCA = "cluster-ca" // the authority in a cluster's kubeconfig; the cluster
+	CertificateClusterCA = "cluster-ca" // the CA in a cluster's kubeconfig; the cluster
 	CertificateIssuerCA  = "issuer-ca"  // an OpenID Connect issuer's caFile; the file's path
 )
 
@@ -34,9 +34,14 @@ type expiries struct {
 // Expiries exports what the functions return at each scrape.
 func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials func() []CredentialStatus) {
 	m.registry.MustRegister(&expiries{
-		certificate:  prometheus.NewDesc("kuberelay_certificate_expiry_timestamp_seconds", "When a certificate in use expires, in Unix time.", []string{"kind", "name"}, nil),
-		fromFile:     prometheus.NewDesc("kuberelay_credential_from_file", "1 for a credential that is read from a file, and that kuberelay does not renew.", []string{"credential"}, nil),
-		refused:      prometheus.NewDesc("kuberelay_credential_refused", "1 while a cluster rejects a credential, or lets it impersonate none of its users, else 0.", []string{"credential"}, nil),
+		certificate: prometheus.NewDesc("kuberelay_certificate_expiry_timestamp_seconds",
+			"When a certificate in use expires, in Unix time.", []string{"kind", "name"}, nil),
+		fromFile: prometheus.NewDesc("kuberelay_credential_from_file",
+			"1 for a credential that is read from a file, and that kuberelay does not renew.",
+			[]string{"credential"}, nil),
+		refused: prometheus.NewDesc("kuberelay_credential_refused",
+			"1 while a cluster rejects a credential, or lets it impersonate none of its users, else 0.",
+			[]string{"credential"}, nil),
 		certificates: certificates, credentials: credentials,
 	})
 }
@@ -51,7 +56,8 @@ func (e *expiries) Describe(to chan<- *prometheus.Desc) {
 // Collect implements [prometheus.Collector].
 func (e *expiries) Collect(to chan<- prometheus.Metric) {
 	for _, c := range e.certificates() {
-		to <- prometheus.MustNewConstMetric(e.certificate, prometheus.GaugeValue, float64(c.ExpiresAt.Unix()), c.Kind, label(c.Name))
+		to <- prometheus.MustNewConstMetric(e.certificate, prometheus.GaugeValue,
+			float64(c.ExpiresAt.Unix()), c.Kind, label(c.Name))
 	}
 	for _, c := range e.credentials() {
 		to <- boolGauge(e.refused, c.Refused, label(c.Name))

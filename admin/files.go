@@ -25,9 +25,11 @@ type files struct {
 func (m *Metrics) Files(read func() []FileStatus) {
 	labels := []string{"what", "path"}
 	m.registry.MustRegister(&files{
-		failing:  prometheus.NewDesc("kuberelay_file_failing", "1 for a file or socket that cannot be used, 0 for the others.", labels, nil),
-		restored: prometheus.NewDesc("kuberelay_file_restored_total", "Times that a deleted or changed file or socket was recreated.", labels, nil),
-		read:     read,
+		failing: prometheus.NewDesc("kuberelay_file_failing",
+			"1 for a file or socket that cannot be used, 0 for the others.", labels, nil),
+		restored: prometheus.NewDesc("kuberelay_file_restored_total",
+			"Times that a deleted or changed file or socket was recreated.", labels, nil),
+		read: read,
 	})
 }
 
@@ -41,7 +43,7 @@ func (f *files) Describe(to chan<- *prometheus.Desc) {
 func (f *files) Collect(to chan<- prometheus.Metric) {
 	collecting.Do(func() {
 		for _, s := range f.read() {
-			failing, path := 0.0, strings.ToValidUTF8(s.Path, "?") // whole, so that no two are the same
+			failing, path := 0.0, strings.ToValidUTF8(s.Path, "?") // not truncated, so that labels stay unique
 			if s.Error != "" {
 				failing = 1
 			}

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// GrantStatus is a grant on request: requested by a client, or in effect.
+// GrantStatus is an access request, either pending or in effect.
 type GrantStatus struct {
 	Request    string    `json:"request"` // its ID
 	Client     string    `json:"client"`  // the client, or CLIENT/PERSON
@@ -23,28 +23,29 @@ type GrantStatus struct {
 	Approvals  int       `json:"approvals"`      // the number of approvals required
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
 
-	// Hosts is what an approval or a denial has done on each host. Only the answer to one has
-	// it, and only with gossip.
+	// Hosts is what an approval or a denial has done on each host. It is set only in the response to those
+	// operations, and only with gossip.
 	Hosts *Hosts `json:"hosts,omitempty"`
 }
 
-// Waits reports whether it is requested and not in effect.
+// Waits reports whether the access request is still pending.
 func (g GrantStatus) Waits() bool { return g.For != "" }
 
-// Operator is the user whose process uses the control socket or, if that is root, the one who
-// logged in and became root.
+// Operator is the user whose process connected to the control socket. If that process runs as root, it
+// is the user who originally logged in.
 type Operator struct {
 	UID   uint32
 	Known bool
 }
 
-// operatorOf refuses a user whom somebody else has become: of the two, one may have requested
-// what the other approves.
+// operatorOf identifies the approver. It refuses a caller who logged in as one user and switched to
+// another user, except root: that caller could request access as one user and approve it as the other.
 func operatorOf(ctx context.Context, login *uint32) (Operator, error) {
 	uid, known := ctx.Value(uidKey{}).(uint32)
 	if known && login != nil && *login != uid {
 		if uid != 0 {
-			return Operator{}, invalid("you have logged in as the user ID %d and run this as %d: approve requests as yourself, or as root with sudo", *login, uid)
+			return Operator{}, invalid("you have logged in as the user ID %d and run this as %d: approve requests as yourself, or as root with sudo",
+				*login, uid)
 		}
 		uid = *login
 	}
@@ -54,8 +55,8 @@ func operatorOf(ctx context.Context, login *uint32) (Operator, error) {
 type (
 	approveRequest struct {
 		Request string `json:"request"`
-		// Login is who logged in, by ID, as the client of the socket says. It takes the
-		// place of root alone, whom nothing else could keep from approving anyway.
+		// Login is the login UID, which the client reports and which is not verified. It replaces the
+		// caller's UID only if the caller is root, who could not be kept from approving anyway.
 		Login *uint32 `json:"login,omitempty"`
 	}
 	denyRequest struct {
@@ -88,7 +89,7 @@ func (c *Control) approve(ctx context.Context, r approveRequest) (any, error) {
 	if err := callOf(ctx).record(); err != nil {
 		return nil, err
 	}
-	return answered(c.options.Operations.Approve(ctx, r.Request, operator))
+	return grantResult(c.options.Operations.Approve(ctx, r.Request, operator))
 }
 
 func (c *Control) deny(ctx context.Context, r denyRequest) (any, error) {
@@ -98,11 +99,11 @@ func (c *Control) deny(ctx context.Context, r denyRequest) (any, error) {
 	if err := checkReason(r.Reason); err != nil {
 		return nil, err
 	}
-	return answered(c.options.Operations.Deny(ctx, r.Request, r.Reason))
+	return grantResult(c.options.Operations.Deny(ctx, r.Request, r.Reason))
 }
 
-// answered keeps an operation that has failed from having an answer.
-func answered(g GrantStatus, err error) (any, error) {
+// grantResult drops the result of an operation that has failed.
+func grantResult(g GrantStatus, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -117,14 +118,14 @@ func checkReason(reason string) error {
 	return nil
 }
 
-// Approve approves a request for a grant. It is in effect if the answer does not wait. login is
-// the ID of the user who logged in, if that is known: sudo does not change it.
+// Approve approves an access request. The grant is in effect unless the result says that it is still
+// waiting. login is the ID of the user who logged in, if that is known: sudo does not change it.
 func (c *Client) Approve(ctx context.Context, request string, login *uint32) (g GrantStatus, err error) {
 	err = c.do(ctx, http.MethodPost, "/control/v1/approve", approveRequest{request, login}, &g)
 	return g, err
 }
 
-// Deny refuses a request for a grant, or ends what was granted. The answer is what there was.
+// Deny refuses an access request, or ends its grant. It returns what was denied or ended.
 func (c *Client) Deny(ctx context.Context, request, reason string) (g GrantStatus, err error) {
 	err = c.do(ctx, http.MethodPost, "/control/v1/deny", denyRequest{request, reason}, &g)
 	return g, err

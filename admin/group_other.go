@@ -4,5 +4,5 @@ package admin
 
 import "io/fs"
 
-// groupOf is not known on this system.
+// groupOf returns "unknown": a file's group cannot be determined on this system.
 func groupOf(fs.FileInfo) string { return "unknown" }

@@ -12,14 +12,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// maxScrapes bounds how many /metrics answers are produced at once.
+// maxScrapes bounds how many /metrics responses are produced at once.
 const maxScrapes = 4
 
-// pages are what both the admin address and the control socket serve.
+// pages serves the read-only endpoints that the admin address and the control socket share.
 type pages struct {
 	options  Options
 	errorLog *log.Logger
-	more     string // lines of the index
+	more     string // additional lines for the list of pages
 }
 
 func newPages(o Options) (*pages, error) {
@@ -33,7 +33,7 @@ func newPages(o Options) (*pages, error) {
 	return &pages{options: o, errorLog: errorLog}, nil
 }
 
-// handler serves the pages, without the guard.
+// handler serves the pages. The caller adds the checks of [guard].
 func (s *pages) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(s.options.Registry, promhttp.HandlerOpts{
@@ -44,7 +44,8 @@ func (s *pages) handler() http.Handler {
 	mux.HandleFunc("/readyz", s.readyz)
 	if s.options.MetricsOnly {
 		mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-			refuse(w, http.StatusNotFound, metav1.StatusReasonNotFound, "Path", "this address serves only /metrics, /healthz and /readyz: the status is at admin.address")
+			refuse(w, http.StatusNotFound, metav1.StatusReasonNotFound, "Path",
+				"this address serves only /metrics, /healthz and /readyz: the status is at admin.address")
 		})
 		return readOnly(mux)
 	}
@@ -58,14 +59,14 @@ func (s *pages) handler() http.Handler {
 }
 
 func (s *pages) healthz(w http.ResponseWriter, _ *http.Request) {
-	if err := s.options.moving(); err != nil {
+	if err := s.options.checkStalled(); err != nil {
 		text(w, http.StatusServiceUnavailable, "stalled: "+err.Error()+"\n")
 		return
 	}
 	text(w, http.StatusOK, "ok\n")
 }
 
-func (o Options) moving() error {
+func (o Options) checkStalled() error {
 	if o.Moving == nil {
 		return nil
 	}
@@ -85,7 +86,7 @@ func (s *pages) readyz(w http.ResponseWriter, r *http.Request) {
 	text(w, http.StatusOK, "ok\n")
 }
 
-// ready judges the host and the named clusters; without names, all clusters.
+// ready checks the readiness of the host and the named clusters, or of all clusters if none is named.
 func (o Options) ready(clusters []string) error {
 	if len(clusters) == 0 || o.ClusterReady == nil {
 		return o.Ready()

@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// HostDrain is the immediate result of draining this host, or of ending that.
+// HostDrain is the immediate result of draining or undraining this host.
 type HostDrain struct {
-	Unchanged bool `json:"unchanged,omitempty"` // it was already done
+	Unchanged bool `json:"unchanged,omitempty"` // the host was already in that state
 	Unsaved   bool `json:"unsaved,omitempty"`   // there is no state file, so a restart ends the drain
 }
 
@@ -24,20 +24,23 @@ func (c *Control) drainHost(on bool) func(context.Context, hostDrainRequest) (an
 	}
 }
 
-// DrainHost takes the host of the process out of use: see [Operations].
+// DrainHost takes the process's host out of load balancing: see [Operations].
 func (c *Client) DrainHost(ctx context.Context) (HostDrain, error) {
-	return c.orderHostDrain(ctx, "/control/v1/drain-host")
+	return c.postHostDrain(ctx, "/control/v1/drain-host")
 }
 
-// UndrainHost lets the host of the process be used again. It is not an error if it was not drained.
+// UndrainHost returns the process's host to load balancing. It is not an error if it was not drained.
 func (c *Client) UndrainHost(ctx context.Context) (HostDrain, error) {
-	return c.orderHostDrain(ctx, "/control/v1/undrain-host")
+	return c.postHostDrain(ctx, "/control/v1/undrain-host")
 }
 
-func (c *Client) orderHostDrain(ctx context.Context, path string) (answer HostDrain, err error) {
-	err = c.do(ctx, http.MethodPost, path, hostDrainRequest{}, &answer)
-	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Code == http.StatusMethodNotAllowed { // as for any unknown route
-		refused.Problems = []string{"the running kuberelay is of an earlier release, which cannot be drained: restart it to complete the upgrade"}
+func (c *Client) postHostDrain(ctx context.Context, path string) (result HostDrain, err error) {
+	err = c.do(ctx, http.MethodPost, path, hostDrainRequest{}, &result)
+	// A POST to an unknown route gets 405.
+	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Code == http.StatusMethodNotAllowed {
+		refused.Problems = []string{
+			"the running kuberelay is of an earlier release, which cannot be drained: restart it to complete the upgrade",
+		}
 	}
-	return answer, err
+	return result, err
 }

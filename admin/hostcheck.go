@@ -12,16 +12,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// guard refuses requests that browsers make for other sites. Any site's page
-// can reach a loopback port, but must not read the answer: neither by DNS
-// rebinding (the Host is then the attacker's name) nor by a request that the
-// browser marks as cross-site. Accepted hosts are IP addresses, localhost,
-// names, and those of [Options.Names].
+// guard refuses requests that a browser makes on behalf of other sites, since any web page can reach a
+// loopback port. It rejects requests that the browser marks as cross-site, and prevents DNS rebinding
+// by checking the Host header. The Host must be an IP address, localhost, or listed in names or
+// [Options.Names].
 func guard(names []string, o Options, next http.Handler) http.Handler {
 	known := func(host string) bool {
 		return hostAllowed(host, names) || o.Names != nil && hostAllowed(host, namesOf("", "", o.Names()))
 	}
-	strict := guardAt(known, o.advice(), next)
+	strict := guardAt(known, o.hostAdvice(), next)
 	if !o.MetricsOnly {
 		return strict
 	}
@@ -46,8 +45,8 @@ func withoutDetails(next http.Handler) http.Handler {
 	})
 }
 
-// guardSocket is guard for a Unix socket. Pages cannot reach it, so any Host is
-// accepted, such as that of http://x/.
+// guardSocket is guard for a Unix socket. Web pages cannot reach the socket, so any Host is accepted,
+// as in http://x/.
 func guardSocket(next http.Handler) http.Handler {
 	return guardAt(func(string) bool { return true }, "", next)
 }
@@ -63,8 +62,8 @@ func guardAt(allowed func(host string) bool, advice string, next http.Handler) h
 		switch {
 		case !allowed(r.Host):
 			refuse(w, http.StatusMisdirectedRequest, "MisdirectedRequest", "Host",
-				"the admin server answers only to IP addresses, localhost and its own names"+advice)
-		case crossSite(r) && !followed(r):
+				"the admin server responds only to IP addresses, localhost and its own names"+advice)
+		case crossSite(r) && !isLinkNavigation(r):
 			refuse(w, http.StatusForbidden, metav1.StatusReasonForbidden, "CrossSite",
 				"requests from other sites are refused")
 		default:
@@ -137,15 +136,15 @@ func crossSite(r *http.Request) bool {
 	return origin != "" && !strings.EqualFold(origin, "http://"+r.Host)
 }
 
-// followed reports whether a request comes from a link to the status page, in a
+// isLinkNavigation reports whether a request comes from a link to the status page, in a
 // dashboard or a chat. The site with the link cannot read the page.
-func followed(r *http.Request) bool {
+func isLinkNavigation(r *http.Request) bool {
 	return r.Method == http.MethodGet && r.URL.Path == "/" && r.Header.Get("Origin") == "" &&
 		r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Sec-Fetch-Dest") == "document"
 }
 
-// refuse answers with a Kubernetes Status that has a cause for each of
-// messages, or one for message if there are none.
+// refuse responds with a Kubernetes Status that has a cause for each of messages, or one for message if
+// there are none.
 func refuse(w http.ResponseWriter, code int, reason metav1.StatusReason, cause, message string, messages ...string) {
 	if len(messages) == 0 {
 		messages = []string{message}

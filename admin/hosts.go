@@ -8,7 +8,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// RemovedHost is a host that an operator has taken out of the service.
+// RemovedHost is a host that an operator has removed from the installation.
 type RemovedHost struct {
 	Name string    `json:"name"`           // its name, or its gossip address if no host has ever reached it
 	URLs []string  `json:"urls,omitempty"` // the host's addresses, which proxies no longer use
@@ -16,11 +16,11 @@ type RemovedHost struct {
 	By   string    `json:"by,omitempty"` // the host on which the operator removed it
 }
 
-// HostRemoval is the immediate result of removing a host, or of ending its removal.
+// HostRemoval is the immediate result of removing or restoring a host.
 type HostRemoval struct {
 	RemovedHost
 	Running   bool   `json:"running,omitempty"`   // the host still gossips
-	Unchanged bool   `json:"unchanged,omitempty"` // there was no removal to end
+	Unchanged bool   `json:"unchanged,omitempty"` // the host to restore had not been removed
 	Hosts     *Hosts `json:"hosts,omitempty"`
 }
 
@@ -41,14 +41,14 @@ func (c *Control) removeHost(on bool) func(context.Context, hostRequest) (any, e
 	}
 }
 
-// RemoveHost takes a host out of the service: see [Operations].
-func (c *Client) RemoveHost(ctx context.Context, host string) (answer HostRemoval, err error) {
-	err = c.do(ctx, http.MethodPost, "/control/v1/remove-host", hostRequest{host}, &answer)
-	return answer, err
+// RemoveHost removes a host from the installation: see [Operations].
+func (c *Client) RemoveHost(ctx context.Context, host string) (result HostRemoval, err error) {
+	err = c.do(ctx, http.MethodPost, "/control/v1/remove-host", hostRequest{host}, &result)
+	return result, err
 }
 
-// RestoreHost ends the removal of a host. It is not an error if there was none.
-func (c *Client) RestoreHost(ctx context.Context, host string) (answer HostRemoval, err error) {
-	err = c.do(ctx, http.MethodPost, "/control/v1/restore-host", hostRequest{host}, &answer)
-	return answer, err
+// RestoreHost undoes the removal of a host. It is not an error if the host was not removed.
+func (c *Client) RestoreHost(ctx context.Context, host string) (result HostRemoval, err error) {
+	err = c.do(ctx, http.MethodPost, "/control/v1/restore-host", hostRequest{host}, &result)
+	return result, err
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// EventIssuer is the kind of an [Event] about an issuer whose keys cannot be fetched, or can again.
+// EventIssuer is the kind of [Event] for when fetching an issuer's JWKS fails or recovers.
 const EventIssuer = "issuer"
 
-// IssuerStatus is one OpenID Connect issuer that clients have.
+// IssuerStatus is one OpenID Connect issuer that clients authenticate with.
 type IssuerStatus struct {
 	URL       string    `json:"url"`
 	Keys      int       `json:"keys"`               // the number of signing keys (JWKS) in use
@@ -29,9 +29,12 @@ type issuers struct {
 func (m *Metrics) Issuers(read func() []IssuerStatus) {
 	labels := []string{"issuer"}
 	m.registry.MustRegister(&issuers{
-		up:     prometheus.NewDesc("kuberelay_issuer_up", "1 if the last fetch of an OIDC issuer's signing keys (JWKS) succeeded, else 0.", labels, nil),
-		expiry: prometheus.NewDesc("kuberelay_issuer_keys_expiry_timestamp_seconds", "When an issuer's cached JWKS expires unless a fetch succeeds, in Unix time; 0 if it was never fetched.", labels, nil),
-		read:   read,
+		up: prometheus.NewDesc("kuberelay_issuer_up",
+			"1 if the last fetch of an OIDC issuer's signing keys (JWKS) succeeded, else 0.", labels, nil),
+		expiry: prometheus.NewDesc("kuberelay_issuer_keys_expiry_timestamp_seconds",
+			"When an issuer's cached JWKS expires unless a fetch succeeds, in Unix time; 0 if it was never fetched.",
+			labels, nil),
+		read: read,
 	})
 }
 

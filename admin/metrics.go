@@ -22,8 +22,8 @@ const (
 	maxReasonSeries  = 256
 )
 
-// durationBuckets, in seconds, range from an answer from the API server's cache
-// to its limit for short requests, --request-timeout=60s.
+// durationBuckets, in seconds, range from a cached response to the API server's limit for short
+// requests, --request-timeout=60s.
 var durationBuckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60}
 
 // Metrics are all metrics of kuberelay, on a registry of their own. Methods may
@@ -86,36 +86,54 @@ func NewMetrics(b Build) *Metrics {
 		registry: prometheus.NewRegistry(),
 		requests: counter("requests_total", "Completed requests, by kind of request and the HTTP status sent to the client.",
 			"listener", "cluster", "client", "verb", "group", "resource", "code"),
-		requestDuration: histogram("request_duration_seconds", "Time from a request's arrival to the end of its response, excluding streams.",
+		requestDuration: histogram("request_duration_seconds",
+			"Time from a request's arrival to the end of its response, excluding streams.",
 			"listener", "cluster", "verb"),
-		outcomes: counter("request_outcomes_total", "All requests for a cluster, by outcome. The series are initialized to 0.", "cluster", "outcome"),
-		limited:  counter("limited_total", "Requests that were refused because their client exceeded a rate or concurrency limit.", "client"),
+		outcomes: counter("request_outcomes_total",
+			"All requests for a cluster, by outcome. The series are initialized to 0.", "cluster", "outcome"),
+		limited: counter("limited_total",
+			"Requests that were refused because their client exceeded a rate or concurrency limit.", "client"),
 		inFlight: gauge("requests_in_flight", "Requests in flight, excluding streams.", "cluster"),
 
 		upstreamRequests: counter("upstream_requests_total", "Attempts to send a request to an API server, by outcome.",
 			"cluster", "upstream", "outcome"),
-		upstreamDuration: histogram("upstream_duration_seconds", "Time from the start of an attempt to the first byte of the API server's response.",
+		upstreamDuration: histogram("upstream_duration_seconds",
+			"Time from the start of an attempt to the first byte of the API server's response.",
 			"cluster", "upstream"),
-		mismatched: counter("mismatched_answers_total", "API server responses that were discarded because they belonged to other requests.",
+		mismatched: counter("mismatched_answers_total",
+			"API server responses that were discarded because they belonged to other requests.",
 			"cluster", "upstream"),
-		upstreamState: gauge("upstream_state", "1 for the state an API server is in, 0 for the others.", "cluster", "upstream", "state"),
-		upstreamInfo:  gauge("upstream_info", "1, with an API server's version and the version whose API it serves.", "cluster", "upstream", "version", "api_version"),
-		breakerState:  gauge("breaker_state", "1 for the state an API server's circuit breaker is in, 0 for the others.", "cluster", "upstream", "state"),
+		upstreamState: gauge("upstream_state",
+			"1 for the state an API server is in, 0 for the others.", "cluster", "upstream", "state"),
+		upstreamInfo: gauge("upstream_info", "1, with an API server's version and the version whose API it serves.",
+			"cluster", "upstream", "version", "api_version"),
+		breakerState: gauge("breaker_state",
+			"1 for the state an API server's circuit breaker is in, 0 for the others.", "cluster", "upstream", "state"),
 
-		retries:         counter("retries_total", "Retries, by the reason that the previous attempt failed.", "cluster", "reason"),
-		budgetExhausted: counter("retry_budget_exhausted_total", "Retries skipped because the retry budget was exhausted.", "cluster"),
-		denied:          counter("denied_total", "Requests that kuberelay itself refused, by reason.", "reason"),
-		resumes:         counter("stream_resumes_total", "Watches and followed logs that lost their API server, by whether they continued on another one, and the reason.", "cluster", "result", "reason"),
+		retries: counter("retries_total",
+			"Retries, by the reason that the previous attempt failed.", "cluster", "reason"),
+		budgetExhausted: counter("retry_budget_exhausted_total",
+			"Retries skipped because the retry budget was exhausted.", "cluster"),
+		denied: counter("denied_total", "Requests that kuberelay itself refused, by reason.", "reason"),
+		resumes: counter("stream_resumes_total",
+			"Watches and followed logs that lost their API server, by whether they continued on another one, and the reason.",
+			"cluster", "result", "reason"),
 		gap: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "kuberelay", Name: "stream_gap_seconds", Buckets: durationBuckets,
 			Help: "How long a watch or followed log had no API server before it continued on another one.",
 		}),
-		hedges:            counter("hedges_total", "Slow reads eligible for hedging to a second API server, by result.", "cluster", "result"),
-		hostsRefused:      counter("hosts_refused_total", "Probes that found another kuberelay host with a certificate that does not verify, or with another cluster.", "cluster", "reason"),
-		sharedWatches:     gauge("shared_watches", "Watches at API servers that clients share.", "cluster"),
-		sharedClients:     gauge("shared_watch_clients", "Watches of clients that read from a shared watch.", "cluster"),
-		credentialRefresh: counter("credential_refresh_total", "Attempts to get a new credential, by result.", "credential", "result"),
-		credentialExpiry:  gauge("credential_expiry_timestamp_seconds", "When the current credential expires, in Unix time; absent if it does not, or if that is unknown.", "credential"),
+		hedges: counter("hedges_total",
+			"Slow reads eligible for hedging to a second API server, by result.", "cluster", "result"),
+		hostsRefused: counter("hosts_refused_total",
+			"Probes that found another kuberelay host with a certificate that does not verify, or with another cluster.",
+			"cluster", "reason"),
+		sharedWatches: gauge("shared_watches", "Watches at API servers that clients share.", "cluster"),
+		sharedClients: gauge("shared_watch_clients", "Watches of clients that read from a shared watch.", "cluster"),
+		credentialRefresh: counter("credential_refresh_total",
+			"Attempts to get a new credential, by result.", "credential", "result"),
+		credentialExpiry: gauge("credential_expiry_timestamp_seconds",
+			"When the current credential expires, in Unix time; absent if it does not, or if that is unknown.",
+			"credential"),
 	}
 	streams := gauge("streams", "Open watches, log follows and upgraded connections, by kind.", "kind")
 	info := gauge("build_info", "1, with the version of this binary in the labels.", "version", "revision", "goversion")
@@ -124,7 +142,8 @@ func NewMetrics(b Build) *Metrics {
 	m.registry.MustRegister(
 		m.requests, m.outcomes, m.limited, m.requestDuration, m.inFlight, streams,
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
-		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused, m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
+		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused,
+		m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 
@@ -200,8 +219,7 @@ func foldSecond(p pair) pair { return pair{p[0], other} }
 
 func foldAll(string) string { return other }
 
-// label makes a value fit for a label. Prometheus' WithLabelValues panics on
-// invalid UTF-8.
+// label truncates a label value and replaces invalid UTF-8, on which Prometheus' WithLabelValues panics.
 func label(v string) string {
 	const maxLength = 256
 	if len(v) > maxLength {

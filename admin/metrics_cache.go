@@ -13,7 +13,7 @@ import (
 // not O(n²).
 type cache[K comparable, V any] struct {
 	bind  func(K) V // makes the series; called once for each key
-	limit int       // how many keys; more are folded
+	limit int       // maximum number of keys; further keys go through fold
 	fold  func(K) K // maps a key beyond the limit to one of a few that always fit
 
 	front atomic.Pointer[map[K]V]
@@ -40,7 +40,7 @@ func (c *cache[K, V]) get(k K) V {
 func (c *cache[K, V]) all() map[K]V {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if back := c.back; back != nil { // as the front, it no longer changes
+	if back := c.back; back != nil { // promote it: the front map is immutable
 		c.front.Store(&back)
 		c.back, c.misses = nil, 0
 	}

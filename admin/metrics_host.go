@@ -8,12 +8,14 @@ type hostState struct {
 	read          func() (able map[string]bool, drained bool)
 }
 
-// Host exports what read returns at each scrape: for each cluster, whether this host is ready for it,
-// apart from API servers and a drain; and whether the host is drained. read must not block. Call
-// Host once.
+// Host exports what read returns at each scrape. able says for each cluster whether this host can
+// serve it, regardless of API server health and drains. drained says whether the host is drained. read
+// must not block. Call Host once.
 func (m *Metrics) Host(read func() (able map[string]bool, drained bool)) {
 	m.registry.MustRegister(&hostState{
-		able:    prometheus.NewDesc("kuberelay_host_can_serve", "0 while this host is not ready for a cluster because of its credentials, issuers, certificates, files or removal, else 1.", []string{"cluster"}, nil),
+		able: prometheus.NewDesc("kuberelay_host_can_serve",
+			"0 while this host is not ready for a cluster because of its credentials, issuers, certificates, files or removal, else 1.",
+			[]string{"cluster"}, nil),
 		drained: prometheus.NewDesc("kuberelay_host_drained", "1 while an operator has drained this host, else 0.", nil, nil),
 		read:    read,
 	})

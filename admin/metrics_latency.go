@@ -12,12 +12,12 @@ import (
 const LatencyInterval = 5 * time.Second
 
 const (
-	// latencyPoints intervals are five minutes.
+	// latencyPoints is the number of intervals kept, five minutes in total.
 	latencyPoints = 60
 
-	// A bucket is a quarter of a power of two of microseconds, so a value is at
-	// most a quarter too high. The last one is 59 s and more: the API server's
-	// own limit for short requests is 60 s.
+	// Each power of two of microseconds is split into latencySub buckets, so a reported value is at
+	// most 25% too high. The last bucket holds 59 s and more: the API server's own limit for short
+	// requests is 60 s.
 	latencySub     = 4
 	latencyBuckets = 24 * latencySub
 )
@@ -30,24 +30,25 @@ type latency struct {
 	counts  [latencyBuckets]uint32 // guarded by mu; of the current interval
 	total   uint32                 // guarded by mu; the sum of counts
 	current int64                  // guarded by mu; the current interval's number, 0 before the first
-	ring    [latencyPoints]float32 // guarded by mu; by number modulo its length; in milliseconds
+	ring    [latencyPoints]float32 // guarded by mu; milliseconds, at interval number % latencyPoints
 }
 
 func (l *latency) observe(now time.Time, took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.turn(now)
+	l.advance(now)
 	l.counts[latencyBucket(took)]++
 	l.total++
 }
 
-// turn closes the current interval if it is over. l.mu is held.
-func (l *latency) turn(now time.Time) {
+// advance closes the current interval if it is over. l.mu is held.
+func (l *latency) advance(now time.Time) {
 	number := now.UnixNano() / int64(LatencyInterval)
 	switch {
-	case number == l.current || number == l.current-1: // or the previous one, reported late
+	case number == l.current || number == l.current-1: // the current interval, or a late report for the previous one
 		return
-	case number < l.current || number-l.current > latencyPoints: // the clock was set back, or there were no requests for a long time
+	case number < l.current || number-l.current > latencyPoints:
+		// The clock was set back, or there were no requests for a long time.
 		l.ring = [latencyPoints]float32{}
 	default:
 		l.ring[l.current%latencyPoints] = l.quantile()
@@ -59,8 +60,8 @@ func (l *latency) turn(now time.Time) {
 	l.ring[number%latencyPoints] = 0
 }
 
-// quantile is the 90th percentile of the time to first byte in milliseconds; 0
-// if there were no answers.
+// quantile is the 90th percentile of the time to first byte in milliseconds; 0 if there were no
+// responses.
 func (l *latency) quantile() float32 {
 	rest := l.total / 10 // this many may be slower
 	for i := latencyBuckets - 1; i >= 0 && l.total > 0; i-- {
@@ -85,10 +86,9 @@ func latencyBound(i int) uint64 {
 	return uint64(latencySub+i%latencySub+1) << (i / latencySub)
 }
 
-// Latency returns the upstream's time to first byte over the last five minutes:
-// for each 5 s the 90th percentile in milliseconds, or 0 if there were no
-// answers. The oldest comes first, the current interval is not included, and
-// leading zeros are left out.
+// Latency returns the upstream's time to first byte over the last five minutes: for each 5 s the 90th
+// percentile in milliseconds, or 0 if there were no responses. The oldest comes first, the current
+// interval is not included, and leading zeros are left out.
 func (u *UpstreamMetrics) Latency() []float64 {
 	if u == nil {
 		return nil
@@ -96,7 +96,7 @@ func (u *UpstreamMetrics) Latency() []float64 {
 	l := &u.latency
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.turn(time.Now())
+	l.advance(time.Now())
 	var points []float64
 	for n := l.current - latencyPoints + 1; n < l.current; n++ {
 		if ms := float64(l.ring[(n+latencyPoints)%latencyPoints]); ms > 0 || len(points) > 0 {

@@ -8,15 +8,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// RequestOutcome is what a request came to, as its client sees it.
+// RequestOutcome is the result of a request from the client's point of view.
 type RequestOutcome uint8
 
 // The values of [RequestOutcome].
 const (
-	RequestServed          RequestOutcome = iota // the cluster has answered, if only with "not found"
+	RequestServed          RequestOutcome = iota // the cluster responded, even if with "not found"
 	RequestClusterFailed                         // the cluster has failed or throttled it, or was not reached
 	RequestKuberelayFailed                       // a credential, the audit log or a recording has failed
-	RequestRefused                               // the fault is the client's own
+	RequestRefused                               // the client is at fault
 )
 
 var requestOutcomes = [...]string{"served", "failed_by_cluster", "failed_by_kuberelay", "refused"}

@@ -12,17 +12,20 @@ const (
 	DeniedRevoked         = "revoked"         // the client is revoked (401)
 	DeniedForbidden       = "forbidden"       // no grant, or its policy does not allow it (403)
 	DeniedImpersonation   = "impersonation"   // --as that the client may not use (403)
-	DeniedMalformed       = "malformed"       // the head is malformed, ambiguous or too large (mostly 400)
+	DeniedMalformed       = "malformed"       // the request line or headers are malformed, ambiguous or too large (mostly 400)
 	DeniedBadPath         = "bad_path"        // the path is not canonical (400)
 	DeniedLimit           = "limit"           // over one of the client's limits (429)
 	DeniedCredential      = "credential"      // the grant's credential cannot be obtained (503)
-	DeniedAudit           = "audit"           // its event cannot be written (503)
-	DeniedRecording       = "recording"       // it is a shell that cannot be recorded (503)
+	DeniedAudit           = "audit"           // its audit event cannot be written (503)
+	DeniedRecording       = "recording"       // an exec session that cannot be recorded (503)
 	DeniedLoop            = "loop"            // kuberelay itself has sent it to the same cluster (508)
 )
 
-var deniedReasons = []string{DeniedHost, DeniedPath, DeniedMethod, DeniedCrossSite, DeniedUnauthenticated, DeniedRevoked, DeniedForbidden,
-	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit, DeniedCredential, DeniedAudit, DeniedRecording, DeniedLoop}
+var deniedReasons = []string{
+	DeniedHost, DeniedPath, DeniedMethod, DeniedCrossSite, DeniedUnauthenticated, DeniedRevoked, DeniedForbidden,
+	DeniedImpersonation, DeniedMalformed, DeniedBadPath, DeniedLimit,
+	DeniedCredential, DeniedAudit, DeniedRecording, DeniedLoop,
+}
 
 // Denied counts a request that kuberelay refused. The reason is one of the
 // constants or another word fixed in the code.
@@ -35,14 +38,15 @@ const (
 	RetryUnprocessed  = "unprocessed"   // REFUSED_STREAM or GOAWAY: the server did not process it
 	RetryStale        = "stale"         // a kept-alive connection was closed at the same moment
 	RetryNoResponse   = "no_response"   // sent, then the connection broke or the time ran out
-	RetryShuttingDown = "shutting_down" // the server answers that it is stopping or has not started yet
+	RetryShuttingDown = "shutting_down" // the server responds that it is stopping or has not started yet
 	RetryInitializing = "initializing"  // its watch cache is not ready yet
 	RetryUnavailable  = "unavailable"   // 502, 503 or 504
 	RetryUnauthorized = "unauthorized"  // repeated with a refreshed credential
+	retryLostWrite    = "lost_write"    // --retry-writes
 )
 
 var retryReasons = []string{RetryConnect, RetryCertificate, RetryUnprocessed, RetryStale, RetryNoResponse,
-	RetryShuttingDown, RetryInitializing, RetryUnavailable, RetryUnauthorized}
+	RetryShuttingDown, RetryInitializing, RetryUnavailable, RetryUnauthorized, retryLostWrite}
 
 // Results of [Metrics.StreamResumed].
 const (
@@ -57,15 +61,17 @@ const (
 	ResumeDown    = "down"    // the API server was DOWN
 	ResumeDrained = "drained" // an operator drained it
 	ResumeReload  = "reload"  // a reload replaced the credential, or changed how the cluster is reached
-	ResumeEnded   = "ended"   // it ended the stream early, for example because it was shutting down
-	ResumeExpired = "expired" // its history was too short
-	ResumeShared  = "shared"  // a shared watch could not serve it any longer
-	ResumeUnread  = "unread"  // its client did not read, and its buffer was needed
+	ResumeEnded   = "ended"   // the API server ended the stream early, for example to shut down
+	ResumeExpired = "expired" // the API server's watch history was too short
+	ResumeShared  = "shared"  // a shared watch could no longer serve the stream
+	ResumeUnread  = "unread"  // the client stopped reading, and the stream's buffer was needed
 )
 
 var (
 	resumeResults = []string{ResumeDone, ResumeImpossible, ResumeFailed}
-	resumeReasons = []string{ResumeLost, ResumeDown, ResumeDrained, ResumeReload, ResumeEnded, ResumeExpired, ResumeShared, ResumeUnread}
+	resumeReasons = []string{
+		ResumeLost, ResumeDown, ResumeDrained, ResumeReload, ResumeEnded, ResumeExpired, ResumeShared, ResumeUnread,
+	}
 )
 
 // StreamResumed counts a stream that lost its API server. The result and reason
@@ -81,8 +87,8 @@ func (m *Metrics) StreamResumed(cluster, result, reason string, gap time.Duratio
 	}
 }
 
-// SharedWatches adds to the numbers of a cluster's shared watches, and of the clients'
-// watches that read from them.
+// SharedWatches adjusts two gauges of a cluster: the number of shared watches, and the number of
+// client watches that read from them.
 func (m *Metrics) SharedWatches(cluster string, watches, clients int) {
 	m.sharedWatches.WithLabelValues(label(cluster)).Add(float64(watches))
 	m.sharedClients.WithLabelValues(label(cluster)).Add(float64(clients))
@@ -90,14 +96,14 @@ func (m *Metrics) SharedWatches(cluster string, watches, clients int) {
 
 // Results of [Metrics.Hedge].
 const (
-	HedgeWon    = "won"    // the second API server answered first
+	HedgeWon    = "won"    // the second API server responded first
 	HedgeLost   = "lost"   // the first one did
 	HedgeDenied = "denied" // it was not sent to a second one: no budget was left, or no other was READY
 )
 
 var hedgeResults = []string{HedgeWon, HedgeLost, HedgeDenied}
 
-// Hedge counts a late read. The result must be a constant above.
+// Hedge counts a slow read that was eligible for hedging. The result must be a constant above.
 func (m *Metrics) Hedge(cluster, result string) {
 	m.hedges.WithLabelValues(label(cluster), result).Inc()
 	if result == HedgeWon {
@@ -114,13 +120,13 @@ func (m *Metrics) Retry(cluster, reason string) {
 	}
 }
 
-// Why another kuberelay host is not used.
+// Reasons of [Metrics.HostRefused].
 const (
 	HostCertificate = "certificate"
 	HostCluster     = "cluster"
 )
 
-// HostRefused counts a probe that found another kuberelay host unfit, for one of these reasons.
+// HostRefused counts a probe that rejected another kuberelay host, for one of the reasons above.
 func (m *Metrics) HostRefused(cluster, reason string) {
 	m.hostsRefused.WithLabelValues(label(cluster), reason).Inc()
 }

@@ -134,7 +134,7 @@ func verbOf(name string) verb {
 	return verbOther
 }
 
-// Gauge is a current number, such as that of open streams.
+// Gauge is a value that goes up and down, such as the number of open streams.
 type Gauge interface {
 	Inc()
 	Dec()

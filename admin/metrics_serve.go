@@ -12,18 +12,21 @@ import (
 const (
 	CutRevoked    = "revoked"    // an operator revoked the client
 	CutExpired    = "expired"    // the client's token or certificate expired
-	CutReload     = "reload"     // the client, its evidence or its grant was removed, or the cluster's settings changed
+	CutReload     = "reload"     // the client, its credential or its grant was removed, or the cluster's settings changed
 	CutPolicy     = "policy"     // the policy no longer allows it
 	CutCredential = "credential" // the credential it was made with was replaced
 	CutDrain      = "drain"      // its API server was drained
 	CutShutdown   = "shutdown"   // the process stops
-	CutLimit      = "limit"      // the client has more watches on all hosts together than it may
-	CutRecording  = "recording"  // the shell can no longer be recorded
-	CutOperator   = "operator"   // an operator ended the shell
+	CutLimit      = "limit"      // the client exceeds its watch limit across all hosts
+	CutRecording  = "recording"  // the exec session can no longer be recorded
+	CutOperator   = "operator"   // an operator ended the exec session
 	CutOther      = other
 )
 
-var cutReasons = []string{CutRevoked, CutExpired, CutReload, CutPolicy, CutCredential, CutDrain, CutShutdown, CutLimit, CutRecording, CutOperator, CutOther}
+var cutReasons = []string{
+	CutRevoked, CutExpired, CutReload, CutPolicy, CutCredential,
+	CutDrain, CutShutdown, CutLimit, CutRecording, CutOperator, CutOther,
+}
 
 // Stages of [Metrics.AuditEvent], in the words of audit.k8s.io/v1.
 const (
@@ -36,7 +39,7 @@ const (
 
 var auditStages = []string{AuditRequestReceived, AuditResponseStarted, AuditResponseComplete, AuditPanic, AuditOther}
 
-// serveMetrics are those that only kuberelay serve needs.
+// serveMetrics are the metrics that only kuberelay serve uses.
 type serveMetrics struct {
 	// These two have no labels. They are vectors so that they are absent until
 	// they are set: a process without a configuration file has no failed
@@ -59,9 +62,12 @@ type serveMetrics struct {
 
 func newServeMetrics() serveMetrics {
 	s := serveMetrics{
-		reloadOK: gauge("config_last_reload_successful", "1 if the latest version of the configuration file is in effect, 0 if it was refused."),
-		reloadAt: gauge("config_last_reload_success_timestamp_seconds", "When the current configuration was loaded, in Unix time."),
-		cutVec:   counter("streams_cut_total", "Requests and streams that kuberelay ended before they were complete, by reason.", "reason"),
+		reloadOK: gauge("config_last_reload_successful",
+			"1 if the latest version of the configuration file is in effect, 0 if it was refused."),
+		reloadAt: gauge("config_last_reload_success_timestamp_seconds",
+			"When the current configuration was loaded, in Unix time."),
+		cutVec: counter("streams_cut_total",
+			"Requests and streams that kuberelay ended before they were complete, by reason.", "reason"),
 		auditVec: counter("audit_events_total", "Audit events written, by stage.", "stage"),
 		revoked: prometheus.NewGauge(prometheus.GaugeOpts{
 			Namespace: "kuberelay", Name: "revoked_clients", Help: "Configured clients that are currently revoked.",
@@ -70,10 +76,12 @@ func newServeMetrics() serveMetrics {
 			Namespace: "kuberelay", Name: "audit_errors_total", Help: "Audit events that could not be written.",
 		}),
 		forwardedCut: prometheus.NewCounter(prometheus.CounterOpts{
-			Namespace: "kuberelay", Name: "audit_forwarded_for_cut_total", Help: "Audit events whose X-Forwarded-For was too long.",
+			Namespace: "kuberelay", Name: "audit_forwarded_for_cut_total",
+			Help: "Audit events whose X-Forwarded-For was too long.",
 		}),
 	}
-	s.noticeVec = counter("webhook_notices_total", "Webhook notifications that were delivered (sent) or dropped (lost).", "result")
+	s.noticeVec = counter("webhook_notices_total",
+		"Webhook notifications that were delivered (sent) or dropped (lost).", "result")
 	bindAll(s.noticeVec, []string{"sent", "lost"})
 	s.noticesWaiting = prometheus.NewGauge(prometheus.GaugeOpts{
 		Namespace: "kuberelay", Name: "webhook_notices_waiting", Help: "Webhook notifications waiting for delivery.",
@@ -95,7 +103,10 @@ func bindAll(vec *prometheus.CounterVec, values []string) map[string]prometheus.
 }
 
 func (s *serveMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors, s.forwardedCut, s.noticeVec, s.noticesWaiting, s.panicVec}
+	return []prometheus.Collector{
+		s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors,
+		s.forwardedCut, s.noticeVec, s.noticesWaiting, s.panicVec,
+	}
 }
 
 // Reload sets the result and time of the latest attempt to load the
@@ -121,7 +132,7 @@ func (m *Metrics) StreamCut(reason string) { count(m.serve.cut, reason) }
 // the constants counts as "other".
 func (m *Metrics) AuditEvent(stage string) { count(m.serve.audit, stage) }
 
-// Panic counts a panic that a guard recovered, by the name of its place.
+// Panic counts a recovered panic. where is the name of the guard that recovered it.
 func (m *Metrics) Panic(where string) { m.serve.panicVec.WithLabelValues(where).Inc() }
 
 // AuditError counts an audit event that could not be written.
@@ -133,7 +144,7 @@ func (m *Metrics) AuditForwardedCut() { m.serve.forwardedCut.Inc() }
 // NoticeSent counts a notice that the webhook has accepted.
 func (m *Metrics) NoticeSent() { m.serve.noticeVec.WithLabelValues("sent").Inc() }
 
-// NoticeLost counts a notice for the webhook that was given up.
+// NoticeLost counts a webhook notification that was dropped.
 func (m *Metrics) NoticeLost() { m.serve.noticeVec.WithLabelValues("lost").Inc() }
 
 // NoticesWaiting sets the number of notices that the webhook has not accepted yet.

@@ -9,31 +9,31 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Outcomes of an attempt, as in the table that the circuit breaker and the
-// retries follow.
+// Outcomes of an attempt. The circuit breaker and retries use the same classification.
 const (
 	OutcomeSuccess      = "success"       // 1xx to 4xx, the API server did its work
 	OutcomeThrottled    = "throttled"     // 429 of priority and fairness or an eviction
 	OutcomeServerError  = "server_error"  // 500, and every 5xx that is not the kube-apiserver's own
-	OutcomeUnavailable  = "unavailable"   // its own 502, 503 or 504
-	OutcomeShuttingDown = "shutting_down" // it answers that it is stopping or has not started yet
+	OutcomeUnavailable  = "unavailable"   // the kube-apiserver's own 502, 503 or 504
+	OutcomeShuttingDown = "shutting_down" // the server responds that it is stopping or has not started yet
 	OutcomeInitializing = "initializing"  // its watch cache is not ready yet
 	OutcomeConnect      = "connect"       // no connection: refused, unreachable, timed out
 	OutcomeCertificate  = "certificate"   // its certificate does not verify
 	OutcomeUnprocessed  = "unprocessed"   // REFUSED_STREAM, GOAWAY, or nothing was written
 	OutcomeStale        = "stale"         // a kept-alive connection was closed at the same moment
 	OutcomeReset        = "reset"         // the connection broke after the request was sent
-	OutcomeMismatched   = "mismatched"    // the answer belonged to another request, and was not passed on
-	OutcomeTimeout      = "timeout"       // no answer in time
+	OutcomeMismatched   = "mismatched"    // the response belonged to another request, and was not passed on
+	OutcomeTimeout      = "timeout"       // no response in time
 	OutcomeUnauthorized = "unauthorized"  // kuberelay's credential was refused
 	OutcomeCanceled     = "canceled"      // the client disconnected
-	OutcomeOvertaken    = "overtaken"     // another API server has answered the request
+	OutcomeOvertaken    = "overtaken"     // another API server responded first
 	OutcomeOther        = other
 )
 
 var outcomes = []string{OutcomeSuccess, OutcomeThrottled, OutcomeServerError, OutcomeUnavailable,
 	OutcomeShuttingDown, OutcomeInitializing, OutcomeConnect, OutcomeCertificate, OutcomeUnprocessed,
-	OutcomeStale, OutcomeReset, OutcomeMismatched, OutcomeTimeout, OutcomeUnauthorized, OutcomeCanceled, OutcomeOvertaken, OutcomeOther}
+	OutcomeStale, OutcomeReset, OutcomeMismatched, OutcomeTimeout, OutcomeUnauthorized,
+	OutcomeCanceled, OutcomeOvertaken, OutcomeOther}
 
 // Values of the label state.
 var (
@@ -143,7 +143,7 @@ func (u *UpstreamMetrics) FirstByte(took time.Duration) {
 	}
 }
 
-// Mismatched counts an answer that belonged to another request.
+// Mismatched counts a response that belonged to another request.
 func (u *UpstreamMetrics) Mismatched() {
 	if u != nil {
 		u.mismatch.Inc()

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Operations are what operators can do through the control socket. A nil one is
-// not supported by this process and answered 501. They may be called from
-// several goroutines at once.
+// Operations are what operators can do through the control socket. A nil function means that this
+// process does not support the operation, which results in 501. The functions may be called
+// concurrently.
 //
-// An error that is a [*NotFoundError] is answered 404, one that is an
-// [*InvalidError] 422, any other 500; its text reaches the operator.
+// A [*NotFoundError] results in 404, an [*InvalidError] in 422, and any other error in 500. The
+// operator sees the error's text.
 type Operations struct {
 	// Reload reads the configuration file again, waits until it is in effect,
-	// and returns the changes, one line each. Every error is answered 422, and
+	// and returns the changes, one line each. Every error results in 422, and
 	// the parts of a joined error are listed. The context ends after a minute,
 	// or with the operator's connection.
 	//
@@ -25,8 +25,8 @@ type Operations struct {
 	// LastChange returns the latest reload that has changed something, whatever caused it.
 	LastChange func() Change
 
-	// Compare returns whose rights would change, one line each, if a configuration
-	// file had this content. Every error is answered 422, like those of Reload.
+	// Compare returns whose permissions would change, one line each, if a configuration file had this
+	// content. Every error results in 422, like those of Reload.
 	Compare func(file string) (changes []string, err error)
 
 	// Drain takes an upstream out of service (on), or puts it back. It is not
@@ -42,26 +42,26 @@ type Operations struct {
 	// Unrevoke lifts a revocation. It is not an error if there was none.
 	Unrevoke func(client string) (lifted bool, err error)
 
-	// Order takes the place of Revoke and Unrevoke if it is not nil. Unlike them, it
-	// learns who asks, and can say what other hosts have done.
+	// Order replaces Revoke and Unrevoke if it is not nil. Unlike them, it receives the operator's
+	// identity, and can report the effect on other hosts.
 	Order func(context.Context, RevokeOrder) (Revoked, error)
 
-	// Approve adds an operator's approval to a request for a grant, and Deny
-	// refuses one or ends what was granted. Deny returns what there was; the client
-	// can read its reason, which may be empty.
+	// Approve adds an operator's approval to an access request. Deny refuses a pending request or ends
+	// an active grant, and returns its previous state. The reason may be empty, and is shown to the
+	// client.
 	Approve func(ctx context.Context, request string, by Operator) (GrantStatus, error)
 	Deny    func(ctx context.Context, request, reason string) (GrantStatus, error)
 
-	// RemoveHost takes a host out of the service (on), or ends its removal. The host is
-	// given by its name, its gossip address, or the host name in one of its URLs.
+	// RemoveHost removes a host from the installation (on), or undoes the removal. The host is given by
+	// its name, its gossip address, or the host name in one of its URLs.
 	RemoveHost func(ctx context.Context, host string, on bool) (HostRemoval, error)
 
 	// DrainHost asks proxies and load balancers to leave this host (on), or to use it again. The
 	// host keeps serving whoever calls it. It is not an error if that was already done.
 	DrainHost func(ctx context.Context, on bool) (HostDrain, error)
 
-	// Sessions lists shells, opens or verifies their recordings, or ends one. The request
-	// has been checked: its ID has only hexadecimal digits and dashes.
+	// Sessions lists exec sessions, opens or verifies their recordings, or ends one. The request has been
+	// checked: its ID has only hexadecimal digits and dashes.
 	Sessions func(context.Context, SessionRequest) (SessionAnswer, error)
 
 	// LogLevel sets the lowest level that is logged: debug, info, warn or
@@ -69,20 +69,20 @@ type Operations struct {
 	LogLevel func(level string) error
 }
 
-// DrainEffect is what came of a drain or its end.
+// DrainEffect is the result of a drain or undrain.
 type DrainEffect struct {
-	// Unchanged means that it was already done.
+	// Unchanged means that the upstream was already in that state.
 	Unchanged bool `json:"unchanged,omitempty"`
 	// StillUsed means that the upstream is drained, but gets requests all the same
 	// because no other one is available.
 	StillUsed bool `json:"stillUsed,omitempty"`
-	// Hosts is what it has done on each host; nil without gossip.
+	// Hosts is the effect on each host; nil without gossip.
 	Hosts *Hosts `json:"hosts,omitempty"`
 }
 
 // NotFoundError means that there is nothing with that name.
 type NotFoundError struct {
-	Kind string // "cluster", "upstream", "client", "request", "host", or a kind of shell
+	Kind string // "cluster", "upstream", "client", "request", "host", or a kind of exec session
 	Name string
 	In   string   // where it should be, such as "cluster prod"; may be empty
 	Have []string // the existing names; may be empty, and is shortened when shown

@@ -31,7 +31,7 @@ func profiles() http.Handler {
 				return
 			}
 		}
-		extend(w, maxProfile+readTimeout) // pprof records for 30 seconds by default
+		extendDeadlines(w, maxProfile+readTimeout) // pprof records for 30 seconds by default
 		mux.ServeHTTP(w, r)
 	})
 }

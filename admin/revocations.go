@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// revocations reads at each scrape when the listeners' revocation lists expire.
+// revocations reads the expiry times of the listeners' CRLs at each scrape.
 type revocations struct {
 	expiry *prometheus.Desc
 	read   func() map[string]time.Time // by the listener's name
@@ -15,8 +15,9 @@ type revocations struct {
 // Revocations exports what read returns at each scrape.
 func (m *Metrics) Revocations(read func() map[string]time.Time) {
 	m.registry.MustRegister(&revocations{
-		expiry: prometheus.NewDesc("kuberelay_client_crl_expiry_timestamp_seconds", "When the first revocation list of client certificates expires, in Unix time.", []string{"listener"}, nil),
-		read:   read,
+		expiry: prometheus.NewDesc("kuberelay_client_crl_expiry_timestamp_seconds",
+			"When the first revocation list of client certificates expires, in Unix time.", []string{"listener"}, nil),
+		read: read,
 	})
 }
 

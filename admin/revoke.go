@@ -11,16 +11,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// RevokeOrder is a revocation, or the lift of one, with the operator who orders it.
+// RevokeOrder is an operator's request to revoke access, or to lift a revocation.
 type RevokeOrder struct {
-	Client string    // or CLIENT/PERSON, or evidence; never a token
+	Client string    // a client, CLIENT/PERSON, or the ID of a client credential; never a token
 	Lift   bool      // the revocation ends; Until and Reason are zero
 	Until  time.Time // zero: until it is lifted
 	Reason string
-	// Users are the ID of the user of the operator's process and, if that is another one, of
-	// the user who logged in; none if they are unknown.
+	// Users holds the UID of the operator's process, followed by the login UID if that differs.
+	// Unknown UIDs are left out.
 	Users []uint32
-	// Record has to be called, and to succeed, before the order gives rights back: see
+	// Record writes the audit event. It must succeed before any permissions are restored: see
 	// [ControlOptions].Intended.
 	Record func() error
 }
@@ -29,24 +29,25 @@ type RevokeOrder struct {
 type Revoked struct {
 	Client    string       `json:"client"`
 	Cut       int          `json:"cut"`                 // requests and streams that were ended on this host
-	Unseen    bool         `json:"unseen,omitempty"`    // a person who has not called lately, as far as is known
+	Unseen    bool         `json:"unseen,omitempty"`    // no recent request by this person is known
 	Until     time.Time    `json:"until,omitzero"`      // zero: until it is lifted
 	Unchanged bool         `json:"unchanged,omitempty"` // there was no revocation to lift
 	Hosts     *Hosts       `json:"hosts,omitempty"`     // nil without gossip
-	Ended     *EndedShells `json:"ended,omitempty"`     // nil if no shell was ended on this host
+	Ended     *EndedShells `json:"ended,omitempty"`     // nil if no exec session was ended on this host
 
-	// Also has the further names, separated by commas, under which the same user of a cluster was revoked.
+	// Also lists, separated by commas, the other names of the same Kubernetes user that were revoked.
 	Also string `json:"also,omitempty"`
 	// Similar is a caller who is still served, and whose name differs only in letter case.
 	Similar string `json:"similar,omitempty"`
 }
 
-// EndedShells are shells whose connection was closed. Their processes in the pod may go on.
+// EndedShells are exec sessions whose connection was closed. Their processes in the pod may keep
+// running.
 type EndedShells struct {
 	Shells []ShellStatus `json:"shells"`
 }
 
-// Lifted is the immediate result of a lift.
+// Lifted is the immediate result of lifting a revocation.
 type Lifted struct {
 	Client    string `json:"client"`
 	Unchanged bool   `json:"unchanged,omitempty"` // there was no revocation
@@ -85,16 +86,16 @@ func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
 	if err := checkReason(r.Reason); err != nil {
 		return nil, err
 	}
-	return c.order(ctx, o)
+	return c.applyRevocation(ctx, o)
 }
 
 func (c *Control) unrevoke(ctx context.Context, r unrevokeRequest) (any, error) {
-	done, err := c.order(ctx, RevokeOrder{Client: r.Client, Lift: true})
+	done, err := c.applyRevocation(ctx, RevokeOrder{Client: r.Client, Lift: true})
 	return Lifted{done.Client, done.Unchanged, done.Hosts, done.Also}, err
 }
 
-// order carries out a revocation or a lift.
-func (c *Control) order(ctx context.Context, o RevokeOrder) (done Revoked, err error) {
+// applyRevocation revokes a client or lifts its revocation.
+func (c *Control) applyRevocation(ctx context.Context, o RevokeOrder) (done Revoked, err error) {
 	ops := c.options.Operations
 	done = Revoked{Client: o.Client, Until: o.Until}
 	switch {
@@ -108,14 +109,16 @@ func (c *Control) order(ctx context.Context, o RevokeOrder) (done Revoked, err e
 		lifted, err := ops.Unrevoke(o.Client)
 		return Revoked{Client: o.Client, Unchanged: !lifted}, err
 	}
-	called := slices.ContainsFunc(c.options.Status().Clients, func(s ClientStatus) bool { return s.Name == o.Client && s.Requests > 0 })
+	called := slices.ContainsFunc(c.options.Status().Clients, func(s ClientStatus) bool {
+		return s.Name == o.Client && s.Requests > 0
+	})
 	done.Unseen = !called && strings.Contains(o.Client, "/") && !strings.HasPrefix(o.Client, "oidc:")
 	done.Cut, err = ops.Revoke(o.Client, o.Until, o.Reason)
 	return done, err
 }
 
-// loginHeader has the ID of the user who logged in, as the client of the socket says. It is not
-// in the body, where an older process would refuse it.
+// loginHeader carries the login UID that the client reports. It is a header because an older process
+// would reject an unknown field in the body.
 const loginHeader = "Kuberelay-Login-Uid"
 
 // usersOf returns [RevokeOrder].Users.
@@ -129,27 +132,26 @@ func usersOf(r *http.Request) (users []uint32) {
 	return slices.Compact(users)
 }
 
-// Revoke refuses a client from now on, for d or, if d is zero, until the
-// revocation is lifted. The reason may be empty. In place of the client there
-// may be a token, best after "Bearer ".
+// Revoke refuses a client from now on, for d or, if d is zero, until the revocation is lifted. The
+// reason may be empty. client may also be a token, preferably prefixed with "Bearer ".
 func (c *Client) Revoke(ctx context.Context, client string, d time.Duration, reason string) (Revoked, error) {
 	request := revokeRequest{Client: client, Reason: reason}
 	if d != 0 {
 		request.For = d.String()
 	}
-	var answer Revoked
-	err := c.do(ctx, http.MethodPost, "/control/v1/revoke", request, &answer)
-	return answer, err
+	var result Revoked
+	err := c.do(ctx, http.MethodPost, "/control/v1/revoke", request, &result)
+	return result, err
 }
 
 // Lift lifts a revocation.
-func (c *Client) Lift(ctx context.Context, client string) (answer Lifted, err error) {
-	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{client}, &answer)
-	return answer, err
+func (c *Client) Lift(ctx context.Context, client string) (result Lifted, err error) {
+	err = c.do(ctx, http.MethodPost, "/control/v1/unrevoke", unrevokeRequest{client}, &result)
+	return result, err
 }
 
 // Unrevoke is [Client.Lift], and reports only whether there was a revocation.
 func (c *Client) Unrevoke(ctx context.Context, client string) (lifted bool, err error) {
-	answer, err := c.Lift(ctx, client)
-	return err == nil && !answer.Unchanged, err
+	result, err := c.Lift(ctx, client)
+	return err == nil && !result.Unchanged, err
 }

@@ -2,7 +2,7 @@ package admin
 
 import "github.com/kuberelay/kuberelay/internal/cred/secret"
 
-// operatorInput is the body of a request with texts that an operator has typed, any of which may be a
+// operatorInput is a request body with fields that an operator has typed. Any of them may contain a
 // secret by mistake.
 type operatorInput interface{ texts() []*string }
 
@@ -20,15 +20,15 @@ func textsOf(request any) []*string {
 	return nil
 }
 
-// scrub takes the secrets out of a request before anything else reads it. A token that is to be
-// revoked becomes its name.
+// scrub removes secrets from a request before anything else reads it. A token to be revoked is
+// replaced by its name.
 func (c *Control) scrub(request any) {
 	switch r := request.(type) {
 	case *revokeRequest:
 		r.Client = c.options.NameOfToken(r.Client)
 	case *unrevokeRequest:
 		r.Client = c.options.NameOfToken(r.Client)
-	case *approveRequest: // it is recorded before it can be refused, and no ID is that long
+	case *approveRequest: // audited before the ID is looked up; a real ID is too short to be scrubbed
 		r.Request = secret.ScrubTyped(r.Request, r.Request)
 	}
 	for _, text := range textsOf(request) {
@@ -36,8 +36,8 @@ func (c *Control) scrub(request any) {
 	}
 }
 
-// scrubRefused takes what may be secrets of an unknown form out of a request that was refused.
-// The result does the same for the texts of its error.
+// scrubRefused scrubs a refused request more strictly: it also removes values that may be secrets of
+// an unknown format. It returns a function that removes the same values from the error text.
 func scrubRefused(request any) func(string) string {
 	var names []string
 	for _, text := range textsOf(request) {

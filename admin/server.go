@@ -77,18 +77,18 @@ type Options struct {
 	Registry *prometheus.Registry // for /metrics; required
 	Log      *zap.Logger          // nil: none
 	Source   string               // the name of the address option in errors; default "--admin-address"
-	Hosts    string               // the name of the option for Config.Hosts in answers; empty if it cannot be set
+	Hosts    string               // the name of the option for Config.Hosts in responses; empty if it cannot be set
 
-	// MetricsOnly leaves out all pages but /metrics, /healthz and /readyz. For load balancers, the
-	// last two then answer any host name, and a connection may begin with a PROXY header.
+	// MetricsOnly serves only /metrics, /healthz and /readyz. For load balancers, the two health
+	// endpoints then accept any Host, and a connection may begin with a PROXY header.
 	MetricsOnly bool
 
-	// Names returns host names that the server answers to, besides those of [Config.Hosts]. It is
-	// called for requests, so the names may change. It may be nil.
+	// Names returns host names to accept besides [Config.Hosts]. It is called while serving requests,
+	// so the names may change. It may be nil.
 	Names func() []string
 
-	// ClusterReady is Ready for the host and one cluster. Its error is a [*NotFoundError] if there is no
-	// such cluster. If it is nil, Ready answers for each cluster.
+	// ClusterReady is like Ready, but checks only the host and one cluster. It returns a
+	// [*NotFoundError] for an unknown cluster. If ClusterReady is nil, Ready is used instead.
 	ClusterReady func(name string) error
 }
 
@@ -97,7 +97,7 @@ type Server struct {
 	address string
 	options Options
 	http    *http.Server
-	limiter *connlimit.Limiter // the connections; idle ones are closed for new ones
+	limiter *connlimit.Limiter // bounds connections, and closes idle ones to make room
 
 	mu       sync.Mutex
 	listener net.Listener  // guarded by mu; nil before Start
@@ -125,11 +125,11 @@ func New(cfg Config, o Options) (*Server, error) {
 	}
 	hostname, err := os.Hostname()
 	if err != nil {
-		o.Log.Warn("cannot determine this machine's host name: the admin server does not answer to it", zap.Error(err))
+		o.Log.Warn("cannot determine this machine's host name: the admin server rejects requests for that name", zap.Error(err))
 	}
 	names := namesOf(cfg.Address, hostname, cfg.Hosts)
 	s := &Server{address: cfg.Address, options: o, done: make(chan struct{}), limiter: connlimit.New(maxConnections, nil)}
-	counted := s.limiter.Handler(guard(names, o, p.handler()), http.HandlerFunc(full))
+	counted := s.limiter.Handler(guard(names, o, p.handler()), http.HandlerFunc(serveBusy))
 	s.http = newHTTP(new(responseBuffer).handler(counted), p.errorLog)
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return s.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
@@ -137,13 +137,14 @@ func New(cfg Config, o Options) (*Server, error) {
 	return s, nil
 }
 
-// full answers when every possible connection has a request in flight.
-func full(w http.ResponseWriter, _ *http.Request) {
-	text(w, http.StatusServiceUnavailable, fmt.Sprintf("all %d connections of the admin server are in use: try again\n", maxConnections))
+// serveBusy responds with 503 when the connection limit is reached and no connection is idle.
+func serveBusy(w http.ResponseWriter, _ *http.Request) {
+	text(w, http.StatusServiceUnavailable,
+		fmt.Sprintf("all %d connections of the admin server are in use: try again\n", maxConnections))
 }
 
-// advice says which option to set for another host name.
-func (o Options) advice() string {
+// hostAdvice says which option makes the server accept another host name.
+func (o Options) hostAdvice() string {
 	if o.Hosts == "" {
 		return ": set " + o.Source + " to that name instead of an address, or request the address"
 	}
@@ -152,7 +153,7 @@ func (o Options) advice() string {
 
 func newHTTP(h http.Handler, errorLog *log.Logger) *http.Server {
 	return &http.Server{
-		Handler:           answering.Handler(h),
+		Handler:           handling.Handler(h),
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
@@ -166,7 +167,7 @@ var (
 	serving   = guarded.At("admin server")
 	accepting = guarded.At("admin server accept")
 	ending    = guarded.At("admin server end")
-	answering = guarded.At("admin request")
+	handling  = guarded.At("admin request")
 )
 
 // Start binds the address and begins to serve. Its error names the option and
@@ -188,7 +189,7 @@ func (s *Server) Start(ctx context.Context) error {
 		l = proxyheader.Ignore(l)
 	}
 	release := ending.OnDone(ctx, func() { _ = s.http.Close() })
-	s.err = guarded.ErrPanicked // until serving ends in another way
+	s.err = guarded.ErrPanicked // replaced unless Serve panics
 	serving.Go(func() {
 		if err := s.http.Serve(accepting.Listener(l)); !errors.Is(err, http.ErrServerClosed) {
 			s.err = fmt.Errorf("admin server on %s: %w", l.Addr(), err)
@@ -213,8 +214,8 @@ func (s *Server) Addr() net.Addr {
 // after Shutdown, or when its listener failed.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Err is why serving ended by itself: nil while it continues, after the end of
-// ctx and after Shutdown.
+// Err returns the error that stopped the server. It is nil while the server runs, and if ctx or
+// Shutdown stopped it.
 func (s *Server) Err() error {
 	select {
 	case <-s.done:
@@ -224,9 +225,9 @@ func (s *Server) Err() error {
 	}
 }
 
-// Shutdown stops accepting, waits until the running requests are answered, and
-// returns when nothing of the server is left. When ctx ends first, it cuts them
-// off and returns ctx's error. It may be called before Start, and twice.
+// Shutdown stops accepting connections, and waits until requests in flight have finished and the
+// server has stopped. If ctx ends first, it aborts the requests and returns ctx's error. It may be
+// called before Start, and more than once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	if err != nil {

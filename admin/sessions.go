@@ -18,16 +18,17 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// SessionRequest is a request about shells and their recordings. The package's
-// documentation has the answers.
+// SessionRequest is a request about exec sessions and their recordings. The package's documentation
+// lists the responses.
 type SessionRequest struct {
 	Action string `json:"-"` // list, search, play, export, verify or end
 
-	// ID is the Audit-Id of a shell, or its beginning. All but list, search and verify require it.
+	// ID is the Audit-Id of an exec session, or a prefix of it. All but list, search and verify require
+	// it.
 	ID     string `json:"id,omitempty"`
-	Reason string `json:"reason,omitempty"` // end requires it; the client reads it
+	Reason string `json:"reason,omitempty"` // required for end; shown to the client
 
-	// What list and search select; zero values select everything.
+	// Filters for list and search. Zero values match everything.
 	Client    string    `json:"client,omitempty"`
 	Person    string    `json:"person,omitempty"`
 	Cluster   string    `json:"cluster,omitempty"`
@@ -36,16 +37,16 @@ type SessionRequest struct {
 	Since     time.Time `json:"since,omitzero"`
 	Until     time.Time `json:"until,omitzero"`
 	Running   bool      `json:"running,omitempty"`
-	Limit     int       `json:"limit,omitempty"` // the latest so many
+	Limit     int       `json:"limit,omitempty"` // include only this many of the latest sessions
 
-	// AuditLog has the audit events, one a line, with which verify compares the recordings. May be nil.
+	// AuditLog provides the audit events, one per line, that verify checks the recordings against. May be nil.
 	AuditLog io.Reader `json:"-"`
 
-	// Users are who asks, as in [RevokeOrder]. The server sets them.
+	// Users identifies the operator, as in [RevokeOrder]. The server sets it.
 	Users []uint32 `json:"-"`
 }
 
-// SessionAnswer is the answer to a [SessionRequest].
+// SessionAnswer is the response to a [SessionRequest].
 type SessionAnswer struct {
 	Body   io.ReadCloser // a recording as it is stored, many for search, or else JSON
 	Size   int64         // how many bytes of Body are sent; below 0: all
@@ -58,8 +59,8 @@ const (
 	// verifyTimeout is how long it may take to read all recordings.
 	verifyTimeout = 12 * time.Hour
 
-	// maxSessionReads bounds the requests that read recordings. They last as long as their reader
-	// likes, and must leave connections for a revocation.
+	// maxSessionReads bounds concurrent requests that read recordings. These have no time limit, and
+	// must not use up the connections that a revocation needs.
 	maxSessionReads = 16
 )
 
@@ -68,7 +69,7 @@ func (c *Control) mountSessions(mux *http.ServeMux) {
 	reads := make(chan struct{}, maxSessionReads)
 	for _, action := range []string{"list", "search", "play", "export", "verify", "end"} {
 		mux.HandleFunc(sessionsPath+action, func(w http.ResponseWriter, r *http.Request) {
-			if !supported(w, r, http.MethodPost, c.options.Operations.Sessions != nil) {
+			if !checkSupported(w, r, http.MethodPost, c.options.Operations.Sessions != nil) {
 				return
 			}
 			if action != "end" {
@@ -77,14 +78,15 @@ func (c *Control) mountSessions(mux *http.ServeMux) {
 					defer func() { <-reads }()
 				default:
 					refuse(w, http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, "Operation",
-						fmt.Sprintf("%d commands are reading recordings already: end one of them, or try again later", maxSessionReads))
+						fmt.Sprintf("%d commands are reading recordings already: end one of them, or try again later",
+							maxSessionReads))
 					return
 				}
 			}
 			request := SessionRequest{Action: action}
 			if action == "verify" && r.ContentLength != 0 {
 				request.AuditLog = r.Body
-			} else if !decoded(w, r, &request) {
+			} else if !decodeOrRefuse(w, r, &request) {
 				return
 			}
 			c.sessions(w, r, request)
@@ -92,15 +94,18 @@ func (c *Control) mountSessions(mux *http.ServeMux) {
 	}
 }
 
-// sessions carries a request out. The operator learns nothing before the audit log has the request,
-// but can end a shell in any case: that takes rights away.
+// sessions serves a [SessionRequest]. It reveals nothing until the request is in the audit log. Ending
+// an exec session works even without the audit log, because it only removes access.
 func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request SessionRequest) {
 	limit := decisionTimeout
 	if request.Action == "verify" || request.Action == "search" {
 		limit = verifyTimeout
 	}
-	extend(w, limit+readTimeout)
-	for _, text := range []*string{&request.ID, &request.Reason, &request.Client, &request.Person, &request.Cluster, &request.Namespace, &request.Pod} {
+	extendDeadlines(w, limit+readTimeout)
+	typed := []*string{
+		&request.ID, &request.Reason, &request.Client, &request.Person, &request.Cluster, &request.Namespace, &request.Pod,
+	}
+	for _, text := range typed {
 		*text = c.options.Scrub(*text)
 	}
 	if !isID(request.ID) {
@@ -109,18 +114,20 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 	o := operatedOf(r, request.fields())
 	request.Users = usersOf(r)
 	intended := o
-	result, err := c.perform(r.Context(), limit, func(ctx context.Context) (any, error) { return c.askSessions(ctx, request, intended) })
+	result, err := c.perform(r.Context(), limit, func(ctx context.Context) (any, error) {
+		return c.querySessions(ctx, request, intended)
+	})
 	if err != nil {
 		o.Err = err
-		o.Code, _, _ = meaning(err)
-		c.record(r.Context(), o)
+		o.Code, _, _ = errorStatus(err)
+		c.recordOutcome(r.Context(), o)
 		fail(w, err, secret.Scrub)
 		return
 	}
 	answer := result.(SessionAnswer)
 	defer answer.Body.Close()
 	o.Fields, o.Code = append(o.Fields, answer.Fields...), http.StatusOK
-	c.record(r.Context(), o)
+	c.recordOutcome(r.Context(), o)
 
 	w.Header().Set("Content-Type", "application/json")
 	if request.Action == "play" || request.Action == "export" || request.Action == "search" {
@@ -131,13 +138,14 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 		w.Header().Set("Content-Length", strconv.FormatInt(answer.Size, 10))
 		body = io.LimitReader(body, answer.Size)
 	}
-	// A player reads at the recording's pace, and a pager not at all. The error is a closed connection.
+	// Clear the deadlines: a player reads at the recording's pace, and a pager may stop reading. This
+	// fails only on a closed connection.
 	rc := http.NewResponseController(w)
 	_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
-	_, _ = io.Copy(w, body) // the client finds the answer shorter than announced
+	_, _ = io.Copy(w, body) // on an error, the client sees a truncated response
 }
 
-func (c *Control) askSessions(ctx context.Context, request SessionRequest, o Operated) (SessionAnswer, error) {
+func (c *Control) querySessions(ctx context.Context, request SessionRequest, o Operated) (SessionAnswer, error) {
 	if err := request.check(); err != nil {
 		return SessionAnswer{}, err
 	}
@@ -170,7 +178,7 @@ func (r SessionRequest) check() error {
 	return checkReason(r.Reason)
 }
 
-// fields are those of the request's JSON, so only those that are set.
+// fields returns a log field for each key in the request's JSON, which omits unset values.
 func (r SessionRequest) fields() (fields []zap.Field) {
 	var set map[string]any
 	encoded, _ := json.Marshal(r) // it was decoded from JSON
@@ -182,19 +190,19 @@ func (r SessionRequest) fields() (fields []zap.Field) {
 	return fields
 }
 
-// Sessions asks about shells and their recordings. The caller closes the answer, and may read it as
-// slowly as it likes.
+// Sessions queries exec sessions and their recordings. The caller closes the response body, and may
+// read it as slowly as it likes.
 func (c *Client) Sessions(ctx context.Context, request SessionRequest) (io.ReadCloser, error) {
-	body, contentType, timeout := request.AuditLog, "application/jsonl", verifyTimeout+answerTimeout
+	body, contentType, timeout := request.AuditLog, "application/jsonl", verifyTimeout+responseTimeout
 	if request.Action != "verify" {
 		encoded, err := json.Marshal(request)
 		if err != nil {
 			return nil, fmt.Errorf("encode the request: %w", err)
 		}
-		body, contentType, timeout = strings.NewReader(string(encoded)), "application/json", answerTimeout
+		body, contentType, timeout = strings.NewReader(string(encoded)), "application/json", responseTimeout
 	}
 	if request.Action == "search" { // it reads the whole index first
-		timeout = verifyTimeout + answerTimeout
+		timeout = verifyTimeout + responseTimeout
 	}
 	transport := c.http.Transport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout, transport.DisableKeepAlives = timeout, true
@@ -203,26 +211,28 @@ func (c *Client) Sessions(ctx context.Context, request SessionRequest) (io.ReadC
 		return nil, err
 	}
 	if response.StatusCode == http.StatusOK {
-		return answerBody{response.Body, c.where}, nil
+		return responseBody{response.Body, c.where}, nil
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusMethodNotAllowed { // the answer to a POST to any unknown path
-		return nil, &RefusedError{response.StatusCode, []string{c.where + " does not know this request: it is an admin address, or a process of an earlier release"}}
+	if response.StatusCode == http.StatusMethodNotAllowed { // a POST to any unknown path gets 405
+		return nil, &RefusedError{response.StatusCode, []string{
+			c.where + " does not know this request: it is an admin address, or a process of an earlier release",
+		}}
 	}
-	read, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	read, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	return nil, cmp.Or(err, c.refused(response.StatusCode, read))
 }
 
-// answerBody says whose answer has broken off.
-type answerBody struct {
+// responseBody is a response body whose read errors name the server.
+type responseBody struct {
 	io.ReadCloser
 	where string
 }
 
-func (b answerBody) Read(p []byte) (int, error) {
+func (b responseBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF {
-		err = fmt.Errorf("%s: the answer broke off, as it does when kuberelay stops: %w", b.where, err)
+		err = fmt.Errorf("%s: the response was cut short, as happens when kuberelay stops: %w", b.where, err)
 	}
 	return n, err
 }

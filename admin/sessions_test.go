@@ -36,7 +36,7 @@ func echoSessions(_ context.Context, r SessionRequest) (SessionAnswer, error) {
 	return answerOf(text), nil
 }
 
-func askSessions(t *testing.T, c *Client, r SessionRequest) (string, error) {
+func querySessions(t *testing.T, c *Client, r SessionRequest) (string, error) {
 	t.Helper()
 	body, err := c.Sessions(t.Context(), r)
 	if err != nil {
@@ -75,7 +75,7 @@ func TestRequestsAboutSessionsAreAuditedBeforeTheirAnswer(t *testing.T) {
 		{SessionRequest{Action: "verify", AuditLog: io.MultiReader(strings.NewReader(strings.Repeat("\n", 1<<20)))}, "verify 1048576 bytes of events", ""},
 		{SessionRequest{Action: "end", ID: "3", Reason: "freeze"}, "end 3", " id=3 reason=freeze"},
 	} {
-		if got, err := askSessions(t, client, tc.request); got != tc.answer || err != nil {
+		if got, err := querySessions(t, client, tc.request); got != tc.answer || err != nil {
 			t.Fatalf("%+v: %q, %v, want %q", tc.request, got, err, tc.answer)
 		}
 		event := " sessions/" + tc.request.Action + " 1001" + tc.fields + " login-uid=7 session=ID"
@@ -115,12 +115,12 @@ func TestRefusedRequestsAboutSessions(t *testing.T) {
 		{SessionRequest{Action: "end", ID: "3", Reason: "\x1b[2J"}, 422, "printable text"},
 		{SessionRequest{Action: "rewind"}, 405, "an earlier release"},
 	} {
-		_, err := askSessions(t, client, tc.request)
+		_, err := querySessions(t, client, tc.request)
 		if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Code != tc.code || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%+v: %v, want %d and %q", tc.request, err, tc.code, tc.want)
 		}
 	}
-	if _, err := askSessions(t, client, SessionRequest{Action: "end", ID: "3", Reason: "now"}); err != nil {
+	if _, err := querySessions(t, client, SessionRequest{Action: "end", ID: "3", Reason: "now"}); err != nil {
 		t.Errorf("a shell cannot be ended without an audit log: %v", err)
 	}
 	if code, _ := c.ask(t, http.MethodPost, sessionsPath+"list", `{"file":"x"}`); code != 400 {
@@ -175,10 +175,10 @@ func TestReadersOfRecordingsMayBeSlowButNotMany(t *testing.T) {
 			l.conns <- far
 			return near, nil
 		}
-		if _, err := askSessions(t, client, SessionRequest{Action: "verify"}); err != nil {
+		if _, err := querySessions(t, client, SessionRequest{Action: "verify"}); err != nil {
 			t.Errorf("a verification of an hour: %v", err)
 		}
-		if _, err := askSessions(t, client, SessionRequest{Action: "export", ID: "3"}); err == nil || !strings.Contains(err.Error(), "broke off") {
+		if _, err := querySessions(t, client, SessionRequest{Action: "export", ID: "3"}); err == nil || !strings.Contains(err.Error(), "was cut short") {
 			t.Errorf("a short answer: %v", err)
 		}
 		synctest.Wait()
@@ -191,10 +191,10 @@ func TestReadersOfRecordingsMayBeSlowButNotMany(t *testing.T) {
 			defer body.Close()
 			players = append(players, body)
 		}
-		if _, err := askSessions(t, client, SessionRequest{Action: "list"}); err == nil || !strings.Contains(err.Error(), "16 commands are reading") {
+		if _, err := querySessions(t, client, SessionRequest{Action: "list"}); err == nil || !strings.Contains(err.Error(), "16 commands are reading") {
 			t.Errorf("one reader more: %v", err)
 		}
-		if _, err := askSessions(t, client, SessionRequest{Action: "end", ID: "3", Reason: "now"}); err != nil {
+		if _, err := querySessions(t, client, SessionRequest{Action: "end", ID: "3", Reason: "now"}); err != nil {
 			t.Errorf("end, beside all readers: %v", err)
 		}
 		time.Sleep(24 * time.Hour)

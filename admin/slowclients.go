@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// maxUnsent bounds the responses that clients have not read yet, in bytes. The latest
-// one may be larger.
+// maxUnsent bounds the total bytes of responses that clients have not read yet. The latest response is
+// kept even if it alone exceeds the bound.
 const maxUnsent = 32 << 20
 
-// responseBuffer separates making a response from sending it. A client that does not read then
-// holds nothing that others need: neither one of the few scrapes, nor a connection that
-// counts as busy and so is never closed for a new one. The zero value is ready.
+// responseBuffer buffers each response and sends it after the handler has returned. A slow client
+// therefore holds neither one of the maxScrapes slots nor a busy connection, which the limiter would
+// never close to make room. The zero value is ready to use.
 type responseBuffer struct {
 	mu     sync.Mutex // guards what follows
 	unsent list.List  // of *response, the oldest first
-	bytes  int        // of all in unsent
+	bytes  int        // total size of the bodies in unsent
 }
 
 // response is a [http.ResponseWriter] that keeps the status and the body.
@@ -28,7 +28,7 @@ type response struct {
 	body   bytes.Buffer
 
 	control *http.ResponseController // of the connection
-	place   *list.Element            // in the responseBuffer, whose mu guards it; nil if it is not there
+	element *list.Element            // element of responseBuffer.unsent, or nil; guarded by responseBuffer.mu
 }
 
 func (r *response) Header() http.Header { return r.header }
@@ -57,30 +57,30 @@ func (o *responseBuffer) handler(h http.Handler) http.Handler {
 	})
 }
 
-// add counts a response, and breaks off the oldest ones for which there is no room then.
+// add registers an unsent response, and aborts the oldest ones until the total fits into maxUnsent.
 func (o *responseBuffer) add(r *response) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for o.bytes += r.body.Len(); o.bytes > maxUnsent && o.unsent.Len() > 0; {
 		oldest := o.unsent.Front().Value.(*response)
-		// Under mu, or it could hit the connection's next response.
+		// Set the deadline under mu, or it could affect the connection's next response.
 		_ = oldest.control.SetWriteDeadline(time.Now()) // fails on a closed connection
-		o.forget(oldest)
+		o.removeLocked(oldest)
 	}
-	r.place = o.unsent.PushBack(r)
+	r.element = o.unsent.PushBack(r)
 }
 
 func (o *responseBuffer) remove(r *response) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.forget(r)
+	o.removeLocked(r)
 }
 
-// forget takes a response out, if it is there. mu is held.
-func (o *responseBuffer) forget(r *response) {
-	if r.place != nil {
-		o.unsent.Remove(r.place)
+// removeLocked removes a response from unsent, if it is there. The caller holds o.mu.
+func (o *responseBuffer) removeLocked(r *response) {
+	if r.element != nil {
+		o.unsent.Remove(r.element)
 		o.bytes -= r.body.Len()
-		r.place = nil
+		r.element = nil
 	}
 }

@@ -29,8 +29,8 @@ var collecting = guarded.At("metrics")
 // Collect implements [prometheus.Collector].
 func (s *stalled) Collect(metrics chan<- prometheus.Metric) {
 	collecting.Do(func() { // client_golang starts a goroutine for each collector
-		for what, still := range s.now() {
-			metrics <- boolGauge(s.desc, still, label(what))
+		for what, stuck := range s.now() {
+			metrics <- boolGauge(s.desc, stuck, label(what))
 		}
 	})
 }

@@ -29,8 +29,10 @@ type Status struct {
 
 	DrainedSince time.Time          `json:"drainedSince,omitzero"`  // when an operator drained this host
 	Config       *ConfigStatus      `json:"config,omitempty"`       // absent without a configuration file
-	Clients      []ClientStatus     `json:"clients"`                // at most 1000, those with usage first
+	Clients      []ClientStatus     `json:"clients"`                // the 1000 most active, and all revoked ones
 	ClientsTotal int                `json:"clientsTotal,omitempty"` // including those that are not listed
+	RevokedTotal int                `json:"revokedTotal,omitempty"` // how many of the clients are revoked
+	Expiring     []ExpiringStatus   `json:"expiring,omitempty"`     // clients' credentials that are due: the first 1000
 	Credentials  []CredentialStatus `json:"credentials"`
 	Issuers      []IssuerStatus     `json:"issuers,omitempty"`
 	Grants       []GrantStatus      `json:"grants"`                 // pending and active access requests
@@ -51,6 +53,8 @@ type Status struct {
 	GossipRemedy   string        `json:"gossipRemedy,omitempty"`   // what to do about GossipError
 	AbsentPeers    []AbsentPeer  `json:"absentPeers,omitempty"`    // peers that cannot receive drains, revocations and approvals
 	Relay          *RelayStatus  `json:"relay,omitempty"`          // absent without gossip.relay
+
+	Decisions DecisionsStatus `json:"decisions,omitzero"` // revocations, drains, access requests and removals of hosts
 
 	Events []Event `json:"events"` // the last 200, the latest first
 }
@@ -107,23 +111,24 @@ const (
 
 // UpstreamStatus is one API server of a cluster.
 type UpstreamStatus struct {
-	ID        string    `json:"id"`                 // host:port, as `kuberelay drain` and the metrics name it
-	URL       string    `json:"url"`                // without user information
-	Source    string    `json:"source"`             // kubeconfig, flag (also for servers in the file) or discovered
-	State     string    `json:"state"`              // the health check result: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
-	Since     time.Time `json:"since,omitzero"`     // when it entered that state
-	Reason    string    `json:"reason,omitempty"`   // why it is in that state
-	Breaker   string    `json:"breaker"`            // its circuit breaker: closed while requests succeed, open after failures, half-open during a trial
-	Draining  bool      `json:"draining,omitempty"` // an operator has drained it
-	InFlight  int64     `json:"inFlight"`           // requests in flight, excluding streams
-	Streams   int64     `json:"streams"`            // watches, log follows, upgrades
-	Weight    float64   `json:"weight"`             // 1 for a full share of new requests, less during slow start
-	LastProbe time.Time `json:"lastProbe,omitzero"`
-	LastError string    `json:"lastError,omitempty"` // why the last failed probe failed
-	Latency   []float64 `json:"latency"`             // for each 5 s of the last five minutes, the oldest first: the 90th percentile of the time to first byte in milliseconds, or 0 without responses
+	ID          string    `json:"id"`                 // host:port, as `kuberelay drain` and the metrics name it
+	URL         string    `json:"url"`                // without user information
+	Source      string    `json:"source"`             // kubeconfig, flag (also for servers in the file) or discovered
+	State       string    `json:"state"`              // the health check result: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
+	Since       time.Time `json:"since,omitzero"`     // when it entered that state
+	Reason      string    `json:"reason,omitempty"`   // why it is in that state
+	Breaker     string    `json:"breaker"`            // its circuit breaker: closed while requests succeed, open after failures, half-open during a trial
+	Draining    bool      `json:"draining,omitempty"` // an operator has drained it
+	InFlight    int64     `json:"inFlight"`           // requests in flight, excluding streams
+	Streams     int64     `json:"streams"`            // watches, log follows, upgrades
+	Weight      float64   `json:"weight"`             // 1 for a full share of new requests, less during slow start
+	LastProbe   time.Time `json:"lastProbe,omitzero"`
+	LastError   string    `json:"lastError,omitempty"`  // why the last failed probe failed
+	LastErrorAt time.Time `json:"lastErrorAt,omitzero"` // when that error occurred
+	Latency     []float64 `json:"latency"`              // for each 5 s of the last five minutes, the oldest first: the 90th percentile of the time to first byte in milliseconds, or 0 without responses
 
 	Name       string `json:"name,omitempty"`       // host:port of the DNS name of which ID is one of several addresses
-	Unlisted   bool   `json:"unlisted,omitempty"`   // the name no longer has this address
+	Unlisted   bool   `json:"unlisted,omitempty"`   // the DNS name or the cluster no longer lists this address
 	Version    string `json:"version,omitempty"`    // as last read from /version, such as v1.34.3
 	APIVersion string `json:"apiVersion,omitempty"` // the version whose API it serves, such as 1.34; older if it emulates one
 
@@ -132,7 +137,7 @@ type UpstreamStatus struct {
 	Through string `json:"through,omitempty"`
 }
 
-// Runs is the upstream's version for people, such as "v1.34.3" or "v1.34.3 (as 1.33)".
+// Runs formats the upstream's version for display, such as "v1.34.3" or "v1.34.3 (as 1.33)".
 func (u UpstreamStatus) Runs() string {
 	if u.APIVersion == "" || strings.HasPrefix(strings.TrimPrefix(u.Version, "v")+".", u.APIVersion+".") {
 		return u.Version
@@ -177,7 +182,7 @@ func (s Status) tidy() Status {
 		for j := range upstreams {
 			u := &upstreams[j]
 			u.URL = withoutUser(u.URL)
-			u.Since, u.LastProbe = u.Since.UTC(), u.LastProbe.UTC()
+			u.Since, u.LastProbe, u.LastErrorAt = u.Since.UTC(), u.LastProbe.UTC(), u.LastErrorAt.UTC()
 			u.Latency = append([]float64{}, u.Latency...)
 		}
 		s.Clusters[i].Upstreams = upstreams

@@ -8,7 +8,7 @@ import (
 // States of a peer.
 const (
 	PeerAlive = "alive"
-	PeerDead  = "dead" // it did not answer in time
+	PeerDead  = "dead" // it did not respond in time
 	PeerLeft  = "left" // it announced that it is leaving
 
 	PeerRemoved = "removed" // an operator has removed it, but it still runs
@@ -17,12 +17,11 @@ const (
 // Whether UDP packets get through between this process and a peer.
 const (
 	UDPOK      = "ok"
-	UDPBlocked = "blocked" // it answers over TCP only, usually because of a firewall
+	UDPBlocked = "blocked" // the peer responds over TCP only, usually because of a firewall
 	UDPUnknown = "unknown"
 )
 
-// PeerStatus is one instance of kuberelay that this one exchanges facts with,
-// or this one itself.
+// PeerStatus is one member of the gossip mesh: a peer, or this instance itself.
 type PeerStatus struct {
 	Name         string              `json:"name"`
 	Address      string              `json:"address"` // the gossip host:port
@@ -61,8 +60,8 @@ func (p PeerStatus) ClockDifference() string {
 	return offset.String() + " ahead of"
 }
 
-// AbsentPeer is a peer that is expected and not alive, so that no decision passes between it and
-// this instance.
+// AbsentPeer is a peer that is expected but not alive. It cannot exchange drains, revocations or
+// approvals with this instance.
 type AbsentPeer struct {
 	Name    string `json:"name,omitempty"` // absent if only its address is configured
 	Address string `json:"address"`        // the gossip host:port, or an entry of gossip.peers that cannot be looked up

@@ -53,6 +53,15 @@ type CredentialStatus struct {
 	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
 }
 
+// DecisionsStatus says how many decisions the hosts store.
+type DecisionsStatus struct {
+	Active int `json:"active"` // those in effect
+	Limit  int `json:"limit"`  // further ones do not reach other hosts
+}
+
+// NearLimit reports whether the active decisions have reached 80% of their limit.
+func (d DecisionsStatus) NearLimit() bool { return d.Limit > 0 && 5*d.Active >= 4*d.Limit }
+
 // AuditStatus is whether audit events can be written.
 type AuditStatus struct {
 	Blocks      bool   `json:"blocks"`                // requests that change something are refused while events cannot be written
@@ -75,7 +84,11 @@ func (s Status) tidyServe() Status {
 	s.ClientsTotal = max(s.ClientsTotal, len(s.Clients))
 	s.Clients = append([]ClientStatus{}, s.Clients...)
 	slices.SortStableFunc(s.Clients, byUsage)
-	s.Clients = s.Clients[:min(len(s.Clients), maxClients)]
+	if len(s.Clients) > maxClients {
+		revoked := slices.DeleteFunc(s.Clients[maxClients:], func(c ClientStatus) bool { return !c.Revoked })
+		s.Clients = s.Clients[:maxClients+len(revoked)]
+	}
+	s.Expiring = s.Expiring[:min(len(s.Expiring), maxClients)]
 	for i := range s.Clients {
 		c := &s.Clients[i]
 		c.RevokedUntil, c.LastSeen = c.RevokedUntil.UTC(), c.LastSeen.UTC()

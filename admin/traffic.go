@@ -16,10 +16,9 @@ type TrafficStatus struct {
 	Failovers       []uint64 `json:"failovers"` // retries, won hedges and resumed streams that a server's failure or drain caused
 }
 
-// Totals returns counts since the start: the requests of kuberelay_requests_total; those
-// of them that were answered with 5xx; and how often a request or stream was moved because
-// its API server failed, was late or was drained. It reads every series of requests, so it
-// is not for the data path.
+// Totals returns three counts since the start: all requests in kuberelay_requests_total, the requests
+// that got a 5xx response, and the times that a request or stream moved because its API server failed,
+// was slow or was drained. It reads every request series, so do not call it on the data path.
 func (m *Metrics) Totals() (requests, failed, failovers uint64) {
 	var series dto.Metric
 	for key, r := range m.requestCache.all() {

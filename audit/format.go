@@ -9,8 +9,8 @@ type Stage string
 const (
 	// StageRequestReceived is before anything was sent to the cluster.
 	StageRequestReceived Stage = "RequestReceived"
-	// StageResponseStarted is after the response's header, of requests that
-	// run long: watches, followed logs, upgrades.
+	// StageResponseStarted is after the response headers. Only long-running requests have it: watches,
+	// followed logs and upgrades.
 	StageResponseStarted Stage = "ResponseStarted"
 	// StageResponseComplete is after the last byte. Every request that reached
 	// HTTP handling has one, including refused ones.
@@ -33,20 +33,20 @@ type Event struct {
 	// proxy subresource to something that is not Kubernetes. If Object is nil,
 	// any path segment "proxy" counts as such.
 	RequestURI string
-	// Verb is that of Kubernetes' RequestInfo: for a path that is not a
-	// resource, the method in lower case.
+	// Verb is the verb from Kubernetes' RequestInfo. For a non-resource path, it is the HTTP method in
+	// lower case.
 	Verb string
 
 	// User is the client; its Username is the client's name. It is zero if the
-	// client was not identified.
+	// client was not authenticated.
 	User User
 	// Impersonated is the user that the cluster was asked to impersonate; nil
 	// if the credential's own user was used.
 	Impersonated *User
 	// SourceIP is the peer's address, without the port.
 	SourceIP string
-	// ForwardedFor are the values of the header X-Forwarded-For, which any client can send. The end
-	// of them is written as an annotation.
+	// ForwardedFor holds the values of the X-Forwarded-For header, which any client can send. Their
+	// last 256 bytes are written as an annotation.
 	ForwardedFor []string
 	// UserAgent is the client's User-Agent header. Do not trust it.
 	UserAgent string
@@ -58,7 +58,7 @@ type Event struct {
 	// Code is the status code of the response; 0 omits it, for events before
 	// the response.
 	Code int32
-	// Reason and Message are those of the Status in the answer.
+	// Reason and Message come from the Status in the response.
 	Reason, Message string
 
 	// RequestReceived is when the request's header had been read.
@@ -66,8 +66,8 @@ type Event struct {
 	// Timestamp is when the request reached Stage.
 	Timestamp time.Time
 
-	// Annotations are facts that Kubernetes has no field for. Those with an
-	// empty value are left out; of two with one key, readers see the later one.
+	// Annotations hold data that Kubernetes has no field for. Empty values are left out. If a key is
+	// repeated, readers see the last value.
 	Annotations []Annotation
 }
 

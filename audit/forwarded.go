@@ -7,8 +7,8 @@ const annotationForwardedFor = "kuberelay/unverified-forwarded-for" // the last 
 // maxForwardedFor is how many bytes of that header are kept.
 const maxForwardedFor = 256
 
-// forwardedFor returns the text of the annotation. It keeps the end, so that a client cannot push
-// out what the proxies after it have added, and leaves no part of an address.
+// forwardedFor returns the annotation's value. A long header is truncated at the front, so that a
+// client cannot push out the addresses that proxies appended. No partial address is kept.
 func forwardedFor(values []string) (text string, wasCut bool) {
 	text = strings.Join(values, ", ")
 	if len(text) <= maxForwardedFor {

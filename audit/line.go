@@ -27,10 +27,10 @@ const cut = "[cut]"
 
 // line is a buffer in which an event is encoded as JSON of bounded length.
 //
-// Each request costs at least one event. A typical one, apart from the search for
-// secrets in its URI, takes 0.5 µs and no allocation here; 1.5 µs and 4 allocations
-// with zapcore's JSON encoder; 9 µs and 21 with Kubernetes' own types and
-// encoding/json. Neither of those bounds its output, nor escapes what does not print.
+// The encoder is custom because every request writes at least one event. Not counting the scrubbing of
+// its URI, a typical event takes 0.5 µs and no allocations. zapcore's JSON encoder takes 1.5 µs and 4
+// allocations, and encoding/json with Kubernetes' types takes 9 µs and 21. Neither of them bounds its
+// output or escapes unprintable characters.
 type line struct {
 	b    []byte
 	host string // see [Options.Host]
@@ -215,8 +215,9 @@ func (l *line) time(t time.Time) {
 		l.raw(`null`)
 		return
 	}
-	// Only this layout is fast. The microseconds take the place of its Z, behind a 1 that
-	// keeps their zeros and becomes the point.
+	// AppendFormat has a fast path for RFC3339, but not for custom layouts. So replace its trailing Z
+	// with 1e6 + microseconds, which pads them with zeros, and then overwrite the leading 1 with the
+	// decimal point.
 	l.b = t.UTC().AppendFormat(append(l.b, '"'), time.RFC3339)
 	point := len(l.b) - 1
 	l.b = strconv.AppendInt(l.b[:point], int64(1e6+t.Nanosecond()/1e3), 10)

@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// maxKept is the capacity of buffers that are kept for the next event.
-	maxKept = 16 << 10
-	// quiet is the minimum time between two reports that writing fails: on a
-	// disk that is almost full, short lines succeed while long ones fail.
-	quiet = 10 * time.Second
+	// maxPooledBuffer is the capacity of the largest buffer that is returned to the pool.
+	maxPooledBuffer = 16 << 10
+	// reportInterval is the minimum time between two log messages about failing writes. On a disk that
+	// is almost full, short lines succeed while long ones fail.
+	reportInterval = 10 * time.Second
 	// slowWrite is how long a write may take on a busy disk.
 	slowWrite = 20 * time.Second
 )
 
 var errClosed = errors.New("is closed")
 
-// Options are what a [Log] is connected to. The zero value is valid.
+// Options holds the hooks and dependencies of a [Log]. The zero value is valid.
 type Options struct {
 	// Host is this host's name. Each event has it as the annotation kuberelay/host, unless it is empty.
 	Host string
@@ -39,7 +39,7 @@ type Options struct {
 	// OnForwardedCut, if not nil, is called for each event whose ForwardedFor is too long. It must
 	// not block.
 	OnForwardedCut func()
-	// Pulse monitors that each write ends.
+	// Pulse detects writes that hang.
 	Pulse stall.Subject
 
 	// open replaces the file system in tests.
@@ -49,9 +49,11 @@ type Options struct {
 // Log is an open audit log. Its methods may be called from any goroutine, and
 // on a nil Log, which is off: it writes nothing and never fails.
 type Log struct {
-	path    string
-	blocks  bool
-	reads   bool // blocks reads, too
+	path string
+
+	refuseWrites bool // see [Log.Blocks]
+	refuseReads  bool // see [Log.BlocksReads]
+
 	options Options
 	buffers sync.Pool               // of *queued
 	failure atomic.Pointer[failure] // why the last write failed; nil if it did not
@@ -60,7 +62,7 @@ type Log struct {
 	// use.
 	reopening sync.Mutex
 
-	beat *stall.Beat // of the write under way
+	beat *stall.Beat // heartbeat of the write in progress
 
 	mu sync.Mutex // guards what follows; held over one write
 	// file is nil once the log is closed.
@@ -95,13 +97,13 @@ func Open(cfg Config, o Options) (*Log, error) {
 		return nil, fmt.Errorf("audit log: %w", err)
 	}
 	return &Log{
-		path:    cfg.File,
-		blocks:  cfg.OnFailure != OnFailureIgnore,
-		reads:   cfg.OnFailure == OnFailureBlockAll,
-		options: o,
-		buffers: sync.Pool{New: func() any { return &queued{line: line{b: make([]byte, 0, 2<<10), host: o.Host}} }},
-		file:    f,
-		beat:    o.Pulse.Beat(""),
+		path:         cfg.File,
+		refuseWrites: cfg.OnFailure != OnFailureIgnore,
+		refuseReads:  cfg.OnFailure == OnFailureBlockAll,
+		options:      o,
+		buffers:      sync.Pool{New: func() any { return &queued{line: line{b: make([]byte, 0, 2<<10), host: o.Host}} }},
+		file:         f,
+		beat:         o.Pulse.Beat(""),
 	}, nil
 }
 
@@ -112,11 +114,11 @@ func (l *Log) Write(e *Event) error {
 		return nil
 	}
 	buffer := l.buffers.Get().(*queued)
-	if buffer.encode(e) && l.options.OnForwardedCut != nil {
+	if forwardedCut := buffer.encode(e); forwardedCut && l.options.OnForwardedCut != nil {
 		l.options.OnForwardedCut()
 	}
 	err := l.put(buffer)
-	if cap(buffer.b) <= maxKept {
+	if cap(buffer.b) <= maxPooledBuffer {
 		l.buffers.Put(buffer)
 	}
 	switch {
@@ -133,7 +135,7 @@ func (l *Log) Close() error {
 	if l == nil {
 		return nil
 	}
-	_, _ = l.Keep() // what counts is whether that leaves events unwritten
+	_, _ = l.Keep() // its failure matters only if events stay unwritten, which is checked below
 	l.mu.Lock()
 	l.flush()
 	f, carried := l.file, len(l.gap.carried) > 0

@@ -70,11 +70,11 @@ func (l *Log) flush() {
 		if written -= len(q.b[1:]); written < 0 {
 			l.lost++
 			l.gap.lost++
-			q.err = l.note(err)
+			q.err = l.recordResult(err)
 		}
 	}
 	if written >= 0 {
-		_ = l.note(nil)
+		_ = l.recordResult(nil)
 	}
 }
 

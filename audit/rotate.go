@@ -13,17 +13,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// gap is what the log lacks, and does not say yet.
+// gap describes missing events that no gap event has reported yet.
 type gap struct {
 	lost    int    // events that could not be written
 	deleted bool   // the file was deleted or replaced, with the events in it
-	carried []byte // events of that file that belong into the next one
+	carried []byte // events recovered from that file, to be written to the next one
 }
 
-// Keep makes sure that events go to the log's path; call it about once a second.
-// If the file was renamed, deleted or replaced, Keep opens the path again. If events
-// are missing, it writes an event that says so, which also finds out that a full disk
-// has room again.
+// Keep makes sure that events go to the log's path; call it about once a second. If the file was
+// renamed, deleted or replaced, Keep reopens the path. If events are missing, it writes a gap event.
+// That write also detects when a full disk has room again.
 //
 // restored reports that the file had been deleted or replaced. The error is why the path
 // cannot be opened, or events cannot be written. Events still go to a renamed file in the
@@ -32,7 +31,7 @@ func (l *Log) Keep() (restored bool, err error) {
 	if l == nil {
 		return false, nil
 	}
-	if l.moved() {
+	if l.needsReopen() {
 		err = l.Reopen()
 	}
 	restored = l.recordGap()
@@ -40,13 +39,14 @@ func (l *Log) Keep() (restored bool, err error) {
 		err = failure
 	}
 	if errors.Is(err, errClosed) {
-		return restored, nil // in the meantime
+		return restored, nil // the log was closed in the meantime
 	}
 	return restored, err
 }
 
-// moved reports whether the path no longer leads to the open file as it was.
-func (l *Log) moved() bool {
+// needsReopen reports whether the path no longer refers to the open file, or the file's mode or owner
+// has changed.
+func (l *Log) needsReopen() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file == nil || l.file.info == nil {
@@ -89,28 +89,29 @@ func (l *Log) Reopen() error {
 	} else if _, none := old.w.(missing); err != nil && !none {
 		return fmt.Errorf("cannot reopen the audit log; still writing to the old file: %w", err)
 	}
-	closing := old.w.Close() // first: a deleted file takes room on the disk until then
+	closeErr := old.w.Close() // close it before writing: a deleted file uses disk space until then
 	if err != nil {
 		err = fmt.Errorf("was deleted, and cannot be created again: %w", err)
 		l.file = &file{w: missing{err}}
 		return fmt.Errorf("audit log %s: %w", l.path, err)
 	}
 	l.file = next
-	_ = l.carry() // or else by Keep
-	if closing != nil {
-		return fmt.Errorf("audit log %s: switched to the new file, but the old one may lack its last events: %w", l.path, closing)
+	_ = l.writeCarried() // Keep retries after a failure
+	if closeErr != nil {
+		return fmt.Errorf("audit log %s: switched to the new file, but the old one may lack its last events: %w",
+			l.path, closeErr)
 	}
 	return nil
 }
 
-// missing stands for a file that was deleted.
+// missing replaces a deleted file that could not be recreated. Every write to it fails.
 type missing struct{ why error }
 
 func (m missing) Write([]byte) (int, error) { return 0, m.why }
 func (missing) Close() error                { return nil }
 
-// carry writes the events that were saved from a deleted file. The caller holds l.mu.
-func (l *Log) carry() error {
+// writeCarried writes the events that were saved from a deleted file. The caller holds l.mu.
+func (l *Log) writeCarried() error {
 	for line := range bytes.Lines(l.gap.carried) {
 		if _, err := l.file.put(append([]byte{'\n'}, line...)); err != nil {
 			return err
@@ -127,8 +128,7 @@ const (
 	annotationDeleted = "kuberelay/file-deleted" // in an event with the verb gap, whether the log's file was deleted
 )
 
-// recordGap writes an event about what the log lacks, if anything. It returns true once that
-// was a deleted file.
+// recordGap writes a gap event if events are missing. It returns true if it wrote one for a deleted file.
 func (l *Log) recordGap() (deleted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,18 +137,21 @@ func (l *Log) recordGap() (deleted bool) {
 	}
 	now := time.Now()
 	e := Event{
-		Stage: StageResponseComplete, AuditID: uuid.NewString(), Verb: "gap", User: User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
-		Annotations: []Annotation{{annotationLost, strconv.Itoa(l.gap.lost)}, {annotationDeleted, strconv.FormatBool(l.gap.deleted)}},
+		Stage: StageResponseComplete, AuditID: uuid.NewString(), Verb: "gap",
+		User: User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
+		Annotations: []Annotation{
+			{annotationLost, strconv.Itoa(l.gap.lost)}, {annotationDeleted, strconv.FormatBool(l.gap.deleted)},
+		},
 	}
 	text := line{host: l.options.Host}
 	text.encode(&e)
 	l.beat.Within(slowWrite)
 	defer l.beat.Rest()
-	err := l.carry()
+	err := l.writeCarried()
 	if err == nil {
 		_, err = l.file.put(text.b)
 	}
-	if l.note(err) != nil {
+	if l.recordResult(err) != nil {
 		return false
 	}
 	deleted, l.gap = l.gap.deleted, gap{}

@@ -122,8 +122,8 @@ func looksSecret(name string) bool {
 	return false
 }
 
-// unescape appends s to b in lower case and without percent-encoding, and false
-// if b's capacity does not hold it all.
+// unescape appends s to b, percent-decoded and in lower case. It returns false if the result does not
+// fit into b's capacity.
 func unescape(b []byte, s string) ([]byte, bool) {
 	for i := 0; i < len(s); {
 		if len(b) == cap(b) {

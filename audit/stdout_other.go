@@ -9,7 +9,7 @@ import (
 
 func standardOutput() (io.WriteCloser, error) { return keptOpen{os.Stdout}, nil }
 
-// keptOpen outlives the log, which a reload may replace.
+// keptOpen ignores Close, because standard output must outlive a log that a reload replaces.
 type keptOpen struct{ io.Writer }
 
 func (keptOpen) Close() error { return nil }

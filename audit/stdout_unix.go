@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// standardOutput returns a descriptor of its own for standard output. If nobody reads that any
-// more, a write to it fails, whereas Go would end the process for a write to descriptor 1.
+// standardOutput returns a duplicate of the standard output descriptor. On a broken pipe, a write to
+// the duplicate returns an error, whereas a write to descriptor 1 would make Go exit the process.
 func standardOutput() (io.WriteCloser, error) {
 	fd, err := unix.FcntlInt(os.Stdout.Fd(), unix.F_DUPFD_CLOEXEC, 3)
 	if err != nil {

@@ -11,10 +11,10 @@ type failure struct{ err error }
 
 // Blocks reports whether a request that may change something, or an upgrade,
 // must be refused if its event cannot be written.
-func (l *Log) Blocks() bool { return l != nil && l.blocks }
+func (l *Log) Blocks() bool { return l != nil && l.refuseWrites }
 
 // BlocksReads reports whether the same applies to reads.
-func (l *Log) BlocksReads() bool { return l != nil && l.reads }
+func (l *Log) BlocksReads() bool { return l != nil && l.refuseReads }
 
 // Healthy returns nil, or why the last event could not be written. It is for
 // status and readiness only: see the package's comment for why requests must not be
@@ -29,9 +29,9 @@ func (l *Log) Healthy() error {
 	return nil
 }
 
-// note records how a write has ended, and returns its error with the path. The caller
-// holds l.mu.
-func (l *Log) note(err error) error {
+// recordResult records the result of a write, and returns its error with the log's path added. The
+// caller holds l.mu.
+func (l *Log) recordResult(err error) error {
 	if err != nil {
 		err = fmt.Errorf("audit log %s: %w", l.path, err)
 		l.failed(err)
@@ -50,15 +50,15 @@ func (l *Log) note(err error) error {
 // and recoveries are logged in order.
 func (l *Log) failed(err error) {
 	l.failure.Store(&failure{err})
-	if l.reported || !l.reportedAt.IsZero() && time.Since(l.reportedAt) < quiet {
+	if l.reported || !l.reportedAt.IsZero() && time.Since(l.reportedAt) < reportInterval {
 		return
 	}
 	l.reported, l.reportedAt = true, time.Now()
 	effect := "requests continue unrecorded"
 	switch {
-	case l.reads:
+	case l.refuseReads:
 		effect = "all requests are refused"
-	case l.blocks:
+	case l.refuseWrites:
 		effect = "requests that change something, and upgrades, are refused"
 	}
 	l.options.Log.Error("cannot write the audit log", zap.String("effect", effect), zap.Error(err))

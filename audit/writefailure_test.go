@@ -155,7 +155,7 @@ func TestFailuresAreReportedOnce(t *testing.T) {
 		writeSome()
 		expect("it works", works)
 		fill()
-		time.Sleep(quiet)
+		time.Sleep(reportInterval)
 		writeSome()
 		expect("a second failure", failing)
 		for range 100 {
@@ -165,7 +165,7 @@ func TestFailuresAreReportedOnce(t *testing.T) {
 			writeSome()
 		}
 		expect("it comes and goes", works)
-		time.Sleep(quiet)
+		time.Sleep(reportInterval)
 		writeSome()
 		expect("it stays", failing)
 		free()
@@ -190,7 +190,7 @@ func TestARecoveryCountsWhatWasLost(t *testing.T) {
 					t.Fatal("Write() = nil, want an error")
 				}
 			}
-			time.Sleep(quiet)
+			time.Sleep(reportInterval)
 			d.free = 1 << 20
 			if err := write(l, "1"); err != nil {
 				t.Fatal(err)

@@ -81,7 +81,7 @@ func OpenCredential(o CredentialOptions) (*Credential, error) {
 // ctx allows. The error is an [*UnavailableError].
 func (c *Credential) Lease(ctx context.Context) (*Lease, error) { return c.keeper.Lease(ctx) }
 
-// Refused reports that an upstream answered 401 to a request with l, and returns a lease with
+// Refused reports that an upstream responded 401 to a request with l, and returns a lease with
 // another credential, as [Kubeconfig.Refused] does. The error is an [*UnavailableError]; it
 // wraps [ErrNoNewerCredential] if no newer one can be obtained, and l remains in use.
 func (c *Credential) Refused(ctx context.Context, l *Lease) (*Lease, error) {
@@ -92,6 +92,10 @@ func (c *Credential) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 // Without Run, the credential is still fetched and renewed, but its files are read again only after
 // an upstream has refused it.
 func (c *Credential) Run(ctx context.Context) error { return c.keeper.Run(ctx) }
+
+// Refresh returns when everything that was written to the files before the call is in use, or when
+// ctx ends.
+func (c *Credential) Refresh(ctx context.Context) { c.keeper.reload(ctx, false) }
 
 // Drop forgets the fetched credential and any fetch in progress: the next [Credential.Lease]
 // fetches another. It is for a service account's token whose cluster has been replaced, and has

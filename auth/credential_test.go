@@ -484,7 +484,7 @@ func TestRefusedCredentialOfTheConfigurationIsReadAgain(t *testing.T) {
 	if _, err := f.Refused(t.Context(), first); !errors.Is(err, ErrNoNewerCredential) {
 		t.Errorf("with nothing new: %v", err)
 	}
-	f.keeper.nextRefusal = time.Time{}
+	f.keeper.nextForcedRefresh = time.Time{}
 	f.put("token", "two")
 	second, err := f.Refused(t.Context(), first)
 	if err != nil || second.Authorization().Reveal() != "Bearer two" {

@@ -48,7 +48,8 @@ func (c CredentialConfig) Validate() error {
 		errs = append(errs, &ConfigError{Err: errNoSource})
 	case 1:
 	default:
-		problem(set[1], "a credential has only one source, and this has %s: define a credential for each", strings.Join(set, " and "))
+		problem(set[1], "a credential has only one source, and this has %s: define a credential for each",
+			strings.Join(set, " and "))
 	}
 	if f := c.ClientCertificate; f != nil {
 		require(problem, "clientCertificate.certFile", f.CertFile)
@@ -122,7 +123,8 @@ func (a *ServiceAccountToken) validate(problem report) {
 		problem("serviceAccountToken.serviceAccount", "%q is not a service account's name: %s", a.ServiceAccount, wrong[0])
 	}
 	if a.TTL != 0 && a.TTL < source.MinTokenTTL {
-		problem("serviceAccountToken.ttl", "%s is less than %s, the shortest lifetime that an API server grants", a.TTL, source.MinTokenTTL)
+		problem("serviceAccountToken.ttl", "%s is less than %s, the shortest lifetime that an API server grants",
+			a.TTL, source.MinTokenTTL)
 	}
 	if slices.Contains(a.Audiences, "") {
 		problem("serviceAccountToken.audiences", "an audience is empty")

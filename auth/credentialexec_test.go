@@ -184,7 +184,7 @@ func hangAPlugin(t *testing.T, timeout time.Duration) bool {
 		t.Errorf("the other credential: %q", got)
 	}
 	for range cap(waiters) {
-		if err := <-waiters; err == nil || !strings.Contains(err.Error(), "stopped: no answer within "+timeout.String()) {
+		if err := <-waiters; err == nil || !strings.Contains(err.Error(), "stopped: no response within "+timeout.String()) {
 			t.Errorf("a waiter got %v", err)
 		}
 	}

@@ -69,7 +69,7 @@ func RebuildShared(dst, in http.Header, l *Lease, o SharedOptions) {
 	header.RebuildShared(dst, in, l.Header(), o)
 }
 
-// Resolve returns the user as whom a request with the headers in is made.
+// Resolve returns the user to impersonate for a request with the given headers.
 //
 // Deprecated: Use [header.Allowed.Resolve].
 func (allowed *AllowedImpersonation) Resolve(own *As, in http.Header) (*As, error) {

@@ -107,9 +107,9 @@ func clientTLS(c *rest.Config, certificate *tls.Certificate) (*tls.Config, error
 	return t, nil
 }
 
-// serverURL parses the server of c. Like kubectl proxy it refuses "127.0.0.1:18080" with
-// net/url's error. A server without a scheme gets that of rest.DefaultServerURL: https with
-// TLS options, else http. No error shows user info.
+// serverURL parses the server of c. Like kubectl proxy it refuses "127.0.0.1:18080" with net/url's
+// error. A server without a scheme gets one as in rest.DefaultServerURL: https with TLS options, else
+// http. No error shows user info.
 func serverURL(c *rest.Config) (*url.URL, error) {
 	if c.Host != "" {
 		if _, err := url.Parse(c.Host); err != nil {
@@ -145,7 +145,9 @@ func (e *ServerURLError) Unwrap() error { return e.Err }
 func badServer(server string, err error) error {
 	for i := range len(server) {
 		if server[i] == '@' { // user info, which net/url quotes in its errors
-			return &ServerURLError{Server: secret.Redacted, Err: errors.New("invalid URL, not shown because it may contain a password")}
+			return &ServerURLError{
+				Server: secret.Redacted, Err: errors.New("invalid URL, not shown because it may contain a password"),
+			}
 		}
 	}
 	if parse := (*url.Error)(nil); errors.As(err, &parse) {

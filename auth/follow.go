@@ -14,23 +14,23 @@ func (k *Kubeconfig) Refresh() {
 	if seen := k.settled.Load(); seen != nil && seen.Holds() {
 		return
 	}
-	before := k.looks.Load()
+	before := k.fileChecks.Load()
 	k.withFiles(k.ctx, func() {
-		if k.looks.Load() == before { // otherwise another caller has looked since, for this one too
-			k.look(k.ctx, false)
+		if k.fileChecks.Load() == before { // otherwise another caller has checked the files since this call began
+			k.reloadLocked(k.ctx, false)
 		}
 	})
 }
 
-// explainedError is an error of a load whose explanation quotes nothing of the files.
+// explainedError is a load error with an explanation that quotes nothing from the files.
 type explainedError interface {
 	error
 	Explain() string
 }
 
-// abandon handles a failed load of a kubeconfig that is followed. The file may have been meant to
-// lead elsewhere, or to log out, so the last credential is not used any more.
-func (k *keeper) abandon(err error) {
+// dropCredential handles a failed load under [KubeconfigOptions.Follow]. The edit may have been meant to switch
+// clusters or to log out, so the last credential is not used any more.
+func (k *keeper) dropCredential(err error) {
 	reason := "cannot use the kubeconfig: " + reloadProblem(err)
 	if explained, ok := errors.AsType[explainedError](err); ok {
 		reason = explained.Explain()
@@ -41,7 +41,7 @@ func (k *keeper) abandon(err error) {
 	k.trouble = reason
 	k.log.Warn("requests fail until the kubeconfig can be used again", zap.String("reason", reason))
 	k.refreshed("error")
-	k.publish(func() { k.loaded = k.loaded.withoutUser(lastingError{errors.New(reason), reason}) })
+	k.publish(func() { k.loaded = k.loaded.withoutUser(permanentError{errors.New(reason), reason}) })
 }
 
 // withoutUser returns a copy of l that has no credential, for the given reason.

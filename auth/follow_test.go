@@ -55,8 +55,8 @@ func TestRefreshSeesEveryWriteAndReadsOnlyChangedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Refresh()
-	before, looks := loads, f.looks.Load()
-	if f.Refresh(); loads != before || f.looks.Load() != looks {
+	before, fileChecks := loads, f.fileChecks.Load()
+	if f.Refresh(); loads != before || f.fileChecks.Load() != fileChecks {
 		t.Error("an unchanged file was read again, or its lock was taken")
 	}
 }
@@ -78,7 +78,7 @@ func TestAFollowedKubeconfigThatCannotBeUsedLeavesNoCredential(t *testing.T) {
 			f.Refresh()
 			f.Refresh()
 			_, err := f.Lease(t.Context())
-			if lasting, ok := errors.AsType[lastingError](err); !ok || !strings.Contains(lasting.Advice(), "cannot use the kubeconfig") || strings.Contains(err.Error(), canary) {
+			if lasting, ok := errors.AsType[permanentError](err); !ok || !strings.Contains(lasting.Advice(), "cannot use the kubeconfig") || strings.Contains(err.Error(), canary) {
 				t.Errorf("error = %v, want a lasting one that quotes nothing", err)
 			}
 			if f.Endpoint().TLS.GetClientCertificate != nil {

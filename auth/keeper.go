@@ -29,10 +29,10 @@ var watching = guard.At("credential files")
 type keeper struct {
 	keeperOptions
 
-	lease atomic.Pointer[Lease] // what requests read; nil: must be fetched first
+	lease atomic.Pointer[Lease] // what requests read; nil until the credential is fetched
 
-	settled atomic.Pointer[filestate.State] // seen, once it is published; nil after a failed load
-	looks   atomic.Uint64                   // how often a look at the files has begun
+	settled    atomic.Pointer[filestate.State] // a lock-free copy of seen, set after publishing; nil after a failed load
+	fileChecks atomic.Uint64                   // how many checks of the files have begun
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -40,19 +40,19 @@ type keeper struct {
 
 	reloading chan struct{}   // a lock, held for up to a second while files are read; taken before mu
 	seen      filestate.State // guarded by reloading: the files of the last good load
-	trouble   string          // guarded by reloading: why they cannot be read now
+	trouble   string          // guarded by reloading: why the files cannot be read now
 	withheld  bool            // guarded by reloading: the last load ended with a [withheldError]
 
-	mu           sync.Mutex // guards what follows
-	due          []func()   // the queued calls of hooks and listeners, in order
-	calling      bool       // a goroutine is making one of these calls
-	loaded       *loaded
-	generation   uint64    // of the published lease
-	missingSince time.Time // when the files were first missing; zero: they are there
-	refusal      *call     // a refresh forced by a refused lease, in progress
-	nextRefusal  time.Time // the earliest time for the next forced refresh
-	expiry       time.Time // the time that was last passed to onExpiry
-	closed       bool
+	mu                sync.Mutex // guards what follows
+	due               []func()   // the queued calls of hooks and listeners, in order
+	calling           bool       // a goroutine is making one of these calls
+	loaded            *loaded
+	generation        uint64    // of the published lease
+	missingSince      time.Time // when the files were first missing; zero while they exist
+	forcedRefresh     *call     // a refresh forced by a refused lease, in progress
+	nextForcedRefresh time.Time // the earliest time for the next forced refresh
+	expiry            time.Time // the time that was last passed to onExpiry
+	closed            bool
 }
 
 // keeperOptions configure a keeper. Unless it says so, no field may be nil.
@@ -66,7 +66,7 @@ type keeperOptions struct {
 	onExpiry  func(credential string, t time.Time)
 	rules     keeperRules
 	rest      *resting.Gate // see [KubeconfigOptions.Rest]; may be nil
-	login     func() string // see [KubeconfigOptions.Login]; nil if the rules are trusted
+	login     func() string // see [KubeconfigOptions.Login]; nil if rules.trusted is set
 	// connect is called under mu. It publishes the endpoint of l, and returns its generation.
 	// announce is called without a lock, after the lease has also been published.
 	connect func(l *loaded) (generation uint64, announce func())
@@ -81,8 +81,8 @@ type keeperRules struct {
 	// failClosed stops using a credential at its own expiry, and once its files have been
 	// missing for the grace time.
 	failClosed bool
-	// trusted refuses a token file that others can read or write. It also tells a daemon's
-	// plugin from a user's: see [Unattended].
+	// trusted refuses a token file that others can read or write. It also marks the plugin as a daemon's
+	// rather than a user's: see [Unattended].
 	trusted bool
 	// follows is [KubeconfigOptions.Follow].
 	follows bool
@@ -155,7 +155,7 @@ func (k *keeper) refreshed(result string) {
 }
 
 // notify runs the queued calls of hooks and listeners, one at a time and in order. The caller must
-// hold no lock, because they may take any. If another goroutine is already running the queue,
+// hold no lock, because the callbacks may take any. If another goroutine is already running the queue,
 // notify leaves the new calls to that goroutine.
 func (k *keeper) notify() {
 	for k.notifyNext() {
@@ -210,7 +210,7 @@ func (k *keeper) nextLease(endpoint uint64) (*Lease, time.Time) {
 	return l, expiry
 }
 
-// fault adds the credential's name to err.
-func (k *keeper) fault(s *sourceState, err error) error {
+// unavailable adds the credential's name to err.
+func (k *keeper) unavailable(s *sourceState, err error) error {
 	return &UnavailableError{Name: k.name, Err: fmt.Errorf("%s: %w", s.Kind, err)}
 }

@@ -30,10 +30,12 @@ type KubeconfigOptions struct {
 	// Trusted refuses a token file that others can read or write, also when it changes.
 	// Load has to check the other files; see [KubeconfigRef.Load].
 	Trusted bool
-	// Follow leaves no credential while Load fails, as for kubectl. Otherwise the last one stays.
+	// Follow drops the credential while Load fails, as kubectl would have none. Otherwise the last
+	// credential stays in use.
 	Follow bool
-	// Rest, unless it is nil, says when no client uses the credential. [Unattended] callers then
-	// run no plugin, and while it is closed, only [Kubeconfig.Refresh] looks at the files.
+	// Rest signals idle mode, in which no client uses the credential, and may be nil. In idle mode,
+	// [Unattended] callers run no plugin. While the gate is closed, only [Kubeconfig.Refresh] checks the
+	// files.
 	Rest *resting.Gate
 	// Login returns the command with which a person runs the exec plugin in a terminal. Default:
 	// kubectl version.

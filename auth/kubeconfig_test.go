@@ -86,7 +86,7 @@ func TestOpenRefuses(t *testing.T) {
 		`unknown interactiveMode: ""`:          {ExecProvider: exec(func(c *clientcmdapi.ExecConfig) { c.InteractiveMode = "" })},
 		"invalid plugin policy":                {ExecProvider: exec(func(c *clientcmdapi.ExecConfig) { c.PluginPolicy.PolicyType = "Sometimes" })},
 		"auth-provider oidc: invalid settings": {AuthProvider: &clientcmdapi.AuthProviderConfig{Name: "oidc"}},
-		"auth-provider gcp: invalid settings":  {AuthProvider: &clientcmdapi.AuthProviderConfig{Name: "gcp"}},
+		"install gke-gcloud-auth-plugin":       {AuthProvider: &clientcmdapi.AuthProviderConfig{Name: "gcp"}},
 	} {
 		c.Host = "https://127.0.0.1"
 		if _, err := open(t, &c); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), canary) {

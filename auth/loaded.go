@@ -27,13 +27,13 @@ type loaded struct {
 // sourceState is a source with its latest credential and the state of its fetches.
 type sourceState struct {
 	*source.Source
-	unusable error // why the source stands in for a user that is gone; usually nil
+	unusable error // set on a placeholder source: why the kubeconfig's user is gone
 
 	// Guarded by keeper.mu.
 	credential   *source.Credential // nil: not fetched yet
 	call         *call              // a fetch in progress
-	failures     int                // in a row
-	failingSince time.Time          // the first of those
+	failures     int                // consecutive failed fetches
+	failingSince time.Time          // when the first of those failures happened
 	retryAt      time.Time          // the earliest time for the next fetch
 	err          error              // of the last fetch
 	pause        unattendedPause

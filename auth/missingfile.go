@@ -35,9 +35,9 @@ type withheldError interface {
 	Withholds(tokenFile string) bool
 }
 
-// keep handles a failed load. The current state stays in use, but only for [fileGrace] if the
+// keepLast handles a failed load. The current state stays in use, but only for [fileGrace] if the
 // credential's file is missing.
-func (k *keeper) keep(err error) {
+func (k *keeper) keepLast(err error) {
 	withheld, isWithheld := errors.AsType[withheldError](err)
 	if reason := reloadProblem(err); !isWithheld && reason != k.trouble {
 		k.trouble = reason
@@ -55,14 +55,15 @@ func (k *keeper) keep(err error) {
 	if s.TokenFile != "" {
 		// The kubeconfig may be what is broken, and the token may rotate meanwhile.
 		if token, err = k.readToken(s.TokenFile); errors.As(err, new(*fileperm.Error)) {
-			token = nil // the last one stays
+			token = nil // keep the last token
 		} else if err != nil {
 			gone = true
 		} else if token.Authorization.Equal(s.credential.Authorization) {
 			token = nil
 		}
 	}
-	if token == nil && gone == !missingSince.IsZero() {
+	wasGone := !missingSince.IsZero()
+	if token == nil && gone == wasGone {
 		return
 	}
 	k.publish(func() {

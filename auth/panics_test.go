@@ -38,7 +38,7 @@ func TestPanicInAFetchFailsOnlyThatFetch(t *testing.T) {
 		plant.At(t, "refused credential")
 		_, err = f.Refused(t.Context(), l)
 		wantPanicked(t, err)
-		advance(refusalInterval)
+		advance(forcedRefreshInterval)
 		if newer, err := f.Refused(t.Context(), l); err != nil || newer.same(l) {
 			t.Errorf("%v, want another credential", err)
 		}

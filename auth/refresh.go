@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// firstBackoff and maxBackoff are the pauses after a fetch that failed: 1 s, 2 s, 4 s,
-	// 8 s, and 10 s from then on. For a configured credential they grow to a minute. For a person's
-	// plugin they stay at 1 s, so that the first command after a login works.
+	// The backoff after a failed fetch starts at firstBackoff. It doubles up to maxBackoff for a trusted
+	// kubeconfig, and up to daemonBackoff for a configured credential. For any other kubeconfig it does not
+	// grow, so that the first command after a login works.
 	firstBackoff  = time.Second
 	maxBackoff    = 10 * time.Second
 	daemonBackoff = time.Minute
-	// refusalInterval is the shortest time between two refreshes that an upstream's 401 forces.
+	// forcedRefreshInterval is the shortest time between two refreshes that an upstream's 401 forces.
 	// Without it, each refused request would run the plugin.
-	refusalInterval = 5 * time.Second
+	forcedRefreshInterval = 5 * time.Second
 )
 
 var (
@@ -31,7 +31,7 @@ var (
 	// ErrClosed is returned when a credential would have to be fetched after Close.
 	ErrClosed = errors.New("closed")
 
-	// errExpired fails a fetch whose result has already expired. Without the pause after a failure,
+	// errExpired fails a fetch whose result has already expired. Without the backoff after a failure,
 	// such a fetch would be repeated in a tight loop.
 	errExpired = errors.New("the returned credential has already expired: check this machine's clock")
 )
@@ -82,7 +82,7 @@ func (k *keeper) Lease(ctx context.Context) (*Lease, error) {
 	return l, nil
 }
 
-// renew starts a fetch in the background, unless one is running or the pause after a failure is not
+// renew starts a fetch in the background, unless one is running or the backoff after a failure is not
 // over.
 func (k *keeper) renew(ctx context.Context) {
 	k.mu.Lock()
@@ -110,7 +110,7 @@ func (k *keeper) acquire(ctx context.Context) (*Lease, error) {
 		if ctx.Err() == nil && k.replaced(s) {
 			continue // The kubeconfig has changed: the source that failed is no longer used.
 		}
-		return nil, k.fault(s, k.judged(s, err))
+		return nil, k.unavailable(s, k.markPermanent(s, err))
 	}
 }
 
@@ -129,9 +129,9 @@ func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
 	case s.unusable != nil:
 		return nil, s.unusable
 	case !k.missingSince.IsZero() && (s.Fetch == nil || !now.Before(k.missingSince.Add(fileGrace))):
-		return nil, lastingError{error: errors.New("cannot be read, and the last credential has expired")}
+		return nil, permanentError{error: errors.New("cannot be read, and the last credential has expired")}
 	case s.Fetch == nil:
-		return nil, lastingError{error: fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))}
+		return nil, permanentError{error: fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))}
 	case now.Before(s.retryAt):
 		return nil, fmt.Errorf("%w (next attempt in %s)", s.err, s.retryAt.Sub(now).Round(100*time.Millisecond))
 	case k.closed:
@@ -143,14 +143,14 @@ func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
 	c := &call{done: make(chan struct{})}
 	s.call = c
 	c.err = guard.ErrPanicked // until the fetch ends in another way
-	fetching.Join(&k.calls, func() { k.fetch(s, c) }, func() { k.fetched(s, c) })
+	fetching.Join(&k.calls, func() { k.fetch(s, c) }, func() { k.finishFetch(s, c) })
 	return c, nil
 }
 
 // fetch asks s for a credential and publishes it.
 func (k *keeper) fetch(s *sourceState, c *call) {
 	started := time.Now()
-	ctx, cancel := context.WithTimeoutCause(k.ctx, s.Timeout, fmt.Errorf("no answer within %s", s.Timeout))
+	ctx, cancel := context.WithTimeoutCause(k.ctx, s.Timeout, fmt.Errorf("no response within %s", s.Timeout))
 	defer cancel()
 	fetched, err := s.Fetch(ctx)
 	took := time.Since(started).Round(time.Millisecond)
@@ -178,12 +178,12 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 	c.err, c.ended = nil, true
 	k.refreshed("ok")
 	k.notify()
-	k.log.Debug("credential fetched", zap.String("source", s.Kind), zap.Duration("took", took), zap.Time("expires", fetched.Validity.Expiry))
+	k.log.Debug("credential fetched",
+		zap.String("source", s.Kind), zap.Duration("took", took), zap.Time("expires", fetched.Validity.Expiry))
 }
 
-// fetched wakes the callers that wait for a fetch. If the fetch has panicked, fetched records it as
-// failed.
-func (k *keeper) fetched(s *sourceState, c *call) {
+// finishFetch wakes the callers that wait for a fetch. It records a fetch that has panicked as failed.
+func (k *keeper) finishFetch(s *sourceState, c *call) {
 	defer close(c.done)
 	if !c.ended {
 		k.failed(s, c, c.err, 0)
@@ -212,7 +212,7 @@ func (s *sourceState) resetBackoff() {
 	s.failures, s.retryAt, s.err = 0, time.Time{}, nil
 }
 
-// Refused reports that an upstream answered 401 to a request with l, and returns a lease with
+// Refused reports that an upstream responded 401 to a request with l, and returns a lease with
 // another credential. If there is none yet, Refused forces a refresh: it reads the kubeconfig and
 // the token file again, and runs the plugin. All callers share that refresh, which happens at most
 // every 5 s, and each waits as long as its own ctx allows. If no newer credential can be obtained,
@@ -223,7 +223,7 @@ func (k *keeper) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 	}
 	k.mu.Lock()
 	s := k.loaded.source
-	c, err := k.beginRefusal(ctx, l)
+	c, err := k.beginForcedRefresh(ctx, l)
 	k.mu.Unlock()
 	if err == nil {
 		err = c.wait(ctx)
@@ -234,41 +234,41 @@ func (k *keeper) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 	if err == nil {
 		err = ErrNoNewerCredential
 	}
-	return nil, k.fault(s, err)
+	return nil, k.unavailable(s, err)
 }
 
 // newerThan returns the current lease if it can be used and has another credential than l.
 func (k *keeper) newerThan(l *Lease) *Lease {
-	if now := k.lease.Load(); now != nil && !now.same(l) && now.validity.Usable(time.Now()) {
-		return now
+	if current := k.lease.Load(); current != nil && !current.same(l) && current.validity.Usable(time.Now()) {
+		return current
 	}
 	return nil
 }
 
-// beginRefusal joins or starts a forced refresh. mu is held.
-func (k *keeper) beginRefusal(ctx context.Context, l *Lease) (*call, error) {
+// beginForcedRefresh joins or starts a forced refresh. mu is held.
+func (k *keeper) beginForcedRefresh(ctx context.Context, l *Lease) (*call, error) {
 	now := time.Now()
 	switch {
-	case k.refusal != nil:
-		return k.refusal, nil
+	case k.forcedRefresh != nil:
+		return k.forcedRefresh, nil
 	case k.closed:
 		return nil, ErrClosed
-	case now.Before(k.nextRefusal):
+	case now.Before(k.nextForcedRefresh):
 		return nil, ErrNoNewerCredential
 	}
 	if err := k.mustWait(ctx, k.loaded.source); err != nil {
 		return nil, err
 	}
-	k.nextRefusal = now.Add(refusalInterval)
+	k.nextForcedRefresh = now.Add(forcedRefreshInterval)
 	if isUnattended(ctx) {
 		k.loaded.source.pause.extend(now)
 	}
 	c := &call{done: make(chan struct{})}
-	k.refusal = c
+	k.forcedRefresh = c
 	c.err = guard.ErrPanicked // until the refresh ends in another way
 	refreshing.Join(&k.calls, func() { c.err = k.refresh(l) }, func() {
 		k.mu.Lock()
-		k.refusal = nil
+		k.forcedRefresh = nil
 		k.mu.Unlock()
 		close(c.done)
 	})

@@ -213,7 +213,7 @@ func TestPluginThatHangsIsGivenUp(t *testing.T) {
 	withPlugin(t, p, func(t *testing.T, f *fixture) {
 		start := time.Now()
 		_, err := f.Lease(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "no answer within 1m0s") || time.Since(start) != time.Minute {
+		if err == nil || !strings.Contains(err.Error(), "no response within 1m0s") || time.Since(start) != time.Minute {
 			t.Errorf("Lease = %v after %s", err, time.Since(start))
 		}
 	})
@@ -278,7 +278,7 @@ func TestRefused(t *testing.T) {
 			if _, err := f.Refused(t.Context(), l); !errors.Is(err, ErrNoNewerCredential) || p.runs.Load() != 2 {
 				t.Errorf("at once: %v, %d runs, want ErrNoNewerCredential and no run", err, p.runs.Load())
 			}
-			advance(refusalInterval)
+			advance(forcedRefreshInterval)
 			if _, err := f.Refused(t.Context(), l); err != nil || p.runs.Load() != 3 {
 				t.Errorf("after 5 s: %v, %d runs", err, p.runs.Load())
 			}
@@ -324,7 +324,7 @@ func TestRefused(t *testing.T) {
 		if _, err := f.Refused(t.Context(), l); !errors.Is(err, ErrNoNewerCredential) {
 			t.Errorf("with nothing new: %v", err)
 		}
-		f.nextRefusal = time.Time{}
+		f.nextForcedRefresh = time.Time{}
 		f.write(kubeconfig("https://127.0.0.1", clientcmdapi.AuthInfo{Token: "two"}))
 		newer, err := f.Refused(t.Context(), l)
 		if err != nil || newer.Authorization().Reveal() != "Bearer two" {

@@ -15,9 +15,9 @@ import (
 )
 
 // reload reads the files again if they have changed, or if forced is true. If any of them cannot be
-// read, one warning is logged, and the old state stays in use unless the files are followed.
+// read, one warning is logged, and the old state stays in use unless [KubeconfigOptions.Follow] is set.
 func (k *keeper) reload(ctx context.Context, forced bool) {
-	k.withFiles(ctx, func() { k.look(ctx, forced) })
+	k.withFiles(ctx, func() { k.reloadLocked(ctx, forced) })
 }
 
 // withFiles runs f under the lock for reading the files, unless ctx ends first.
@@ -32,9 +32,9 @@ func (k *keeper) withFiles(ctx context.Context, f func()) {
 	f()
 }
 
-// look is reload for a caller that holds the lock.
-func (k *keeper) look(ctx context.Context, forced bool) {
-	k.looks.Add(1)
+// reloadLocked is reload for a caller that holds the lock.
+func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
+	k.fileChecks.Add(1)
 	main := k.files()
 	now := filestate.LookQuietly(ctx, k.watched(main))
 	if !forced && k.trouble == "" && !k.withheld && k.seen.Unchanged(&now) {
@@ -43,11 +43,11 @@ func (k *keeper) look(ctx context.Context, forced bool) {
 	l, err := k.read(main, &now)
 	_, k.withheld = errors.AsType[withheldError](err)
 	if err != nil {
-		k.settled.Store(nil) // a file that the last good load did not name may put it right
+		k.settled.Store(nil) // the fix may be in a file that the last good load did not read
 		if k.rules.follows {
-			k.abandon(err)
+			k.dropCredential(err)
 		} else {
-			k.keep(err)
+			k.keepLast(err)
 		}
 		return
 	}
@@ -99,7 +99,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	switch {
 	case old == nil:
 	case old.source.Identity != l.source.Identity || old.source.Kind != l.source.Kind:
-		k.log.Info(k.subject+" changed: credential", zap.String("source", l.source.Kind))
+		k.log.Info("loaded a new credential", zap.String("source", l.source.Kind))
 		if l.source.Fetch == nil {
 			k.refreshed("ok")
 			reported = true

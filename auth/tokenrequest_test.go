@@ -114,7 +114,7 @@ func TestTokenRequestThatHangsIsGivenUp(t *testing.T) {
 		defer f.Credential.Close()
 		asked := time.Now()
 		_, err := f.Credential.Lease(t.Context())
-		if err == nil || !strings.Contains(err.Error(), "no answer within 20s") || time.Since(asked) != 20*time.Second {
+		if err == nil || !strings.Contains(err.Error(), "no response within 20s") || time.Since(asked) != 20*time.Second {
 			t.Errorf("after %s: %v", time.Since(asked), err)
 		}
 	})
@@ -131,13 +131,13 @@ func TestTokenRequestFailuresSayWhatToDo(t *testing.T) {
 		`the service account does not exist (404): create it, and allow credential "broker" the verb create on serviceaccounts/token`:   {canary, 404, nil},
 		`the cluster does not accept credential "broker" (401)`:                                                                         {canary, 401, nil},
 		"the cluster does not accept the request (422): check ttl":                                                                      {canary, 422, nil},
-		"the cluster answered 503":                                      {canary, 503, nil},
-		"the cluster answered 302":                                      {string(tokenAnswer(canary, soon)), 302, nil},
+		"the cluster returned HTTP 503":                                 {canary, 503, nil},
+		"the cluster returned HTTP 302":                                 {string(tokenAnswer(canary, soon)), 302, nil},
 		`request with credential "broker": no upstream is usable`:       {"", 0, errors.New("no upstream is usable")},
 		"is not a TokenRequest of authentication.k8s.io":                {canary, 201, nil},
 		"(2 bytes) is not a TokenRequest":                               {"{}", 201, nil},
-		"the answer has no token":                                       {string(tokenAnswer("", soon)), 201, nil},
-		"the answer does not say when":                                  {strings.ReplaceAll(string(tokenAnswer(canary, soon)), "expirationTimestamp", "x"), 201, nil},
+		"the TokenRequest response contains no token":                   {string(tokenAnswer("", soon)), 201, nil},
+		"the TokenRequest response does not say when":                   {strings.ReplaceAll(string(tokenAnswer(canary, soon)), "expirationTimestamp", "x"), 201, nil},
 		"the returned token expired at 2001-02-03T04:05:06Z":            {string(tokenAnswer(canary, time.Date(2001, 2, 3, 4, 5, 6, 0, time.UTC))), 201, nil},
 		"the token contains a space or a control character":             {string(tokenAnswer(canary+" x", soon)), 201, nil},
 		`token of service account team/dev in cluster "prod": request `: {"", 0, errors.New("x")},

@@ -18,11 +18,11 @@ type unattendedKey struct{}
 // may open a browser or ask for a second factor, so such a caller of Lease or Refused runs it
 // sparingly:
 //
-//   - No plugin is run during a rest: see [KubeconfigOptions.Rest].
+//   - No plugin is run in idle mode: see [KubeconfigOptions.Rest].
 //   - A user's plugin that has failed is not run until a client needs the credential, or the
 //     kubeconfig changes.
-//   - After a failure of a daemon's plugin, a 401, or a credential that came expired, there is
-//     a pause that doubles from 5 s to 10 minutes.
+//   - After a failure of a daemon's plugin, a 401, or a credential that arrived expired, fetches
+//     back off exponentially from 5 s to 10 minutes.
 func Unattended(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unattendedKey{}, true)
 }
@@ -46,14 +46,15 @@ func (p *unattendedPause) extend(now time.Time) {
 	if now.Sub(p.until) > longestUnattendedPause {
 		p.length = 0
 	}
-	p.length = backoff.Next(p.length, refusalInterval, longestUnattendedPause)
+	p.length = backoff.Next(p.length, forcedRefreshInterval, longestUnattendedPause)
 	p.until = now.Add(p.length)
 }
 
 // mustWait returns an error if the caller may not start a fetch of s yet. The caller holds mu.
 func (k *keeper) mustWait(ctx context.Context, s *sourceState) error {
-	rests := s.Fetch != nil && k.rest.Resting()
-	switch waits := rests || s.failures > 0 && !k.rules.trusted || time.Now().Before(s.pause.until); {
+	idle := s.Fetch != nil && k.rest.Resting()
+	userPluginFailed := s.failures > 0 && !k.rules.trusted
+	switch waits := idle || userPluginFailed || time.Now().Before(s.pause.until); {
 	case !waits || !isUnattended(ctx):
 		return nil
 	case s.err != nil:

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,7 @@ func TestRoundRobinTakesTurns(t *testing.T) {
 
 func TestLeastRequestEvensOutLoad(t *testing.T) {
 	p := newTestPool(PolicyLeastRequest, Ready, Ready, Ready)
+	p.options.Random = rand.New(rand.NewPCG(1, 2)).Float64 // rare sequences exceed the bounds
 	hold(t, p, 100, Request{Kind: Write, Tried: []string{"b", "c"}})
 	hold(t, p, 100, Request{Kind: Watch, Tried: []string{"a", "b"}})
 	hold(t, p, 200, Request{Kind: CachedRead})

@@ -1,7 +1,7 @@
 //go:build !race
 
 // These tests make millions of picks on one goroutine, for which the race detector
-// needs a minute. hack/test.sh runs them without it.
+// needs a minute.
 
 package balancer
 

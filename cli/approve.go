@@ -83,14 +83,16 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 				}
 				what := fmt.Sprintf("%s on cluster %s", message.OneLine(g.Policy), message.OneLine(g.Cluster))
 				if g.Waits() {
-					_, err = fmt.Fprintf(s.out, "Approved; %s gets %s after %d more.\n", message.OneLine(g.Client), what, g.Approvals-len(g.ApprovedBy))
+					_, err = fmt.Fprintf(s.out, "Approved; %s gets %s after %d more.\n",
+						message.OneLine(g.Client), what, g.Approvals-len(g.ApprovedBy))
 				} else {
-					_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n", message.OneLine(g.Client), what, g.Until.Local().Format(time.RFC3339))
+					_, err = fmt.Fprintf(s.out, "%s has %s until %s.\n",
+						message.OneLine(g.Client), what, g.Until.Local().Format(time.RFC3339))
 				}
 				if err != nil {
 					return err
 				}
-				return writeHosts(s, g.Hosts, applied)
+				return writeHosts(s, g.Hosts, describeApplied)
 			})
 		},
 	}
@@ -98,9 +100,9 @@ COMMAND 3fa9c1d2e0 --context=prod`,
 	return cmd
 }
 
-// loggedIn returns the ID of the user who logged in, which sudo does not change, from the file in
-// which Linux has it; nil if nobody did.
-func loggedIn(path string) *uint32 {
+// loginUID reads the login UID, which sudo does not change, from a Linux loginuid file. It returns nil
+// if there is none.
+func loginUID(path string) *uint32 {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil
@@ -138,14 +140,16 @@ remove those too, use "kuberelay revoke".` + approverHelp,
 					return err
 				}
 				if g.Waits() {
-					_, err = fmt.Fprintf(s.out, "Request %s of %s for policy %q is refused.\n", message.OneLine(g.Request), message.OneLine(g.Client), g.Policy)
+					_, err = fmt.Fprintf(s.out, "Request %s of %s for policy %q is refused.\n",
+						message.OneLine(g.Request), message.OneLine(g.Client), g.Policy)
 				} else {
-					_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n", message.OneLine(g.Client), message.OneLine(g.Policy), message.OneLine(g.Cluster))
+					_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n",
+						message.OneLine(g.Client), message.OneLine(g.Policy), message.OneLine(g.Cluster))
 				}
 				if err != nil {
 					return err
 				}
-				return writeHosts(s, g.Hosts, applied)
+				return writeHosts(s, g.Hosts, describeApplied)
 			})
 		},
 	}
@@ -156,7 +160,7 @@ remove those too, use "kuberelay revoke".` + approverHelp,
 	return cmd
 }
 
-// requestsOf returns the IDs that can be named.
+// requestsOf returns completions for the access requests that satisfy can.
 func requestsOf(s admin.Status, args []string, can func(admin.GrantStatus) bool) (ids []string) {
 	for _, g := range s.Grants {
 		if len(args) == 0 && can(g) {

@@ -22,13 +22,13 @@ or another connection option, it connects to a listener and authenticates as
 that user instead. If you have no access to the control socket, it uses your
 current context.`
 
-// decider is the way to the requests for grants.
+// decider lists access requests, and approves or denies them.
 type decider interface {
 	requests(ctx context.Context) ([]admin.GrantStatus, error)
 	decide(ctx context.Context, a proxy.Approval) (admin.GrantStatus, error)
 }
 
-// approver finds the way: the control socket, or a listener.
+// approver chooses how to reach kuberelay: through the control socket or through a listener.
 type approver struct {
 	control
 	conn connection
@@ -44,11 +44,13 @@ func (a *approver) addFlags(cmd *cobra.Command, own func(*pflag.FlagSet)) {
 	completeKubeconfigNames(cmd, &a.conn)
 }
 
-// do calls ask with the way that the flags choose.
+// do calls ask with the decider that the flags select.
 func (a *approver) do(cmd *cobra.Command, ask func(context.Context, decider) error) error {
 	flags := cmd.Flags()
 	socket := flags.Changed("config") || flags.Changed("control-socket")
-	listener := slices.ContainsFunc(connectionFlags, func(f struct{ name, usage string }) bool { return flags.Changed(f.name) })
+	listener := slices.ContainsFunc(connectionFlags, func(f struct{ name, usage string }) bool {
+		return flags.Changed(f.name)
+	})
 	switch {
 	case socket && listener:
 		return &usageError{cmd, errors.New("--config and --control-socket cannot be combined with connection options")}
@@ -58,24 +60,24 @@ func (a *approver) do(cmd *cobra.Command, ask func(context.Context, decider) err
 			return err
 		}
 		return ask(cmd.Context(), f)
-	case !socket && !answers(cmd.Context(), a.socket) && slices.ContainsFunc(a.conn.files(), exists):
+	case !socket && !canConnect(cmd.Context(), a.socket) && slices.ContainsFunc(a.conn.files(), exists):
 		if f, err := a.listener(); err == nil {
 			if err := ask(cmd.Context(), f); err == nil || errors.As(err, new(refusedByListener)) {
 				return err
 			}
-		} // else the context is not kuberelay's, and the socket's error is the one to read
+		} // otherwise the context does not lead to kuberelay, and the socket's error is more useful
 	}
 	return a.control.do(cmd, func(ctx context.Context, client *admin.Client) error { return ask(ctx, bySocket{client}) })
 }
 
-// answers reports whether this user can connect to a socket.
-func answers(ctx context.Context, socket string) bool {
+// canConnect reports whether this user can connect to a socket.
+func canConnect(ctx context.Context, socket string) bool {
 	conn, err := (&net.Dialer{Timeout: completionTimeout}).DialContext(ctx, "unix", socket)
 	return err == nil && conn.Close() == nil
 }
 
 func (a *approver) listener() (byListener, error) {
-	f, err := a.conn.front(proxy.ApprovalsPath)
+	f, err := a.conn.endpointClient(proxy.ApprovalsPath)
 	return byListener{f}, err
 }
 
@@ -93,11 +95,11 @@ func (s bySocket) decide(ctx context.Context, a proxy.Approval) (admin.GrantStat
 	return s.client.Approve(ctx, a.Request, s.client.Login)
 }
 
-type byListener struct{ front *front }
+type byListener struct{ client *endpointClient }
 
 func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err error) {
 	var list proxy.RequestList
-	err = l.front.do(ctx, http.MethodGet, nil, &list)
+	err = l.client.do(ctx, http.MethodGet, nil, &list)
 	for _, r := range list.Requests {
 		all = append(all, admin.GrantStatus(r))
 	}
@@ -106,6 +108,6 @@ func (l byListener) requests(ctx context.Context) (all []admin.GrantStatus, err 
 
 func (l byListener) decide(ctx context.Context, a proxy.Approval) (admin.GrantStatus, error) {
 	var state proxy.RequestState
-	err := l.front.do(ctx, http.MethodPost, a, &state)
+	err := l.client.do(ctx, http.MethodPost, a, &state)
 	return admin.GrantStatus(state), err
 }

@@ -28,7 +28,7 @@ import (
 
 // The tests named Attack do to a real process what a stranger can do, and look
 // at its memory, its watchdog and the answers that a client gets meanwhile. The race
-// detector multiplies the memory, so hack/test.sh runs them without it.
+// detector multiplies the memory, so they run only without it.
 
 const attackedConfig = `apiVersion: kuberelay/v1alpha1
 kind: Configuration

@@ -85,9 +85,12 @@ COMMAND --remove --context=staging`,
 			// A signal ends the step in progress, and the earlier ones are undone.
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 			defer stop()
-			request := autostart.Request{Files: conn.rules().GetLoadingPrecedence(), Context: conn.overrides.CurrentContext, Port: int(port)}
+			request := autostart.Request{
+				Files: conn.rules().GetLoadingPrecedence(), Context: conn.overrides.CurrentContext, Port: int(port),
+			}
 			request.Usable = func(context string) error {
-				return (&connection{kubeconfig: conn.kubeconfig, overrides: clientcmd.ConfigOverrides{CurrentContext: context}}).usable()
+				other := &connection{kubeconfig: conn.kubeconfig, overrides: clientcmd.ConfigOverrides{CurrentContext: context}}
+				return other.usable()
 			}
 			switch {
 			case list:
@@ -101,12 +104,15 @@ COMMAND --remove --context=staging`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&conn.kubeconfig, "kubeconfig", "", "Path to the kubeconfig file to use, instead of KUBECONFIG and ~/.kube/config.")
+	fs.StringVar(&conn.kubeconfig, "kubeconfig", "",
+		"Path to the kubeconfig file to use, instead of KUBECONFIG and ~/.kube/config.")
 	fs.StringVar(&conn.overrides.CurrentContext, "context", "", "Name of the context. Default: the current one.")
 	fs.Uint16Var(&port, "port", 0, "Port on 127.0.0.1. 0 keeps the context's port, or chooses a free one.")
-	fs.BoolVar(&all, "all", false, "If true, set up, list or remove the proxies for all contexts. Each proxy starts on its first request.")
+	fs.BoolVar(&all, "all", false,
+		"If true, set up, list or remove the proxies for all contexts. Each proxy starts on its first request.")
 	fs.BoolVar(&list, "list", false, "If true, list the installed proxies and their state.")
-	fs.BoolVar(&remove, "remove", false, "If true, stop the context's proxy, and delete its systemd units and the added context.")
+	fs.BoolVar(&remove, "remove", false,
+		"If true, stop the context's proxy, and delete its systemd units and the added context.")
 	complete(cmd, "port")
 	completeFromKubeconfig(cmd, &conn, "context", func(k *api.Config) []string { return keys(k.Contexts) })
 	return cmd
@@ -121,7 +127,8 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 	if current {
 		use = "It is the current context."
 	}
-	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n", p.Context(), p.Address(), use, p.Journal())
+	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n",
+		p.Context(), p.Address(), use, p.Journal())
 	if request.Lazy || err != nil {
 		return err
 	}
@@ -138,7 +145,7 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 	return err
 }
 
-// allAutostart sets up or removes the proxy of each context. One that fails does not stop the others.
+// allAutostart sets up or removes the proxy of each context. It continues if one context fails.
 func allAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request, remove bool) error {
 	names, err := user.Contexts(request, remove)
 	switch {
@@ -152,7 +159,7 @@ func allAutostart(ctx context.Context, s streams, user autostart.User, request a
 	}
 	each := removeAutostart
 	if !remove {
-		each, request.Lazy = installAutostart, true // thirty plugins might open thirty browser tabs
+		each, request.Lazy = installAutostart, true // start on first use, or every exec plugin might open a browser tab
 		if err := user.Reachable(ctx); err != nil {
 			return err
 		}
@@ -178,7 +185,8 @@ func removeAutostart(ctx context.Context, s streams, user autostart.User, reques
 	switch {
 	case err != nil:
 	case p.Kubeconfig == "":
-		_, err = fmt.Fprintf(s.out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n", p.Original)
+		_, err = fmt.Fprintf(s.out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n",
+			p.Original)
 	default:
 		if p.Warning != "" {
 			fmt.Fprintln(s.err, "warning:", message.OneLine(p.Warning))
@@ -204,7 +212,8 @@ func listAutostart(ctx context.Context, s streams, user autostart.User) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", message.OneLine(p.Context()), p.Address(), p.Unit, message.OneLine(p.Kubeconfig), message.OneLine(state))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n",
+			message.OneLine(p.Context()), p.Address(), p.Unit, message.OneLine(p.Kubeconfig), message.OneLine(state))
 	}
 	return table.Flush()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
-// test/systemd/user has the command with a real systemd.
+// test/lab/systemd/user has the command with a real systemd.
 func TestAutostartSaysWhatItDid(t *testing.T) {
 	home := t.TempDir()
 	file := filepath.Join(home, "kubeconfig")
@@ -41,7 +41,7 @@ contexts: [{name: prod, context: {cluster: c}}, {name: dev, context: {cluster: c
 		{"autostart --all", `warning: context "lost" stays as it was`, exitFailure},
 		{"autostart --all --list", "dev-kuberelay", 0},
 		{"doctor --context=prod-kuberelay", `to the context "prod", which is examined here`, exitFailure},
-		{"doctor --context=prod-kuberelay", "cluster default, 127.0.0.1:1\n", exitFailure},
+		{"doctor --context=prod-kuberelay", "context prod, 127.0.0.1:1\n", exitFailure},
 		{"autostart --all --remove", "Removed context \"dev-kuberelay\" and its proxy.\nRemoved context \"prod-kuberelay\"", 0},
 		{"autostart --all --remove", "Nothing is set up", 0},
 		{"proxy --socket-activation", "systemd has passed no socket", exitFailure},

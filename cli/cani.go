@@ -64,7 +64,8 @@ COMMAND alice get /version`,
 	return cmd
 }
 
-// errNo is the answer no, which is printed already.
+// errNo makes a command exit with code 1 and no error message, because it has already printed its
+// negative result.
 var errNo = errors.New("no")
 
 func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource string) error {
@@ -82,7 +83,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 	}
 	grants, err := f.grants(cfg, client)
 	if err != nil {
-		return &usageError{cmd, err} // not 1, which is the answer no
+		return &usageError{cmd, err} // exit code 2, because 1 means "no"
 	}
 	grant := grants[0]
 	i, d, err := decide(cfg, grant, request)
@@ -90,7 +91,7 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 		return err
 	}
 	if d.Allowed && grant.OnRequest == nil {
-		_, err = fmt.Fprintf(s.out, "yes - %s\n%s\n", d.Reason(), atCluster(grant, d, client))
+		_, err = fmt.Fprintf(s.out, "yes - %s\n%s\n", d.Reason(), rbacReminder(grant, d, client))
 		return err
 	}
 	if grant.OnRequest == nil {
@@ -100,15 +101,18 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 	}
 	for _, grant := range grants {
 		if _, d, err := decide(cfg, grant, request); err == nil && d.Allowed {
-			fmt.Fprintf(s.out, "The client can request it for a time: kuberelay request %s\n%s\n", grant.Policy, atCluster(grant, d, client))
+			fmt.Fprintf(s.out, "The client can request it for a time: kuberelay request %s\n%s\n",
+				grant.Policy, rbacReminder(grant, d, client))
 			return errNo
 		}
 	}
-	if !d.Allowed && !strings.HasPrefix(resource, "/") && !strings.HasSuffix(question.Resource, "s") && !strings.Contains(question.Resource, ".") {
+	looksSingular := !strings.HasSuffix(question.Resource, "s") && !strings.Contains(question.Resource, ".")
+	if !d.Allowed && !strings.HasPrefix(resource, "/") && looksSingular {
 		fmt.Fprintf(s.err, "Resources are written in the plural, as in RBAC: did you mean %ss?\n", question.Resource)
 	}
 	if groups := cfg.Policies[i].GroupsOf(question.Resource); len(groups) > 0 && !slices.Contains(groups, "") {
-		fmt.Fprintf(s.err, "Its rules name %s in the group %s: ask for %s.%s.\n", question.Resource, groups[0], question.Resource, groups[0])
+		fmt.Fprintf(s.err, "Its rules name %s in the group %s: ask for %s.%s.\n",
+			question.Resource, groups[0], question.Resource, groups[0])
 	}
 	return errNo
 }
@@ -116,26 +120,26 @@ func (f *canIFlags) run(cmd *cobra.Command, s streams, client, verb, resource st
 // decide returns what the policy of a grant says about a request, and the policy's index.
 func decide(cfg *config.Configuration, g *config.Grant, request *policy.Request) (i int, d policy.Decision, err error) {
 	i = slices.IndexFunc(cfg.Policies, func(p policy.Config) bool { return p.Name == g.Policy })
-	compiled, err := policy.Compile(cfg.Policies[i]) // there is one: the configuration was checked
+	compiled, err := policy.Compile(cfg.Policies[i]) // validation guarantees that the policy exists
 	if err != nil {
 		return i, d, err
 	}
 	return i, g.ListNamespaces.Apply(compiled).Decide(request), nil
 }
 
-// grants returns the client's grants for the cluster, those on request last; there is at least
-// one.
+// grants returns the client's grants for the cluster, with onRequest grants last. It returns an error
+// if there are none.
 func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*config.Grant, err error) {
-	name, person, one := strings.Cut(client, "/")
+	name, person, hasPerson := strings.Cut(client, "/")
 	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("%s has no client %q", f.file, name)
 	}
 	c := &cfg.Clients[i]
 	switch {
-	case one && c.People == nil:
+	case hasPerson && c.People == nil:
 		return nil, fmt.Errorf("client %s is one person or program: omit /%s", name, person)
-	case one && person == "":
+	case hasPerson && person == "":
 		return nil, errors.New("the person's name is missing after the slash")
 	}
 	var clusters []string
@@ -147,7 +151,8 @@ func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*con
 	for _, onRequest := range []bool{false, true} {
 		for j := range c.Grants {
 			g := &c.Grants[j]
-			if (g.OnRequest != nil) == onRequest && (g.Cluster == f.cluster || f.cluster == "" && len(clusters) == 1) {
+			forCluster := g.Cluster == f.cluster || f.cluster == "" && len(clusters) == 1
+			if (g.OnRequest != nil) == onRequest && forCluster {
 				all = append(all, g)
 			}
 		}
@@ -158,18 +163,19 @@ func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*con
 	case len(clusters) == 0:
 		return nil, fmt.Errorf("client %s has no grant, and may use no cluster", name)
 	case f.cluster == "":
-		return nil, fmt.Errorf("client %s may use several clusters: add --cluster, one of %s", name, strings.Join(clusters, ", "))
+		return nil, fmt.Errorf("client %s may use several clusters: add --cluster, one of %s",
+			name, strings.Join(clusters, ", "))
 	}
 	return nil, fmt.Errorf("client %s has no grant for cluster %s, only for %s", name, f.cluster, strings.Join(clusters, ", "))
 }
 
-// atCluster says who must be allowed the same there.
-func atCluster(g *config.Grant, d policy.Decision, client string) string {
+// rbacReminder names the user for whom the cluster's RBAC must also allow the request.
+func rbacReminder(g *config.Grant, d policy.Decision, client string) string {
 	who := "the user of credential " + g.Credential
 	if g.Impersonate.User != "" && d.Rule != policy.OwnNamespaces {
 		who = g.Impersonate.User
 	}
-	if _, person, one := strings.Cut(client, "/"); one {
+	if _, person, hasPerson := strings.Cut(client, "/"); hasPerson {
 		who = strings.ReplaceAll(who, "{person}", person)
 	}
 	if strings.Contains(who, "{person}") {

@@ -60,18 +60,18 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 			if err != nil {
 				return err
 			}
-			all, unread := recordedCertificates(cmd.Context(), cfg, file)
+			all, readErr := recordedCertificates(cmd.Context(), cfg, file)
 			all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return client != "" && c.Client != client })
 			switch {
 			case len(all) == 0 && client != "" && !slices.Contains(clientNames(cfg), client):
-				return errors.Join(unread, &admin.NotFoundError{Kind: "client", Name: client, Have: clientNames(cfg)})
-			case len(all) == 0 && unread == nil:
-				fmt.Fprintf(s.err, "No certificate is on record. %s\n", unrecorded(file))
+				return errors.Join(readErr, &admin.NotFoundError{Kind: "client", Name: client, Have: clientNames(cfg)})
+			case len(all) == 0 && readErr == nil:
+				fmt.Fprintf(s.err, "No certificate is on record. %s\n", unrecordedHint(file))
 			case slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.State == issued.Unknown }):
 				fmt.Fprintln(s.err, "warning: cannot learn from the running process which certificates are revoked: see kuberelay status")
 			}
 			warnOfLostState(s, cfg, file)
-			return errors.Join(writeCertificates(s.out, all, output), unread)
+			return errors.Join(writeCertificates(s.out, all, output), readErr)
 		},
 	}
 	fs := cmd.Flags()
@@ -87,7 +87,8 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 // warnOfLostState warns if certificates that were revoked may count as valid again.
 func warnOfLostState(s streams, cfg *config.Configuration, file string) {
 	if decision.Missing(cfg.StateFile) && authority.HasRecord(filepath.Dir(file)) {
-		fmt.Fprintf(s.err, "warning: this host has issued certificates, but %s is missing: if there were revocations, restore it from your backup before kuberelay starts\n", cfg.StateFile)
+		fmt.Fprintf(s.err, "warning: this host has issued certificates, but %s is missing: if there were revocations, restore it from your backup before kuberelay starts\n",
+			cfg.StateFile)
 	} else if err := decision.Loss(cfg.StateFile); err != nil {
 		fmt.Fprintf(s.err, "warning: %v\n", err)
 	}
@@ -100,8 +101,8 @@ func clientNames(c *config.Configuration) (names []string) {
 	return names
 }
 
-// recordedCertificates returns the certificates on record beside a configuration file, with their
-// states. The error is that of [issued.Read].
+// recordedCertificates returns the issued certificates that are recorded next to a configuration file,
+// with their states. The error comes from [issued.Read].
 func recordedCertificates(ctx context.Context, cfg *config.Configuration, file string) ([]issued.Certificate, error) {
 	all, err := issued.Read(filepath.Dir(file))
 	if len(all) == 0 {
@@ -115,8 +116,8 @@ func recordedCertificates(ctx context.Context, cfg *config.Configuration, file s
 	return all, err
 }
 
-// unrecorded says where the certificates are that the record beside a configuration file lacks.
-func unrecorded(file string) string {
+// unrecordedHint says where to look for certificates that this host has no record of.
+func unrecordedHint(file string) string {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil {
 		return "The record is on the host that has the CA key: run kuberelay certificates there."
 	}
@@ -148,23 +149,25 @@ func certificatesTable(all []issued.Certificate) string {
 		if !c.RevokedUntil.IsZero() {
 			state += " until " + c.RevokedUntil.UTC().Format(time.RFC3339)
 		}
-		rows = append(rows, []any{c.Client, state, c.IssuedAt.UTC().Format(time.RFC3339), c.ExpiresAt.UTC().Format(time.DateOnly), c.Name})
+		rows = append(rows, []any{
+			c.Client, state, c.IssuedAt.UTC().Format(time.RFC3339), c.ExpiresAt.UTC().Format(time.DateOnly), c.Name,
+		})
 	}
 	var b strings.Builder
 	writeTable(&b, "CLIENT\tSTATE\tISSUED\tEXPIRES\tNAME", rows)
 	return strings.TrimPrefix(b.String(), "\n")
 }
 
-// writeWorkingAgain says which certificates work again after the revocation of a name was lifted:
-// one of them may be the reason for that revocation.
+// writeWorkingAgain lists the certificates that work again after a revocation was lifted, because a
+// stolen one may have been the reason for the revocation.
 func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string) error {
 	cfg, file := c.configuration(cmd)
 	if cfg == nil {
 		return nil
 	}
-	all, unread := recordedCertificates(cmd.Context(), cfg, file)
-	if unread != nil {
-		fmt.Fprintln(s.err, "warning: "+message.OneLine(unread.Error()))
+	all, readErr := recordedCertificates(cmd.Context(), cfg, file)
+	if readErr != nil {
+		fmt.Fprintln(s.err, "warning: "+message.OneLine(readErr.Error()))
 	}
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.CoveredBy(lifted) })
 	recorded, text := len(all), ""
@@ -176,7 +179,7 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string
 	case recorded > 0:
 		text = "\nNo certificate on record works again.\n"
 	case err == nil:
-		text = "\nAny certificate of this client works again, unless it is revoked by its own name. " + unrecorded(file) + "\n"
+		text = "\nAny certificate of this client works again, unless it is revoked by its own name. " + unrecordedHint(file) + "\n"
 	}
 	_, err := io.WriteString(s.out, text)
 	return err

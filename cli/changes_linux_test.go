@@ -101,7 +101,7 @@ func TestRevokeNamesAnotherSpelling(t *testing.T) {
 		t.Errorf("Ann is served, or unknown: %s", text)
 	}
 	h.expect(0, "is refused", "revoke ann@example.org")
-	if h.expect(0, "may call again", "revoke Ann@example.org --lift"); !h.serves(ann) {
+	if h.expect(0, "has access again", "revoke Ann@example.org --lift"); !h.serves(ann) {
 		t.Error("Ann is still refused")
 	}
 }

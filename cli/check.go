@@ -58,21 +58,34 @@ COMMAND --against-running`,
 			var err error
 			if fileOnly {
 				err = check(s, c.config, true)
-			} else {
+			} else if err = needsSudo(c.config); err == nil {
 				err = daemonuser.Of(c.config).Do(func() error { return check(s, c.config, false) })
 			}
 			if err != nil || !against {
 				return err
 			}
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error { return compare(ctx, s, client, c.config) })
+			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+				return compare(ctx, s, client, c.config)
+			})
 		},
 	}
 	cmd.Flags().StringVar(&c.config, "config", defaultConfig, "Path to the configuration file.")
-	cmd.Flags().BoolVar(&fileOnly, "file-only", false, "If true, check only the configuration file, not this machine or the files that it refers to.")
-	cmd.Flags().BoolVar(&against, "against-running", false, "If true, compare with the running configuration and show whose permissions would change.")
-	cmd.Flags().StringVar(&c.socket, "control-socket", "", "Path to the control socket of the running process. Default: the file's admin.controlSocket.")
+	cmd.Flags().BoolVar(&fileOnly, "file-only", false,
+		"If true, check only the configuration file, not this machine or the files that it refers to.")
+	cmd.Flags().BoolVar(&against, "against-running", false,
+		"If true, compare with the running configuration and show whose permissions would change.")
+	cmd.Flags().StringVar(&c.socket, "control-socket", "",
+		"Path to the control socket of the running process. Default: the file's admin.controlSocket.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
+}
+
+// needsSudo returns an error if the current user needs sudo to read a configuration's files.
+func needsSudo(file string) error {
+	if err := daemonuser.NeedsRoot(file); err != nil {
+		return fmt.Errorf("%w: run this command with sudo", err)
+	}
+	return nil
 }
 
 // check prints the problems to standard output, where other programs read them. The
@@ -101,7 +114,8 @@ func check(s streams, file string, fileOnly bool) error {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)
 	}
 	_, err = fmt.Fprintf(s.out, "%s: ok, %s, %s, %s\n", file,
-		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"), message.Count(len(cfg.Listeners), "listener"))
+		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
+		message.Count(len(cfg.Listeners), "listener"))
 	return err
 }
 
@@ -113,7 +127,7 @@ func readShared(file string) (*config.Configuration, error) {
 	return config.ParseShared(content, file)
 }
 
-// compare prints whose rights change if a file replaces the one in effect.
+// compare prints whose permissions change if a file replaces the one in effect.
 func compare(ctx context.Context, s streams, client *admin.Client, file string) error {
 	content, err := strictyaml.ReadFile(file)
 	if err != nil {
@@ -128,16 +142,16 @@ func compare(ctx context.Context, s streams, client *admin.Client, file string) 
 }
 
 func comparisonText(changes []string) string {
-	var rights, recordings string
+	var permissions, recordings string
 	for _, change := range changes {
 		if strings.HasPrefix(change, configdiff.AboutRecordings) {
 			recordings += "\nAfter a reload, " + change + "."
 		} else {
-			rights += "\n  " + change
+			permissions += "\n  " + change
 		}
 	}
-	if rights == "" {
+	if permissions == "" {
 		return "A reload changes nobody's permissions." + recordings
 	}
-	return "A reload changes permissions:" + rights + recordings
+	return "A reload changes permissions:" + permissions + recordings
 }

@@ -89,14 +89,19 @@ kuberelay hosts add --replace bastion-2.example.org |
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
-	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig for the new cluster. Default: same as kubectl.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "",
+		"Path to an administrator's kubeconfig for the new cluster. Default: same as kubectl.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
 	fs.IntVar(&o.Port, "port", 0, "TCP port on which kubectl reaches the cluster. Default: the next free port.")
-	fs.StringVar(&o.GrantsLike, "grants-like", "", "Existing cluster whose grants are copied to the new cluster. Default: no client gets a grant.")
-	fs.StringVar(&o.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups in those grants to, such as view. Default: none; "+
-		"only their existing role bindings apply.")
-	fs.StringVar(&account, "service-account", "", "NAMESPACE/NAME of the service account to create or use. Default: a new one, named as in the first cluster.")
-	fs.BoolVar(&o.Replace, "replace", false, "If true, update the existing cluster NAME with the kubeconfig's address and CA, and get a new token.")
+	fs.StringVar(&o.GrantsLike, "grants-like", "",
+		"Existing cluster whose grants are copied to the new cluster. Default: no client gets a grant.")
+	fs.StringVar(&o.ClusterRole, "cluster-role", "",
+		"ClusterRole to bind the users and groups in those grants to, such as view. Default: none; "+
+			"only their existing role bindings apply.")
+	fs.StringVar(&account, "service-account", "",
+		"NAMESPACE/NAME of the service account to create or use. Default: a new one, named as in the first cluster.")
+	fs.BoolVar(&o.Replace, "replace", false,
+		"If true, update the existing cluster NAME with the kubeconfig's address and CA, and get a new token.")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
 	for _, name := range []string{"context", "port", "service-account"} {
 		complete(cmd, name)
@@ -107,7 +112,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 }
 
 func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
-	restore, err := errorsOnly(s)
+	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
 	}
@@ -127,34 +132,40 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 	} else {
 		text = addedCluster(o, r, steps)
 	}
-	if err := writeOutcome(s, r.Warnings, text+aboutProxies(setup.EgressProxies(r.Configuration))+aboutToken(r.Result)); err != nil {
+	text += aboutProxies(setup.EgressProxies(r.Configuration)) + aboutToken(r.Result)
+	if err := writeOutcome(s, r.Warnings, text); err != nil {
 		return err
 	}
 	return reloadIfRunning(ctx, s, r.Config)
 }
 
-// replacedCluster says what was replaced, and what to do after the first steps.
+// replacedCluster says what was replaced, and lists the given steps followed by its own.
 func replacedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) string {
 	steps = append(steps, updatePeers(r.Host, r.Config)...)
 	if r.Former != nil {
-		steps = append(steps, "If the earlier cluster still exists, revoke the earlier token there: "+deleteAccount("EARLIER", r.Former))
+		steps = append(steps,
+			"If the earlier cluster still exists, revoke the earlier token there: "+deleteAccount("EARLIER", r.Former))
 	}
-	return fmt.Sprintf("Replaced %s and %s. The cluster %s keeps its ports and grants. Next:\n%s", r.Kubeconfig, r.Token, o.Name, numbered(steps))
+	return fmt.Sprintf("Replaced %s and %s. The cluster %s keeps its ports and grants. Next:\n%s",
+		r.Kubeconfig, r.Token, o.Name, numbered(steps))
 }
 
-// addedCluster says what was added, and what to do after the first steps.
+// addedCluster says what was added, and lists the given steps followed by its own.
 func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) string {
 	granted := ", with grants for " + message.List(r.Granted)
 	if len(r.Granted) == 0 {
 		granted = ""
-		steps = append(steps, fmt.Sprintf("Nobody has a grant for it yet. Add grants to the configuration, and apply the roles of: kuberelay rbac --cluster=%s%s", o.Name, configFlag(r.Config)))
+		steps = append(steps,
+			fmt.Sprintf("Nobody has a grant for it yet. Add grants to the configuration, and apply the roles of: kuberelay rbac --cluster=%s%s",
+				o.Name, configFlag(r.Config)))
 	}
 	var ports []string
 	for _, l := range r.Listeners {
 		ports = append(ports, fmt.Sprintf("%d (listener %s)", l.Port, l.Name))
 	}
 	if len(ports) > 0 {
-		steps = append(steps, "Open the cluster's TCP ports to those who use the first cluster's: "+strings.Join(ports, ", ")+".")
+		steps = append(steps,
+			"Open the cluster's TCP ports to those who use the first cluster's: "+strings.Join(ports, ", ")+".")
 	}
 	steps = append(steps, updatePeers(r.Host, r.Config)...)
 	if command := loginCommand(r.Configuration); command != "" {
@@ -163,11 +174,13 @@ func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) 
 	return fmt.Sprintf("Added the cluster %s to %s%s. Next:\n%s", o.Name, r.Config, granted, numbered(steps))
 }
 
-// updatePeers returns the commands that give the other hosts this one's configuration. h may be nil.
+// updatePeers returns the commands that copy this host's configuration to the other hosts. h may be nil.
 func updatePeers(h *config.Host, file string) (commands []string) {
 	if h != nil {
 		for _, p := range h.Peers {
-			commands = append(commands, fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -", p.Name, configFlag(file)))
+			commands = append(commands,
+				fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -",
+					p.Name, configFlag(file)))
 		}
 	}
 	return commands

@@ -78,7 +78,8 @@ func removedCluster(name string, r setup.RemovedCluster) string {
 }
 
 // deleteAccount returns the command that revokes all tokens of a service account. It has a placeholder
-// for the kubeconfig, because the current context may be of a cluster that still needs that account.
+// for the kubeconfig, because the current context may point to a cluster that still needs that
+// account.
 func deleteAccount(placeholder string, a *setup.Account) string {
 	return fmt.Sprintf("kubectl --kubeconfig=%s delete serviceaccount %s --namespace=%s", placeholder, a.Name, a.Namespace)
 }

@@ -30,10 +30,10 @@ type connection struct {
 
 	piped   atomic.Pointer[api.Config] // see loader
 	context pin.Context
-	pinned  bool // loads go through context
+	pinned  bool // every load uses the context of the first load
 	follows bool // a running proxy follows the kubeconfig
 	service bool // the process is a service of kuberelay autostart
-	wraps   bool // the clients run in an environment with another kubeconfig
+	wraps   bool // under kuberelay run, whose command gets another kubeconfig
 
 	missing atomic.Pointer[string] // see warnings
 	absent  atomic.Bool            // the last load found no kubeconfig at all
@@ -62,19 +62,19 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 
 	namespace.BindStringFlag(ignored, new(string))
 	ignored.StringVar(&c.kuberc, "kuberc", "", "")
-	// API servers are asked for what clients ask for: only exec plugins see this flag.
+	// Only exec plugins see this flag: the proxy requests whatever compression its clients request.
 	compression.BindBoolFlag(ignored, &c.overrides.ClusterInfo.DisableCompression)
 	timeout.BindStringFlag(ignored, &c.overrides.Timeout)
 }
 
-// configure returns the configuration of a daemon for the kubeconfig, and warnings for the user.
-// Unless the flags follow the kubeconfig, every later load has the context of the first.
+// configure returns a daemon configuration for the kubeconfig, and warnings for the user. Without
+// --follow-kubeconfig, later loads keep the context of the first load.
 func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
 	c.pinned, c.follows = !flags.FollowKubeconfig, flags.FollowKubeconfig
 	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login})
 }
 
-// loader returns what reads the kubeconfig files.
+// loader returns the loader for the kubeconfig files.
 func (c *connection) loader() clientcmd.ClientConfigLoader {
 	files := loader{c.rules(), &c.piped}
 	if c.pinned {
@@ -89,12 +89,13 @@ func (c *connection) load() (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := withKuberc{clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides), c.kuberc}.ClientConfig()
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), overrides)
+	loaded, err := withKuberc{kubeconfig, c.kuberc}.ClientConfig()
 	if err != nil && c.follows {
-		return nil, c.explain(err)
+		return nil, c.explain(c.withContextNames(err))
 	}
 	if err != nil {
-		return nil, err
+		return nil, c.withContextNames(err)
 	}
 	fallback := loaded.Host == "http://localhost:8080" && c.overrides.ClusterInfo.Server == ""
 	if !fallback {
@@ -124,7 +125,8 @@ func (c *connection) hosts() ([]string, error) {
 	return hosts.FromKubeconfig(k.Clusters[name])
 }
 
-// currentContext returns the context in use, with the names and the namespace that flags replace.
+// currentContext returns the context in use, with the flags' overrides of cluster, user and namespace
+// applied.
 func (c *connection) currentContext() (name string, current api.Context, err error) {
 	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.loader(), &c.overrides)
 	k, err := kubeconfig.RawConfig()
@@ -185,8 +187,8 @@ func (c *connection) warnings() (w []string) {
 	return w
 }
 
-// fallback says what the last load used because there is no kubeconfig: kubectl does the
-// same, silently. It is empty if there is one.
+// fallback returns a warning if the last load found no kubeconfig and used localhost:8080, as kubectl
+// does silently. Otherwise it returns "".
 func (c *connection) fallback() string {
 	if !c.absent.Load() {
 		return ""
@@ -242,8 +244,10 @@ var connectionFlags = []struct{ name, usage string }{
 	{"user", "The name of the kubeconfig user to use."},
 	{"server", "The URL of the Kubernetes API server, instead of the kubeconfig's."},
 	{"certificate-authority", "Path to a cert file for the certificate authority."},
-	{"tls-server-name", "Server name to use for server certificate validation. If it is not provided, the hostname used to contact the server is used."},
-	{"insecure-skip-tls-verify", "If true, the API servers' certificates will not be checked for validity. This will make your HTTPS connections insecure."},
+	{"tls-server-name",
+		"Server name to use for server certificate validation. If it is not provided, the hostname used to contact the server is used."},
+	{"insecure-skip-tls-verify",
+		"If true, the API servers' certificates will not be checked for validity. This will make your HTTPS connections insecure."},
 	{"proxy-url", "The URL of a proxy through which to connect to the API servers."},
 	{"client-certificate", "Path to a client certificate file for TLS."},
 	{"client-key", "Path to a client key file for TLS."},
@@ -253,5 +257,6 @@ var connectionFlags = []struct{ name, usage string }{
 	{"as", "Username to impersonate. User could be a regular user or a service account in a namespace."},
 	{"as-uid", "UID to impersonate."},
 	{"as-group", "Group to impersonate, this flag can be repeated to specify multiple groups."},
-	{"as-user-extra", "User extra to impersonate, as KEY=VALUE, this flag can be repeated to specify multiple values for the same key."},
+	{"as-user-extra",
+		"User extra to impersonate, as KEY=VALUE, this flag can be repeated to specify multiple values for the same key."},
 }

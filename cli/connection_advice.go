@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-// login returns the command that uses the context without the proxy. It names the files, because
-// it may be run in another environment, such as the shell under kuberelay run.
+// login returns a kubectl command that uses the context directly, so that its exec plugin can prompt
+// for a login. The command names the kubeconfig files, because it may be run in another environment,
+// such as the shell under kuberelay run.
 func (c *connection) login() string {
 	command := "kubectl"
 	if c.kubeconfig != "" {
@@ -27,7 +31,8 @@ func (c *connection) login() string {
 	if k, err := c.loader().Load(); err == nil {
 		name = cmp.Or(name, k.CurrentContext)
 	}
-	for _, flag := range [][2]string{{"context", name}, {"cluster", c.overrides.Context.Cluster}, {"user", c.overrides.Context.AuthInfo}} {
+	flags := [][2]string{{"context", name}, {"cluster", c.overrides.Context.Cluster}, {"user", c.overrides.Context.AuthInfo}}
+	for _, flag := range flags {
 		if flag[1] != "" {
 			command += " --" + flag[0] + "=" + message.ShellWord(flag[1])
 		}
@@ -35,7 +40,7 @@ func (c *connection) login() string {
 	return command + " version"
 }
 
-// unusableError is why a kubeconfig that is followed cannot be used.
+// unusableError explains why a kubeconfig that is reloaded on changes cannot be used.
 type unusableError struct {
 	error
 	explanation string
@@ -50,11 +55,12 @@ func (e unusableError) Explain() string { return e.explanation }
 // explain adds an explanation to the error of a load.
 func (c *connection) explain(err error) unusableError {
 	name := c.overrides.CurrentContext
-	k, unread := c.loader().Load()
-	if unread == nil {
+	k, loadErr := c.loader().Load()
+	if loadErr == nil {
 		name = cmp.Or(name, k.CurrentContext)
 	}
-	if gone := unread == nil && k.Contexts[name] == nil || errors.Is(unread, fs.ErrNotExist); !gone || name == "" {
+	gone := loadErr == nil && k.Contexts[name] == nil || errors.Is(loadErr, fs.ErrNotExist)
+	if !gone || name == "" {
 		return unusableError{err, "the kubeconfig cannot be used; to see why, run: " + c.login()}
 	}
 	text := fmt.Sprintf("the kubeconfig has no context %q", name)
@@ -62,6 +68,24 @@ func (c *connection) explain(err error) unusableError {
 		text += ": add it again, or run: kuberelay autostart --remove --context=" + message.ShellWord(name)
 	}
 	return unusableError{err, text}
+}
+
+// withContextNames adds the kubeconfig's contexts to client-go's error about an unknown --context.
+// If one has a similar name, it suggests only that one.
+func (c *connection) withContextNames(err error) error {
+	name := c.overrides.CurrentContext
+	if err.Error() != fmt.Sprintf("context %q does not exist", name) { // the error has no type of its own
+		return err
+	}
+	k, loadErr := c.loader().Load()
+	if loadErr != nil || len(k.Contexts) == 0 {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(k.Contexts))
+	if similar := strictyaml.Nearest(name, names); similar != "" {
+		return fmt.Errorf("%w (did you mean %q?)", err, similar)
+	}
+	return fmt.Errorf("%w (the kubeconfig has: %s)", err, message.OneLine(message.List(names)))
 }
 
 // usable returns an error if a proxy could not start with the kubeconfig. It runs no plugin.

@@ -32,7 +32,7 @@ type degradedError struct{ why error }
 
 func (e *degradedError) Error() string { return "degraded: " + e.why.Error() }
 
-// exitCode returns the exit code for err; code is the one for errors in general.
+// exitCode returns the specific exit code for err, or code if there is none.
 func exitCode(err error, code int) int {
 	if _, degraded := errors.AsType[*degradedError](err); degraded {
 		return exitDegraded
@@ -49,8 +49,10 @@ type control struct {
 }
 
 func (c *control) addFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&c.config, "config", "", "Path to the running process's configuration file, used to find admin.controlSocket.")
-	fs.StringVar(&c.socket, "control-socket", defaultControlSocket, "Path to the process's control socket. Takes precedence over --config.")
+	fs.StringVar(&c.config, "config", "",
+		"Path to the running process's configuration file, used to find admin.controlSocket.")
+	fs.StringVar(&c.socket, "control-socket", defaultControlSocket,
+		"Path to the process's control socket. Takes precedence over --config.")
 }
 
 // client returns a client for the process. The caller closes it.
@@ -98,7 +100,7 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 		return err
 	}
 	defer client.Close()
-	client.Login = loggedIn("/proc/self/loginuid")
+	client.Login = loginUID("/proc/self/loginuid")
 	err = ask(cmd.Context(), client)
 	if refused, ok := errors.AsType[*admin.RefusedError](err); ok {
 		var problems []error
@@ -107,13 +109,14 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 		}
 		return errors.Join(problems...)
 	}
-	return elsewhere(err)
+	return withSocketHint(err)
 }
 
-// elsewhere adds how to name another socket to the error that there is none.
-func elsewhere(err error) error {
+// withSocketHint adds other ways to reach a process to the error about a missing control socket.
+func withSocketHint(err error) error {
 	if errors.Is(err, admin.ErrNoSocket) {
-		return fmt.Errorf("%w (--config, --control-socket; for kuberelay proxy: status --admin=HOST:PORT)", err)
+		return fmt.Errorf("%w (--config, --control-socket). To reach kuberelay proxy, start it with "+
+			"--admin-address=127.0.0.1:9801, and pass the same flag to kuberelay status", err)
 	}
 	return err
 }

@@ -84,14 +84,14 @@ func TestOperatorsCommands(t *testing.T) {
 		done string
 		want string // all of standard output, or a regular expression: ^…$
 	}{
-		{[]string{"reload"}, "reload", "Reloaded:\n  client bob added\n  listener team changed\n"},
+		{[]string{"reload"}, "reload", "Reloaded:\n  client bob added\n  listener team changed\n" + rolesHint + "\n"},
 		{[]string{"drain", "prod", "a:6443"}, "drain prod a:6443 true", "a:6443 of cluster prod is draining: it gets no new requests while another one is available.\n"},
 		{[]string{"drain", "prod", "https://a:6443"}, "drain prod a:6443 true", "a:6443 of cluster prod is draining: it gets no new requests while another one is available.\n"},
 		{[]string{"undrain", "prod", "a:6443"}, "drain prod a:6443 false", "a:6443 of cluster prod is used again.\n"},
 		{[]string{"revoke", "a", "--for=24h"}, `revoke a 24h0m0s ""`, `^Client a is refused until \d{4}-\d\d-\d\dT[\d:]{8}\S+; it had nothing open\.\n$`},
 		{[]string{"revoke", "al", "--for=1h", "--reason=lost"}, `revoke al 1h0m0s "lost"`, `^.*; 1 open request or stream was ended\.\n$`},
 		{[]string{"revoke", "alice", "--for=1h"}, `revoke alice 1h0m0s ""`, `^.*; 4 open requests and streams were ended\.\n$`},
-		{[]string{"revoke", "alice", "--lift"}, "unrevoke alice", "Client alice may call again, unless another revocation applies.\n"},
+		{[]string{"revoke", "alice", "--lift"}, "unrevoke alice", "Client alice has access again, unless another revocation applies.\n"},
 		{[]string{"undrain", "prod", "only:6443"}, "drain prod only:6443 false", "only:6443 of cluster prod was not draining; nothing changed.\n"},
 		{[]string{"revoke", "bob", "--lift"}, "unrevoke bob", "Client bob was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.\n"},
 	} {
@@ -109,7 +109,7 @@ func TestOperatorsCommands(t *testing.T) {
 	if r := o.execute(t, "drain", "prod", "only:6443"); r != (result{0, "", warning}) {
 		t.Errorf("drain of the only server: %+v, want 0 and %q", r, warning)
 	}
-	if text := sentence(admin.Revoked{Client: "alice"}); text != "Client alice is refused until the revocation is lifted; it had nothing open." {
+	if text := describeRevocation(admin.Revoked{Client: "alice"}); text != "Client alice is refused until the revocation is lifted; it had nothing open." {
 		t.Errorf("without a time: %q", text)
 	}
 }

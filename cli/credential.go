@@ -25,13 +25,13 @@ import (
 )
 
 const (
-	// askURL is answered by listeners that identify by uid.
-	askURL = "http://kuberelay" + proxy.CredentialPath
+	// credentialURL is served by listeners that authenticate by Unix user.
+	credentialURL = "http://kuberelay" + proxy.CredentialPath
 
 	// credentialTimeout is for a local process, while kubectl waits.
 	credentialTimeout = 10 * time.Second
 
-	// maxCredential bounds the answer.
+	// maxCredential bounds the size of the response.
 	maxCredential = 64 << 10
 
 	// execInfo is the variable in which client-go passes its request.
@@ -67,7 +67,7 @@ from "kuberelay kubeconfig".`,
 			if err != nil {
 				return err
 			}
-			return json.NewEncoder(s.out).Encode(c.as(version))
+			return json.NewEncoder(s.out).Encode(c.execCredential(version))
 		},
 	}
 	cmd.Flags().StringVar(&socket, "socket", "", "Path to the Unix socket of a listener that authenticates clients by uid.")
@@ -86,12 +86,13 @@ func wantedVersion(info string) (string, error) {
 	}
 	v1, beta := clientauthentication.SchemeGroupVersion.String(), clientauthenticationbeta.SchemeGroupVersion.String()
 	if asked.APIVersion != v1 && asked.APIVersion != beta {
-		return "", fmt.Errorf("%s asks for apiVersion %q: want %s or %s in the kubeconfig's exec section", execInfo, asked.APIVersion, v1, beta)
+		return "", fmt.Errorf("%s asks for apiVersion %q: want %s or %s in the kubeconfig's exec section",
+			execInfo, asked.APIVersion, v1, beta)
 	}
 	return asked.APIVersion, nil
 }
 
-// credential is the socket's answer. It has no String method: only as may print it.
+// credential is a token with its expiry. It has no String method: only execCredential may expose the token.
 type credential struct {
 	token   string
 	expires time.Time
@@ -101,8 +102,8 @@ type credential struct {
 // uses it until the last moment, and it must still be valid on arrival.
 const expiryLeeway = 30 * time.Second
 
-// as returns the answer for client-go, in a version of the protocol.
-func (c credential) as(version string) any {
+// execCredential returns the ExecCredential for client-go, in a version of the protocol.
+func (c credential) execCredential(version string) any {
 	at := metav1.NewTime(c.expires.Add(-expiryLeeway))
 	if version == clientauthenticationbeta.SchemeGroupVersion.String() {
 		return &clientauthenticationbeta.ExecCredential{
@@ -118,10 +119,13 @@ func (c credential) as(version string) any {
 
 // fetchCredential requests a token from the process behind the socket.
 func fetchCredential(ctx context.Context, socket string) (credential, error) {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, askURL, nil)
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		},
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, credentialURL, nil)
 	if err != nil {
 		return credential{}, err
 	}
@@ -135,42 +139,43 @@ func fetchCredential(ctx context.Context, socket string) (credential, error) {
 	case err != nil:
 		return credential{}, unreachable(socket, err)
 	case len(body) > maxCredential:
-		return credential{}, fmt.Errorf("%s does not answer like kuberelay: more than %d bytes", socket, maxCredential)
+		return credential{}, fmt.Errorf("%s does not respond like kuberelay: more than %d bytes", socket, maxCredential)
 	case response.StatusCode != http.StatusOK:
-		return credential{}, notGiven(socket, response.StatusCode, body)
+		return credential{}, tokenRefusal(socket, response.StatusCode, body)
 	}
 	return parseCredential(socket, body)
 }
 
-// parseCredential parses an answer. Its errors never quote it.
+// parseCredential parses a response. Its errors never quote it.
 func parseCredential(socket string, body []byte) (credential, error) {
-	var answer proxy.MintedToken
-	err := json.Unmarshal(body, &answer)
-	if err != nil || answer.Token == "" || answer.ExpirationTimestamp.IsZero() ||
-		strings.ContainsFunc(answer.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return credential{}, fmt.Errorf("%s does not answer like kuberelay: no token with an expiry; is another program listening there?", socket)
+	var minted proxy.MintedToken
+	err := json.Unmarshal(body, &minted)
+	if err != nil || minted.Token == "" || minted.ExpirationTimestamp.IsZero() ||
+		strings.ContainsFunc(minted.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return credential{}, fmt.Errorf("%s does not respond like kuberelay: no token with an expiry; is another program listening there?", socket)
 	}
-	return credential{answer.Token, answer.ExpirationTimestamp}, nil
+	return credential{minted.Token, minted.ExpirationTimestamp}, nil
 }
 
-// unreachable explains why the socket did not answer, and what to do.
+// unreachable explains why the socket did not respond, and what to do.
 func unreachable(socket string, err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist), neterr.Of(err) == neterr.Refused:
-		return fmt.Errorf("nothing answers on %s: is kuberelay running? (%w)", socket, err)
+		return fmt.Errorf("nothing listens on %s: is kuberelay running? (%w)", socket, err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("no permission to connect to %s: ask the operator, who can change the listener's socketMode (%w)", socket, err)
+		return fmt.Errorf("no permission to connect to %s: ask the operator, who can change the listener's socketMode (%w)",
+			socket, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s: no answer within %v", socket, credentialTimeout)
+		return fmt.Errorf("%s: no response within %v", socket, credentialTimeout)
 	}
 	return fmt.Errorf("%s: %w", socket, err)
 }
 
-// notGiven explains an answer without a token.
-func notGiven(socket string, code int, body []byte) error {
+// tokenRefusal explains a response without a token.
+func tokenRefusal(socket string, code int, body []byte) error {
 	var s metav1.Status
 	reason := ""
 	if err := json.Unmarshal(body, &s); err == nil && s.Kind == "Status" && s.Message != "" {
@@ -178,12 +183,14 @@ func notGiven(socket string, code int, body []byte) error {
 	}
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		if reason != "" { // it says which of the two
-			return fmt.Errorf("kuberelay on %s refuses user ID %d: ask the operator (HTTP status %d%s)", socket, os.Getuid(), code, reason)
+		if reason != "" { // the server has given the cause and any advice
+			return fmt.Errorf("kuberelay on %s refuses user ID %d (HTTP status %d%s)", socket, os.Getuid(), code, reason)
 		}
-		return fmt.Errorf("user ID %d is not a client of kuberelay on %s, or is refused: ask the operator (HTTP status %d)", os.Getuid(), socket, code)
+		return fmt.Errorf("user ID %d is not a client of kuberelay on %s, or is refused: ask the operator (HTTP status %d)",
+			os.Getuid(), socket, code)
 	case http.StatusNotFound, http.StatusMethodNotAllowed:
-		return fmt.Errorf("%s does not issue tokens: use the socket of a shared listener that authenticates by uid (HTTP status %d%s)", socket, code, reason)
+		return fmt.Errorf("%s does not issue tokens: use the socket of a shared listener that authenticates by uid (HTTP status %d%s)",
+			socket, code, reason)
 	}
 	return fmt.Errorf("%s: HTTP status %d%s", socket, code, reason)
 }

@@ -78,14 +78,14 @@ func TestCredentialSaysWhatToDo(t *testing.T) {
 	for _, tc := range []struct {
 		name, socket, info, want string
 	}{
-		{"nobody there", none, "", "nothing answers on " + none + ": is kuberelay running?"},
+		{"nobody there", none, "", "nothing listens on " + none + ": is kuberelay running?"},
 		{"no client", answer(401, ""), "", fmt.Sprintf("user ID %d is not a client of kuberelay on ", os.Getuid())},
-		{"the reason", answer(403, status), "", fmt.Sprintf("refuses user ID %d: ask the operator (HTTP status 403: uid 7 is no client)", os.Getuid())},
+		{"the reason", answer(403, status), "", fmt.Sprintf("refuses user ID %d (HTTP status 403: uid 7 is no client)", os.Getuid())},
 		{"another listener", answer(404, ""), "", "does not issue tokens: use the socket of a shared listener that authenticates by uid"},
 		{"a process that cannot", answer(503, status), "", "HTTP status 503: uid 7 is no client"},
-		{"another program", answer(200, "<html>hunter2"), "", "does not answer like kuberelay"},
-		{"no expiry", answer(200, `{"token":"hunter2"}`), "", "does not answer like kuberelay"},
-		{"a token of two lines", answer(200, `{"token":"hunter2\nx","expirationTimestamp":"2026-01-02T12:10:00Z"}`), "", "does not answer like kuberelay"},
+		{"another program", answer(200, "<html>hunter2"), "", "does not respond like kuberelay"},
+		{"no expiry", answer(200, `{"token":"hunter2"}`), "", "does not respond like kuberelay"},
+		{"a token of two lines", answer(200, `{"token":"hunter2\nx","expirationTimestamp":"2026-01-02T12:10:00Z"}`), "", "does not respond like kuberelay"},
 		{"an endless answer", answer(200, given+strings.Repeat(" ", maxCredential)), "", "more than 65536 bytes"},
 		{"an old protocol", none, `{"apiVersion":"client.authentication.k8s.io/v1alpha1"}`, `asks for apiVersion "client.authentication.k8s.io/v1alpha1": want client.authentication.k8s.io/v1 or`},
 		{"no protocol", none, `{`, "KUBERNETES_EXEC_INFO is not an ExecCredential"},

@@ -30,12 +30,12 @@ With a configuration file, the command checks:
   - the configuration, and the files and directories that it uses
   - each cluster's kubeconfig, credential and API groups
   - each API server's DNS name, TCP and TLS connection, clock and readiness
-  - that each credential works and can impersonate the grants' users and groups
+  - whom each credential authenticates as, and that it has the roles it needs
   - each OIDC issuer's DNS name, signing keys (JWKS) and clock
   - the listeners and their certificates
   - the running process and its peers
 
-When run as root, it switches to the user that kuberelay runs as.
+Run these checks with sudo. The command switches to kuberelay's own user.
 
 With --token-file, it checks only a bearer token. It shows the client, person
 and Kubernetes user that the token maps to, or why the token is rejected.
@@ -58,6 +58,7 @@ type doctorFlags struct {
 	proxy        config.ProxyFlags
 	conn         connection
 	notes        []doctor.Finding // come before the other findings
+	contextName  string           // the examined context; "" with a configuration file
 }
 
 func newDoctor(s streams) *cobra.Command {
@@ -81,7 +82,8 @@ COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
-		fs.StringVar(&f.tokenFile, "token-file", "", "Path to a file that contains the token to check, or - for standard input.")
+		fs.StringVar(&f.tokenFile, "token-file", "",
+			"Path to a file that contains the token to check, or - for standard input.")
 		fs.StringVarP(&f.output, "output", "o", "table", "Output format. One of (table|json).")
 		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout for each network operation.")
 	})
@@ -91,7 +93,8 @@ COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 		fs.AddFlag(all.Lookup("servers"))
 		fs.AddFlag(all.Lookup("discover-servers"))
 	})
-	addGroup(cmd, "Connection Options, without a configuration file", func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
+	addGroup(cmd, "Connection Options, without a configuration file",
+		func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
 	complete(cmd, "output", "table", "json")
 	complete(cmd, "timeout")
 	complete(cmd, "servers")
@@ -112,8 +115,10 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 		return err
 	}
 	if err != nil { // in the kubeconfig, or in the flags about it
-		return f.report(s, []doctor.Finding{{Of: "command line", Check: "kubeconfig", Verdict: doctor.Failed, Text: err.Error(),
-			Do: "name a kubeconfig that kubectl can use: kubectl --kubeconfig=FILE config view"}})
+		return f.report(s, []doctor.Finding{{
+			Of: "command line", Check: "kubeconfig", Verdict: doctor.Failed, Text: err.Error(),
+			Do: "name a kubeconfig that kubectl can use: kubectl --kubeconfig=FILE config view",
+		}})
 	}
 	examine := doctor.Run
 	if cmd.Flags().Changed("token-file") {
@@ -123,7 +128,11 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 		}
 		examine = func(ctx context.Context, o doctor.Options) []doctor.Finding { return doctor.Token(ctx, o, token) }
 	}
-	restore, err := errorsOnly(s)
+	if err := daemonuser.NeedsRoot(o.File); err != nil {
+		return f.report(s, []doctor.Finding{{Of: "this host", Check: "permissions", Verdict: doctor.Failed, Text: err.Error(),
+			Do: "run sudo kuberelay doctor" + configFlag(o.File) + "; to check your own context instead, use --context=NAME"}})
+	}
+	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
 	}
@@ -144,8 +153,9 @@ func (f *doctorFlags) run(cmd *cobra.Command, s streams) error {
 	return f.report(s, found)
 }
 
-// errorsOnly keeps client-go from logging between the lines of a command, until restore is called.
-func errorsOnly(s streams) (restore func(), err error) {
+// logErrorsOnly limits client-go's logging to errors until restore is called, so that it does not
+// clutter the command's output.
+func logErrorsOnly(s streams) (restore func(), err error) {
 	log, _, err := logging.New(s.err, config.LevelError, config.FormatAuto)
 	if err != nil {
 		return nil, err
@@ -169,9 +179,12 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 		return o, nil
 	}
 	o.File, o.CacheDirectory = "", cacheDirectory()
-	if k, err := f.conn.loader().Load(); err == nil { // the hop to autostart's proxy would hide the cause
+	// Check the original context, because going through autostart's proxy would hide the cause of a problem.
+	if k, err := f.conn.loader().Load(); err == nil {
 		name := cmp.Or(f.conn.overrides.CurrentContext, k.CurrentContext)
-		if original := autostart.Original(k, name); original != name {
+		original := autostart.Original(k, name)
+		f.contextName = original
+		if original != name {
 			f.conn.overrides.CurrentContext = original
 			f.notes = []doctor.Finding{{Of: "context " + name, Check: "autostart", Verdict: doctor.OK,
 				Text: fmt.Sprintf("goes through kuberelay proxy to the context %q, which is examined here", original)}}
@@ -180,6 +193,18 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.load, Files: f.conn.files, Hosts: f.conn.hosts})
 	o.Fallback = f.conn.fallback()
 	return o, err
+}
+
+// withContextName replaces the placeholder "cluster default" in headings with the kubeconfig's context.
+// JSON output keeps the placeholder, which scripts may match.
+func withContextName(found []doctor.Finding, name string) []doctor.Finding {
+	named := slices.Clone(found)
+	for i := range named {
+		if rest, ok := strings.CutPrefix(named[i].Of, "cluster default"); ok && name != "" {
+			named[i].Of = "context " + name + rest
+		}
+	}
+	return named
 }
 
 // report prints the findings. It returns an error if a check has failed.
@@ -198,7 +223,7 @@ func (f *doctorFlags) report(s streams, found []doctor.Finding) error {
 		e.SetEscapeHTML(false)
 		err = e.Encode(map[string]any{"ok": failed == 0, "findings": append([]doctor.Finding{}, found...)})
 	} else {
-		_, err = s.out.WriteString(findingsTable(found))
+		_, err = s.out.WriteString(findingsTable(withContextName(found, f.contextName)))
 	}
 	if err == nil && failed > 0 {
 		err = fmt.Errorf("%s of %d failed", message.Count(failed, "check"), len(found))

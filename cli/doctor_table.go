@@ -35,6 +35,7 @@ func findingsTable(found []doctor.Finding) string {
 			fmt.Fprintf(&b, "    %*s→ %s\n", width+2, "", message.OneLine(f.Do))
 		}
 	}
-	fmt.Fprintf(&b, "\n%s: %d ok, %s, %d failed\n", message.Count(len(found), "check"), counts[doctor.OK], message.Count(counts[doctor.Warning], "warning"), counts[doctor.Failed])
+	fmt.Fprintf(&b, "\n%s: %d ok, %s, %d failed\n", message.Count(len(found), "check"),
+		counts[doctor.OK], message.Count(counts[doctor.Warning], "warning"), counts[doctor.Failed])
 	return b.String()
 }

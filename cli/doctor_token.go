@@ -12,12 +12,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// maxTokenFile bounds what is read of --token-file: twice the longest token.
+// maxTokenFile bounds the size of --token-file. It is twice the length of the longest token.
 const maxTokenFile = 64 << 10
 
-// readToken returns the token in a file, or on standard input if the file is "-". It may follow
-// "Bearer ", or be in what a credential plugin prints. No error has the file's name, which may be
-// the token by mistake.
+// readToken returns the token in a file, or on standard input if file is "-". The token may be
+// prefixed with "Bearer ", or be inside an ExecCredential. The error for a file that cannot be opened
+// omits its name, because the user may have passed the token itself by mistake.
 func readToken(file string, stdin io.Reader) (none secret.String, err error) {
 	from := stdin
 	if file != "-" {
@@ -37,7 +37,7 @@ func readToken(file string, stdin io.Reader) (none secret.String, err error) {
 	}
 	text := strings.TrimSpace(strings.TrimPrefix(string(raw), "\ufeff"))
 	var plugin struct{ Status struct{ Token string } }
-	_ = json.Unmarshal([]byte(text), &plugin) // a token is not JSON
+	_ = json.Unmarshal([]byte(text), &plugin) // fails for a plain token
 	token := cmp.Or(plugin.Status.Token, strings.TrimPrefix(text, "Bearer "))
 	if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return none, errors.New("--token-file: want one token, on one line, in UTF-8")

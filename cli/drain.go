@@ -3,12 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 func newDrain(s streams) *cobra.Command {
@@ -28,7 +29,7 @@ host has moved and what is still open. Hosts that do not respond are listed, and
 apply the drain when they return.`,
 		Example: `# Drain 10.0.0.11 before you upgrade it
 COMMAND prod 10.0.0.11:6443`,
-	}, (*admin.Client).Drain, drained, drainedAt)
+	}, (*admin.Client).Drain, describeDrain, describeDrainOnHost)
 }
 
 func newUndrain(s streams) *cobra.Command {
@@ -39,19 +40,19 @@ func newUndrain(s streams) *cobra.Command {
 It does not matter on which host you ran "kuberelay drain".`,
 		Example: `# Use 10.0.0.11 again after its upgrade
 COMMAND prod 10.0.0.11:6443`,
-	}, (*admin.Client).Undrain, undrained, applied)
+	}, (*admin.Client).Undrain, describeUndrain, describeApplied)
 }
 
-// drained describes the effect of a drain.
-func drained(e admin.DrainEffect) string {
+// describeDrain describes the effect of a drain.
+func describeDrain(e admin.DrainEffect) string {
 	if e.StillUsed {
 		return "is draining, but is still used: no other API server of the cluster is available"
 	}
 	return "is draining: it gets no new requests while another one is available"
 }
 
-// drainedAt describes the effect of a drain on one host.
-func drainedAt(h admin.HostEffect) string {
+// describeDrainOnHost describes the effect of a drain on one host.
+func describeDrainOnHost(h admin.HostEffect) string {
 	text := fmt.Sprintf("watches and logs that leave it: %d; other requests and sessions still open: %d", h.Ended, h.Open)
 	if h.Used {
 		text += "; still used, as no other API server is available"
@@ -59,8 +60,8 @@ func drainedAt(h admin.HostEffect) string {
 	return text
 }
 
-// undrained describes the effect of the end of a drain.
-func undrained(e admin.DrainEffect) string {
+// describeUndrain describes the effect of an undrain.
+func describeUndrain(e admin.DrainEffect) string {
 	if e.Unchanged {
 		return "was not draining; nothing changed"
 	}
@@ -68,15 +69,18 @@ func undrained(e admin.DrainEffect) string {
 }
 
 // drainCommand adds what drain and undrain have in common.
-func drainCommand(s streams, cmd *cobra.Command, change func(*admin.Client, context.Context, string, string) (admin.DrainEffect, error), describe func(admin.DrainEffect) string, describeHost func(admin.HostEffect) string) *cobra.Command {
+func drainCommand(
+	s streams, cmd *cobra.Command, change func(*admin.Client, context.Context, string, string) (admin.DrainEffect, error),
+	describe func(admin.DrainEffect) string, describeHost func(admin.HostEffect) string,
+) *cobra.Command {
 	var c control
 	cmd.Args = exactly("CLUSTER", "UPSTREAM")
 	cmd.DisableFlagsInUseLine = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
 			server := args[1]
-			if u, err := config.ParseServer(server); err == nil { // as servers are written in the configuration
-				server = u.Host
+			if u, err := url.Parse(server); err == nil && u.Host != "" { // also accept the server's URL
+				server = upstream.HostPort(u)
 			}
 			effect, err := change(client, ctx, args[0], server)
 			if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-// Exit codes. kuberelay proxy keeps kubectl's: failure for everything but a
-// bad pattern.
+// Exit codes. Like kubectl proxy, kuberelay proxy uses exitFailure for every error except an invalid
+// filter pattern.
 const (
 	exitFailure = 1
 	exitUsage   = 2
@@ -38,7 +38,7 @@ func (e *usageError) Error() string {
 
 func (e *usageError) Unwrap() error { return e.err }
 
-// code is kubectl's exit code for commands that replace kubectl's own.
+// code returns exitUsage, or kubectl's exitFailure for the commands that replace a kubectl command.
 func (e *usageError) code() int {
 	if e.cmd.Annotations[kubectlCodes] != "" {
 		return exitFailure

@@ -12,24 +12,23 @@ import (
 )
 
 const (
-	// endMargin is how long after the grace period the process is forced to exit.
+	// exitMargin is how long after the grace period the process is forced to exit.
 	// systemd is notified of the same deadline.
-	endMargin = 5 * time.Second
-	// lastWords is the part of endMargin that is left for logging what hung.
-	lastWords = time.Second
-	// endStacks bounds that log line: journald truncates at 48 KiB.
-	endStacks = 40 << 10
+	exitMargin = 5 * time.Second
+	// finalLogTimeout is the part of exitMargin that is left for logging what hung.
+	finalLogTimeout = time.Second
+	// maxStackBytes bounds that log line: journald truncates at 48 KiB.
+	maxStackBytes = 40 << 10
 )
 
 var (
-	deadlines = guard.At("deadline of the process")
-	farewell  = guard.At("last words of the process")
+	deadlines    = guard.At("deadline of the process")
+	finalLogging = guard.At("last words of the process")
 )
 
-// ending guarantees that the process exits after a signal, whatever hangs: the daemon's
-// start or stop, a reload, or the log. It sits between the signals and their handlers,
-// and never blocks.
-type ending struct {
+// exitWatchdog guarantees that the process exits after a signal, even if the daemon's start or stop, a
+// reload or the log hangs. It sits between the signals and their handlers, and never blocks.
+type exitWatchdog struct {
 	grace time.Duration
 	log   *zap.Logger
 	ends  func(os.Signal) bool // whether a signal stops the process
@@ -40,15 +39,15 @@ type ending struct {
 
 // relay forwards signals until done is closed. Once the process has begun to stop, it
 // keeps running until the process exits.
-func (e *ending) relay(signals <-chan os.Signal, done <-chan struct{}) <-chan os.Signal {
+func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-chan os.Signal {
 	passed := make(chan os.Signal, cap(signals))
 	// This state survives a panic in the loop: otherwise signals would no longer reach
 	// the process, and it would never exit.
 	var late <-chan time.Time
-	code, begun, told := exitFailure, e.begun, 0
+	code, begun, stopSignals := exitFailure, e.begun, 0
 	begin := func() {
 		if late == nil {
-			late = time.After(e.grace + endMargin - lastWords)
+			late = time.After(e.grace + exitMargin - finalLogTimeout)
 		}
 	}
 	deadlines.GoLoop(context.Background(), func() {
@@ -67,11 +66,11 @@ func (e *ending) relay(signals <-chan os.Signal, done <-chan struct{}) <-chan os
 				return
 			case s := <-signals:
 				if e.ends(s) {
-					switch told++; told {
+					switch stopSignals++; stopSignals {
 					case 1:
 						begin()
 					case 2: // leave a moment for an orderly exit
-						late, code = time.After(lastWords), interrupted{s}.code()
+						late, code = time.After(finalLogTimeout), interrupted{s}.code()
 					}
 				}
 				select {
@@ -86,14 +85,15 @@ func (e *ending) relay(signals <-chan os.Signal, done <-chan struct{}) <-chan os
 
 // force exits the process. It first logs what the goroutines were doing, unless the log
 // blocks.
-func (e *ending) force(code int) {
+func (e *exitWatchdog) force(code int) {
 	written := make(chan struct{})
-	farewell.Go(func() {
-		e.log.Error("kuberelay did not stop in time: forcing it to exit", zap.String("goroutines", stall.Stacks(endStacks)))
+	finalLogging.Go(func() {
+		e.log.Error("kuberelay did not stop in time: forcing it to exit",
+			zap.String("goroutines", stall.Stacks(maxStackBytes)))
 	}, func() { close(written) })
 	select {
 	case <-written:
-	case <-time.After(lastWords):
+	case <-time.After(finalLogTimeout):
 	}
 	e.exit(code)
 }

@@ -26,10 +26,10 @@ func TestWhatHangsIsEndedByForce(t *testing.T) {
 		after   time.Duration
 		code    int
 	}{
-		{"one signal", map[time.Duration]os.Signal{0: syscall.SIGTERM}, false, grace + endMargin - lastWords, exitFailure},
-		{"a second one", map[time.Duration]os.Signal{0: syscall.SIGTERM, 2 * time.Second: os.Interrupt}, false, 2*time.Second + lastWords, 130},
-		{"a reload is none", map[time.Duration]os.Signal{0: syscall.SIGTERM, time.Second: syscall.SIGHUP}, false, grace + endMargin - lastWords, exitFailure},
-		{"a listener that broke", nil, true, grace + endMargin - lastWords, exitFailure},
+		{"one signal", map[time.Duration]os.Signal{0: syscall.SIGTERM}, false, grace + exitMargin - finalLogTimeout, exitFailure},
+		{"a second one", map[time.Duration]os.Signal{0: syscall.SIGTERM, 2 * time.Second: os.Interrupt}, false, 2*time.Second + finalLogTimeout, 130},
+		{"a reload is none", map[time.Duration]os.Signal{0: syscall.SIGTERM, time.Second: syscall.SIGHUP}, false, grace + exitMargin - finalLogTimeout, exitFailure},
+		{"a listener that broke", nil, true, grace + exitMargin - finalLogTimeout, exitFailure},
 	} {
 		for _, blocked := range []bool{false, true} {
 			t.Run(c.name, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestWhatHangsIsEndedByForce(t *testing.T) {
 						return nil
 					}
 					caught, exited := make(chan os.Signal, 2), make(chan int, 1)
-					e := ending{
+					e := exitWatchdog{
 						grace: grace, log: zap.New(core, zap.Hooks(hook)), begun: make(chan struct{}),
 						ends: func(s os.Signal) bool { return s != syscall.SIGHUP }, exit: func(code int) { exited <- code },
 					}
@@ -57,17 +57,17 @@ func TestWhatHangsIsEndedByForce(t *testing.T) {
 					}
 					want := c.after
 					if blocked {
-						want += lastWords
+						want += finalLogTimeout
 					}
 					if code := <-exited; code != c.code || time.Since(began) != want {
 						t.Errorf("exit code %d after %v, want %d after %v", code, time.Since(began), c.code, want)
 					}
-					if time.Since(began) > grace+endMargin {
+					if time.Since(began) > grace+exitMargin {
 						t.Error("that is too late")
 					}
 					close(free)
 					synctest.Wait()
-					if all := logs.All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["goroutines"].(string), "ending") {
+					if all := logs.All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["goroutines"].(string), "exitWatchdog") {
 						t.Errorf("the log has %v", all)
 					}
 				})
@@ -78,7 +78,7 @@ func TestWhatHangsIsEndedByForce(t *testing.T) {
 
 func TestWhoIsNotToldToEndIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := ending{log: zap.NewNop(), ends: func(s os.Signal) bool { return s != syscall.SIGHUP }, exit: func(int) { t.Error("it has ended") }}
+		e := exitWatchdog{log: zap.NewNop(), ends: func(s os.Signal) bool { return s != syscall.SIGHUP }, exit: func(int) { t.Error("it has ended") }}
 		caught, done := make(chan os.Signal, 2), make(chan struct{})
 		passed := e.relay(caught, done)
 		caught <- syscall.SIGHUP

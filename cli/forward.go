@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
@@ -72,7 +73,7 @@ func newForward(s streams) *cobra.Command {
 			}
 			err = runForward(s, flags, &conn, o, ignored.warnings())
 			if refused, ok := errors.AsType[*portforward.StatusError](err); ok {
-				fmt.Fprintln(scrubbed{cmd}, refused) // kubectl puts no "error:" before it
+				fmt.Fprintln(scrubbedStderr{cmd}, refused) // kubectl puts no "error:" before it
 				return errNo
 			}
 			return err
@@ -81,11 +82,14 @@ func newForward(s streams) *cobra.Command {
 		ValidArgsFunction:     completeTarget,
 	}
 	addGroup(cmd, "Forwarding Options", func(fs *pflag.FlagSet) {
-		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"}, "Comma-separated IP addresses to listen on. localhost means 127.0.0.1 and ::1. Anyone who "+
-			"can connect to the address can reach the pod.")
-		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "", "Namespace of the targets. Default: the context's namespace.")
+		fs.StringSliceVar(&o.Addresses, "address", []string{"localhost"},
+			"Comma-separated IP addresses to listen on. localhost means 127.0.0.1 and ::1. Anyone who "+
+				"can connect to the address can reach the pod.")
+		fs.StringVarP(&conn.overrides.Context.Namespace, "namespace", "n", "",
+			"Namespace of the targets. Default: the context's namespace.")
 		fs.StringVarP(&selector, "selector", "l", "", "Label selector for the pod, used instead of the first TYPE/NAME.")
-		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute, "How long to wait for a starting or replacement pod to become ready.")
+		fs.DurationVar(&o.PodTimeout, "pod-running-timeout", time.Minute,
+			"How long to wait for a starting or replacement pod to become ready.")
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addServerFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
@@ -101,7 +105,7 @@ func newForward(s streams) *cobra.Command {
 	return cmd
 }
 
-// completeTarget offers the types. Names would need requests to the cluster.
+// completeTarget completes resource types. Completing names would need requests to the cluster.
 func completeTarget(_ *cobra.Command, _ []string, begun string) (types []string, _ cobra.ShellCompDirective) {
 	for _, name := range portforward.Types() {
 		if strings.HasPrefix(name, begun) {
@@ -142,7 +146,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	})
 
 	pipe := portforward.NewPipe()
-	cfg.Listeners[0].Address = "systemd:forward" // the address of any inherited listener
+	cfg.Listeners[0].Address = "systemd:forward" // selects the pipe, which is passed as an inherited listener
 	d, err := daemon.New(cfg, daemon.Options{
 		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(),
 		Inherited: listen.Inherited{"forward": {pipe}}, Sleep: true,
@@ -153,11 +157,17 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	if err = d.Start(ctx); err == nil {
 		o.Dial, o.UserAgent = pipe.Dial, "kuberelay/"+version()
 		o.Say = func(line string) { log.Warn(line) }
+		o.Inform = func(line string) { // shown at this command's default level, warn
+			if entry := log.Check(zap.WarnLevel, line); entry != nil {
+				entry.Level = zap.InfoLevel
+				entry.Write()
+			}
+		}
 		err = portforward.Run(ctx, o)
 	} else if ctx.Err() != nil {
 		err = nil
 	}
 	cancel()
-	_ = d.Stop(ctx) // nobody is left to wait for a request
+	_ = d.Stop(ctx) // no grace period: no client is waiting for a response
 	return err
 }

@@ -74,7 +74,7 @@ func TestForwardErrorsAreKubectls(t *testing.T) {
 		"":                                  "error: TYPE/NAME and list of ports are required for forward" + see,
 		"svc/web 80":                        "Error from server (NotFound): services \"web\" not found\n",
 		"web 80 --pod-running-timeout=0s":   "error: --pod-running-timeout must be higher than zero" + see,
-		"web 80 --context=nope":             "error: context \"nope\" does not exist\n",
+		"web 80 --context=nope":             "error: context \"nope\" does not exist (the kubeconfig has: fake)\n",
 		"web 80 --address=host.example.org": "error: --address: \"host.example.org\" is not a valid IP address or localhost\n",
 	} {
 		r := run(t, "kuberelay", append([]string{"forward", "--kubeconfig=" + s.Kubeconfig("token")}, strings.Fields(args)...)...)

@@ -30,7 +30,7 @@ COMMAND > /etc/kuberelay/gossip.key`,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,
 		RunE: func(*cobra.Command, []string) error {
-			if err := giveToDaemon(s.out); err != nil {
+			if err := chownToDaemon(s.out); err != nil {
 				return err
 			}
 			return writeSecret(s.out, []byte(gossip.NewKey()+"\n"))
@@ -38,16 +38,16 @@ COMMAND > /etc/kuberelay/gossip.key`,
 	}
 }
 
-// giveToDaemon gives a file that root has redirected the output to, beside a configuration, to the
-// user that the daemon runs as.
-func giveToDaemon(out *os.File) error {
+// chownToDaemon makes the daemon's user the owner of out, if root has redirected the output to a file
+// in a configuration directory.
+func chownToDaemon(out *os.File) error {
 	path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", out.Fd())) // "" on other systems
 	if info, _ := out.Stat(); info == nil || !info.Mode().IsRegular() || !filepath.IsAbs(path) {
 		return nil
 	}
 	dir := filepath.Dir(path)
 	if info, _ := os.Stat(dir); info == nil || info.Mode().Perm()&0o022 != 0 {
-		return nil // as in /tmp, another user may have left a configuration that names them
+		return nil // in a shared directory such as /tmp, a user could plant a configuration to get the key
 	}
 	u := daemonuser.Of(filepath.Join(dir, filepath.Base(defaultConfig)))
 	if u == nil {

@@ -65,11 +65,11 @@ func hideFlags(cmd *cobra.Command, names ...string) {
 	}
 }
 
-// Help is what the help of a command says, in the order that kubectl has.
+// Help holds the sections of a command's help, in kubectl's order.
 type Help struct {
-	Long     string // paragraphs; what is indented is verbatim
+	Long     string // paragraphs; indented lines are verbatim
 	Examples string
-	Commands []*cobra.Command // the most wanted first
+	Commands []*cobra.Command // the most common first
 	Options  []OptionGroup
 	Usage    string // one line
 }

@@ -55,9 +55,11 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
-	fs.StringVar(&o.Address, "address", "", "IP address at which the other hosts reach the new host. Default: the address that it was "+
-		"previously added with, or the one that NAME resolves to.")
-	fs.BoolVar(&o.Replace, "replace", false, "If true, write a new bundle for a host that was added before. Its earlier certificates stay valid.")
+	fs.StringVar(&o.Address, "address", "",
+		"IP address at which the other hosts reach the new host. Default: the address that it was "+
+			"previously added with, or the one that NAME resolves to.")
+	fs.BoolVar(&o.Replace, "replace", false,
+		"If true, write a new bundle for a host that was added before. Its earlier certificates stay valid.")
 	complete(cmd, "address")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
@@ -80,11 +82,12 @@ func knownMembers(ctx context.Context, file string) map[string]bool {
 
 // endRemoval lets a new host take the name of a removed one, and returns a warning for the operator.
 func endRemoval(ctx context.Context, file, name string) string {
-	socket, _ := controlSocketOf(file) // it has just answered
+	socket, _ := controlSocketOf(file) // the socket was just used
 	client := admin.NewClient(socket)
 	defer client.Close()
 	if _, err := client.RestoreHost(ctx, name); err != nil {
-		return fmt.Sprintf("%s is still removed, so proxies will not use it (%v): run kuberelay hosts remove --undo %[1]s", name, err)
+		return fmt.Sprintf("%s is still removed, so proxies will not use it (%v): run kuberelay hosts remove --undo %[1]s",
+			name, err)
 	}
 	return name + " is no longer removed. If the earlier host of that name was stolen, remove it again and choose another name"
 }

@@ -51,15 +51,18 @@ COMMAND --wait=1h && systemctl restart kuberelay`,
 				for _, warning := range drainWarnings(done, status) {
 					fmt.Fprintln(s.err, "warning: "+warning)
 				}
-				if _, err := fmt.Fprintf(s.out, "This host is drained: proxies and load balancers use another one if they can.\n%s\n", stillOpen(status.InFlight)); err != nil || wait == 0 {
+				_, err = fmt.Fprintf(s.out, "This host is drained: proxies and load balancers use another one if they can.\n%s\n",
+					stillOpen(status.InFlight))
+				if err != nil || wait == 0 {
 					return err
 				}
-				return awaitShells(ctx, s.out, client.Status, status.InFlight, wait)
+				return awaitSessions(ctx, s.out, client.Status, status.InFlight, wait)
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&wait, "wait", 0, "How long to wait for exec sessions and port forwards to end, such as 1h. The command fails "+
-		"if any remain after that time. 0 means do not wait.")
+	cmd.Flags().DurationVar(&wait, "wait", 0,
+		"How long to wait for exec sessions and port forwards to end, such as 1h. The command fails "+
+			"if any remain after that time. 0 means do not wait.")
 	complete(cmd, "wait")
 	c.addFlags(cmd.Flags())
 	return cmd
@@ -99,20 +102,24 @@ func drainWarnings(done admin.HostDrain, s admin.Status) (all []string) {
 		all = append(all, "the configuration has no stateFile, so a restart ends the drain")
 	}
 	if !hasUndrainedPeer(s) {
-		all = append(all, "this host knows no other that is alive and not drained: proxies keep using it, and a load balancer may have no host left")
+		all = append(all,
+			"this host knows no other that is alive and not drained: proxies keep using it, and a load balancer may have no host left")
 	}
 	return all
 }
 
 func hasUndrainedPeer(s admin.Status) bool {
-	return slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive && !p.Drained })
+	return slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool {
+		return !p.Self && p.State == admin.PeerAlive && !p.Drained
+	})
 }
 
 // stillOpen says what a stop of the host would end or move.
 func stillOpen(n admin.InFlightStatus) string {
 	text := "No exec session or port forward is open."
 	if n.Upgrades > 0 {
-		text = fmt.Sprintf("Exec sessions and port forwards that are still open: %d. Stopping the host would end them.", n.Upgrades)
+		text = fmt.Sprintf("Exec sessions and port forwards that are still open: %d. Stopping the host would end them.",
+			n.Upgrades)
 	}
 	if streams := n.Watches + n.Logs; streams > 0 {
 		text += fmt.Sprintf(" Watches and followed logs: %d; proxies move theirs when the host stops.", streams)
@@ -120,11 +127,15 @@ func stillOpen(n admin.InFlightStatus) string {
 	return text
 }
 
-// awaitShells waits until no shell or port forward is open, and writes a line when their number changes.
-func awaitShells(ctx context.Context, out io.Writer, ask func(context.Context) (admin.Status, error), open admin.InFlightStatus, limit time.Duration) error {
+// awaitSessions waits until no exec session or port forward is open, and prints each change of their number.
+func awaitSessions(
+	ctx context.Context, out io.Writer, ask func(context.Context) (admin.Status, error),
+	open admin.InFlightStatus, limit time.Duration,
+) error {
 	for end := time.Now().Add(limit); open.Upgrades > 0; {
 		if time.Until(end) <= 0 {
-			return fmt.Errorf("exec sessions and port forwards that are still open after %v: %d. The host stays drained; kuberelay status shows whose they are", limit, open.Upgrades)
+			return fmt.Errorf("exec sessions and port forwards that are still open after %v: %d. The host stays drained; kuberelay status shows whose they are",
+				limit, open.Upgrades)
 		}
 		time.Sleep(min(time.Second, time.Until(end)))
 		status, err := ask(ctx)
@@ -150,6 +161,7 @@ func hostState(p admin.PeerStatus) string {
 // writeDrained writes a line if this host is drained.
 func writeDrained(b *strings.Builder, s admin.Status, now time.Time) {
 	if !s.DrainedSince.IsZero() {
-		fmt.Fprintf(b, "THIS HOST WAS DRAINED %s AGO: kuberelay hosts undrain lets it be used again\n", age(s.DrainedSince, now))
+		fmt.Fprintf(b, "THIS HOST WAS DRAINED %s AGO: kuberelay hosts undrain lets it be used again\n",
+			age(s.DrainedSince, now))
 	}
 }

@@ -44,7 +44,7 @@ func TestHostsDrainWaitsForTheLastShell(t *testing.T) {
 			return s, nil
 		}
 		var out strings.Builder
-		err := awaitShells(t.Context(), &out, ask, admin.InFlightStatus{Upgrades: 2}, time.Hour)
+		err := awaitSessions(t.Context(), &out, ask, admin.InFlightStatus{Upgrades: 2}, time.Hour)
 		if err != nil || time.Since(began) != 2*time.Minute || strings.Count(out.String(), "\n") != 2 || !strings.HasSuffix(out.String(), "No exec session or port forward is open.\n") {
 			t.Errorf("after %v: %v\n%s", time.Since(began), err, &out)
 		}

@@ -62,7 +62,10 @@ func hostsTable(s admin.Status, now time.Time) string {
 			}
 		}
 		slices.Sort(urls)
-		rows = append(rows, []any{name, hostState(p), age(p.LastHeard, now), p.Version, p.Address, strings.Join(p.KeyIDs, ","), strings.Join(urls, " ")})
+		rows = append(rows, []any{
+			name, hostState(p), age(p.LastHeard, now), p.Version,
+			p.Address, strings.Join(p.KeyIDs, ","), strings.Join(urls, " "),
+		})
 	}
 	for _, r := range s.RemovedHosts {
 		if !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return p.Name == r.Name }) {
@@ -75,8 +78,8 @@ func hostsTable(s admin.Status, now time.Time) string {
 	return strings.TrimPrefix(b.String(), "\n")
 }
 
-// writeHostProblems writes a line for each conflict of names, wrong clock and removed host that
-// still runs, and one if a change of the gossip key is not complete.
+// writeHostProblems writes a line for each name conflict, skewed clock and removed host that still
+// runs, and one line if a rotation of the gossip key is incomplete.
 func writeHostProblems(b *strings.Builder, peers []admin.PeerStatus) {
 	var own, otherKeys []string
 	for _, p := range peers {
@@ -86,18 +89,20 @@ func writeHostProblems(b *strings.Builder, peers []admin.PeerStatus) {
 				name, message.OneLine(p.Address), message.OneLine(p.NameConflict))
 		}
 		if p.ClockOffsetSeconds != 0 {
-			fmt.Fprintf(b, "CLOCKS DIFFER: that of %s is %s this host's; synchronise both with NTP\n", name, p.ClockDifference())
+			fmt.Fprintf(b, "CLOCKS DIFFER: that of %s is %s this host's; synchronise both with NTP\n",
+				name, p.ClockDifference())
 		}
 		switch {
 		case p.State == admin.PeerRemoved:
 			fmt.Fprintf(b, "THE HOST %s WAS REMOVED, BUT STILL RUNS: stop it, or run kuberelay hosts remove --undo\n", name)
 		case p.Self:
 			own = p.KeyIDs
-		case p.State == admin.PeerAlive && len(own) > 1 && len(p.KeyIDs) == 1 && p.KeyIDs[0] == own[0]: // it has only the old key
+		case p.State == admin.PeerAlive && len(own) > 1 && slices.Equal(p.KeyIDs, own[:1]): // the peer has only the old key
 			otherKeys = append(otherKeys, name)
 		}
 	}
 	if len(otherKeys) > 0 {
-		fmt.Fprintf(b, "The gossip key %s is missing on %s: copy its file there, and reload.\n", message.OneLine(own[len(own)-1]), strings.Join(otherKeys, ", "))
+		fmt.Fprintf(b, "The gossip key %s is missing on %s: copy its file there, and reload.\n",
+			message.OneLine(own[len(own)-1]), strings.Join(otherKeys, ", "))
 	}
 }

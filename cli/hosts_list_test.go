@@ -60,7 +60,7 @@ func TestCommandsOfClientsUseAllHostsOfTheKubeconfig(t *testing.T) {
 		t.Errorf("request while the kubeconfig's server is frozen: %+v", got)
 	}
 	withServer(port.Reserve(t))
-	for command, want := range map[string]string{"requests": "of which you are an approver", "doctor": alive + " answers"} {
+	for command, want := range map[string]string{"requests": "of which you are an approver", "doctor": alive + " responds"} {
 		if got := run(t, "kuberelay", command, "--kubeconfig", kubeconfig); !strings.Contains(got.stdout, want) {
 			t.Errorf("%s while the kubeconfig's server is down: %+v, want %q", command, got, want)
 		}
@@ -69,7 +69,7 @@ func TestCommandsOfClientsUseAllHostsOfTheKubeconfig(t *testing.T) {
 
 func TestAPanicWhileAHostIsAskedCountsAsNoAnswer(t *testing.T) {
 	plant.Twice(t, "choice of a host")
-	f := &front{hosts: make([]frontHost, 2)}
+	f := &endpointClient{hosts: make([]endpointHost, 2)}
 	if err := f.choose(t.Context()); !errors.Is(err, guard.ErrPanicked) {
 		t.Errorf("got %v, want the panics", err)
 	}

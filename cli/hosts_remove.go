@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -48,8 +49,8 @@ COMMAND bastion-2.example.org --undo`,
 				if undo {
 					return restoreHost(ctx, s, client, args[0])
 				}
-				cfg, _ := c.configuration(cmd)
-				return removeHost(ctx, s, client, cfg, args[0])
+				cfg, path := c.configuration(cmd)
+				return removeHost(ctx, s, client, cfg, path, args[0])
 			})
 		},
 	}
@@ -58,32 +59,43 @@ COMMAND bastion-2.example.org --undo`,
 	return cmd
 }
 
-// configuration returns the configuration of the process and its path; nil if it cannot be read.
+// configuration returns the running process's configuration and its path. It returns nil if the file
+// cannot be read, or belongs to a process with another control socket.
 func (c *control) configuration(cmd *cobra.Command) (_ *config.Configuration, path string) {
 	path = cmp.Or(c.config, defaultConfig)
 	text, _ := strictyaml.ReadFile(path) // an operator may have only the socket
 	cfg, err := config.Parse(text, path)
-	if err != nil || (c.config == "" || cmd.Flags().Changed("control-socket")) && cfg.Admin.ControlSocket != c.socket {
+	socketFromFlag := c.config == "" || cmd.Flags().Changed("control-socket")
+	if err != nil || socketFromFlag && !sameSocket(cfg.Admin.ControlSocket, c.socket) {
 		return nil, ""
 	}
 	return cfg, path
 }
 
+// sameSocket reports whether two paths lead to one socket, as those in /run and /var/run do.
+func sameSocket(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return a == b || errA == nil && errB == nil && os.SameFile(infoA, infoB)
+}
+
 // removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.
-func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *config.Configuration, host string) error {
+func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *config.Configuration, configPath, host string) error {
 	done, err := client.RemoveHost(ctx, host)
 	if err != nil {
 		return err
 	}
-	if cfg != nil {
-		if _, err := setup.RemovePeer(cfg, done.Name); err != nil {
+	if cfg != nil && cfg.Host != nil {
+		if err := setup.RemovePeer(ctx, cfg.Host, configPath, done.Name); err != nil {
 			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
 		}
 	}
-	if _, err := fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n", message.OneLine(done.Name)); err != nil {
+	_, err = fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
+		message.OneLine(done.Name))
+	if err != nil {
 		return err
 	}
-	if err := writeHosts(s, done.Hosts, applied); err != nil {
+	if err := writeHosts(s, done.Hosts, describeApplied); err != nil {
 		return err
 	}
 	status, err := client.Status(ctx)
@@ -94,7 +106,7 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	return err
 }
 
-// afterRemoval says what a removal leaves to the operator.
+// afterRemoval lists what the operator still has to do after removing a host.
 func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 	text := "\nLeft to do:\n"
 	if done.Running {
@@ -135,10 +147,10 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 	if _, err := fmt.Fprintf(s.out, text, message.OneLine(done.Name)); err != nil {
 		return err
 	}
-	return writeHosts(s, done.Hosts, applied)
+	return writeHosts(s, done.Hosts, describeApplied)
 }
 
-// removable returns the hosts that can be named.
+// removable returns the completions for HOST: current hosts or, with undo, removed ones.
 func removable(s admin.Status, args []string, undo bool) (names []string) {
 	for _, p := range s.Peers {
 		if len(args) == 0 && !undo && p.State != admin.PeerRemoved {

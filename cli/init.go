@@ -44,6 +44,11 @@ The administrator's credential is not copied, and no file is overwritten. If a
 step fails, the earlier steps are rolled back. If you installed the package, the
 secrets are owned by the user kuberelay.
 
+With --own-credentials, you need no administrator, and nothing is created in the
+cluster. The kubeconfig's token or certificate is copied, and used only for
+health checks and discovery. Then add each user with "kuberelay users add NAME
+--credential-from=KUBECONFIG".
+
 To prepare an existing installation for more hosts, pass only --host. This edits
 config.yaml and saves the original as config.yaml.before.`
 
@@ -62,13 +67,16 @@ type initFlags struct {
 func newInit(s streams) *cobra.Command {
 	f := &initFlags{}
 	cmd := &cobra.Command{
-		Use:   "init (--users=NAME,… | --issuer=URL …) [--host=NAME] [options]",
+		Use:   "init (--users=NAME,… | --issuer=URL … | --own-credentials) [options]",
 		Short: "Create the initial configuration for kuberelay serve",
 		Long:  initLong,
 		Example: `# As root, set up access for two users of this machine
 COMMAND --kubeconfig=admin.kubeconfig --users=alice,bob \
   --cluster-role=view > roles.yaml
 kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml
+
+# Without an administrator, prepare for users with their own credentials
+COMMAND --own-credentials --kubeconfig=my.kubeconfig
 
 # Set up single sign-on for people on their own machines
 COMMAND --kubeconfig=admin.kubeconfig --host=bastion-1.example.org \
@@ -84,24 +92,34 @@ COMMAND --host=bastion-1.example.org`,
 			if err := f.complete(cmd.Flags()); err != nil {
 				return &usageError{cmd, err}
 			}
-			if len(f.Users)+len(f.Team.Groups) == 0 {
+			if len(f.Users)+len(f.Team.Groups) == 0 && !f.OwnCredentials {
 				return f.grow(cmd, s)
 			}
 			return f.run(cmd, s)
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringSliceVar(&f.Users, "users", nil, "Local Unix users to give access to. They have the same user names in the cluster. Comma-separated; can be repeated.")
-	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig. Default: same as kubectl.")
+	fs.StringSliceVar(&f.Users, "users", nil,
+		"Local Unix users to give access to. They have the same user names in the cluster. Comma-separated; can be repeated.")
+	fs.BoolVar(&f.OwnCredentials, "own-credentials", false, "If true, create no service account: each user brings "+
+		"their own token or certificate.")
+	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig, or to any user's with "+
+		"--own-credentials. Default: same as kubectl.")
 	fs.StringVar(&f.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
 	fs.StringVar(&f.Name, "name", "prod", "Name of the cluster in the configuration.")
-	fs.StringVar(&f.Policy, "policy", "read-only", "Policy for the users. One of (read-only|everything). read-only does not allow reading Secrets.")
-	fs.StringVar(&f.ClusterRole, "cluster-role", "", "ClusterRole to bind the users and groups to, such as view. Default: none; only their existing role bindings apply.")
-	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay", "NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
-	fs.StringVar(&f.Host, "host", "", "DNS name or IP address at which remote clients reach this host. Default: serve only users of this machine.")
-	fs.StringVar(&f.SharedName, "shared-name", "", "DNS name or IP address shared by all hosts, such as a load balancer's. Default: users' contexts point to one host.")
+	fs.StringVar(&f.Policy, "policy", "read-only",
+		"Policy for the users. One of (read-only|everything). read-only does not allow reading Secrets.")
+	fs.StringVar(&f.ClusterRole, "cluster-role", "",
+		"ClusterRole to bind the users and groups to, such as view. Default: none; only their existing role bindings apply.")
+	fs.StringVar(&f.account, "service-account", "kube-system/kuberelay",
+		"NAMESPACE/NAME of the service account to create. If the default one exists, a number is added to its name.")
+	fs.StringVar(&f.Host, "host", "",
+		"DNS name or IP address at which remote clients reach this host. Default: serve only users of this machine.")
+	fs.StringVar(&f.SharedName, "shared-name", "",
+		"DNS name or IP address shared by all hosts, such as a load balancer's. Default: users' contexts point to one host.")
 	fs.StringVar(&f.Address, "address", "", addressUsage)
-	fs.StringVar(&f.MetricsAddress, "metrics-address", "", "HOST:PORT for Prometheus and load balancers, such as :9802. It serves only /metrics, /healthz and /readyz. Default: none.")
+	fs.StringVar(&f.MetricsAddress, "metrics-address", "",
+		"HOST:PORT for Prometheus and load balancers, such as :9802. It serves only /metrics, /healthz and /readyz. Default: none.")
 	fs.StringVar(&f.dir, "dir", "", dirUsage)
 	f.addTeamFlags(cmd)
 	complete(cmd, "policy", "read-only", "everything")
@@ -127,27 +145,34 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 		return err
 	}
 	f.NewAccount = !fs.Changed("service-account")
-	_, missing := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
-	grows := f.Host != "" && missing == nil
+	_, statErr := os.Stat(filepath.Join(f.Layout.Config, filepath.Base(defaultConfig)))
+	grows := f.Host != "" && statErr == nil // an existing installation is prepared for more hosts
 	if grows && fs.Changed("shared-name") {
-		return fmt.Errorf("%s has a configuration: add sharedName to its listeners, and run kuberelay renew (docs/one-name.md)", f.Layout.Config)
+		return fmt.Errorf("%s has a configuration: add sharedName to its listeners, and run kuberelay renew (docs/one-name.md)",
+			f.Layout.Config)
 	}
-	if grows && slices.ContainsFunc([]string{"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account", "issuer", "metrics-address"}, fs.Changed) {
-		return fmt.Errorf("%s has a configuration: to prepare it for further hosts, use only --host, --address and --dir; for a new installation, choose another directory with --dir", f.Layout.Config)
+	newInstallationFlags := []string{
+		"users", "kubeconfig", "context", "name", "policy", "cluster-role", "service-account", "issuer",
+		"metrics-address", "own-credentials",
 	}
-	if err := f.checkTeam(); err != nil {
+	if grows && slices.ContainsFunc(newInstallationFlags, fs.Changed) {
+		return fmt.Errorf("%s has a configuration: to prepare it for further hosts, use only --host, --address and --dir; for a new installation, choose another directory with --dir",
+			f.Layout.Config)
+	}
+	if err := cmp.Or(f.checkOwnCredentials(fs), f.checkTeam()); err != nil {
 		return err
 	}
 	if _, err := hosts.ParseSharedName(f.SharedName); err != nil && fs.Changed("shared-name") {
 		return fmt.Errorf("--shared-name %.140q: %w", f.SharedName, err)
 	}
-	switch reserved := slices.IndexFunc(f.Users, func(name string) bool { return name == "root" || strings.HasPrefix(name, "system:") }); {
+	switch reserved := slices.IndexFunc(f.Users, isReservedUser); {
 	case f.Address != "" && f.Host == "":
 		return errors.New("--address needs --host")
 	case f.SharedName != "" && f.Host == "":
 		return errors.New("--shared-name needs --host, the name of this machine alone")
-	case len(f.Users)+len(f.Team.Groups) == 0 && !grows:
-		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob, or people who log in with --issuer, --client-id and --groups")
+	case len(f.Users)+len(f.Team.Groups) == 0 && !grows && !f.OwnCredentials:
+		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob, or people who log in with --issuer, --client-id and --groups; " +
+			"without a cluster administrator, use --own-credentials")
 	case reserved >= 0:
 		return fmt.Errorf("--users: %q is not a person: name the users that people log in as", f.Users[reserved])
 	case f.Policy != "read-only" && f.Policy != "everything":
@@ -155,6 +180,8 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	}
 	return nil
 }
+
+func isReservedUser(name string) bool { return name == "root" || strings.HasPrefix(name, "system:") }
 
 // splitAccount splits the value of --service-account.
 func splitAccount(account string) (namespace, name string, err error) {
@@ -167,7 +194,10 @@ func splitAccount(account string) (namespace, name string, err error) {
 
 // packagedLayout returns the directories that the package's unit uses.
 func packagedLayout() setup.Layout {
-	return setup.Layout{Config: filepath.Dir(defaultConfig), Run: "/run/kuberelay", Log: "/var/log/kuberelay", State: "/var/lib/kuberelay", Owner: serviceUser()}
+	return setup.Layout{
+		Config: filepath.Dir(defaultConfig), Run: "/run/kuberelay",
+		Log: "/var/log/kuberelay", State: "/var/lib/kuberelay", Owner: serviceUser(),
+	}
 }
 
 // serviceUser returns the user that the package runs kuberelay as; nil if there is none.
@@ -182,20 +212,23 @@ func serviceUser() *setup.Owner {
 }
 
 func (f *initFlags) run(cmd *cobra.Command, s streams) error {
-	restore, err := errorsOnly(s)
+	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	if err := f.askIssuer(ctx); err != nil {
+	if err := f.checkIssuer(ctx); err != nil {
 		return err
 	}
 	f.Admin, f.ForClients, f.Print = adminKubeconfig(f.kubeconfig, f.Context), localKubeconfig(ctx), printTo(s.out)
 	r, err := setup.Run(ctx, f.Options)
 	if err != nil {
 		return err
+	}
+	if f.OwnCredentials { // root must not open the files that another user's kubeconfig refers to
+		f.Admin = adminKubeconfig(r.Kubeconfig, "")
 	}
 	// The service account can discover servers only after its roles were applied.
 	failover := aboutFailover(ctx, doctor.Options{File: r.Config}, config.Connection{Load: f.Admin.ClientConfig})
@@ -204,7 +237,13 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 
 // outcome says what was set up, and what to do next.
 func (f *initFlags) outcome(r setup.Result) string {
-	steps := []string{applyRoles(f.ClusterRole, r), "Remove the administrator's kubeconfig from this machine.", "Start: " + startCommand(r.Config)}
+	steps := []string{applyRoles(f.ClusterRole, r), "Remove the administrator's kubeconfig from this machine."}
+	credential := aboutToken
+	if f.OwnCredentials {
+		steps = []string{"For each user: kuberelay users add NAME --credential-from=KUBECONFIG" + configFlag(r.Config)}
+		credential = aboutHealthCredential
+	}
+	steps = append(steps, "Start: "+startCommand(r.Config))
 	if len(f.Users) > 0 {
 		steps = append(steps, fmt.Sprintf("As a user: kubectl --kubeconfig=%s get pods", r.ClientKubeconfig))
 	}
@@ -213,13 +252,18 @@ func (f *initFlags) outcome(r setup.Result) string {
 	}
 	ports := ""
 	if r.Host != nil {
-		steps = append(steps, fmt.Sprintf("For each further host: kuberelay hosts add NAME%s > NAME.bundle", configFlag(r.Config)))
+		steps = append(steps, fmt.Sprintf("For each further host: kuberelay hosts add NAME%s > NAME.bundle",
+			configFlag(r.Config)))
 		if len(f.Users) > 0 {
-			steps = append(steps, fmt.Sprintf("For a user's own machine: kuberelay kubeconfig --client=%s%s > %[1]s.kubeconfig", r.Configuration.Clients[0].Name, configFlag(r.Config)))
+			steps = append(steps,
+				fmt.Sprintf("For a user's own machine: kuberelay kubeconfig --client=%s%s > %[1]s.kubeconfig",
+					r.Configuration.Clients[0].Name, configFlag(r.Config)))
 		}
-		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n", r.Host.Address)
+		ports = fmt.Sprintf("Clients reach this host at TCP port 8443. Other hosts reach it at %s: UDP and TCP port 7946, and TCP port 7947.\n",
+			r.Host.Address)
 	}
-	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps), ports+aboutProxies(setup.EgressProxies(r.Configuration)), aboutBackup(r.Config, r.State), aboutToken(r))
+	return fmt.Sprintf("Wrote %s. Next:\n%s%s%s%s", r.Config, numbered(steps),
+		ports+aboutProxies(setup.EgressProxies(r.Configuration)), aboutBackup(r.Config, r.State), credential(r))
 }
 
 // aboutFailover says whether a connection gets failover, if that can be found out.
@@ -233,10 +277,11 @@ func aboutFailover(ctx context.Context, o doctor.Options, c config.Connection) s
 
 // aboutBackup says what a backup needs.
 func aboutBackup(file, state string) string {
-	return fmt.Sprintf("Back up all of %s, which has the CA key, and %s, which has the revocations: see docs/changes.md#back-up-and-restore.\n", filepath.Dir(file), state)
+	return fmt.Sprintf("Back up all of %s, which has the CA key, and %s, which has the revocations: see docs/changes.md#back-up-and-restore.\n",
+		filepath.Dir(file), state)
 }
 
-// applyRoles is the first step after a cluster was set up.
+// applyRoles returns the instruction to apply the printed roles, the first step after setting up a cluster.
 func applyRoles(clusterRole string, r setup.Result) string {
 	if clusterRole == "" {
 		return "Apply the printed roles with kubectl apply, and give the users roles of their own."
@@ -248,19 +293,21 @@ func applyRoles(clusterRole string, r setup.Result) string {
 	for _, group := range r.BoundGroups {
 		subjects = append(subjects, "group "+group)
 	}
-	return fmt.Sprintf("Apply the printed roles with kubectl apply. They give the ClusterRole %s to: %s.", clusterRole, cmp.Or(strings.Join(subjects, ", "), "nobody"))
+	return fmt.Sprintf("Apply the printed roles with kubectl apply. They give the ClusterRole %s to: %s.",
+		clusterRole, cmp.Or(strings.Join(subjects, ", "), "nobody"))
 }
 
 // aboutProxies says which clusters are reached through an egress proxy.
 func aboutProxies(proxies []setup.EgressProxy) string {
 	var b strings.Builder
 	for _, p := range proxies {
-		fmt.Fprintf(&b, "kuberelay reaches the cluster %s through the proxy %s, which is the proxy-url in %s.\n", p.Cluster, p.URL, p.Kubeconfig)
+		fmt.Fprintf(&b, "kuberelay reaches the cluster %s through the proxy %s, which is the proxy-url in %s.\n",
+			p.Cluster, p.URL, p.Kubeconfig)
 	}
 	return b.String()
 }
 
-// aboutToken says how long a new token lasts, and how to end it.
+// aboutToken says when a new token expires, and how to revoke it.
 func aboutToken(r setup.Result) string {
 	if r.Secret != "" {
 		return fmt.Sprintf(`The cluster shortens tokens, so kuberelay's token comes from a Secret and does not expire.
@@ -275,11 +322,13 @@ To revoke it, with that cluster's context:
 `, r.Expires.UTC().Format(time.DateOnly), configFlag(r.Config), r.ServiceAccount, r.Namespace)
 }
 
-// adminKubeconfig returns a context of an administrator's kubeconfig, by default as kubectl finds them.
+// adminKubeconfig returns a context of an administrator's kubeconfig. An empty path or context means
+// kubectl's default.
 func adminKubeconfig(path, context string) clientcmd.ClientConfig {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = path
-	return withKuberc{kubeconfigReader: clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: context}, os.Stdin)}
+	overrides := &clientcmd.ConfigOverrides{CurrentContext: context}
+	return withKuberc{kubeconfigReader: clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, overrides, os.Stdin)}
 }
 
 func printTo(out *os.File) func([]byte) error {
@@ -333,7 +382,7 @@ func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, e
 	}
 }
 
-// packaged reports whether the package's unit runs a configuration file.
+// packaged reports whether file is the configuration that the packaged systemd unit uses.
 func packaged(file string) bool { return file == defaultConfig && serviceUser() != nil }
 
 // configFlag returns the flag that commands need to find a configuration file, with a space before it.

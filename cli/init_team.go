@@ -15,41 +15,45 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
-// addTeamFlags adds the flags for people who log in.
+// addTeamFlags adds the flags for single sign-on.
 func (f *initFlags) addTeamFlags(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.StringVar(&f.Team.Issuer, "issuer", "", "URL of the OIDC issuer for single sign-on. Default: no single sign-on.")
 	fs.StringVar(&f.Team.ClientID, "client-id", "", "OIDC client ID registered for kuberelay.")
-	fs.StringSliceVar(&f.Team.Groups, "groups", nil, "OIDC groups whose members can use the cluster. Comma-separated; can be repeated.")
-	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "", "Path to the issuer's CA certificates, in PEM format. Default: the system trust store.")
+	fs.StringSliceVar(&f.Team.Groups, "groups", nil,
+		"OIDC groups whose members can use the cluster. Comma-separated; can be repeated.")
+	fs.StringVar(&f.issuerAuthority, "issuer-certificate-authority", "",
+		"Path to the issuer's CA certificates, in PEM format. Default: the system trust store.")
 	for _, name := range []string{"issuer", "client-id", "groups"} {
 		complete(cmd, name)
 	}
 }
 
-// checkTeam checks the flags for people who log in.
+// checkTeam checks the flags for single sign-on.
 func (f *initFlags) checkTeam() error {
 	t := f.Team
-	switch unfit := slices.IndexFunc(t.Groups, func(g string) bool {
+	invalid := slices.IndexFunc(t.Groups, func(g string) bool {
 		return g == "" || g != strings.TrimSpace(g) || strings.HasPrefix(g, "system:") || strings.Contains(g, "*")
-	}); {
+	})
+	switch {
 	case t.Issuer+t.ClientID+f.issuerAuthority == "" && len(t.Groups) == 0:
 		return nil
 	case t.Issuer == "" || t.ClientID == "" || len(t.Groups) == 0:
 		return errors.New("--issuer, --client-id and --groups go together, as in --issuer=https://login.example.org --client-id=kuberelay --groups=engineering")
-	case unfit >= 0:
-		return fmt.Errorf("--groups: %q is not a group of people: name each group in full, as the issuer's tokens have it", t.Groups[unfit])
+	case invalid >= 0:
+		return fmt.Errorf("--groups: %q is not a group of people: name each group in full, as the issuer's tokens have it",
+			t.Groups[invalid])
 	}
 	return nil
 }
 
-// askIssuer returns an error unless people could log in at the team's issuer, if there is one.
-func (f *initFlags) askIssuer(ctx context.Context) (err error) {
+// checkIssuer contacts the OIDC issuer, if one is given, and checks that it can be used to log in.
+func (f *initFlags) checkIssuer(ctx context.Context) (err error) {
 	if f.Team.Issuer == "" {
 		return nil
 	}
 	if f.issuerAuthority != "" {
-		if f.Team.Authority, err = readAuthority(f.issuerAuthority); err != nil {
+		if f.Team.Authority, err = readCAFile(f.issuerAuthority); err != nil {
 			return fmt.Errorf("--issuer-certificate-authority: %w", err)
 		}
 	}
@@ -63,11 +67,12 @@ func (f *initFlags) askIssuer(ctx context.Context) (err error) {
 	return nil
 }
 
-// loginCommand returns the command with which people get their contexts from the first listener
-// that offers a login; "" if there is none. Advertised listeners come first: in front of another, an
-// ingress may have a certificate of its own.
+// loginCommand returns the kuberelay login command for the first listener that accepts OIDC, or "" if
+// there is none. It prefers listeners with an advertiseURL, because the others may be behind an
+// ingress with its own certificate.
 func loginCommand(c *config.Configuration) string {
-	listeners := append(slices.DeleteFunc(slices.Clone(c.Listeners), func(l config.Listener) bool { return l.AdvertiseURL == "" }), c.Listeners...)
+	advertised := slices.DeleteFunc(slices.Clone(c.Listeners), func(l config.Listener) bool { return l.AdvertiseURL == "" })
+	listeners := slices.Concat(advertised, c.Listeners)
 	for i := range listeners {
 		l := &listeners[i]
 		if l.TLS == nil || !slices.Contains(l.Identify, identify.OIDC) {

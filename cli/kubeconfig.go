@@ -87,7 +87,8 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				return &usageError{cmd, errors.New("--valid-for needs --client, and must be more than zero")}
 			}
 			if strings.ContainsFunc(w.prefix, func(c rune) bool { return c == ' ' || !unicode.IsPrint(c) }) {
-				return &usageError{cmd, fmt.Errorf("--context-prefix %q: want a text without spaces or control characters, such as lab-", w.prefix)}
+				return &usageError{cmd, fmt.Errorf("--context-prefix %q: want a text without spaces or control characters, such as lab-",
+					w.prefix)}
 			}
 			w.client = client
 			c, err := readConfiguration(file)
@@ -114,7 +115,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 				fmt.Fprintln(s.err, "note: "+note)
 			}
 			if client != "" {
-				return w.handOut(s, file, client, text)
+				return w.recordAndPrint(s, file, client, text)
 			}
 			_, err = s.out.Write(text)
 			return err
@@ -122,21 +123,30 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
-	fs.StringVar(&w.listener, "listener", "", "Name of the listener to connect to. Default with --client: the first listener that trusts the installation's CA.")
-	fs.StringVar(&client, "client", "", "Name of the client to issue a certificate for. The client must match on certificate.commonName.")
+	fs.StringVar(&w.listener, "listener", "",
+		"Name of the listener to connect to. Default with --client: the first listener that trusts the installation's CA.")
+	fs.StringVar(&client, "client", "",
+		"Name of the client to issue a certificate for. The client must match on certificate.commonName.")
 	fs.DurationVar(&lifetime, "valid-for", 365*24*time.Hour, "Lifetime of the certificate that --client issues.")
 	complete(cmd, "valid-for")
 	completeFromConfiguration(cmd, &file, "client", clientNames)
-	fs.StringSliceVar(&w.clusters, "cluster", nil, "Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
-	fs.StringVar(&w.prefix, "context-prefix", "", "Prefix for the context, cluster and user names. Use it to combine installations that have "+
-		"the same cluster names in one KUBECONFIG.")
+	fs.StringSliceVar(&w.clusters, "cluster", nil,
+		"Names of the clusters to write contexts for. Comma-separated; can be repeated. Default: all clusters that the listener serves.")
+	fs.StringVar(&w.prefix, "context-prefix", "",
+		"Prefix for the context, cluster and user names. Use it to combine installations that have "+
+			"the same cluster names in one KUBECONFIG.")
 	complete(cmd, "context-prefix")
-	fs.StringVar(&w.server, "server", "", "HOST:PORT at which clients reach the listener, if it differs from its sharedName, advertiseURL or address.")
-	fs.StringVar(&w.authority, "certificate-authority", "", "Path to the certificate authority to embed in the kubeconfig, such as that of an ingress. Default: the last certificate of the listener's chain, if it is self-signed.")
-	fs.StringVar(&w.socket, "socket", "", "Path to the Unix socket that issues tokens. Default: the socket of a listener that authenticates clients by uid.")
-	fs.StringVar(&w.issuer, "issuer", "", "Name or URL of the OIDC issuer that clients log in with. Default: the only configured "+
-		"issuer, unless clients can get tokens from a socket.")
-	fs.StringArrayVar(&w.loginArgs, "login-arg", nil, `Extra flag for the "kuberelay login" command in the kubeconfig, such as --callback-port=8000. Can be repeated.`)
+	fs.StringVar(&w.server, "server", "",
+		"HOST:PORT at which clients reach the listener, if it differs from its sharedName, advertiseURL or address.")
+	fs.StringVar(&w.authority, "certificate-authority", "",
+		"Path to the certificate authority to embed in the kubeconfig, such as that of an ingress. Default: the last certificate of the listener's chain, if it is self-signed.")
+	fs.StringVar(&w.socket, "socket", "",
+		"Path to the Unix socket that issues tokens. Default: the socket of a listener that authenticates clients by uid.")
+	fs.StringVar(&w.issuer, "issuer", "",
+		"Name or URL of the OIDC issuer that clients log in with. Default: the only configured "+
+			"issuer, unless clients can get tokens from a socket.")
+	fs.StringArrayVar(&w.loginArgs, "login-arg", nil,
+		`Extra flag for the "kuberelay login" command in the kubeconfig, such as --callback-port=8000. Can be repeated.`)
 	complete(cmd, "login-arg")
 	fs.StringVar(&w.command, "command", "kuberelay", "Path to the kuberelay binary on the client's machine.")
 	fs.StringVar(&w.certificate, "client-certificate", "", "Path to the client's certificate on its machine.")
@@ -203,7 +213,8 @@ func (w *kubeconfigOptions) served(c *config.Configuration, l *config.Listener) 
 	}
 	for _, name := range w.clusters {
 		if !slices.Contains(all, name) {
-			return nil, fmt.Errorf("--cluster: listener %s does not serve %q: it serves %s", l.Name, name, strings.Join(all, ", "))
+			return nil, fmt.Errorf("--cluster: listener %s does not serve %q: it serves %s",
+				l.Name, name, strings.Join(all, ", "))
 		}
 	}
 	return slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(w.clusters, name) }), nil

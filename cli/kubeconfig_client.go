@@ -43,13 +43,14 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 	return err
 }
 
-// handOut puts the new certificate on record, and then prints the kubeconfig that contains it.
-func (w *kubeconfigOptions) handOut(s streams, file, client string, kubeconfig []byte) error {
+// recordAndPrint records the new certificate, and then prints the kubeconfig that contains it.
+func (w *kubeconfigOptions) recordAndPrint(s streams, file, client string, kubeconfig []byte) error {
 	c, err := issued.Keep(filepath.Dir(file), client, w.issued.Certificate)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n", client, c.ExpiresAt.UTC().Format(time.DateOnly))
+	fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n",
+		client, c.ExpiresAt.UTC().Format(time.DateOnly))
 	fmt.Fprintf(s.err, "note: if it is lost or stolen, run kuberelay revoke %s%s\n", c.Name, configFlag(file))
 	return writeSecret(s.out, kubeconfig)
 }
@@ -63,7 +64,7 @@ func commonNameOf(c *config.Configuration, client string) (string, error) {
 	matches := c.Clients[i].Match
 	j := slices.IndexFunc(matches, func(m identify.Match) bool { return issued.CommonName(m) != "" })
 	if j < 0 {
-		return "", fmt.Errorf("--client: %s is not identified by a certificate's name: add {certificate: {commonName: %[1]q}} to its match", client)
+		return "", fmt.Errorf("--client: %s is not matched by a certificate's name: add {certificate: {commonName: %[1]q}} to its match", client)
 	}
 	return matches[j].Certificate.CommonName, nil
 }

@@ -13,19 +13,22 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// userName returns the name of the kubeconfig's user. It has the service's address, because kubectl
-// takes the first user of a name from all files in KUBECONFIG, and would present it to another service.
-// A user without a credential keeps the plain name, under which scripts add its token.
-func (w *kubeconfigOptions) userName(user *api.AuthInfo, service *url.URL) string {
+// userName returns the name of the kubeconfig's user. The name includes the server's address, because
+// kubectl merges the files in KUBECONFIG by name, and could otherwise send one installation's
+// credential to another. A user without a credential keeps the plain name, which scripts use to add a
+// token.
+func (w *kubeconfigOptions) userName(user *api.AuthInfo, server *url.URL) string {
 	if user.Exec == nil && w.issued == nil && w.certificate == "" {
 		return w.prefix + kubeconfigUser
 	}
-	return w.prefix + cmp.Or(w.client, kubeconfigUser) + "@" + service.Host
+	return w.prefix + cmp.Or(w.client, kubeconfigUser) + "@" + server.Host
 }
 
 // listenerFor returns the listener for a cluster's context, and its URL. l is the listener that the
 // command line names, and base is its URL.
-func (w *kubeconfigOptions) listenerFor(c *config.Configuration, l *config.Listener, base *url.URL, cluster string) (*config.Listener, url.URL) {
+func (w *kubeconfigOptions) listenerFor(
+	c *config.Configuration, l *config.Listener, base *url.URL, cluster string,
+) (*config.Listener, url.URL) {
 	own := c.ListenerFor(l, cluster)
 	if own == l {
 		return l, *base
@@ -35,7 +38,8 @@ func (w *kubeconfigOptions) listenerFor(c *config.Configuration, l *config.Liste
 			return own, *u
 		}
 	} else if port := portOf(own); portOf(l) == base.Port() && port != "" && port != "0" {
-		// With another port in --server, something translates ports, and the other listener's is unknown.
+		// This needs --server to have l's own port. Otherwise ports are translated, and the other
+		// listener's external port is unknown.
 		return own, url.URL{Scheme: base.Scheme, Host: net.JoinHostPort(base.Hostname(), port)}
 	}
 	return l, *base
@@ -53,8 +57,10 @@ func portOf(l *config.Listener) string {
 	return port
 }
 
-// clusterAt returns a kubeconfig's entry for a server at a listener, and notes for the operator.
-func (w *kubeconfigOptions) clusterAt(ctx context.Context, c *config.Configuration, l *config.Listener, server url.URL) (_ *api.Cluster, notes []string, err error) {
+// clusterAt returns the kubeconfig's cluster entry for a listener, and notes for the operator.
+func (w *kubeconfigOptions) clusterAt(
+	ctx context.Context, c *config.Configuration, l *config.Listener, server url.URL,
+) (_ *api.Cluster, notes []string, err error) {
 	var v verification
 	if l.TLS != nil {
 		if v, notes, err = w.verification(c, l, server.Hostname()); err != nil {
@@ -63,8 +69,8 @@ func (w *kubeconfigOptions) clusterAt(ctx context.Context, c *config.Configurati
 	}
 	cluster := api.NewCluster()
 	cluster.Server, cluster.CertificateAuthorityData, cluster.TLSServerName = server.String(), v.authority, v.serverName
-	// It has no meaning without TLS, but the official JavaScript client (Lens,
-	// Backstage) refuses http:// servers unless it is set.
+	// This setting has no meaning without TLS, but the official JavaScript client (Lens, Backstage)
+	// refuses http:// servers without it.
 	cluster.InsecureSkipTLSVerify = l.TLS == nil
 	urls, more := knownHosts(ctx, c, l)
 	hosts.ToKubeconfig(cluster, urls)

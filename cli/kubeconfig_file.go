@@ -20,7 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
-// kubeconfigUser begins the user's name in generated kubeconfigs, unless they are for a named client.
+// kubeconfigUser is the base of the user name in generated kubeconfigs, unless they are for a named client.
 const kubeconfigUser = "kuberelay"
 
 // noCredential names the empty user of contexts that need no credential. kubectl accepts a context
@@ -35,7 +35,8 @@ type kubeconfigOptions struct {
 	issuer, client, prefix                       string
 	// warnings are about the last kubeconfig that was made.
 	warnings []string
-	// thisHost keeps the shared name out of the contexts: their user's tokens work only here.
+	// thisHost is true if the user's tokens work only on this host. The contexts must then not use the
+	// listener's sharedName.
 	thisHost bool
 	// issued is a client's new certificate, to embed; nil: none.
 	issued *authority.Pair
@@ -52,21 +53,23 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 		if l.Mode == config.Connect {
 			change = "set proxy-url to http://ADDRESS"
 		}
-		return nil, nil, fmt.Errorf("listener %s has mode %s, so its clients keep their own kubeconfig: there, %s, where ADDRESS reaches %s", l.Name, l.Mode, change, l.Address)
+		return nil, nil, fmt.Errorf("listener %s has mode %s, so its clients keep their own kubeconfig: there, %s, where ADDRESS reaches %s",
+			l.Name, l.Mode, change, l.Address)
 	}
-	user, notes, unfit := w.user(c, l)
+	user, notes, userErr := w.user(c, l)
 	w.thisHost = user != nil && user.Exec != nil && user.Exec.Args[0] == "credential"
 	base, err := w.url(l)
 	if err != nil {
 		return nil, nil, err
 	}
 	names, err := w.served(c, l)
-	if err = cmp.Or(err, unfit); err != nil {
+	if err = cmp.Or(err, userErr); err != nil {
 		return nil, nil, err
 	}
 	if l.AdvertiseURL+l.SharedName != "" && w.thisHost {
-		notes = append(notes, "the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
-			"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
+		notes = append(notes,
+			"the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
+				"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
 	}
 	k, userName := api.NewConfig(), w.prefix+noCredential
 	if user != nil {
@@ -76,7 +79,7 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	var exposed []string
 	for _, name := range names {
 		at, server := w.listenerFor(c, l, base, name)
-		if at.Mode == config.Shared { // also for its own cluster, since the port may serve another one day
+		if at.Mode == config.Shared { // even for the listener's default cluster, which may change
 			server.Path = "/clusters/" + name
 		}
 		if at.Cluster != name && at.Cluster != "" {
@@ -98,12 +101,15 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 
 // droppedPathWarnings returns the warnings about contexts that reach l's own cluster if a program drops
 // the path of their server's URL.
-func (w *kubeconfigOptions) droppedPathWarnings(c *config.Configuration, l *config.Listener, exposed []string) (warnings []string) {
+func (w *kubeconfigOptions) droppedPathWarnings(
+	c *config.Configuration, l *config.Listener, exposed []string,
+) (warnings []string) {
 	var alone []string
 	for _, name := range exposed {
 		if own := c.ListenerFor(l, name); own != l {
-			warnings = append(warnings, fmt.Sprintf("it is unknown where clients reach listener %s, so context %s has a path, which kubectl proxy drops, and then acts on cluster %s: "+
-				"print that context with --listener=%[1]s --server=HOST:PORT --cluster=%[4]s", own.Name, w.prefix+name, l.Cluster, name))
+			warnings = append(warnings,
+				fmt.Sprintf("it is unknown where clients reach listener %s, so context %s has a path, which kubectl proxy drops, and then acts on cluster %s: "+
+					"print that context with --listener=%[1]s --server=HOST:PORT --cluster=%[4]s", own.Name, w.prefix+name, l.Cluster, name))
 		} else {
 			alone = append(alone, name)
 		}
@@ -144,14 +150,15 @@ func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
 		return hosts.ParseURL(l.AdvertiseURL)
 	}
 	if strings.HasPrefix(l.Address, "unix:") {
-		return nil, fmt.Errorf("listener %s is a Unix socket, which kubectl cannot dial: name one with a TCP address, for instance one on 127.0.0.1 that identifies by uid, or one with TLS that identifies by bearer, whose tokens kuberelay credential gets through this socket", l.Name)
+		return nil, fmt.Errorf("listener %s is a Unix socket, which kubectl cannot dial: name one with a TCP address, for instance one on 127.0.0.1 that authenticates by uid, or one with TLS that authenticates by bearer, whose tokens kuberelay credential gets through this socket", l.Name)
 	}
 	host, port, err := splitHostPort(l.Address)
 	if err != nil {
-		return nil, fmt.Errorf("the address of listener %s, %s, does not say where clients reach it: set --server=HOST:PORT", l.Name, l.Address)
+		return nil, fmt.Errorf("the address of listener %s, %s, does not say where clients reach it: set --server=HOST:PORT",
+			l.Name, l.Address)
 	}
 	if net.ParseIP(host) == nil && len(l.Hosts) > 0 && !slices.Contains(l.Hosts, host) {
-		host = l.Hosts[0] // the listener answers 421 to other names
+		host = l.Hosts[0] // the listener responds with 421 to other names
 	}
 	u.Host = net.JoinHostPort(host, port)
 	return u, nil
@@ -161,7 +168,8 @@ func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
 func splitHostPort(address string) (host, port string, err error) {
 	host, port, err = net.SplitHostPort(address)
 	ip := net.ParseIP(host)
-	if err != nil || host == "" || port == "" || port == "0" || ip != nil && ip.IsUnspecified() || strings.HasPrefix(address, "systemd:") {
+	dialable := host != "" && !ip.IsUnspecified() && port != "" && port != "0"
+	if err != nil || !dialable || strings.HasPrefix(address, "systemd:") {
 		return "", "", fmt.Errorf("%q: want HOST:PORT that clients can dial", address)
 	}
 	if u, err := url.Parse("https://" + address); err != nil || u.Host != address {
@@ -170,58 +178,57 @@ func splitHostPort(address string) (host, port string, err error) {
 	return host, port, nil
 }
 
-// user returns the credential by which the listener identifies the client; nil if it
-// needs none.
+// user returns the credential with which the client authenticates to the listener, or nil if none is needed.
 func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*api.AuthInfo, []string, error) {
-	goesBy := func(m identify.Method) bool { return slices.Contains(l.Identify, m) }
+	accepts := func(m identify.Method) bool { return slices.Contains(l.Identify, m) }
 	user := api.NewAuthInfo()
 	switch {
 	case w.issued != nil:
 		user.ClientCertificateData, user.ClientKeyData = w.issued.Certificate, w.issued.Key
 		return user, nil, nil
 	case w.certificate != "":
-		if l.TLS == nil || !goesBy(identify.Certificate) {
-			return nil, nil, fmt.Errorf("--client-certificate: listener %s does not identify by certificate", l.Name)
+		if l.TLS == nil || !accepts(identify.Certificate) {
+			return nil, nil, fmt.Errorf("--client-certificate: listener %s does not authenticate by certificate", l.Name)
 		}
 		user.ClientCertificate, user.ClientKey = w.certificate, w.key
 		return user, nil, nil
 	case w.socket != "":
-		if l.TLS == nil || !goesBy(identify.Bearer) {
-			return nil, nil, fmt.Errorf("--socket: listener %s does not identify by bearer over TLS, so kubectl would not send it a token", l.Name)
+		if l.TLS == nil || !accepts(identify.Bearer) {
+			return nil, nil, fmt.Errorf("--socket: listener %s does not authenticate by bearer over TLS, so kubectl would not send it a token", l.Name)
 		}
 		user.Exec = w.plugin(w.socket)
 		return user, nil, nil
 	case w.issuer != "" || len(w.loginArgs) > 0:
-		if l.TLS == nil || !goesBy(identify.OIDC) {
+		if l.TLS == nil || !accepts(identify.OIDC) {
 			flag := "--issuer"
 			if w.issuer == "" {
 				flag = "--login-arg"
 			}
-			return nil, nil, fmt.Errorf("%s: listener %s does not identify by oidc over TLS", flag, l.Name)
+			return nil, nil, fmt.Errorf("%s: listener %s does not authenticate by oidc over TLS", flag, l.Name)
 		}
-		return w.person(c, l)
-	case l.TLS == nil && (l.Mode == config.Single || goesBy(identify.UID) && isLoopback(l.Address)):
+		return w.oidcUser(c, l)
+	case l.TLS == nil && (l.Mode == config.Single || accepts(identify.UID) && isLoopback(l.Address)):
 		return nil, nil, nil // over TLS, kubectl would prompt for a user name and password
 	case l.TLS == nil:
-		return nil, nil, fmt.Errorf("listener %s has no TLS, so kubectl sends it neither token nor certificate: use a listener with TLS, or one on 127.0.0.1 that identifies by uid", l.Name)
-	case goesBy(identify.Bearer) && uidSocket(c) != "":
+		return nil, nil, fmt.Errorf("listener %s has no TLS, so kubectl sends it neither token nor certificate: use a listener with TLS, or one on 127.0.0.1 that authenticates by uid", l.Name)
+	case accepts(identify.Bearer) && uidSocket(c) != "":
 		user.Exec = w.plugin(uidSocket(c))
 		return user, nil, nil
-	case goesBy(identify.OIDC):
-		return w.person(c, l)
-	case goesBy(identify.Bearer) && slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
+	case accepts(identify.OIDC):
+		return w.oidcUser(c, l)
+	case accepts(identify.Bearer) && slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
 		return socketunit.IsNamed(l) && slices.Contains(l.Identify, identify.UID)
 	}):
 		return user, []string{"the kubeconfig has no credential, because neither a running kuberelay nor systemd says where the systemd: listeners are: " +
 			"name the Unix socket that issues tokens, as in --socket=/run/kuberelay/api.sock"}, nil
-	case goesBy(identify.Bearer):
-		return user, []string{"no listener of the configuration is a Unix socket that identifies by uid, so kubectl cannot get tokens by itself. " +
+	case accepts(identify.Bearer):
+		return user, []string{"no listener of the configuration is a Unix socket that authenticates by uid, so kubectl cannot get tokens by itself. " +
 			"Put the client's own token into the kubeconfig: kubectl config set-credentials " + w.prefix + kubeconfigUser + " --token=…; " +
 			"to use it beside another installation's kubeconfig, print it with --context-prefix"}, nil
-	case goesBy(identify.Certificate):
-		return nil, nil, fmt.Errorf("listener %s identifies by certificate: name the client's with --client-certificate and --client-key", l.Name)
+	case accepts(identify.Certificate):
+		return nil, nil, fmt.Errorf("listener %s authenticates by certificate: name the client's with --client-certificate and --client-key", l.Name)
 	}
-	return nil, nil, fmt.Errorf("listener %s identifies by uid alone, over TLS, where kubectl asks for a user name and a password: let it identify by bearer, too, for the tokens of kuberelay credential, or name one on 127.0.0.1 that identifies by uid and has no TLS", l.Name)
+	return nil, nil, fmt.Errorf("listener %s authenticates by uid alone, over TLS, where kubectl asks for a user name and a password: let it authenticate by bearer, too, for the tokens of kuberelay credential, or name one on 127.0.0.1 that authenticates by uid and has no TLS", l.Name)
 }
 
 // plugin returns an exec section that runs kuberelay credential.
@@ -235,7 +242,7 @@ func (w *kubeconfigOptions) plugin(socket string) *api.ExecConfig {
 	}
 }
 
-// uidSocket returns the path of a shared Unix socket that identifies by uid; "" if
+// uidSocket returns the path of a shared listener's Unix socket that authenticates by uid, or "" if
 // there is none.
 func uidSocket(c *config.Configuration) string {
 	for _, l := range c.Listeners {

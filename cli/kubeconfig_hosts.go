@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// hostsTimeout bounds the question for the peers, without which a kubeconfig works, too.
+// hostsTimeout bounds the request for the list of peers. A kubeconfig also works without that list.
 const hostsTimeout = 3 * time.Second
 
 // knownHosts returns the URLs of a listener on this host and on its peers, and a note if the
@@ -25,7 +25,9 @@ func knownHosts(ctx context.Context, c *config.Configuration, l *config.Listener
 	}
 	status, err := statusOf(ctx, c.Admin.ControlSocket)
 	if err != nil {
-		return urls, []string{fmt.Sprintf("cannot ask for the other hosts (%v): kuberelay proxy will learn them from this one", err)}
+		return urls, []string{
+			fmt.Sprintf("cannot ask for the other hosts (%v): kuberelay proxy will learn them from this one", err),
+		}
 	}
 	for _, p := range status.Peers {
 		if url := p.Services[l.Name]; url != "" && !p.Self && p.State != admin.PeerRemoved {

@@ -17,16 +17,18 @@ import (
 
 // verification says how kubectl verifies a listener's certificate.
 type verification struct {
-	authority  []byte // in PEM; nil: the system's
+	authority  []byte // in PEM; nil means the system trust store
 	serverName string // name in the certificate; "": the host of the URL
 }
 
-// verification uses the given authority, or the last certificate of the listener's
+// verification uses the given CA, or the last certificate of the listener's
 // chain if that is self-signed. kubectl verifies the name host, unless the
 // listener's certificate lacks that name.
-func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.Listener, host string) (v verification, notes []string, err error) {
+func (w *kubeconfigOptions) verification(
+	c *config.Configuration, l *config.Listener, host string,
+) (v verification, notes []string, err error) {
 	if w.authority != "" {
-		if v.authority, err = readAuthority(w.authority); err != nil {
+		if v.authority, err = readCAFile(w.authority); err != nil {
 			return v, nil, fmt.Errorf("--certificate-authority: %w", err)
 		}
 	}
@@ -38,11 +40,12 @@ func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.List
 		}
 		return v, notes, nil
 	}
-	if v.authority != nil && !vouchesFor(v.authority, chain) {
+	if v.authority != nil && !trustsChain(v.authority, chain) {
 		if w.issued != nil || w.certificate != "" {
-			notes = append(notes, "--certificate-authority is not the listener's: if an ingress ends TLS, a client certificate does not get past it; use a login or a token there")
+			notes = append(notes,
+				"--certificate-authority is not the listener's: if an ingress ends TLS, a client certificate does not get past it; use a login or a token there")
 		}
-		return v, notes, nil // users will meet another certificate than the listener's
+		return v, notes, nil // users will see a different certificate, such as an ingress's
 	}
 	if last := chain[len(chain)-1]; v.authority == nil {
 		if authority.SelfSigned(last) {
@@ -54,8 +57,11 @@ func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.List
 	if chain[0].VerifyHostname(host) == nil {
 		return v, notes, nil
 	}
-	common := slices.DeleteFunc(append([]string{hosts.SharedHost(l.SharedName)}, l.Hosts...), func(name string) bool { return name == "" })
-	anyHost := (c.Gossip.Enabled() || l.SharedName != "") && !isLoopback(net.JoinHostPort(host, "0")) // may answer there
+	common := slices.DeleteFunc(append([]string{hosts.SharedHost(l.SharedName)}, l.Hosts...), func(name string) bool {
+		return name == ""
+	})
+	// anyHost is true if the name may lead to any host of the installation.
+	anyHost := (c.Gossip.Enabled() || l.SharedName != "") && !isLoopback(net.JoinHostPort(host, "0"))
 	if anyHost && slices.ContainsFunc(common, func(name string) bool { return strings.EqualFold(name, host) }) {
 		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and new bundles (docs/one-name.md), "+
 			"or, if an ingress terminates TLS, name its CA with --certificate-authority", l.Name, host)
@@ -63,17 +69,22 @@ func (w *kubeconfigOptions) verification(c *config.Configuration, l *config.List
 	for _, name := range slices.Concat(common, chain[0].DNSNames) {
 		if chain[0].VerifyHostname(name) == nil {
 			if v.serverName = name; anyHost && !slices.Contains(common, name) {
-				notes = append(notes, fmt.Sprintf("the certificate of listener %s is not for %s, so kubectl verifies %s and refuses the other hosts: if %[2]s leads to them too, make it the listener's sharedName", l.Name, host, name))
+				notes = append(notes,
+					fmt.Sprintf("the certificate of listener %s is not for %s, so kubectl verifies %s and refuses the other hosts: if %[2]s leads to them too, make it the listener's sharedName",
+						l.Name, host, name))
 			}
 			return v, notes, nil
 		}
 	}
-	return v, append(notes, fmt.Sprintf("the certificate of listener %s is not for %s: kubectl will not trust it", l.Name, host)), nil
+	return v, append(notes, fmt.Sprintf("the certificate of listener %s is not for %s: kubectl will not trust it",
+		l.Name, host)), nil
 }
 
-// vouchesFor reports whether PEM certificates include one of a chain, or the issuer of one.
-func vouchesFor(authorities []byte, chain []*x509.Certificate) bool {
-	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+// trustsChain reports whether the PEM bundle contains a certificate of chain, or a CA that issued one.
+func trustsChain(authorities []byte, chain []*x509.Certificate) bool {
+	o := x509.VerifyOptions{
+		Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	}
 	o.Roots.AppendCertsFromPEM(authorities)
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
@@ -82,7 +93,7 @@ func vouchesFor(authorities []byte, chain []*x509.Certificate) bool {
 	return !errors.As(err, new(x509.UnknownAuthorityError))
 }
 
-func readAuthority(path string) ([]byte, error) {
+func readCAFile(path string) ([]byte, error) {
 	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err

@@ -27,13 +27,14 @@ type preference struct {
 		Name    string `json:"name"` // the older name of Command
 	} `json:"credentialPluginAllowlist"`
 
-	// These are read only because kubectl skips a document in which they have another type.
+	// These fields are decoded only to check their type: kubectl skips a document in which they are malformed.
 	Aliases  []struct{} `json:"aliases"`
 	Defaults []struct{} `json:"defaults"`
 }
 
-// pluginPolicy returns the policy of the file that --kuberc or KUBERC names, or else of
-// ~/.kube/kuberc. As for kubectl, only a file that is named must be there and valid.
+// pluginPolicy returns the exec plugin policy from the file that --kuberc or KUBERC names, or else
+// from ~/.kube/kuberc. As in kubectl, a missing or invalid file is an error only if it was named
+// explicitly.
 func pluginPolicy(path string) (api.PluginPolicy, error) {
 	variable := os.Getenv("KUBERC")
 	if path == "" && variable == "off" || os.Getenv("KUBECTL_KUBERC") == "false" {
@@ -80,7 +81,8 @@ func readPreference(path string) (preference, error) {
 	}
 }
 
-// kubeconfigReader names the embedded field of [withKuberc], which has a method ClientConfig.
+// kubeconfigReader is an alias that keeps the embedded field of [withKuberc] from clashing with its
+// method ClientConfig.
 type kubeconfigReader = clientcmd.ClientConfig
 
 // withKuberc is a user's kubeconfig, whose exec plugin runs only if the user's kuberc allows it.

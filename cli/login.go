@@ -71,33 +71,36 @@ COMMAND --browser=false`,
 		},
 	}
 	o.add(cmd)
-	cmd.Flags().StringVar(&o.authorityHash, "authority-sha256", "", "SHA-256 hash of the host's CA certificate. Default: trust the CA from your last login to "+
-		"that host, or the system trust store.")
+	cmd.Flags().StringVar(&o.authorityHash, "authority-sha256", "",
+		"SHA-256 hash of the host's CA certificate. Default: trust the CA from your last login to "+
+			"that host, or the system trust store.")
 	complete(cmd, "authority-sha256")
 	return cmd
 }
 
-// run is kuberelay login without a URL, for a program or for a person.
+// run is kuberelay login without a URL, run either as an exec plugin or manually.
 func (o *loginOptions) run(ctx context.Context, s streams) error {
 	info := os.Getenv(execInfo)
 	version, err := wantedVersion(info)
 	if err != nil {
 		return err
 	}
-	// Some clients do not set the variable, but every kubeconfig names the issuer.
-	byHand := info == "" && o.issuer == ""
+	// Some clients do not set KUBERNETES_EXEC_INFO, but an exec section always passes --issuer.
+	manual := info == "" && o.issuer == ""
 	l, err := o.login(s)
 	if err != nil {
 		return err
 	}
 	var t login.Token
-	if onTerminal := info == "" && term.IsTerminal(int(s.out.Fd())); !onTerminal && (!byHand || !o.given.Changed("prompt")) {
+	onTerminal := info == "" && term.IsTerminal(int(s.out.Fd()))
+	wantsPrompt := manual && o.given.Changed("prompt")
+	if !onTerminal && !wantsPrompt {
 		l.Caller = os.Getppid()
 		l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
-		switch t, err = uninterrupted(ctx, l.Token); {
+		switch t, err = getTokenGracefully(ctx, l.Token); {
 		case err == nil:
-			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.as(version))
-		case byHand && needsPerson(err): // in an editor, or in ssh or a container without a terminal
+			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.execCredential(version))
+		case manual && needsLogin(err): // no terminal, as in an editor, ssh or a container: log in below
 		case errors.As(err, new(*login.NobodyError)):
 			return fmt.Errorf("%w: %s, then try again", err, o.howToLogIn())
 		default:
@@ -111,15 +114,16 @@ func (o *loginOptions) run(ctx context.Context, s streams) error {
 	return err
 }
 
-// needsPerson reports whether only a new login brings a token.
-func needsPerson(err error) bool {
+// needsLogin reports whether err means that the user must log in again to get a token.
+func needsLogin(err error) bool {
 	return errors.As(err, new(*login.NobodyError)) || errors.Is(err, login.ErrUnusable)
 }
 
-// savedOrNew returns the saved login's token, or has the person log in. With --prompt, they always do.
+// savedOrNew returns the saved login's token, or else starts a new login. A non-empty --prompt always
+// starts a new login.
 func (o *loginOptions) savedOrNew(ctx context.Context, l *login.Login) (t login.Token, isNew bool, err error) {
 	if !o.given.Changed("prompt") || o.prompt == "" {
-		if t, err = uninterrupted(ctx, l.Token); !needsPerson(err) {
+		if t, err = getTokenGracefully(ctx, l.Token); !needsLogin(err) {
 			return t, false, err
 		}
 	}
@@ -127,9 +131,9 @@ func (o *loginOptions) savedOrNew(ctx context.Context, l *login.Login) (t login.
 	return t, true, err
 }
 
-// uninterrupted gets a login's token. A signal ends the login through its context, and not
-// the process at once: a refresh token that is on its way must still be saved.
-func uninterrupted(ctx context.Context, get func(context.Context) (login.Token, error)) (login.Token, error) {
+// getTokenGracefully calls get. Meanwhile, a signal cancels get's context instead of killing the
+// process, so that a refresh token in transit is still saved.
+func getTokenGracefully(ctx context.Context, get func(context.Context) (login.Token, error)) (login.Token, error) {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
 		ending = append(ending, syscall.SIGHUP)

@@ -22,8 +22,9 @@ func loginArgs(k *api.Config, context string) []string {
 	return user.Exec.Args
 }
 
-// loginContext returns the context for a login by hand: the current one, unless that does not use
-// kuberelay login and all that do have the same login.
+// loginContext returns the context for a manual login, normally the current one. If the current
+// context does not use kuberelay login, and all contexts that do have the same arguments, it returns
+// the first of those.
 func loginContext(k *api.Config) string {
 	if loginArgs(k, k.CurrentContext) != nil {
 		return k.CurrentContext
@@ -41,8 +42,8 @@ func loginContext(k *api.Config) string {
 	return only
 }
 
-// howToLogIn returns the advice for a program that cannot ask its user to log in. Plain kuberelay
-// login may be for another login, and would lead back to the same advice.
+// howToLogIn returns the advice to print when the calling program cannot prompt its user. It adds
+// --context where needed, because a plain kuberelay login might renew a different login.
 func (o *loginOptions) howToLogIn() string {
 	if k, err := o.kubeconfig.rules().Load(); err == nil {
 		for i, name := range append([]string{loginContext(k)}, slices.Sorted(maps.Keys(k.Contexts))...) {
@@ -65,5 +66,6 @@ func (o *loginFlags) isLoginOf(args []string) bool {
 	}
 	var other loginFlags
 	_, err := other.parse(args[1:])
-	return err == nil && other.issuer == o.issuer && other.clientID == o.clientID && slices.Equal(other.scopes, o.scopes) && slices.Equal(other.parameters, o.parameters)
+	return err == nil && other.issuer == o.issuer && other.clientID == o.clientID &&
+		slices.Equal(other.scopes, o.scopes) && slices.Equal(other.parameters, o.parameters)
 }

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -43,12 +44,12 @@ type loginFlags struct {
 	browserAsked                 bool // --browser was given, and is not just the default
 }
 
-// loginOptions are the flags of a login by hand.
+// loginOptions extends loginFlags with the flags that only a manual login has.
 type loginOptions struct {
 	loginFlags
 	kubeconfig connection
 	given      *pflag.FlagSet
-	// authorityHash names the authority of the host at a URL; "": the system's, or that of last time.
+	// authorityHash pins the host's CA. If empty, the last login's CA or the system trust store is used.
 	authorityHash string
 }
 
@@ -61,7 +62,8 @@ func (o *loginOptions) add(cmd *cobra.Command) {
 	for _, name := range []string{"issuer", "client-id", "scope", "certificate-authority-data", "callback-port", "auth-param"} {
 		complete(cmd, name)
 	}
-	cmd.Flags().StringVar(&o.kubeconfig.kubeconfig, "kubeconfig", "", "Path to the kubeconfig that contains the login options. Default: same as kubectl.")
+	cmd.Flags().StringVar(&o.kubeconfig.kubeconfig, "kubeconfig", "",
+		"Path to the kubeconfig that contains the login options. Default: same as kubectl.")
 	cmd.Flags().StringVar(&o.kubeconfig.overrides.CurrentContext, "context", "", "Name of the kubeconfig's context to use.")
 	completeFromKubeconfig(cmd, &o.kubeconfig, "context", func(k *api.Config) []string { return keys(k.Contexts) })
 }
@@ -69,19 +71,27 @@ func (o *loginOptions) add(cmd *cobra.Command) {
 func (o *loginFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&o.issuer, "issuer", "", "URL of the OpenID Connect issuer. Default: as in the kubeconfig.")
 	fs.StringVar(&o.clientID, "client-id", "", "OIDC client ID.")
-	fs.StringVar(&o.secretFile, "client-secret-file", "", "Path to a file that contains the OIDC client secret, if the issuer requires one.")
-	fs.StringSliceVar(&o.scopes, "scope", nil, "Scopes to request besides openid and offline_access. Comma-separated; can be repeated.")
-	fs.BytesBase64Var(&o.authority, "certificate-authority-data", nil, "The issuer's CA certificates, as base64-encoded PEM. Default: the system trust store.")
+	fs.StringVar(&o.secretFile, "client-secret-file", "",
+		"Path to a file that contains the OIDC client secret, if the issuer requires one.")
+	fs.StringSliceVar(&o.scopes, "scope", nil,
+		"Scopes to request besides openid and offline_access. Comma-separated; can be repeated.")
+	fs.BytesBase64Var(&o.authority, "certificate-authority-data", nil,
+		"The issuer's CA certificates, as base64-encoded PEM. Default: the system trust store.")
 	fs.IntVar(&o.port, "callback-port", 0, "Loopback port to which the issuer redirects the browser. Default: any free port.")
-	fs.StringVar(&o.host, "callback-host", "", "Host in the redirect URI. Use localhost if the issuer does not accept an IP address. Default: 127.0.0.1.")
-	fs.StringVar(&o.offline, "offline-access", automatic, "Whether to request the offline_access scope, to get a refresh token. One of "+
-		"(true|false|auto). auto requests it if the issuer advertises and accepts it.")
+	fs.StringVar(&o.host, "callback-host", "",
+		"Host in the redirect URI. Use localhost if the issuer does not accept an IP address. Default: 127.0.0.1.")
+	fs.StringVar(&o.offline, "offline-access", automatic,
+		"Whether to request the offline_access scope, to get a refresh token. One of "+
+			"(true|false|auto). auto requests it if the issuer advertises and accepts it.")
 	fs.Lookup("offline-access").NoOptDefVal = "true"
-	fs.StringVar(&o.prompt, "prompt", automatic, "OIDC prompt parameter: login, select_account, consent, auto, or empty to send none. Unless "+
-		"it is empty, consent is added when offline_access requires it.")
-	fs.StringArrayVar(&o.parameters, "auth-param", nil, "Extra NAME=VALUE parameter for the authorization request, such as login_hint=ann@example.org. Can be repeated.")
-	fs.BoolVar(&o.browser, "browser", true, "If true, log in with a browser. If false, use a device code. Default: use a browser if "+
-		"this machine has one, except under WSL.")
+	fs.StringVar(&o.prompt, "prompt", automatic,
+		"OIDC prompt parameter: login, select_account, consent, auto, or empty to send none. Unless "+
+			"it is empty, consent is added when offline_access requires it.")
+	fs.StringArrayVar(&o.parameters, "auth-param", nil,
+		"Extra NAME=VALUE parameter for the authorization request, such as login_hint=ann@example.org. Can be repeated.")
+	fs.BoolVar(&o.browser, "browser", true,
+		"If true, log in with a browser. If false, use a device code. Default: use a browser if "+
+			"this machine has one, except under WSL.")
 }
 
 // args returns the command line of an exec section with these flags.
@@ -130,7 +140,8 @@ func (o *loginOptions) login(s streams) (*login.Login, error) {
 	return l, nil
 }
 
-// settings checks the flags, and returns what they say without a look at this machine.
+// settings validates the flags and converts them to a Login. It leaves out the fields that depend on
+// this machine.
 func (o *loginFlags) settings() (*login.Login, error) {
 	l := &login.Login{Issuer: o.issuer, ClientID: o.clientID, Scopes: o.scopes, CallbackPort: o.port, CallbackHost: o.host}
 	if o.host != "" && o.host != "localhost" && o.host != "127.0.0.1" {
@@ -162,8 +173,8 @@ func (o *loginFlags) settings() (*login.Login, error) {
 	return l, nil
 }
 
-// readClientSecret reads a client's secret. The path may begin with ~/, since one kubeconfig is
-// for many people, and no shell sees its arguments.
+// readClientSecret reads an OIDC client secret. It expands a leading ~/, because many people share one
+// kubeconfig, and no shell expands the arguments of an exec section.
 func readClientSecret(path string) (secret.String, error) {
 	if below, ok := strings.CutPrefix(path, "~/"); ok {
 		home, err := os.UserHomeDir()
@@ -200,17 +211,21 @@ func checkLoginArgs(args []string) error {
 	return err
 }
 
-// fromKubeconfig takes the flags from the exec section with which the
-// kubeconfig's user runs this command. Flags given by hand replace them, except those that
-// say which login it is: kubectl would not find the new one.
+// fromKubeconfig takes the flags from the exec section of the kubeconfig's user. Flags on the command
+// line override them, except for the flags that identify the saved login: with other values, kubectl
+// would not find the new login.
 func (o *loginOptions) fromKubeconfig(s streams) error {
 	k, err := o.kubeconfig.rules().Load()
 	if err != nil {
-		return fmt.Errorf("the kubeconfig: %w", err)
+		return kubecred.ExplainLoadError(err)
 	}
 	name := o.kubeconfig.overrides.CurrentContext
 	if name == "" {
 		name = loginContext(k)
+	}
+	if name == "" {
+		return errors.New("the kubeconfig is missing, or has no current context: get contexts with " +
+			"kuberelay login URL, name one with --context, or name the issuer with --issuer and --client-id")
 	}
 	name = autostart.Original(k, name)
 	const instead = "name another one with --context, or the issuer with --issuer and --client-id, or get contexts with kuberelay login URL"
@@ -233,7 +248,7 @@ func (o *loginOptions) fromKubeconfig(s streams) error {
 		case "client-id", "scope", "auth-param":
 			fmt.Fprintf(s.err, "note: --%s is ignored without --issuer: the login is the one that the kubeconfig describes\n", f.Name)
 		default:
-			_ = fs.Set(f.Name, f.Value.String()) // which was parsed once already
+			_ = fs.Set(f.Name, f.Value.String()) // the value has already been parsed once
 		}
 	})
 	o.loginFlags, o.browserAsked = configured, fs.Changed("browser")

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,19 +21,22 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// hostOf returns the host at a URL, which may lack its scheme.
+// clusterSuffix matches a URL whose path is /clusters/NAME.
+var clusterSuffix = regexp.MustCompile(`(://[^/]+)/clusters/[^/?#]+/?$`)
+
+// hostOf parses a host's URL. The scheme is optional, and a trailing /clusters/NAME is ignored.
 func hostOf(text string) (*enroll.Host, error) {
 	if !strings.Contains(text, "://") {
 		text = "https://" + text
 	}
-	u, err := hosts.ParseURL(text)
+	u, err := hosts.ParseURL(clusterSuffix.ReplaceAllString(text, "$1"))
 	if err != nil {
 		return nil, fmt.Errorf("the argument %w", err)
 	}
 	return &enroll.Host{URL: u}, nil
 }
 
-// enroll is kuberelay login URL: it logs in where the host says, and adds the person's contexts.
+// enroll is kuberelay login URL: it logs in at the issuer that the host names, and adds the user's contexts.
 func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) error {
 	rules := o.kubeconfig.rules()
 	k, err := enroll.Open(rules.GetLoadingPrecedence(), h)
@@ -52,7 +56,7 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	if k.Exec != nil && len(k.Exec.Args) > 0 && bytes.Equal(h.Authority, k.Authority) {
 		earlier = k.Exec.Args[1:]
 	}
-	args, err := o.agree(s, h, offered, earlier)
+	args, err := o.agreeOnLogin(s, h, offered, earlier)
 	if err != nil {
 		return err
 	}
@@ -72,7 +76,8 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 		return err
 	}
 	if len(saved.Removed) > 0 {
-		fmt.Fprintf(s.out, "Removed the contexts of clusters that are no longer yours: %s\n", strings.Join(saved.Removed, ", "))
+		fmt.Fprintf(s.out, "Removed the contexts of clusters that are no longer yours: %s\n",
+			strings.Join(saved.Removed, ", "))
 	}
 	if len(saved.Contexts) == 0 {
 		return errors.New("none of your clusters can be reached: show the warnings to kuberelay's operator")
@@ -81,19 +86,22 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	if slices.Contains(saved.Contexts, saved.Current) {
 		_, err = fmt.Fprintf(s.out, "The current context is %s.\n", saved.Current)
 	} else {
-		_, err = fmt.Fprintf(s.out, "The current context is still %s. To change it: kubectl config use-context %s\n", message.OneLine(saved.Current), saved.Contexts[0])
+		_, err = fmt.Fprintf(s.out, "The current context is still %s. To change it: kubectl config use-context %s\n",
+			message.OneLine(saved.Current), saved.Contexts[0])
 	}
 	return err
 }
 
-// targets logs in unless the person is, and asks the host for their clusters.
-func (o *loginOptions) targets(ctx context.Context, s streams, h *enroll.Host, l *login.Login) ([]enroll.Target, []string, error) {
+// targets logs in if necessary, and asks the host for the user's clusters.
+func (o *loginOptions) targets(
+	ctx context.Context, s streams, h *enroll.Host, l *login.Login,
+) ([]enroll.Target, []string, error) {
 	t, fresh, err := o.savedOrNew(ctx, l)
 	if err != nil {
 		return nil, nil, err
 	}
-	if !fresh { // the saved token has the groups of its time
-		switch renewed, err := uninterrupted(ctx, l.Renewed); {
+	if !fresh { // refresh the saved token, whose groups may be out of date
+		switch renewed, err := getTokenGracefully(ctx, l.Renewed); {
 		case errors.As(err, new(interrupted)):
 			return nil, nil, err
 		case err != nil:
@@ -113,12 +121,14 @@ func (o *loginOptions) targets(ctx context.Context, s streams, h *enroll.Host, l
 	return targets, warnings, err
 }
 
-// agree chooses among the logins that a host offers, and returns the arguments of the kubeconfig's
-// exec section. It also makes them the options' own. earlier are the flags from the last time.
+// agreeOnLogin chooses one of the logins that a host offers. It returns the arguments for the
+// kubeconfig's exec section, and applies them to o. earlier holds the arguments of the previous login
+// to this host.
 //
-// Any host could name the company's issuer, to obtain a token that is already saved. So the person
-// has to agree: with flags that match, at a question, or by having done so the last time.
-func (o *loginOptions) agree(s streams, h *enroll.Host, offered []hosts.Login, earlier []string) ([]string, error) {
+// A malicious host could name the company's issuer to obtain a token that is already saved. So the
+// user must consent: by passing matching flags, by confirming a prompt, or by having consented to the
+// same login before.
+func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.Login, earlier []string) ([]string, error) {
 	var before loginFlags
 	if _, err := before.parse(earlier); err != nil {
 		before, earlier = loginFlags{}, nil
@@ -132,7 +142,8 @@ func (o *loginOptions) agree(s streams, h *enroll.Host, offered []hosts.Login, e
 		next.authority = o.authority
 	}
 	if before.issuer != next.issuer || before.clientID != next.clientID || !bytes.Equal(before.authority, next.authority) {
-		fmt.Fprintf(s.err, "The host wants a token of your login, with which it can act as you wherever that token is accepted.\n  host:       %s\n  issuer:     %s\n  client ID:  %s\n", h.URL, next.issuer, next.clientID)
+		fmt.Fprintf(s.err, "The host wants a token of your login, with which it can authenticate as you wherever that token is accepted.\n  host:       %s\n  issuer:     %s\n  client ID:  %s\n",
+			h.URL, next.issuer, next.clientID)
 		if chosen.Authority != nil && o.authority == nil {
 			fmt.Fprintln(s.err, "The host also names the certificate authority that verifies the issuer.")
 		}
@@ -145,7 +156,7 @@ func (o *loginOptions) agree(s streams, h *enroll.Host, offered []hosts.Login, e
 	if before.issuer != next.issuer || before.clientID != next.clientID {
 		earlier = nil // its flags were for another login
 	}
-	kept, err := o.lasting(earlier, next.scopes)
+	kept, err := o.flagsToSave(earlier, next.scopes)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +167,8 @@ func (o *loginOptions) agree(s streams, h *enroll.Host, offered []hosts.Login, e
 	return args, err
 }
 
-// choose returns the one login that fits the flags, or that the person had before.
+// choose returns the offered login that matches the flags. If several match, it accepts only the
+// previous login.
 func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before loginFlags) (hosts.Login, error) {
 	var fitting []hosts.Login
 	var all []string
@@ -171,25 +183,30 @@ func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before logi
 	}
 	switch len(fitting) {
 	case 0:
-		return hosts.Login{}, fmt.Errorf("%s wants another login than the flags say, so it gets no token. Ask kuberelay's operator whether this is right: %s", h.URL, strings.Join(all, ", or "))
+		return hosts.Login{}, fmt.Errorf("%s wants another login than the flags say, so it gets no token. Ask kuberelay's operator whether this is right: %s",
+			h.URL, strings.Join(all, ", or "))
 	case 1:
 		return fitting[0], nil
 	}
 	return hosts.Login{}, fmt.Errorf("%s offers several logins. Choose yours with %s", h.URL, strings.Join(all, ", or "))
 }
 
-// lasting returns the flags that the kubeconfig keeps besides the host's data: those given by hand
-// that describe this issuer or machine, and those of the last time that they do not replace.
-func (o *loginOptions) lasting(earlier, offeredScopes []string) (args []string, err error) {
+// flagsToSave returns the flags to store in the kubeconfig besides those that the host provides. These
+// are the command line's flags that describe the issuer or this machine, and earlier flags that it
+// does not override.
+func (o *loginOptions) flagsToSave(earlier, offeredScopes []string) (args []string, err error) {
 	if o.secretFile != "" && !strings.HasPrefix(o.secretFile, "~/") { // kubectl runs in any directory
 		if o.secretFile, err = filepath.Abs(o.secretFile); err != nil {
 			return nil, err
 		}
 	}
-	for _, name := range []string{"scope", "auth-param", "client-secret-file", "callback-host", "callback-port", "offline-access", "browser", "prompt"} {
+	savable := []string{
+		"scope", "auth-param", "client-secret-file", "callback-host", "callback-port", "offline-access", "browser", "prompt",
+	}
+	for _, name := range savable {
 		flag, values := "--"+name+"=", []string{o.given.Lookup(name).Value.String()}
 		switch {
-		case !o.given.Changed(name), name == "prompt" && o.prompt != "": // such a prompt is for this one login
+		case !o.given.Changed(name), name == "prompt" && o.prompt != "": // a non-empty --prompt is not saved
 			values = nil
 			for _, arg := range earlier {
 				if value, ok := strings.CutPrefix(arg, flag); ok {
@@ -202,7 +219,9 @@ func (o *loginOptions) lasting(earlier, offeredScopes []string) (args []string, 
 			values = o.parameters
 		}
 		if name == "scope" && len(values) > 0 {
-			values = slices.DeleteFunc(strings.Split(strings.Join(values, ","), ","), func(s string) bool { return slices.Contains(offeredScopes, s) })
+			values = slices.DeleteFunc(strings.Split(strings.Join(values, ","), ","), func(s string) bool {
+				return slices.Contains(offeredScopes, s)
+			})
 		}
 		for _, value := range values {
 			args = append(args, flag+value)
@@ -223,7 +242,8 @@ func confirm(s streams, l loginFlags) error {
 	case answer == "y" || answer == "yes":
 		return nil
 	case answer == "" && err != nil:
-		return fmt.Errorf("there was no answer, so the host has got no token. To confirm without a question, add --issuer=%s --client-id=%s", shellWord(l.issuer), shellWord(l.clientID))
+		return fmt.Errorf("there was no answer, so the host has got no token. To confirm without a question, add --issuer=%s --client-id=%s",
+			shellWord(l.issuer), shellWord(l.clientID))
 	}
 	return errors.New("not confirmed: the host has got no token, and the kubeconfig is unchanged")
 }
@@ -236,8 +256,8 @@ func shellWord(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// ownProgram returns the path by which kubectl finds this program, also under an editor with another
-// PATH. It prefers the path in PATH, which as a link outlasts upgrades.
+// ownProgram returns this program's absolute path, so that kubectl finds it even under an editor with
+// another PATH. It prefers the entry in PATH, which may be a symlink that survives upgrades.
 func ownProgram() string {
 	own, err := os.Executable()
 	if err != nil {

@@ -121,7 +121,7 @@ func floodingNeighbour(h *sharedHost) {
 	for _, s := range h.servers {
 		h.history.Serve(s, jobPods)
 	}
-	const maxWatches = 2000 // in init's defaultLimits
+	const maxWatches = 2000 / floodDivisor // in init's defaultLimits
 	for range maxWatches {
 		job.expect(http.StatusOK, http.MethodGet, jobPods+fromStart)
 	}

@@ -125,7 +125,7 @@ func TestWhatHangsIsEndedByForceDespiteAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plant.At(t, "last words of the process")
 		caught, exited := make(chan os.Signal, 1), make(chan int, 1)
-		e := ending{
+		e := exitWatchdog{
 			grace: time.Second, log: zap.NewNop(), begun: make(chan struct{}),
 			ends: func(os.Signal) bool { return true }, exit: func(code int) { exited <- code },
 		}

@@ -29,7 +29,9 @@ type program struct {
 
 // openLog makes the log of a command that runs a daemon, and writes the warnings to it. Libraries
 // write there, too, until restore is called.
-func openLog(s streams, cfg *config.Configuration, warnings []string) (_ *zap.Logger, _ *zap.AtomicLevel, restore func(), err error) {
+func openLog(
+	s streams, cfg *config.Configuration, warnings []string,
+) (_ *zap.Logger, _ *zap.AtomicLevel, restore func(), err error) {
 	log, level, err := logging.New(s.err, cfg.Log.Level, cfg.Log.Format)
 	if err != nil {
 		return nil, nil, nil, err
@@ -54,7 +56,10 @@ func (p *program) run() error {
 	defer stop()
 	over := make(chan struct{})
 	defer close(over)
-	end := ending{grace: p.config.Grace, log: p.log, ends: func(s os.Signal) bool { return !p.reload(s) }, exit: os.Exit, begun: make(chan struct{})}
+	end := exitWatchdog{
+		grace: p.config.Grace, log: p.log, exit: os.Exit, begun: make(chan struct{}),
+		ends: func(s os.Signal) bool { return !p.reload(s) },
+	}
 	signals := end.relay(caught, over)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -98,14 +103,14 @@ func (p *program) run() error {
 	}
 }
 
-// await waits until the start has ended, or returns a signal that came first.
+// await returns nil when startup has finished, or a stop signal that arrives before that.
 func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Signal {
 	for {
 		select {
 		case <-started:
 			return nil
 		case s := <-signals:
-			if !p.reload(s) { // the file was only just read
+			if !p.reload(s) { // ignore a reload: the file was only just read
 				return s
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
@@ -38,7 +39,7 @@ switch, restart the proxy or use --follow-kubeconfig.
 On SIGTERM, SIGINT or SIGHUP, requests in flight have the grace period to
 finish. A second signal stops the proxy immediately.`
 
-// The command's name stands for COMMAND.
+// The help replaces COMMAND with the command's name.
 const proxyExample = `# Serve the API servers of the current context's cluster on 127.0.0.1:8001
 # You can get pods info with 'curl localhost:8001/api/v1/pods'
 COMMAND
@@ -92,7 +93,8 @@ func newProxy(s streams) *cobra.Command {
 	}
 	addGroup(cmd, "Proxy Options", func(fs *pflag.FlagSet) {
 		addServingFlags(fs, &flags)
-		fs.BoolVar(&activated, "socket-activation", false, `If true, serve on the sockets passed by systemd, and accept only this process's user ID. Used by "kuberelay autostart".`)
+		fs.BoolVar(&activated, "socket-activation", false,
+			`If true, serve on the sockets passed by systemd, and accept only this process's user ID. Used by "kuberelay autostart".`)
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &flags) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &flags) })
@@ -102,54 +104,82 @@ func newProxy(s streams) *cobra.Command {
 	return cmd
 }
 
-// followsKubeconfig returns the value of --follow-kubeconfig. Its default is true for the command
-// line of autostart's units, whose proxy stands in for kubectl --context.
+// followsKubeconfig returns the value of --follow-kubeconfig. It defaults to true for the command line
+// in autostart's units, because that proxy must behave like kubectl --context.
 func followsKubeconfig(fs *pflag.FlagSet) bool {
 	on := func(name string) bool { return fs.Lookup(name).Value.String() == "true" }
-	return on("follow-kubeconfig") || !fs.Changed("follow-kubeconfig") && on("socket-activation") && fs.Changed("context")
+	fromAutostart := on("socket-activation") && fs.Changed("context")
+	return on("follow-kubeconfig") || fromAutostart && !fs.Changed("follow-kubeconfig")
 }
 
 func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	fs.StringVar(&f.Address, "address", f.Address, "The IP address or host name on which to serve. Other machines can connect unless it is a loopback address.")
+	fs.StringVar(&f.Address, "address", f.Address,
+		"The IP address or host name on which to serve. Other machines can connect unless it is a loopback address.")
 	fs.IntVarP(&f.Port, "port", "p", f.Port, "The port on which to serve. Set to 0 to pick a random port.")
-	fs.StringVarP(&f.UnixSocket, "unix-socket", "u", f.UnixSocket, "Unix socket on which to serve, instead of a port. @NAME is a socket in Linux's abstract namespace.")
-	fs.StringVar(&f.APIPrefix, "api-prefix", f.APIPrefix, "Prefix to serve the proxied API under. It is stripped before a request is forwarded, unless it begins with /api.")
-	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath, "If true, prepend the path of the kubeconfig's server URL to each request path. A kuberelay "+
-		"host's /clusters/NAME path is always prepended.")
-	fs.StringVarP(&f.StaticDir, "www", "w", f.StaticDir, "Also serve static files from the given directory under the specified prefix.")
-	fs.StringVarP(&f.StaticPrefix, "www-prefix", "P", f.StaticPrefix, "Prefix to serve static files under, if a static file directory is specified.")
-	fs.StringVar(&f.AcceptHosts, "accept-hosts", f.AcceptHosts, "Comma-separated regular expressions for hosts that the proxy should accept. They match the "+
-		"Host header, not the client's address.")
-	fs.StringVar(&f.AcceptPaths, "accept-paths", f.AcceptPaths, "Comma-separated regular expressions for paths that the proxy should accept.")
-	fs.StringVar(&f.RejectPaths, "reject-paths", f.RejectPaths, "Comma-separated regular expressions for paths that the proxy should reject, even if accepted by --accept-paths.")
-	fs.StringVar(&f.RejectMethods, "reject-methods", f.RejectMethods, "Comma-separated regular expressions for HTTP methods that the proxy should reject (example --reject-methods='POST,PUT,PATCH').")
-	fs.BoolVar(&f.DisableFilter, "disable-filter", f.DisableFilter, "If true, accept all hosts, paths and methods. This is dangerous, and can leave you vulnerable to XSRF attacks, when used with an accessible port.")
-	fs.DurationVar(&f.KeepAlive, "keepalive", f.KeepAlive, "Period of TCP keep-alive probes on the connections of exec, attach and port-forward. 0 means 15s, a negative value disables them.")
-	fs.DurationVar(&f.Grace, "grace-period", f.Grace, "How long to wait for requests in flight after SIGTERM, SIGINT or SIGHUP.")
+	fs.StringVarP(&f.UnixSocket, "unix-socket", "u", f.UnixSocket,
+		"Unix socket on which to serve, instead of a port. @NAME is a socket in Linux's abstract namespace.")
+	fs.StringVar(&f.APIPrefix, "api-prefix", f.APIPrefix,
+		"Prefix to serve the proxied API under. It is stripped before a request is forwarded, unless it begins with /api.")
+	fs.BoolVar(&f.AppendServerPath, "append-server-path", f.AppendServerPath,
+		"If true, prepend the path of the kubeconfig's server URL to each request path. A kuberelay "+
+			"host's /clusters/NAME path is always prepended.")
+	fs.StringVarP(&f.StaticDir, "www", "w", f.StaticDir,
+		"Also serve static files from the given directory under the specified prefix.")
+	fs.StringVarP(&f.StaticPrefix, "www-prefix", "P", f.StaticPrefix,
+		"Prefix to serve static files under, if a static file directory is specified.")
+	fs.StringVar(&f.AcceptHosts, "accept-hosts", f.AcceptHosts,
+		"Comma-separated regular expressions for hosts that the proxy should accept. They match the "+
+			"Host header, not the client's address.")
+	fs.StringVar(&f.AcceptPaths, "accept-paths", f.AcceptPaths,
+		"Comma-separated regular expressions for paths that the proxy should accept.")
+	fs.StringVar(&f.RejectPaths, "reject-paths", f.RejectPaths,
+		"Comma-separated regular expressions for paths that the proxy should reject, even if accepted by --accept-paths.")
+	fs.StringVar(&f.RejectMethods, "reject-methods", f.RejectMethods,
+		"Comma-separated regular expressions for HTTP methods that the proxy should reject (example --reject-methods='POST,PUT,PATCH').")
+	fs.BoolVar(&f.DisableFilter, "disable-filter", f.DisableFilter,
+		"If true, accept all hosts, paths and methods. This is dangerous, and can leave you vulnerable to XSRF attacks, when used with an accessible port.")
+	fs.DurationVar(&f.KeepAlive, "keepalive", f.KeepAlive,
+		"Period of TCP keep-alive probes on the connections of exec, attach and port-forward. 0 means 15s, a negative value disables them.")
+	fs.DurationVar(&f.Grace, "grace-period", f.Grace,
+		"How long to wait for requests in flight after SIGTERM, SIGINT or SIGHUP.")
 }
 
 // addServerFlags adds the flags that choose API servers.
 func addServerFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	fs.StringSliceVar(&f.Servers, "servers", f.Servers, "URLs of additional API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
-	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers, "If true, discover more API servers from the endpoints of the Service default/kubernetes. If the "+
-		"server is a kuberelay host, discover its peers. Unreachable servers are skipped.")
-	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig, "If true, follow kubeconfig changes such as \"kubectl config use-context\", even to another "+
-		"cluster. If false, keep the initial context and cluster.")
-	fs.StringVar(&f.Policy, "policy", f.Policy, "Load balancing policy. One of ("+strings.Join(config.Policies(), "|")+"). sticky stays with one server while it is healthy.")
+	fs.StringSliceVar(&f.Servers, "servers", f.Servers,
+		"URLs of additional API servers of the same cluster, verified with the kubeconfig's certificate authority. Comma-separated; can be repeated.")
+	fs.BoolVar(&f.DiscoverServers, "discover-servers", f.DiscoverServers,
+		"If true, discover more API servers from the endpoints of the Service default/kubernetes. If the "+
+			"server is a kuberelay host, discover its peers. Unreachable servers are skipped.")
+	fs.BoolVar(&f.FollowKubeconfig, "follow-kubeconfig", f.FollowKubeconfig,
+		"If true, follow kubeconfig changes such as \"kubectl config use-context\", even to another "+
+			"cluster. If false, keep the initial context and cluster.")
+	fs.StringVar(&f.Policy, "policy", f.Policy,
+		"Load balancing policy. One of ("+strings.Join(config.Policies(), "|")+
+			"). sticky stays with one server while it is healthy.")
 }
 
 func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	addServerFlags(fs, f)
-	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams, `If true, resume watches and "kubectl logs -f" on another API server when their server fails.`)
-	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches, "If true, serve identical watches from a single watch on the API server. Requires --resume-streams.")
-	fs.BoolVar(&f.Hedge, "hedge", f.Hedge, "If true, also send a slow read to a second API server, and use the first successful response.")
+	fs.BoolVar(&f.ResumeStreams, "resume-streams", f.ResumeStreams,
+		`If true, resume watches and "kubectl logs -f" on another API server when their server fails.`)
+	fs.BoolVar(&f.ShareWatches, "share-watches", f.ShareWatches,
+		"If true, serve identical watches from a single watch on the API server. Requires --resume-streams.")
+	fs.BoolVar(&f.Hedge, "hedge", f.Hedge,
+		"If true, also send a slow read to a second API server, and use the first successful response.")
+	fs.BoolVar(&f.RetryWrites, "retry-writes", f.RetryWrites, "If true, send a write to a named object once more "+
+		"if its response was lost. As with a rerun by hand, the write can take effect twice, even late if a frozen "+
+		"server wakes up. A create is then no longer a lock.")
 }
 
 func addObservabilityFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
-	fs.StringVar(&f.AdminAddress, "admin-address", f.AdminAddress, "HOST:PORT on which to serve /metrics, /healthz, /readyz and /api/v1/status. Disabled if empty.")
+	fs.StringVar(&f.AdminAddress, "admin-address", f.AdminAddress,
+		"HOST:PORT on which to serve /metrics, /healthz, /readyz and /api/v1/status. Disabled if empty.")
 	fs.BoolVar(&f.AccessLog, "access-log", f.AccessLog, "If true, log a line for each request, including refused ones.")
-	fs.StringVar(&f.LogLevel, "log-level", f.LogLevel, "Minimum log level. One of ("+strings.Join(config.Levels(), "|")+"). Credentials are never logged.")
-	fs.StringVar(&f.LogFormat, "log-format", f.LogFormat, "Format of the log. One of ("+strings.Join(config.Formats(), "|")+"). auto is console on a terminal, else json.")
+	fs.StringVar(&f.LogLevel, "log-level", f.LogLevel,
+		"Minimum log level. One of ("+strings.Join(config.Levels(), "|")+"). Credentials are never logged.")
+	fs.StringVar(&f.LogFormat, "log-format", f.LogFormat,
+		"Format of the log. One of ("+strings.Join(config.Formats(), "|")+"). auto is console on a terminal, else json.")
 	fs.IntVarP(&f.Verbosity, "v", "v", f.Verbosity, "Log verbosity, as for kubectl. 3 and higher mean --log-level=debug.")
 }
 
@@ -197,7 +227,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	}
 	if activated {
 		cfg.Listeners[0].Address = "systemd:" + autostart.SocketName
-		// The owner could exec without the proxy, too.
+		// Do not warn that exec is allowed: only the owner can connect, who could also exec without the proxy.
 		more = slices.DeleteFunc(more, func(w string) bool { return w == filter.RelaxedWarning })
 	}
 	log, level, restore, err := openLog(s, cfg, slices.Concat(warnings, conn.warnings(), more))
@@ -209,10 +239,16 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	traces := newTraces(log)
 	p.config, p.log = cfg, log
 	p.options = daemon.Options{
-		Log: log, Level: level, Version: version(), Tracing: traces.ofRequests(), CacheDirectory: cacheDirectory(),
+		Log: log, Level: level, Version: version(), Tracing: traces.forRequests(), CacheDirectory: cacheDirectory(),
 		Inherited: p.options.Inherited, Sleep: true,
 	}
-	p.served = func(d *daemon.Daemon) error { // the line is kubectl proxy's: programs learn the port from it
+	contextName, _, _ := conn.currentContext() // the daemon reports an unusable kubeconfig
+	p.served = func(d *daemon.Daemon) error {
+		if contextName != "" {
+			log.Info("using the kubeconfig's context",
+				zap.String("context", contextName), zap.String("cluster", config.ProxyCluster))
+		}
+		// Programs read the port from this line, which is the same as kubectl proxy's.
 		_, err := fmt.Fprintf(s.out, "Starting to serve on %s\n", d.Addr(config.ProxyListener))
 		return err
 	}
@@ -223,7 +259,7 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	return traces.end(err)
 }
 
-// cacheDirectory is kuberelay's in the user's cache directory; "" for a user without one.
+// cacheDirectory returns kuberelay's subdirectory of the user's cache directory, or "" if the user has none.
 func cacheDirectory() string {
 	dir, err := os.UserCacheDir()
 	if err != nil {

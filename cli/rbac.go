@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,11 @@ const rbacLong = `Print the minimal RBAC roles and bindings that kuberelay needs
 kubectl apply. Each credential gets permissions for the users, groups and
 policies in its grants. The user in the cluster's kubeconfig gets permissions
 for health checks and discovery.
+
+For a grant without impersonation, a role gives the credential's own user what
+the policy allows. Such a role is omitted if the credential is not a service
+account, if "kuberelay users add" stored it, or if the role would allow
+everything. To print it anyway, pass --credential or --subject.
 
 On Kubernetes 1.36 and later, the roles use constrained impersonation: a
 credential can impersonate users only for requests that the policies allow. On
@@ -62,11 +68,14 @@ COMMAND --cluster=prod --credential=broker \
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		fs.StringVar(&f.file, "config", defaultConfig, "Path to the configuration file.")
 		fs.StringVar(&f.cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one.")
-		fs.StringVar(&f.credential, "credential", "", "Print roles for this credential only. Default: all credentials and the kubeconfig's user.")
-		fs.StringVar(&f.impersonation, "impersonation", "auto", "Impersonation mode. One of (auto|constrained|legacy). auto uses constrained if the cluster's version supports it.")
+		fs.StringVar(&f.credential, "credential", "",
+			"Print roles for this credential only. Default: all credentials and the kubeconfig's user.")
+		fs.StringVar(&f.impersonation, "impersonation", "auto",
+			"Impersonation mode. One of (auto|constrained|legacy). auto uses constrained if the cluster's version supports it.")
 		fs.StringVar(&f.subject, "subject", "", "Subject to bind the credential's roles to: User:NAME, Group:NAME or "+
 			"ServiceAccount:NAMESPACE/NAME. Default: the credential's user, as reported by the cluster.")
-		fs.StringVar(&f.prober, "probe-subject", "", "Subject to bind the health check and discovery roles to. Default: the kubeconfig's user, as reported by the cluster.")
+		fs.StringVar(&f.prober, "probe-subject", "",
+			"Subject to bind the health check and discovery roles to. Default: the kubeconfig's user, as reported by the cluster.")
 		fs.DurationVar(&f.timeout, "timeout", doctor.DefaultTimeout, "Timeout for each network operation.")
 	})
 	complete(cmd, "impersonation", "auto", "constrained", "legacy")
@@ -95,38 +104,48 @@ func (f *rbacFlags) run(cmd *cobra.Command, s streams) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := f.chosen(cfg)
-	if err != nil {
-		return err
-	}
-	restore, err := errorsOnly(s)
+	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
 	}
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	var text []byte
-	var notes []string
-	err = daemonuser.Of(f.file).Do(func() (err error) {
-		text, notes, err = f.print(ctx, cfg, cluster, subjects)
-		return err
-	})
-	if ended(ctx) {
-		return errors.New("interrupted")
-	}
+	text, err := f.manifests(ctx, s, cfg, subjects)
 	if err != nil {
 		return err
-	}
-	for _, note := range notes {
-		fmt.Fprintln(s.err, note)
 	}
 	_, err = s.out.Write(text)
 	return err
 }
 
-// subjects reads the flags that name whom to bind roles to: that of the credential, and that of
-// the kubeconfig's user. Nil is whoever the cluster says.
+// manifests returns the roles, and writes the notes about them to standard error.
+func (f *rbacFlags) manifests(
+	ctx context.Context, s streams, cfg *config.Configuration, subjects [2]*rbac.Subject,
+) (text []byte, err error) {
+	cluster, err := f.selectCluster(cfg)
+	if err != nil {
+		return nil, err
+	}
+	var notes []string
+	err = daemonuser.Of(f.file).Do(func() (err error) {
+		text, notes, err = f.render(ctx, cfg, cluster, subjects)
+		return err
+	})
+	if ended(ctx) {
+		return nil, errors.New("interrupted")
+	}
+	if err != nil {
+		return nil, cmp.Or(needsSudo(f.file), err)
+	}
+	for _, note := range notes {
+		fmt.Fprintln(s.err, note)
+	}
+	return text, nil
+}
+
+// subjects validates the flags, and returns the values of --subject and --probe-subject, in that
+// order. A nil subject means the user that the cluster reports.
 func (f *rbacFlags) subjects() (all [2]*rbac.Subject, err error) {
 	if !slices.Contains([]string{"auto", "constrained", "legacy"}, f.impersonation) {
 		return all, fmt.Errorf("--impersonation %q: want auto, constrained or legacy", f.impersonation)
@@ -150,10 +169,11 @@ func (f *rbacFlags) subjects() (all [2]*rbac.Subject, err error) {
 	return all, nil
 }
 
-// chosen returns the cluster to print roles for.
-func (f *rbacFlags) chosen(cfg *config.Configuration) (config.Cluster, error) {
+// selectCluster returns the cluster to print roles for.
+func (f *rbacFlags) selectCluster(cfg *config.Configuration) (config.Cluster, error) {
 	if f.credential != "" && !slices.Contains(credentialNames(cfg), f.credential) {
-		return config.Cluster{}, fmt.Errorf("--credential: %s has no credential %q: it has %s", f.file, f.credential, strings.Join(credentialNames(cfg), ", "))
+		return config.Cluster{}, fmt.Errorf("--credential: %s has no credential %q: it has %s",
+			f.file, f.credential, strings.Join(credentialNames(cfg), ", "))
 	}
 	names := strings.Join(clusterNames(cfg), ", ")
 	if f.cluster == "" && len(cfg.Clusters) > 1 {
@@ -167,10 +187,13 @@ func (f *rbacFlags) chosen(cfg *config.Configuration) (config.Cluster, error) {
 	return config.Cluster{}, fmt.Errorf("--cluster: %s has no cluster %q: it has %s", f.file, f.cluster, names)
 }
 
-// print returns the roles, and what to say about them.
-func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluster config.Cluster, subjects [2]*rbac.Subject) (text []byte, notes []string, err error) {
+// render returns the roles as YAML, and notes about them.
+func (f *rbacFlags) render(
+	ctx context.Context, cfg *config.Configuration, cluster config.Cluster, subjects [2]*rbac.Subject,
+) (text []byte, notes []string, err error) {
 	b := binder{config: cfg, cluster: cluster, given: subjects}
-	roles := f.roles(cfg, cluster.Name, f.impersonation != "legacy")
+	printed, _ := f.printed(cfg, cluster.Name, nil) // omitted credentials are not tried, as they may have expired
+	roles := f.roles(printed, cluster.Name, f.impersonation != "legacy")
 	if len(roles) == 0 {
 		return nil, nil, fmt.Errorf("no grant uses credential %q on cluster %s", f.credential, cluster.Name)
 	}
@@ -178,20 +201,24 @@ func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluste
 	if err != nil {
 		return nil, nil, err
 	}
-	var asked error
-	if f.impersonation == "auto" || len(unknown) > 0 || f.credential == "" && subjects[1] == nil {
-		b.who, asked = doctor.Ask(ctx, doctor.Options{Config: cfg, Version: version(), Timeout: f.timeout}, cluster, unknown)
+	var lookupErr error
+	needsProbeUser := f.credential == "" && subjects[1] == nil
+	if f.impersonation == "auto" || len(unknown) > 0 || needsProbeUser {
+		b.who, lookupErr = doctor.Ask(ctx,
+			doctor.Options{Config: cfg, Version: version(), Timeout: f.timeout}, cluster, unknown)
 	}
-	if asked != nil && f.impersonation == "auto" {
-		return nil, nil, fmt.Errorf("cannot detect whether cluster %s supports constrained impersonation (set --impersonation): %w", cluster.Name, asked)
+	if lookupErr != nil && f.impersonation == "auto" {
+		return nil, nil, fmt.Errorf("cannot detect whether cluster %s supports constrained impersonation (set --impersonation): %w",
+			cluster.Name, lookupErr)
 	}
-	if f.impersonation == "auto" && !b.who.Constrained {
-		roles = f.roles(cfg, cluster.Name, false)
-	}
+	printed, notes = f.printed(cfg, cluster.Name, b.who.Users)
+	constrained := f.impersonation == "constrained" || f.impersonation == "auto" && b.who.Constrained
+	roles = f.roles(printed, cluster.Name, constrained)
+	direct := rbac.DirectPermissions(printed, cluster.Name)
 	var documents [][]byte
 	for _, role := range roles {
-		subject, err := b.subject(role.Credential, asked)
-		if err != nil && role.Credential == "" { // most clusters let every user do most of it
+		subject, err := b.subject(role.Credential, lookupErr)
+		if err != nil && role.Credential == "" { // not fatal: most clusters give every user most of these permissions
 			notes = append(notes, fmt.Sprintf("note: the roles for health checks and discovery are left out: %v", err))
 			continue
 		}
@@ -203,14 +230,30 @@ func (f *rbacFlags) print(ctx context.Context, cfg *config.Configuration, cluste
 			return nil, nil, err
 		}
 		documents = append(documents, document)
-		if role.Warning != "" { // nobody reads the comments on their way to kubectl
+		if note := direct[role.Credential]; note != "" {
+			notes = append(notes, "note: "+note)
+		}
+		if role.Warning != "" { // YAML comments go unread when the output is piped to kubectl
 			notes = append(notes, "warning: "+role.Warning)
 		}
 	}
 	return bytes.Join(documents, []byte("---\n")), notes, nil
 }
 
-// roles returns those to print.
+// printed returns the configuration with only the grants that get roles, and notes about the others.
+func (f *rbacFlags) printed(
+	cfg *config.Configuration, cluster string, users map[string]string,
+) (_ *config.Configuration, notes []string) {
+	if f.credential == "" && f.subject == "" {
+		cfg, notes = rbac.WithoutUnsafeGrants(cfg, cluster, users)
+	}
+	for i := range notes {
+		notes[i] = "note: " + notes[i]
+	}
+	return cfg, notes
+}
+
+// roles returns the roles to print, filtered by --credential.
 func (f *rbacFlags) roles(cfg *config.Configuration, cluster string, constrained bool) []rbac.Role {
 	return slices.DeleteFunc(rbac.Roles(cfg, cluster, constrained), func(r rbac.Role) bool {
 		return f.credential != "" && r.Credential != f.credential

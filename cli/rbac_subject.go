@@ -9,15 +9,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 )
 
-// binder finds out whom roles are bound to.
+// binder determines the subjects of role bindings.
 type binder struct {
 	config  *config.Configuration
 	cluster config.Cluster
-	given   [2]*rbac.Subject // by flags: for the credential, and for the kubeconfig's user
+	given   [2]*rbac.Subject // from --subject and --probe-subject
 	who     doctor.Who
 }
 
-// unknown returns the credentials whose users only the cluster can name.
+// unknown returns the credentials whose user names must be looked up in the cluster.
 func (b *binder) unknown(roles []rbac.Role) (names []string, err error) {
 	credentials := 0
 	for _, r := range roles {
@@ -30,12 +30,13 @@ func (b *binder) unknown(roles []rbac.Role) (names []string, err error) {
 		}
 	}
 	if credentials > 1 && b.given[0] != nil {
-		return nil, fmt.Errorf("--subject is for one credential, and cluster %s is called with %d: choose one with --credential", b.cluster.Name, credentials)
+		return nil, fmt.Errorf("--subject is for one credential, and cluster %s is called with %d: choose one with --credential",
+			b.cluster.Name, credentials)
 	}
 	return names, nil
 }
 
-// account returns the service account whose token a credential is, if the configuration names it.
+// account returns the service account of a serviceAccountToken credential for this cluster.
 func (b *binder) account(credential string) (rbac.Subject, bool) {
 	for i := range b.config.Credentials {
 		c := &b.config.Credentials[i]
@@ -46,19 +47,20 @@ func (b *binder) account(credential string) (rbac.Subject, bool) {
 	return rbac.Subject{}, false
 }
 
-// subject returns whom to bind the role of a credential to, or that of the kubeconfig's user.
-// Asked is why the cluster could not be asked.
-func (b *binder) subject(credential string, asked error) (rbac.Subject, error) {
+// subject returns the subject for a credential's role, or for the role of the kubeconfig's user if
+// credential is empty. lookupErr is the error from querying the cluster, if any.
+func (b *binder) subject(credential string, lookupErr error) (rbac.Subject, error) {
 	if credential == "" {
 		switch {
 		case b.given[1] != nil:
 			return *b.given[1], nil
 		case b.who.Prober != "":
 			return rbac.SubjectOf(b.who.Prober), nil
-		case asked == nil:
-			asked = errors.New("the API server does not answer")
+		case lookupErr == nil:
+			lookupErr = errors.New("the API server does not respond")
 		}
-		return rbac.Subject{}, fmt.Errorf("cannot ask cluster %s who its kubeconfig's user is; name it with --probe-subject: %w", b.cluster.Name, asked)
+		return rbac.Subject{}, fmt.Errorf("cannot ask cluster %s who its kubeconfig's user is; name it with --probe-subject: %w",
+			b.cluster.Name, lookupErr)
 	}
 	if b.given[0] != nil {
 		return *b.given[0], nil
@@ -69,8 +71,9 @@ func (b *binder) subject(credential string, asked error) (rbac.Subject, error) {
 	if user := b.who.Users[credential]; user != "" {
 		return rbac.SubjectOf(user), nil
 	}
-	if asked == nil {
-		asked = b.who.Problems[credential]
+	if lookupErr == nil {
+		lookupErr = b.who.Problems[credential]
 	}
-	return rbac.Subject{}, fmt.Errorf("cannot ask cluster %s who the user of credential %q is; name it with --subject: %w", b.cluster.Name, credential, asked)
+	return rbac.Subject{}, fmt.Errorf("cannot ask cluster %s who the user of credential %q is; name it with --subject: %w",
+		b.cluster.Name, credential, lookupErr)
 }

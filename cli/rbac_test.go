@@ -93,3 +93,34 @@ func TestRBACSaysWhatIsMissing(t *testing.T) {
 		})
 	}
 }
+
+func TestRBACWidensNoPersonsPermissionsByDefault(t *testing.T) {
+	const robot, direct = "system:serviceaccount:ci:robot", "verbs: [get"
+	const pods, all = `verbs: [get], apiGroups: [""], resources: [pods]`, `verbs: ["*"], apiGroups: ["*"], resources: ["*"]`
+	for name, c := range map[string]struct {
+		user, rule, flag, note string
+		printed                bool
+	}{
+		"a person":                  {"bob", pods, "", `its user "bob" is not a service account`, false},
+		"everything":                {robot, all, "", "would allow its user everything", false},
+		"a service account":         {robot, pods, "", "without kuberelay: get on pods", true},
+		"everything in a namespace": {robot, all + ", namespaces: [ci]", "", "in the namespace ci", true},
+		"a named credential":        {"bob", all, "--credential=broker", "on all resources", true},
+		"a named subject":           {"bob", all, "--subject=User:bob", "on all resources", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := fakeapi.New(t, fakeapi.Options{})
+			s.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"34"}`))
+			s.Handle(whoami, fakeapi.WhoAmI(c.user))
+			file := granted(t, s.Kubeconfig("probe"),
+				`- {name: bob, match: [{uid: 1002}], grants: [{cluster: prod, credential: broker, policy: read}]}`)
+			write(t, file, strings.Replace(read(t, file), pods, c.rule, 1))
+			r := run(t, "kuberelay", append(strings.Fields("rbac "+c.flag), "--config", file)...)
+			role, _, probes := strings.Cut(r.stdout, "kuberelay-probes")
+			if strings.Contains(role, direct) != c.printed || !strings.Contains(r.stderr, c.note) ||
+				!strings.Contains(role, "resourceNames: [alice]") || !probes && c.flag == "" {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}

@@ -48,7 +48,11 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 				if err != nil {
 					return err
 				}
-				_, err = fmt.Fprintln(s.out, reloadText(changed, last, time.Now()))
+				text := reloadText(changed, last, time.Now())
+				if slices.ContainsFunc(slices.Concat(changed, last.Changed), addsClient) {
+					text += "\n" + rolesHint
+				}
+				_, err = fmt.Fprintln(s.out, text)
 				status, _ := client.Status(ctx) // the reload has succeeded in any case
 				for _, warning := range append(absentUsers(status.Config), configdiff.BetweenHosts(status, time.Now())...) {
 					fmt.Fprintln(s.err, "warning: "+message.OneLine(warning))
@@ -60,6 +64,13 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 	cmd.Flags().BoolVar(&force, "force", false, "If true, use new gossip keys even if a peer lacks them.")
 	c.addFlags(cmd.Flags())
 	return cmd
+}
+
+const rolesHint = "A new client may need new roles in the cluster: kuberelay rbac prints them."
+
+// addsClient reports whether a line of a reload's changes announces a new client.
+func addsClient(change string) bool {
+	return strings.HasPrefix(change, "client ") && strings.HasSuffix(change, " added")
 }
 
 // absentUsers returns check's warnings about the Unix users and groups in a process's file. If the
@@ -79,7 +90,8 @@ func absentUsers(running *admin.ConfigStatus) []string {
 	return cfg.AbsentUsers()
 }
 
-// reloadText says what a reload has changed, and what the last change was if that is an earlier one.
+// reloadText lists what a reload changed. If the latest change came from an earlier reload, it lists
+// that too.
 func reloadText(changed []string, last admin.Change, now time.Time) string {
 	list := func(lines []string) string { return "\n  " + strings.Join(lines, "\n  ") }
 	text := "Reloaded; nothing changed."
@@ -92,5 +104,6 @@ func reloadText(changed []string, last admin.Change, now time.Time) string {
 	if len(changed) == 0 {
 		text = "Reloaded; the files were in effect already, so nothing changed now."
 	}
-	return fmt.Sprintf("%s\nThe last change was loaded %s ago, at %s:%s", text, age(last.At, now), last.At.UTC().Format(time.RFC3339), list(last.Changed))
+	return fmt.Sprintf("%s\nThe last change was loaded %s ago, at %s:%s",
+		text, age(last.At, now), last.At.UTC().Format(time.RFC3339), list(last.Changed))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// reloadIfRunning waits until the process of a configuration file uses what a command has written
-// there. The process would notice the change by itself, but a refusal would only be in its log.
+// reloadIfRunning reloads the process that uses a configuration file, and waits for the result. The
+// process would notice the change by itself, but would report a failure only in its log.
 func reloadIfRunning(ctx context.Context, s streams, file string) error {
 	socket, unreachable := controlSocketOf(file)
 	if unreachable != nil {
@@ -22,7 +22,8 @@ func reloadIfRunning(ctx context.Context, s streams, file string) error {
 	case errors.Is(err, admin.ErrNotRunning):
 		return nil
 	case err != nil:
-		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w\nCorrect that, and run kuberelay reload%s", err, configFlag(file))
+		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w\nCorrect that, and run kuberelay reload%s",
+			err, configFlag(file))
 	}
 	_, err := fmt.Fprintln(s.err, "The running kuberelay has reloaded the configuration.")
 	return err

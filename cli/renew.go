@@ -19,14 +19,18 @@ you replace the certificate authority (CA).
 
 On the host that has the CA key, the command issues new certificates for the
 host's current names. With --kubeconfig, it also requests a new token from the
-cluster, even if the old token was revoked. If the cluster was rebuilt or has
-moved, use "kuberelay clusters add --replace" instead.
+cluster, even if the old token was revoked or its signing key was rotated. It
+updates the cluster's CAs, and checks the result at the stored address. If the
+cluster was rebuilt or has moved, use "kuberelay clusters add --replace"
+instead. After "kuberelay init --own-credentials", the kubeconfig's own token or
+certificate replaces the one for health checks.
 
 On other hosts, pass a BUNDLE from "kuberelay hosts add --replace", as a file or
-as - for standard input. The command installs the bundle's certificates and
-tokens, and any missing files. With --with-config, it also installs the
-configuration and every file that it refers to, deletes the files of removed
-clusters, and saves the previous configuration as config.yaml.before.
+as - for standard input. The command installs the bundle's certificates,
+credentials and cluster CAs, and any missing files. With --with-config, it also
+installs the configuration and every file that it refers to, deletes the files
+of removed clusters and users, and saves the previous configuration as
+config.yaml.before.
 
 If the CA key is compromised, rotate the CA with --new-authority: first on one
 host, then on each other host with a new bundle. Every user then needs a new
@@ -79,11 +83,15 @@ kuberelay hosts add --replace bastion-2.example.org |
 	}
 	fs := cmd.Flags()
 	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
-	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig, to request a new token. Default: the token is not renewed.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to an administrator's kubeconfig, to request a new token; "+
+		"after init --own-credentials, to any user's. Default: the token is not renewed.")
 	fs.StringVar(&o.Context, "context", "", "Name of the kubeconfig's context. Default: the current one.")
-	fs.BoolVar(&o.WithConfig, "with-config", false, "If true, also install the configuration and the files that it refers to from BUNDLE.")
-	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false, "If true, replace a self-signed certificate with one issued by the installation's CA. Its clients then need a new kubeconfig.")
-	fs.BoolVar(&o.NewAuthority, "new-authority", false, "If true, replace the installation's CA with a new one, or with the CA in BUNDLE. Every user then needs a new kubeconfig.")
+	fs.BoolVar(&o.WithConfig, "with-config", false,
+		"If true, also install the configuration and the files that it refers to from BUNDLE.")
+	fs.BoolVar(&o.SelfSigned, "replace-self-signed", false,
+		"If true, replace a self-signed certificate with one issued by the installation's CA. Its clients then need a new kubeconfig.")
+	fs.BoolVar(&o.NewAuthority, "new-authority", false,
+		"If true, replace the installation's CA with a new one, or with the CA in BUNDLE. Every user then needs a new kubeconfig.")
 	complete(cmd, "context")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
@@ -101,7 +109,7 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 			return err
 		}
 	}
-	restore, err := errorsOnly(s)
+	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
 	}

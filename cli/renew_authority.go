@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// announceNewAuthority says what a new authority breaks, before anything is changed.
+// announceNewAuthority says what a new CA breaks, before anything is changed.
 func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromBundle bool) error {
 	cfg, err := readConfiguration(file)
 	if err != nil {
@@ -27,12 +27,15 @@ func announceNewAuthority(ctx context.Context, out io.Writer, file string, fromB
 	if _, err := os.Lstat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil && !fromBundle {
 		text += "This host does not have the old CA key. From now on, it is the one that issues certificates and bundles.\n"
 	}
-	all, unread := recordedCertificates(ctx, cfg, file)
-	if unread != nil {
-		text += "warning: " + message.OneLine(unread.Error()) + "\n"
+	all, readErr := recordedCertificates(ctx, cfg, file)
+	if readErr != nil {
+		text += "warning: " + message.OneLine(readErr.Error()) + "\n"
 	}
-	// Untrusted ones stay in the list: after an interruption, their users still need a new kubeconfig.
-	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return c.State == issued.Expired || c.State == issued.Revoked })
+	// Keep untrusted certificates in the list: after an interrupted rotation, their users still need a
+	// new kubeconfig.
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool {
+		return c.State == issued.Expired || c.State == issued.Revoked
+	})
 	if len(all) > 0 {
 		text += "These certificates are on record:\n\n" + certificatesTable(all)
 	}
@@ -49,7 +52,7 @@ func confirmNewAuthority(in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// afterNewAuthority says what is left to do on the host that has created the authority.
+// afterNewAuthority says what is left to do on the host that has created the CA.
 func afterNewAuthority(file string) string {
 	text := "\nLeft to do:\n"
 	if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {

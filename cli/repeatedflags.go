@@ -9,8 +9,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// noteRepeatedFlags makes a command and those below it print a note when a flag that has one value
-// is given different ones. The last value counts, as with kubectl: scripts and aliases rely on that.
+// noteRepeatedFlags makes a command and its subcommands print a note when a single-valued flag is
+// repeated with different values. The last value wins, as in kubectl, because scripts and aliases rely
+// on that.
 func noteRepeatedFlags(cmd *cobra.Command, w io.Writer) {
 	wrap := func(f *pflag.Flag) {
 		_, isList := f.Value.(pflag.SliceValue)
@@ -26,7 +27,7 @@ func noteRepeatedFlags(cmd *cobra.Command, w io.Writer) {
 	}
 }
 
-// singleValue is the value of a flag that keeps only what it was given last.
+// singleValue wraps the value of a single-valued flag to detect repetition.
 type singleValue struct {
 	pflag.Value
 	name       string

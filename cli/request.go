@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// requestTimeout is for one answer: the decision may have to wait for another one.
+	// requestTimeout bounds one request, whose decision may be queued behind another.
 	requestTimeout = 30 * time.Second
-	// requestInterval is the time between two questions of --wait.
+	// requestInterval is the polling interval of --wait.
 	requestInterval = 2 * time.Second
-	// maxGrantAnswer bounds an answer.
-	maxGrantAnswer = 1 << 20
+	// maxGrantResponse bounds the size of a response.
+	maxGrantResponse = 1 << 20
 )
 
-// impersonationFlags do not act on requests and approvals, which are always a person's own.
+// impersonationFlags have no effect on access requests and approvals, which always use the caller's
+// own identity.
 var impersonationFlags = []string{"as", "as-uid", "as-group", "as-user-extra"}
 
 // requestFlags hold the command line of kuberelay request.
@@ -75,7 +76,8 @@ COMMAND everything --end`,
 	}
 	addGroup(cmd, "Options", func(fs *pflag.FlagSet) {
 		fs.StringVar(&f.asked.Reason, "reason", "", "Why you need access. The reason is recorded and shown to operators.")
-		fs.DurationVar(&f.time, "for", 0, "How long you need access, such as 30m. 0 means one hour, or the grant's maximum if that is shorter.")
+		fs.DurationVar(&f.time, "for", 0,
+			"How long you need access, such as 30m. 0 means one hour, or the grant's maximum if that is shorter.")
 		fs.BoolVar(&f.wait, "wait", false, "If true, wait until the request is approved or denied.")
 		fs.BoolVar(&f.asked.End, "end", false, "If true, end the access or withdraw the pending request.")
 	})
@@ -99,23 +101,24 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 	case f.time > 0:
 		f.asked.For = f.time.String()
 	}
-	front, err := f.conn.front(proxy.GrantsPath)
+	client, err := f.conn.endpointClient(proxy.GrantsPath)
 	if err != nil {
 		return err
 	}
 	if f.asked.Reason == "" && !f.asked.End {
-		list, err := front.grants(cmd.Context())
+		list, err := client.grants(cmd.Context())
 		if err != nil {
 			return err
 		}
 		return writeGrants(s.out, list, f.asked.Policy)
 	}
 	var state proxy.GrantState
-	if err := front.do(cmd.Context(), http.MethodPost, f.asked, &state); err != nil {
+	if err := client.do(cmd.Context(), http.MethodPost, f.asked, &state); err != nil {
 		return err
 	}
 	if f.asked.End {
-		_, err := fmt.Fprintf(s.out, "%s on cluster %s: ended.\n", message.OneLine(state.Policy), message.OneLine(state.Cluster))
+		_, err := fmt.Fprintf(s.out, "%s on cluster %s: ended.\n",
+			message.OneLine(state.Policy), message.OneLine(state.Cluster))
 		return err
 	}
 	if _, err := fmt.Fprintln(s.out, describeGrant(state)); err != nil || !f.wait || state.For == "" {
@@ -123,24 +126,25 @@ func (f *requestFlags) run(cmd *cobra.Command, s streams) error {
 	}
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	if state, err = front.await(ctx, state); err != nil {
+	if state, err = client.await(ctx, state); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(s.out, describeGrant(state))
 	return err
 }
 
-// describeGrant says what has come of a request.
+// describeGrant describes the state of an access request.
 func describeGrant(g proxy.GrantState) string {
 	what := message.OneLine(g.Policy) + " on cluster " + message.OneLine(g.Cluster)
 	if g.For == "" {
 		return fmt.Sprintf("Granted: %s, until %s.", what, g.Until.Local().Format(time.RFC3339))
 	}
 	needs := fmt.Sprintf("%d of %d approvals", len(g.ApprovedBy), g.Approvals)
-	return fmt.Sprintf("Requested: %s for %s; it has %s. An operator approves it with: kuberelay approve %s", what, message.OneLine(g.For), needs, message.OneLine(g.Request))
+	return fmt.Sprintf("Requested: %s for %s; it has %s. An operator approves it with: kuberelay approve %s",
+		what, message.OneLine(g.For), needs, message.OneLine(g.Request))
 }
 
-// writeGrants lists what can be requested; with a policy, that alone.
+// writeGrants lists the grants that can be requested, filtered by policy unless that is empty.
 func writeGrants(w io.Writer, list []proxy.GrantState, policy string) error {
 	var rows [][]any
 	for _, g := range list {
@@ -154,7 +158,7 @@ func writeGrants(w io.Writer, list []proxy.GrantState, policy string) error {
 		case !g.Until.IsZero():
 			state = "granted until " + g.Until.Local().Format(time.RFC3339)
 		case g.Denied != "":
-			state = "denied" + because(g.DeniedReason)
+			state = "denied" + reasonSuffix(g.DeniedReason)
 		}
 		rows = append(rows, []any{g.Policy, g.Cluster, g.MaxFor, g.Approvals, state})
 	}
@@ -168,14 +172,14 @@ func writeGrants(w io.Writer, list []proxy.GrantState, policy string) error {
 	return err
 }
 
-func (f *front) grants(ctx context.Context) ([]proxy.GrantState, error) {
+func (f *endpointClient) grants(ctx context.Context) ([]proxy.GrantState, error) {
 	var list proxy.GrantList
 	err := f.do(ctx, http.MethodGet, nil, &list)
 	return list.Grants, err
 }
 
-// await asks until a request is no longer waiting.
-func (f *front) await(ctx context.Context, asked proxy.GrantState) (proxy.GrantState, error) {
+// await polls until an access request is no longer pending.
+func (f *endpointClient) await(ctx context.Context, asked proxy.GrantState) (proxy.GrantState, error) {
 	tick := time.NewTicker(requestInterval)
 	defer tick.Stop()
 	for {
@@ -196,27 +200,27 @@ func (f *front) await(ctx context.Context, asked proxy.GrantState) (proxy.GrantS
 		}
 		switch {
 		case now.Request != asked.Request:
-			return asked, gone(asked.Request, now)
+			return asked, requestGoneError(asked.Request, now)
 		case now.For == "":
 			return now, nil
 		}
 	}
 }
 
-// gone says why a request no longer waits, as far as the host that was asked knows.
-func gone(request string, now proxy.GrantState) error {
+// requestGoneError says why a pending request has disappeared, as far as the queried host knows.
+func requestGoneError(request string, now proxy.GrantState) error {
 	request = message.OneLine(request)
 	switch {
 	case now.Request != "":
 		return fmt.Errorf("request %s was replaced by request %s", request, message.OneLine(now.Request))
 	case now.Denied == request:
-		return fmt.Errorf("request %s was refused%s", request, because(now.DeniedReason))
+		return fmt.Errorf("request %s was refused%s", request, reasonSuffix(now.DeniedReason))
 	}
 	return fmt.Errorf("request %s was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason", request)
 }
 
-// because adds a reason, if there is one.
-func because(reason string) string {
+// reasonSuffix returns ": REASON", or "" if reason is empty.
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}

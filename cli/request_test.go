@@ -97,7 +97,7 @@ func TestARequestAndItsApproval(t *testing.T) {
 		t.Errorf("--wait for what is refused: %+v", got)
 	}
 	do(`request [0-9a-f]{10} for policy "all" is refused\n`, "status")
-	do(`does not answer like a shared listener of kuberelay`, "request", "--context=server")
+	do(`does not respond like a shared listener of kuberelay`, "request", "--context=server")
 }
 
 func TestWhyARequestNoLongerWaits(t *testing.T) {
@@ -107,7 +107,7 @@ func TestWhyARequestNoLongerWaits(t *testing.T) {
 		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},
 		"request a was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason": {Denied: "b", DeniedReason: "no"},
 	} {
-		if got := gone("a", now).Error(); got != want {
+		if got := requestGoneError("a", now).Error(); got != want {
 			t.Errorf("%+v: %q, want %q", now, got, want)
 		}
 	}
@@ -135,14 +135,14 @@ func TestWhoLoggedIn(t *testing.T) {
 	for text, want := range map[string]int64{"1001": 1001, "0": 0, "4294967295": -1, "": -1} {
 		write(t, file, text)
 		got := int64(-1)
-		if uid := loggedIn(file); uid != nil {
+		if uid := loginUID(file); uid != nil {
 			got = int64(*uid)
 		}
 		if got != want {
 			t.Errorf("%q: %d, want %d", text, got, want)
 		}
 	}
-	if loggedIn(file+"x") != nil {
+	if loginUID(file+"x") != nil {
 		t.Error("there is no file")
 	}
 }

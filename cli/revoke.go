@@ -94,13 +94,16 @@ COMMAND alice --lift`,
 				if err != nil {
 					return err
 				}
-				if _, err := fmt.Fprintln(s.out, whoseToken(name, done.Client)+sentence(done)+also(done.Also)); err != nil {
+				text := tokenOwnerNote(name, done.Client) + describeRevocation(done) + otherNamesNote(done.Also)
+				if _, err := fmt.Fprintln(s.out, text); err != nil {
 					return err
 				}
-				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return revokedOpen(h.Ended) })
-				fmt.Fprint(s.out, endedShells(done))
+				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return describeEndedRequests(h.Ended) })
+				fmt.Fprint(s.out, describeEndedSessions(done))
 				if other := message.OneLine(done.Similar); other != "" {
-					err = errors.Join(err, fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s", other, shellWord(other)))
+					err = errors.Join(err,
+						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s",
+							other, shellWord(other)))
 				}
 				return err
 			})
@@ -118,7 +121,7 @@ COMMAND alice --lift`,
 // maxTokenInput bounds the bytes of a token on standard input; no listener accepts a longer one.
 const maxTokenInput = 32 << 10
 
-// nameOrToken returns the argument or, for -, the token on standard input, marked as one.
+// nameOrToken returns arg or, if arg is "-", the token on standard input with the prefix "Bearer ".
 func nameOrToken(arg string, in io.Reader) (string, error) {
 	if arg != "-" {
 		return arg, nil
@@ -142,29 +145,30 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 	if err != nil {
 		return err
 	}
-	text := "%s may call again, unless another revocation applies.%s\n"
+	text := "%s has access again, unless another revocation applies.%s\n"
 	if done.Unchanged {
 		text = "%s was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.%s\n"
 	}
-	if _, err := fmt.Fprintf(s.out, text, named(done.Client), also(done.Also)); err != nil {
+	if _, err := fmt.Fprintf(s.out, text, displayName(done.Client), otherNamesNote(done.Also)); err != nil {
 		return err
 	}
-	if err := writeHosts(s, done.Hosts, applied); err != nil || done.Unchanged {
+	if err := writeHosts(s, done.Hosts, describeApplied); err != nil || done.Unchanged {
 		return err
 	}
 	return c.writeWorkingAgain(cmd, s, done.Client)
 }
 
-// also returns the sentence about the further names of a user; it is empty if there are none.
-func also(names string) string {
+// otherNamesNote returns a sentence that lists a user's other names, or "" if there are none.
+func otherNamesNote(names string) string {
 	if names == "" {
 		return ""
 	}
 	return " The same holds for " + names + "."
 }
 
-// whoseToken explains why more than a token was revoked; it is empty if that is not so.
-func whoseToken(typed, revoked string) string {
+// tokenOwnerNote explains that a token's owner was revoked instead of only the token. It returns "" in
+// other cases.
+func tokenOwnerNote(typed, revoked string) string {
 	switch {
 	case identify.CleanName(typed) == revoked:
 	case strings.HasPrefix(revoked, "oidc:"):
@@ -175,33 +179,34 @@ func whoseToken(typed, revoked string) string {
 	return ""
 }
 
-// sentence describes the effect of a revocation. With gossip, what was ended follows it.
-func sentence(r admin.Revoked) string {
+// describeRevocation describes the effect of a revocation. With gossip, it omits the number of ended
+// requests, which the caller prints for each host.
+func describeRevocation(r admin.Revoked) string {
 	until := "until the revocation is lifted"
 	if !r.Until.IsZero() {
 		until = "until " + r.Until.Local().Format(time.RFC3339)
 	}
-	open, where := "; "+revokedOpen(r.Cut), ""
+	open, where := "; "+describeEndedRequests(r.Cut), ""
 	if r.Hosts != nil {
 		open, where = "", " on these hosts"
 	}
-	text := fmt.Sprintf("%s is refused %s%s.", named(r.Client), until, open)
+	text := fmt.Sprintf("%s is refused %s%s.", displayName(r.Client), until, open)
 	if r.Unseen {
 		text += " Nobody of that name has called lately" + where + ": kuberelay status lists those who have."
 	}
 	return text
 }
 
-// endedShells says where processes of a revoked client may go on. Other hosts report only how many
-// requests they have ended.
-func endedShells(r admin.Revoked) string {
+// describeEndedSessions lists the containers in which a revoked client's processes may still run.
+// Other hosts report only how many requests they ended.
+func describeEndedSessions(r admin.Revoked) string {
 	var b strings.Builder
 	if r.Ended != nil {
 		b.WriteString("Exec sessions were disconnected from:\n")
 		for _, sh := range r.Ended.Shells {
-			fmt.Fprintf(&b, "  %s\n", placeOf(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
+			fmt.Fprintf(&b, "  %s\n", describeContainer(sh.Cluster, sh.Namespace, sh.Pod, sh.Container))
 		}
-		b.WriteString(processesGoOn + "\n")
+		b.WriteString(leftoverProcessesNote + "\n")
 	}
 	elsewhere := -r.Cut
 	if r.Hosts != nil {
@@ -215,8 +220,8 @@ func endedShells(r admin.Revoked) string {
 	return b.String()
 }
 
-// revokedOpen says what a revocation has ended on one host.
-func revokedOpen(n int) string {
+// describeEndedRequests says what a revocation has ended on one host.
+func describeEndedRequests(n int) string {
 	switch n {
 	case 0:
 		return "it had nothing open"
@@ -226,15 +231,15 @@ func revokedOpen(n int) string {
 	return fmt.Sprintf("%d open requests and streams were ended", n)
 }
 
-// named is what a sentence calls a client or person, or evidence.
-func named(name string) string {
+// displayName returns how messages refer to a client, a person or a client credential.
+func displayName(name string) string {
 	if identify.IsEvidence(name) {
 		return name
 	}
 	return "Client " + name
 }
 
-// revocable returns the clients that can be named.
+// revocable returns the completions for CLIENT: clients with access or, with lift, revoked ones.
 func revocable(s admin.Status, args []string, lift bool) []string {
 	var names []string
 	for _, c := range s.Clients {

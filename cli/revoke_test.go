@@ -35,8 +35,8 @@ func TestRevokeReadsATokenFromStandardInput(t *testing.T) {
 		t.Error("the token is still valid")
 	}
 	for revoked, want := range map[string]string{"oidc:https://x#ann": "its subject is revoked", "uid:1": "its user is revoked"} {
-		if whoseToken(revoked, revoked) != "" || !strings.Contains(whoseToken("Bearer x", revoked), want) {
-			t.Errorf("%s is explained with %q", revoked, whoseToken("Bearer x", revoked))
+		if tokenOwnerNote(revoked, revoked) != "" || !strings.Contains(tokenOwnerNote("Bearer x", revoked), want) {
+			t.Errorf("%s is explained with %q", revoked, tokenOwnerNote("Bearer x", revoked))
 		}
 	}
 }
@@ -62,16 +62,16 @@ func TestWhatEachHostHasDone(t *testing.T) {
 	}
 	defer out.Close()
 	hosts := &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 4, Open: 1, Used: true}, {Host: "b", Unknown: true}}, Silent: []string{"c", "10.1.0.4:7946"}}
-	if err := writeHosts(streams{out: out, err: out}, hosts, drainedAt); err != nil {
+	if err := writeHosts(streams{out: out, err: out}, hosts, describeDrainOnHost); err != nil {
 		t.Fatal(err)
 	}
 	want := `  host a (here): watches and logs that leave it: 4; other requests and sessions still open: 1; still used, as no other API server is available
   host b: not in its configuration; applies once it is
-warning: no answer from c, 10.1.0.4:7946. `
+warning: no response from c, 10.1.0.4:7946. `
 	if got := read(t, path); !strings.HasPrefix(got, want) {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
-	if got := sentence(admin.Revoked{Client: "dev/ann", Hosts: hosts, Unseen: true}); strings.Contains(got, "nothing open") || !strings.Contains(got, "lately on these hosts") {
+	if got := describeRevocation(admin.Revoked{Client: "dev/ann", Hosts: hosts, Unseen: true}); strings.Contains(got, "nothing open") || !strings.Contains(got, "lately on these hosts") {
 		t.Errorf("with gossip: %s", got)
 	}
 }

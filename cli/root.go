@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,14 +30,14 @@ func Run(args []string, out, errout *os.File) int {
 		switch args[0] {
 		case "version", "run": // commands of the program, not arguments that proxy ignores
 			program = "kuberelay"
-		case "proxy": // what the plugin is anyway
+		case "proxy": // redundant: the plugin is the proxy command
 			args = args[1:]
 		}
 	}
 	cmd := newCommand(program, s)
 	cmd.SetArgs(args)
 	ran, err := cmd.ExecuteC()
-	return exitCode(err, report(scrubbed{ran}, err))
+	return exitCode(err, report(scrubbedStderr{ran}, err))
 }
 
 // Command returns the tree of kuberelay's commands, which write to the
@@ -89,10 +90,13 @@ balancing and failover across API servers. You can use it in three ways:
 	}
 	cmd.SetVersionTemplate(versionLine() + "\n")
 	cmd.Flags().Bool("version", false, "Print the version.") // cobra's own would take -v
-	addCommands(cmd, "Use a cluster", newProxy(s), newRun(s), newForward(s), newAutostart(s), newLogin(s), newLogout(s), newRequest(s))
-	addCommands(cmd, "Set up a team's endpoint", newInit(s), newClusters(s), newHosts(s), newJoin(s), newServe(s), newCheck(s), newKubeconfig(s), newRBAC(s), newToken(s))
+	addCommands(cmd, "Use a cluster", newProxy(s), newRun(s), newForward(s),
+		newAutostart(s), newLogin(s), newLogout(s), newRequest(s))
+	addCommands(cmd, "Set up a team's endpoint", newInit(s), newUsers(s), newClusters(s),
+		newHosts(s), newJoin(s), newServe(s), newCheck(s), newKubeconfig(s), newRBAC(s), newToken(s))
 	addCommands(cmd, "Operate", newStatus(s), newDoctor(s), newReload(s), newRenew(s), newDrain(s), newUndrain(s))
-	addCommands(cmd, "Control access", newCanI(s), newRequests(s), newApprove(s), newDeny(s), newRevoke(s), newCertificates(s), newSessions(s))
+	addCommands(cmd, "Control access", newCanI(s), newRequests(s), newApprove(s),
+		newDeny(s), newRevoke(s), newCertificates(s), newSessions(s))
 	addCommands(cmd, "Other commands", newCredential(s), newGossipKey(s), newSchema(s), newCompletion(s), newVersion(s))
 	refuseHelpForUnknown(cmd)
 	return cmd
@@ -120,14 +124,16 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	cmd.SuggestionsMinimumDistance = 2
-	return &usageError{cmd, unknownCommand{args[0], cmd.SuggestionsFor(args[0])}}
+	return &usageError{cmd, unknownCommand{args[0], similarCommands(cmd, args[0])}}
 }
 
-// flagError names an unknown command rather than the flags that follow it.
+// flagError names an unknown command rather than the flags that follow it, and suggests a flag for a mistyped one.
 func flagError(cmd *cobra.Command, err error) error {
 	if unknown := cmd.ValidateArgs(cmd.Flags().Args()); errors.As(unknown, new(unknownCommand)) {
 		return unknown
+	}
+	if name := similarFlag(cmd, err); name != "" {
+		err = fmt.Errorf("%w, did you mean --%s?", err, name)
 	}
 	return &usageError{cmd, err}
 }

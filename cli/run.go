@@ -39,7 +39,7 @@ command runs as you and can read your real kubeconfig. With --read-only, it can
 still read ConfigMaps, logs and pods' environment variables.`
 
 const runExample = `# Finish an upgrade even if an API server fails
-COMMAND -- helm upgrade shop ./chart
+COMMAND --retry-writes -- helm upgrade shop ./chart
 
 # Show what would change, without being able to change it
 COMMAND --read-only --allow-dry-run -- kubectl diff -f shop.yaml
@@ -53,11 +53,11 @@ COMMAND --context=prod --read-only`
 
 // runOptions are the flags of kuberelay run.
 type runOptions struct {
-	proxy     config.ProxyFlags
-	narrowing config.RunFlags
-	conn      connection
+	proxy        config.ProxyFlags
+	restrictions config.RunFlags
+	conn         connection
 
-	limits []string // the narrowing flags that were given
+	limits []string // the restriction flags that were given
 	shell  bool     // the command is a shell without a script
 }
 
@@ -65,7 +65,7 @@ type runOptions struct {
 func newRun(s streams) *cobra.Command {
 	o := &runOptions{proxy: config.DefaultProxyFlags()}
 	o.proxy.AppendServerPath = true
-	o.proxy.LogLevel, o.proxy.LogFormat = config.LevelError, config.FormatConsole // the terminal is the command's
+	o.proxy.LogLevel, o.proxy.LogFormat = config.LevelError, config.FormatConsole // leave the terminal to the command
 	cmd := &cobra.Command{
 		Use:     "run [--read-only] [--only-namespaces=NAMES] [options] [-- COMMAND ARG...]",
 		Short:   "Run a command with failover and optional access restrictions",
@@ -98,20 +98,27 @@ func newRun(s streams) *cobra.Command {
 		DisableFlagsInUseLine: true,
 	}
 	addGroup(cmd, "Restriction Options", func(fs *pflag.FlagSet) {
-		fs.BoolVar(&o.narrowing.ReadOnly, "read-only", false, "If true, deny writes, dry runs, exec, attach, port-forward, proxy, token requests and reading Secrets.")
-		fs.BoolVar(&o.narrowing.AllowDryRun, "allow-dry-run", false, "If true, --read-only allows dry runs that are guaranteed to change nothing, such as those "+
-			"from \"kubectl diff\" and --dry-run=server.")
-		fs.BoolVar(&o.narrowing.AllowSecrets, "allow-secrets", false, "If true, --read-only allows reading Secrets. Helm needs this because it stores releases in Secrets.")
-		fs.StringSliceVar(&o.narrowing.OnlyNamespaces, "only-namespaces", nil, "Deny requests outside these namespaces, including for cluster-scoped resources. * matches "+
-			"any characters. Comma-separated; can be repeated.")
-		fs.StringVar(&o.narrowing.Rules, "rules", "", "Path to a file of policy rules, in the format that \"kuberelay serve\" uses. Requests that "+
-			"no rule allows are denied, except for API discovery.")
-		fs.StringVar(&o.narrowing.AuditLog, "audit-log", "", "Path to an audit log. An event is appended for each request, including denied requests.")
+		fs.BoolVar(&o.restrictions.ReadOnly, "read-only", false,
+			"If true, deny writes, dry runs, exec, attach, port-forward, proxy, token requests and reading Secrets.")
+		fs.BoolVar(&o.restrictions.AllowDryRun, "allow-dry-run", false,
+			"If true, --read-only allows dry runs that are guaranteed to change nothing, such as those "+
+				"from \"kubectl diff\" and --dry-run=server.")
+		fs.BoolVar(&o.restrictions.AllowSecrets, "allow-secrets", false,
+			"If true, --read-only allows reading Secrets. Helm needs this because it stores releases in Secrets.")
+		fs.StringSliceVar(&o.restrictions.OnlyNamespaces, "only-namespaces", nil,
+			"Deny requests outside these namespaces, including for cluster-scoped resources. * matches "+
+				"any characters. Comma-separated; can be repeated.")
+		fs.StringVar(&o.restrictions.Rules, "rules", "",
+			"Path to a file of policy rules, in the format that \"kuberelay serve\" uses. Requests that "+
+				"no rule allows are denied, except for API discovery.")
+		fs.StringVar(&o.restrictions.AuditLog, "audit-log", "",
+			"Path to an audit log. An event is appended for each request, including denied requests.")
 	})
 	addGroup(cmd, "Upstream Options", func(fs *pflag.FlagSet) { addUpstreamFlags(fs, &o.proxy) })
 	addGroup(cmd, "Observability Options", func(fs *pflag.FlagSet) { addObservabilityFlags(fs, &o.proxy) })
 	addGroup(cmd, "Connection Options, same as kubectl", func(fs *pflag.FlagSet) {
-		fs.StringVarP(&o.conn.overrides.Context.Namespace, "namespace", "n", "", "Default namespace for the command, instead of the context's. This does not restrict access.")
+		fs.StringVarP(&o.conn.overrides.Context.Namespace, "namespace", "n", "",
+			"Default namespace for the command, instead of the context's. This does not restrict access.")
 		o.conn.addFlags(fs, pflag.NewFlagSet("not accepted", pflag.ContinueOnError))
 	})
 	cmd.Flags().SetInterspersed(false) // flags after the command's name are the command's
@@ -129,10 +136,11 @@ type commandError struct {
 
 func (e *commandError) Error() string { return fmt.Sprintf("exit code %d", e.code) }
 
-// run serves for as long as the command runs. The exit is zero if kuberelay itself has failed.
+// run serves for as long as the command runs. If kuberelay itself fails, exit is the zero value.
 func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err error) {
 	if _, err := exec.LookPath(args[0]); err != nil {
-		return subprocess.Exit{Code: subprocess.StartFailure(err)}, fmt.Errorf("cannot run %q: %w", args[0], errors.Unwrap(err))
+		return subprocess.Exit{Code: subprocess.StartFailure(err)}, fmt.Errorf("cannot run %q: %w",
+			args[0], errors.Unwrap(err))
 	}
 	o.conn.wraps = true
 	cfg, _, err := o.conn.configure(o.proxy) // its warnings are about flags that only proxy has
@@ -151,16 +159,18 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 		return exit, err
 	}
 	defer func() {
-		// Windows deletes no file that a background process has open. The exit code stays the command's.
+		// Windows cannot delete a file that a background process has open. Only warn, to keep the
+		// command's exit code.
 		if err := files.Remove(); err != nil {
 			fmt.Fprintln(s.err, "warning: cannot delete the temporary directory:", err)
 		}
 	}()
 	token, tokenSHA256 := identify.NewToken()
-	if err := o.narrowing.Apply(cfg, config.ListenerTLS{CertFile: files.CertFile, KeyFile: files.KeyFile}, tokenSHA256); err != nil {
+	certificate := config.ListenerTLS{CertFile: files.CertFile, KeyFile: files.KeyFile}
+	if err := o.restrictions.Apply(cfg, certificate, tokenSHA256); err != nil {
 		return exit, err
 	}
-	for _, warning := range o.narrowing.Warnings(cfg) { // the log shows only errors
+	for _, warning := range o.restrictions.Warnings(cfg) { // the log shows only errors
 		fmt.Fprintln(s.err, "warning:", warning)
 	}
 	log, level, restore, err := openLog(s, cfg, o.conn.warnings())
@@ -169,13 +179,15 @@ func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err er
 	}
 	defer restore()
 	o.conn.context.LogTo(log)
-	d, err := daemon.New(cfg, daemon.Options{Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(), AwaitClusters: true, Sleep: true})
+	d, err := daemon.New(cfg, daemon.Options{
+		Log: log, Level: level, Version: version(), CacheDirectory: cacheDirectory(), AwaitClusters: true, Sleep: true,
+	})
 	if err != nil {
 		return exit, err
 	}
 	defer func() {
 		cancel()
-		_ = d.Stop(ctx) // cuts what is left: nobody waits for those requests
+		_ = d.Stop(ctx) // no grace period: no client is waiting for a response
 	}()
 	switch err := d.Start(ctx); {
 	case ctx.Err() != nil:

@@ -12,12 +12,12 @@ import (
 	"golang.org/x/term"
 )
 
-// narrowingFlags are the flags of kuberelay run that take rights away from the command, or give
+// restrictionFlags are the flags of kuberelay run that take permissions away from the command, or give
 // some of them back.
-var narrowingFlags = []string{"read-only", "allow-dry-run", "allow-secrets", "only-namespaces", "rules", "as", "as-group"}
+var restrictionFlags = []string{"read-only", "allow-dry-run", "allow-secrets", "only-namespaces", "rules", "as", "as-group"}
 
-// checkRunFlags refuses what a script's unset variable leaves: an empty value, or the next flag in
-// the place of the value. The command would otherwise run with all rights.
+// checkRunFlags catches the effects of an unset variable in a script: a flag whose value is empty, or
+// is the next flag. The command would otherwise run unrestricted.
 func checkRunFlags(fs *pflag.FlagSet) (err error) {
 	for _, name := range []string{"only-namespaces", "rules", "as", "audit-log"} {
 		if f := fs.Lookup(name); f.Changed && slices.Contains([]string{"", "[]"}, f.Value.String()) {
@@ -58,8 +58,8 @@ func flagNamed(fs *pflag.FlagSet, word string) *pflag.Flag {
 	return nil
 }
 
-// takesDashes are programs in whose own arguments -- is commonly followed by a command.
-var takesDashes = strings.Fields(`kubectl oc helm kubie minikube env sudo doas nice nohup time timeout xargs watch strace bwrap
+// wrapperPrograms are programs that commonly take "-- COMMAND" in their own arguments.
+var wrapperPrograms = strings.Fields(`kubectl oc helm kubie minikube env sudo doas nice nohup time timeout xargs watch strace bwrap
 	npx npm pnpm yarn uv uvx go cargo make docker podman ssh aws-vault doppler dotenv op mise direnv kuberelay`)
 
 // startsCommand reports whether a word is a subcommand that takes a command after --, whatever the
@@ -68,14 +68,14 @@ func startsCommand(word string) bool {
 	return slices.Contains([]string{"exec", "run", "debug", "ssh"}, word)
 }
 
-// subcommands are those of Kubernetes' tools that are also the names of programs.
+// subcommands lists the subcommands of kubectl and helm that are also names of programs.
 var subcommands = map[string][]string{
 	"kubectl": {"apply", "cp", "diff", "expose", "kustomize", "patch", "top", "wait"},
 	"helm":    {"diff", "env", "install", "lint", "test"},
 }
 
-// checkRunCommand refuses a command line whose first argument is more likely a slip than the
-// program that the user meant. After --, every word is the command's.
+// checkRunCommand refuses a command line whose first argument is more likely a mistake than the
+// program to run. A command that follows -- is always accepted.
 func checkRunCommand(fs *pflag.FlagSet, args []string) error {
 	switch {
 	case len(args) == 0 && fs.ArgsLenAtDash() == 0:
@@ -86,49 +86,56 @@ func checkRunCommand(fs *pflag.FlagSet, args []string) error {
 		return nil
 	}
 	const advice = "if it is the command, put -- before it"
-	last := fs.Lookup("kubeconfig")            // if no flag is given, any that is neither a switch nor a list
+	last := fs.Lookup("kubeconfig")            // a neutral default: neither a bool nor a list
 	fs.Visit(func(f *pflag.Flag) { last = f }) // in the order of the command line
 	_, afterList := last.Value.(pflag.SliceValue)
 	switch first := args[0]; {
 	case last.Value.Type() == "bool" && len(args) > 1 && slices.Contains([]string{"true", "false", "yes", "no"}, first):
 		return fmt.Errorf("%q would be run as the command: write --%s=true or --%[2]s=false; %s", first, last.Name, advice)
 	case slices.Contains(subcommands[last.Value.String()], first):
-		return fmt.Errorf("%q would be the value of --%s, and %q the command: give the flag its value; %s", last.Value, last.Name, first, advice)
-	case !straysBeforeCommand(fs, args, afterList):
+		return fmt.Errorf("%q would be the value of --%s, and %q the command: give the flag its value; %s",
+			last.Value, last.Name, first, advice)
+	case !hasStrayArguments(fs, args, afterList):
 		return nil
 	case afterList:
-		return fmt.Errorf("%q would be run as the command: separate the values of --%s by commas, without spaces; %s", first, last.Name, advice)
+		return fmt.Errorf("%q would be run as the command: separate the values of --%s by commas, without spaces; %s",
+			first, last.Name, advice)
 	default:
 		return fmt.Errorf("%q stands before -- and belongs to no flag, so it would be run as the command; %s", first, advice)
 	}
 }
 
-// straysBeforeCommand reports whether args have the form WORD... -- PROGRAM, in which the words
-// look like kuberelay's own arguments and not like a command, or begin with a list's next value.
-func straysBeforeCommand(fs *pflag.FlagSet, args []string, afterList bool) bool {
+// hasStrayArguments reports whether args begin with words that were probably meant for kuberelay:
+// either the next value of a list flag, or the words in "WORD... -- PROGRAM" if they do not look like
+// a command. afterList is true if the last parsed flag takes a list.
+func hasStrayArguments(fs *pflag.FlagSet, args []string, afterList bool) bool {
 	if afterList && args[0] == "test" { // a common namespace, and a program that succeeds with any one argument
 		return true
 	}
 	dashes := slices.Index(args, "--")
-	if dashes < 1 || dashes == len(args)-1 || strings.ContainsAny(args[0], `/\`) || slices.Contains(takesDashes, args[0]) {
+	dashesInside := dashes >= 1 && dashes < len(args)-1
+	looksLikeProgram := strings.ContainsAny(args[0], `/\`) || slices.Contains(wrapperPrograms, args[0])
+	if !dashesInside || looksLikeProgram {
 		return false
 	}
 	if _, err := exec.LookPath(args[dashes+1]); err != nil || slices.ContainsFunc(args[1:dashes], startsCommand) {
 		return false
 	}
-	own := slices.IndexFunc(args[:dashes], func(word string) bool { return strings.HasPrefix(word, "-") })
+	firstFlag := slices.IndexFunc(args[:dashes], func(word string) bool { return strings.HasPrefix(word, "-") })
 	switch {
-	case own < 0: // only plain words, of which test, true and false never run another program
+	case firstFlag < 0: // no flag before --; the programs listed below never run another program
 		return afterList || dashes == 1 && slices.Contains([]string{"test", "true", "false", "yes"}, args[0])
-	case own == 1 || afterList:
-		f := flagNamed(fs, args[own])
-		return afterList && (f != nil || args[own] == "-n") || f != nil && slices.Contains(narrowingFlags, f.Name)
+	case firstFlag == 1 || afterList:
+		f := flagNamed(fs, args[firstFlag])
+		isRunFlag := f != nil || args[firstFlag] == "-n"
+		isRestriction := f != nil && slices.Contains(restrictionFlags, f.Name)
+		return afterList && isRunFlag || isRestriction
 	}
 	return false
 }
 
-// misplacedFlag returns a narrowing flag that stands after the command's name, in a command line
-// without -- before that name. It is then the command's, as in docker run --read-only.
+// misplacedFlag returns a restriction flag that follows the command's name, unless -- precedes the
+// command. Such a flag goes to the command, which may be intended, as in docker run --read-only.
 func misplacedFlag(fs *pflag.FlagSet, args []string) string {
 	if fs.ArgsLenAtDash() == 0 {
 		return ""
@@ -148,9 +155,9 @@ func isNullDevice(f *os.File) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0 && !term.IsTerminal(int(f.Fd()))
 }
 
-// describeLimits returns the narrowing flags that were given, as they could be typed.
+// describeLimits returns the restriction flags that were given, in command-line syntax.
 func describeLimits(fs *pflag.FlagSet) (flags []string) {
-	for _, name := range narrowingFlags {
+	for _, name := range restrictionFlags {
 		switch f := fs.Lookup(name); {
 		case f.Value.String() == f.DefValue:
 		case f.Value.Type() == "bool":

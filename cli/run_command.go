@@ -20,7 +20,9 @@ import (
 
 // prepare writes the command's kubeconfig, and returns the command with an environment that leads
 // to the listener.
-func (o *runOptions) prepare(s streams, args []string, files *runfiles.Directory, access runfiles.Access, log *zap.Logger) (*exec.Cmd, error) {
+func (o *runOptions) prepare(
+	s streams, args []string, files *runfiles.Directory, access runfiles.Access, log *zap.Logger,
+) (*exec.Cmd, error) {
 	var err error
 	if access.ContextName, access.Context, err = o.conn.currentContext(); err != nil {
 		return nil, err
@@ -34,11 +36,16 @@ func (o *runOptions) prepare(s streams, args []string, files *runfiles.Directory
 		return nil, err
 	}
 	name := message.OneLine(cmp.Or(access.ContextName, runfiles.Unnamed))
-	limits := runfiles.Limits{Description: strings.Join(append([]string{name}, o.limits...), " "), Narrowed: len(o.limits) > 0, InUse: o.conn.files()}
+	limits := runfiles.Limits{
+		Description: strings.Join(append([]string{name}, o.limits...), " "),
+		Narrowed:    len(o.limits) > 0,
+		InUse:       o.conn.files(),
+	}
 	if cluster, err := o.conn.load(); err == nil {
 		limits.InUse = append(limits.InUse, strings.TrimSuffix(cluster.Host, "/"))
 		if cacheDirectory() != "" && !o.proxy.FollowKubeconfig {
-			if err := files.ShareDiscovery(access.Address, cacheDirectory(), cluster.Host+cluster.CAFile+string(cluster.CAData)); err != nil {
+			clusterKey := cluster.Host + cluster.CAFile + string(cluster.CAData)
+			if err := files.ShareDiscovery(access.Address, cacheDirectory(), clusterKey); err != nil {
 				log.Debug("cannot keep kubectl's discovery cache", zap.Error(err))
 			}
 		}
@@ -49,16 +56,27 @@ func (o *runOptions) prepare(s streams, args []string, files *runfiles.Directory
 		if args, warning, err = files.GuardShell(args, environment); err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(s.err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, cmp.Or(strings.Join(o.limits, " "), "all of your permissions"))
+		fmt.Fprintf(s.err, "kuberelay: this shell uses the context %s with %s; exit ends it\n", name, o.describePermissions())
 		if warning != "" && limits.Narrowed {
 			fmt.Fprintln(s.err, "warning:", warning)
 		}
 	}
 	if len(environment.Ignored) > 0 {
-		fmt.Fprintf(s.err, "warning: the command uses the context %s, and not what is named by %s\n", name, message.List(environment.Ignored))
+		fmt.Fprintf(s.err, "warning: the command uses the context %s, and not what is named by %s\n",
+			name, message.List(environment.Ignored))
 	}
-	command := exec.CommandContext(context.Background(), args[0], args[1:]...) // a signal is the command's to handle
+	command := exec.CommandContext(context.Background(), args[0], args[1:]...) // the command handles signals itself
 	command.Env = environment.List()
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, s.out, s.err
 	return command, nil
+}
+
+// describePermissions says what the command may do. An enclosing kuberelay run may restrict it further.
+func (o *runOptions) describePermissions() string {
+	own := strings.Join(o.limits, " ")
+	outer := message.OneLine(os.Getenv(runfiles.Variable))
+	if outer == "" || o.conn.kubeconfig != "" {
+		return cmp.Or(own, "all of your permissions")
+	}
+	return fmt.Sprintf("%s (started inside kuberelay run: %s)", cmp.Or(own, "no restrictions of its own"), outer)
 }

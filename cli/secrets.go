@@ -10,11 +10,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// errSecretTyped is the answer to a secret among the names of a command line.
+// errSecretTyped is returned if a command line has a secret where a name belongs.
 var errSecretTyped = errors.New("an argument is a token or a key, where a name belongs; if a token has leaked, give it to kuberelay revoke -")
 
-// refuseSecrets keeps a command from sending or printing a secret that was typed as a name.
-// revoke takes tokens, proxy ignores its arguments, and those of run are another program's.
+// refuseSecrets keeps a command from sending or printing a secret that was typed as a name. Three
+// commands are exempt: revoke accepts tokens, proxy ignores its arguments, and run passes them to
+// another program.
 func refuseSecrets(cmd *cobra.Command, args []string) error {
 	if cmd.Name() == "revoke" || cmd.Name() == "proxy" || cmd.Name() == "run" {
 		return nil
@@ -32,14 +33,15 @@ func refuseSecrets(cmd *cobra.Command, args []string) error {
 
 var auditID = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
-// scrubbed is the standard error of a command that has failed. Its error may quote any argument.
-type scrubbed struct {
+// scrubbedStderr writes to a command's standard error with secrets removed, because an error may quote
+// any argument.
+type scrubbedStderr struct {
 	cmd *cobra.Command
 }
 
-func (s scrubbed) Write(text []byte) (int, error) {
+func (s scrubbedStderr) Write(text []byte) (int, error) {
 	typed := s.cmd.Flags().Args()
-	if s.cmd.HasParent() && s.cmd.Parent().Name() == "sessions" { // IDs look generated, but are no secrets
+	if s.cmd.HasParent() && s.cmd.Parent().Name() == "sessions" { // session IDs look random, but are not secrets
 		typed = slices.DeleteFunc(slices.Clone(typed), auditID.MatchString)
 	}
 	_, err := s.cmd.ErrOrStderr().Write([]byte(secret.ScrubTyped(string(text), typed...)))

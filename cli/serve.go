@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 const serveLong = `Run the kuberelay daemon with the clusters and listeners in a configuration
@@ -51,8 +52,8 @@ func newServe(s streams) *cobra.Command {
 	return cmd
 }
 
-// runServe serves until a signal stops it. Once all listeners are bound, it prints one
-// line for each to standard output, or to standard error if the former is the audit log.
+// runServe serves until a signal stops it. Once all listeners are bound, it prints one line for each.
+// The lines go to standard output, or to standard error if the audit log uses standard output.
 func runServe(s streams, file string) (err error) {
 	manager := serviceManager{log: zap.NewNop()}
 	if manager.to, err = sdnotify.Systemd(); err != nil {
@@ -86,7 +87,7 @@ func runServe(s streams, file string) (err error) {
 			Load:           load,
 			Inherited:      inherited,
 			SigningKeyFile: signingKeyFile(cfg),
-			Tracing:        traces.ofRequests(),
+			Tracing:        traces.forRequests(),
 		},
 		served: func(d *daemon.Daemon) error {
 			out := s.out
@@ -101,7 +102,11 @@ func runServe(s streams, file string) (err error) {
 			return nil
 		},
 	}
-	return traces.end(p.run())
+	err = p.run()
+	if neterr.Of(err) == neterr.AddressInUse {
+		err = fmt.Errorf("%w; to see whether kuberelay is already running: kuberelay status%s", err, configFlag(file))
+	}
+	return traces.end(err)
 }
 
 // loadServed reads the configuration file. If it names no state file, systemd's
@@ -117,8 +122,9 @@ func loadServed(file string) (*config.Configuration, error) {
 	return cfg, nil
 }
 
-// signingKeyFile returns the place for the key of kuberelay credential's tokens: in systemd's
-// RuntimeDirectory=, or else beside the socket that issues them. It returns "" if there is neither.
+// signingKeyFile returns the path of the key that signs the tokens for kuberelay credential. It is in
+// systemd's RuntimeDirectory=, or else next to the socket that issues the tokens. It returns "" if
+// there is neither.
 func signingKeyFile(cfg *config.Configuration) string {
 	if directory, _, _ := strings.Cut(os.Getenv("RUNTIME_DIRECTORY"), ":"); directory != "" {
 		return filepath.Join(directory, "credential.key")

@@ -36,26 +36,29 @@ COMMAND search 'DROP TABLE'`,
 		Args: knownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newSessionsList(s), newSessionsSearch(s), newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
+	addCommands(cmd, "Commands", newSessionsList(s), newSessionsSearch(s),
+		newSessionsPlay(s), newSessionsExport(s), newSessionsVerify(s), newSessionsEnd(s))
 	return cmd
 }
 
-// archive finds the shells that a command is about: those of a process, or those in directories.
+// archive finds exec sessions, either through a running process or in directories of recordings.
 type archive struct {
 	control
 	directories []string
 }
 
 func (a *archive) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&a.directories, "directory", nil, "Read this copy of recording.directory instead of querying the running process. Repeat the "+
-		"flag for several hosts. This access is not audited.")
+	cmd.Flags().StringArrayVar(&a.directories, "directory", nil,
+		"Read this copy of recording.directory instead of querying the running process. Repeat the "+
+			"flag for several hosts. This access is not audited.")
 	_ = cmd.MarkFlagDirname("directory")
 	a.control.addFlags(cmd.Flags())
 }
 
-// ask passes the answer to a request to read.
+// ask sends a request, and passes the response to read.
 func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRequest, read func(io.Reader) error) error {
-	if strings.Trim(r.ID, "0123456789abcdefABCDEF-") == "" { // other texts may be secrets, which are known by their case
+	// Lower-case only IDs. Other text may be a secret, which the scrubber recognizes by its letter case.
+	if strings.Trim(r.ID, "0123456789abcdefABCDEF-") == "" {
 		r.ID = strings.ToLower(r.ID)
 	}
 	var body io.ReadCloser
@@ -84,12 +87,12 @@ func (a *archive) ask(ctx context.Context, cmd *cobra.Command, r admin.SessionRe
 	return asText(err)
 }
 
-// fetch decodes the answer to a request.
+// fetch sends a request, and decodes the response.
 func (a *archive) fetch(ctx context.Context, cmd *cobra.Command, r admin.SessionRequest, into any) error {
 	return a.ask(ctx, cmd, r, func(body io.Reader) error { return json.NewDecoder(body).Decode(into) })
 }
 
-// textError is an error that may quote a recording or its index.
+// textError sanitizes an error for the terminal, because it may quote a recording or its index.
 type textError struct{ error }
 
 func (e textError) Error() string { return message.OneLine(e.error.Error()) }
@@ -104,7 +107,9 @@ func asText(err error) error {
 }
 
 // suggestRecordings completes the first argument with the latest IDs, or else with files.
-func (a *archive) suggestRecordings(cmd *cobra.Command, args []string, typed string) (ids []string, _ cobra.ShellCompDirective) {
+func (a *archive) suggestRecordings(
+	cmd *cobra.Command, args []string, typed string,
+) (ids []string, _ cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -112,7 +117,8 @@ func (a *archive) suggestRecordings(cmd *cobra.Command, args []string, typed str
 	defer cancel()
 	var list shells.List
 	if !isFile(typed) {
-		_ = a.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: typed, Limit: defaultLimit}, &list) // then there is nothing to suggest
+		// After an error, there is nothing to suggest.
+		_ = a.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: typed, Limit: defaultLimit}, &list)
 	}
 	for _, s := range list.Sessions {
 		if s.Recorded {
@@ -123,18 +129,18 @@ func (a *archive) suggestRecordings(cmd *cobra.Command, args []string, typed str
 }
 
 func suggestion(id, client, person, namespace, pod string) string {
-	return message.OneLine(id) + "\t" + message.OneLine(whoOf(client, person)+" in "+namespace+"/"+pod)
+	return message.OneLine(id) + "\t" + message.OneLine(callerName(client, person)+" in "+namespace+"/"+pod)
 }
 
-// isFile tells a path from an ID.
+// isFile reports whether an argument is a path rather than a session ID.
 func isFile(argument string) bool { return strings.ContainsAny(argument, `./\`) }
 
-// processesGoOn follows the news that a shell was ended. A node does not signal the processes of a
-// shell whose client has gone, and kuberelay types nothing into a shell.
-const processesGoOn = "Processes that were started there may go on, unrecorded. Stop them in the container, or delete the pod."
+// leftoverProcessesNote is printed after ending an exec session. A node does not signal the processes of a
+// session whose client has disconnected, and kuberelay sends no input of its own.
+const leftoverProcessesNote = "Processes that were started there may go on, unrecorded. Stop them in the container, or delete the pod."
 
-// placeOf names the container of a shell. A client may leave out the name if the pod has only one.
-func placeOf(cluster, namespace, pod, container string) string {
+// describeContainer names the container of an exec session. A client may leave out the name if the pod has only one.
+func describeContainer(cluster, namespace, pod, container string) string {
 	where := "the only container"
 	if container != "" {
 		where = "container " + container
@@ -174,11 +180,13 @@ session unless you also run "kuberelay revoke".`,
 				return &usageError{cmd, errors.New("--reason is missing")}
 			}
 			var ended recording.Session
-			if err := a.fetch(cmd.Context(), cmd, admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}, &ended); err != nil {
+			request := admin.SessionRequest{Action: "end", ID: args[0], Reason: reason}
+			if err := a.fetch(cmd.Context(), cmd, request, &ended); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(s.out, "Disconnected %s from %s.\n%s\n", message.OneLine(whoOf(ended.Client, ended.Person)),
-				placeOf(ended.Cluster, ended.Namespace, ended.Pod, ended.Container), processesGoOn)
+			_, err := fmt.Fprintf(s.out, "Disconnected %s from %s.\n%s\n",
+				message.OneLine(callerName(ended.Client, ended.Person)),
+				describeContainer(ended.Cluster, ended.Namespace, ended.Pod, ended.Container), leftoverProcessesNote)
 			return err
 		},
 	}

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// defaultLimit is how many shells are listed.
+	// defaultLimit is how many exec sessions are listed.
 	defaultLimit = 100
-	// commandWidth is how many characters of a command or an error a table has.
+	// commandWidth is the maximum width of a command or an error in the table.
 	commandWidth = 60
 )
 
@@ -96,8 +96,8 @@ func (r *sessionFilter) addFlags(cmd *cobra.Command, limit int) {
 	fs.StringVar(&r.Cluster, "cluster", "", "Only include sessions in this cluster.")
 	fs.StringVarP(&r.Namespace, "namespace", "n", "", "Only include sessions in this namespace.")
 	fs.StringVar(&r.Pod, "pod", "", "Only include sessions in this POD or NAMESPACE/POD.")
-	fs.Var(moment{Time: &r.Since}, "since", "Only include sessions that ran at or after this TIME.")
-	fs.Var(moment{Time: &r.Until, endOfDay: true}, "until", "Only include sessions that ran at or before this TIME.")
+	fs.Var(timeFlag{Time: &r.Since}, "since", "Only include sessions that ran at or after this TIME.")
+	fs.Var(timeFlag{Time: &r.Until, endOfDay: true}, "until", "Only include sessions that ran at or before this TIME.")
 	fs.BoolVar(&r.Running, "running", false, "If true, only include running sessions.")
 	fs.IntVar(&r.Limit, "limit", limit, "Number of most recent sessions to include. 0 means all.")
 	fs.StringVarP(&r.output, "output", "o", "table", "Output format. One of (table|json).")
@@ -107,7 +107,7 @@ func (r *sessionFilter) addFlags(cmd *cobra.Command, limit int) {
 	}
 }
 
-// check validates the flags, and splits those that have two names.
+// check validates the flags, and splits CLIENT/PERSON and NAMESPACE/POD.
 func (r *sessionFilter) check() error {
 	switch {
 	case r.output != "table" && r.output != "json":
@@ -117,7 +117,7 @@ func (r *sessionFilter) check() error {
 	case !r.Until.IsZero() && r.Until.Before(r.Since):
 		return errors.New("--until is before --since")
 	}
-	// The table has CLIENT/PERSON and NAMESPACE/POD.
+	// Accept values copied from the table.
 	if client, person, both := strings.Cut(r.Client, "/"); both {
 		if r.Person != "" && r.Person != person {
 			return errors.New("--client and --person name different people")
@@ -133,7 +133,7 @@ func (r *sessionFilter) check() error {
 	return nil
 }
 
-// writeListHints says why shells may be missing from a list.
+// writeListHints says why exec sessions may be missing from a list.
 func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
 	if list.More {
 		fmt.Fprintln(w, "There are earlier sessions: raise --limit, or use --until.")
@@ -142,7 +142,8 @@ func writeListHints(w io.Writer, r admin.SessionRequest, list shells.List) {
 		fmt.Fprintln(w, "Only running sessions are known: the configuration has no recording.directory.")
 	}
 	if len(list.Sessions) == 0 && r.Person != "" && r.Client == "" {
-		fmt.Fprintf(w, "A person is what follows the slash in the column CLIENT. For a client, use %s.\n", terminal.Quote([]string{"--client=" + r.Person}))
+		fmt.Fprintf(w, "A person is what follows the slash in the column CLIENT. For a client, use %s.\n",
+			terminal.Quote([]string{"--client=" + r.Person}))
 	}
 }
 
@@ -158,8 +159,10 @@ func writeSessions(s streams, list shells.List, asJSON, withHosts bool) error {
 	now := time.Now()
 	for _, h := range list.Sessions {
 		row := []any{
-			shortID(h.ID), h.Started.Local().Format(time.RFC3339), duration.HumanDuration(max(cmp.Or(h.Ended, now).Sub(h.Started), 0)),
-			whoOf(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod, stateOf(h), recordingOf(h), cut(commandOf(h), commandWidth),
+			shortID(h.ID), h.Started.Local().Format(time.RFC3339),
+			duration.HumanDuration(max(cmp.Or(h.Ended, now).Sub(h.Started), 0)),
+			callerName(h.Client, h.Person), h.Cluster, h.Namespace + "/" + h.Pod,
+			stateOf(h), recordingOf(h), cut(commandOf(h), commandWidth),
 		}
 		if withHosts {
 			row = slices.Insert(row, 4, any(h.Host))
@@ -176,11 +179,13 @@ func writeSessions(s streams, list shells.List, asJSON, withHosts bool) error {
 	return err
 }
 
-// commandOf returns the command of an exec, or what is known of the container of an attach.
+// commandOf returns the command of an exec session. For an attach session, it returns the container's
+// image and command, if known.
 func commandOf(s recording.Session) string {
 	switch {
 	case s.Image != "":
-		return strings.TrimSpace(fmt.Sprintf("(%s %s) %s", s.Subresource, terminal.Quote([]string{s.Image}), terminal.Quote(s.Command)))
+		return strings.TrimSpace(fmt.Sprintf("(%s %s) %s",
+			s.Subresource, terminal.Quote([]string{s.Image}), terminal.Quote(s.Command)))
 	case len(s.Command) == 0:
 		return "(" + s.Subresource + ")"
 	}
@@ -191,9 +196,9 @@ func stateOf(s recording.Session) string {
 	switch {
 	case s.Ended.IsZero():
 		return "running"
-	case s.ExitCode != nil && (s.Subresource != "attach" || *s.ExitCode != 0): // earlier releases have stored 0 for an attach
+	case s.ExitCode != nil && (s.Subresource != "attach" || *s.ExitCode != 0): // earlier releases stored 0 for attach
 		return fmt.Sprint("exit ", *s.ExitCode)
-	case s.Error != "": // its end has the cause
+	case s.Error != "": // keep the end of the text, which names the cause
 		text := []rune(s.Error)
 		if len(text) > commandWidth {
 			text = append([]rune("…"), text[len(text)-commandWidth+1:]...)
@@ -224,22 +229,22 @@ func recordingOf(s recording.Session) string {
 	return cmp.Or(strings.Join(parts, ", "), "yes")
 }
 
-// moment is a flag for a time in the past.
-type moment struct {
+// timeFlag is a flag for a time in the past.
+type timeFlag struct {
 	*time.Time
-	endOfDay bool // is what a date means, and not its start
+	endOfDay bool // a date without a time means the end of that day
 }
 
-func (moment) Type() string { return "string" }
+func (timeFlag) Type() string { return "string" }
 
-func (m moment) String() string {
+func (m timeFlag) String() string {
 	if m.IsZero() {
 		return ""
 	}
 	return m.Format(time.RFC3339)
 }
 
-func (m moment) Set(text string) error {
+func (m timeFlag) Set(text string) error {
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		*m.Time = time.Now().Add(-ago)
 		return nil

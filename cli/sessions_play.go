@@ -36,7 +36,8 @@ type castReader struct {
 }
 
 func (r *castReader) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&r.identityFiles, "identity", "i", nil, "Path to an age identity file (from age-keygen) for decrypting recordings. Can be repeated.")
+	cmd.Flags().StringArrayVarP(&r.identityFiles, "identity", "i", nil,
+		"Path to an age identity file (from age-keygen) for decrypting recordings. Can be repeated.")
 	r.archive.addFlags(cmd)
 	if cmd.Args == nil {
 		cmd.Args, cmd.ValidArgsFunction = exactly("ID or FILE"), r.suggestRecordings
@@ -70,12 +71,13 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 		return err
 	}
 	if !isFile(argument) {
-		// The entry comes first: a file that was opened before its shell's end does not have the entry's hash.
+		// Fetch the index entry first. Otherwise the session could end in between, and the content
+		// would not match the entry's hash.
 		var list shells.List
-		unlisted := r.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: argument, Limit: 1}, &list)
+		listErr := r.fetch(ctx, cmd, admin.SessionRequest{Action: "list", ID: argument, Limit: 1}, &list)
 		return r.ask(ctx, cmd, admin.SessionRequest{Action: cmd.Name(), ID: argument}, func(content io.Reader) error {
 			if len(list.Sessions) == 0 || list.More {
-				return cmp.Or(unlisted, errors.New("the index has just changed: try again"))
+				return cmp.Or(listErr, errors.New("the index has just changed: try again"))
 			}
 			source.Entry = &list.Sessions[0]
 			return read(content)
@@ -109,7 +111,7 @@ COMMAND 3fa9c1d2 --speed=4
 COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if valid := player.Speed > 0 && player.IdleLimit >= 0 && player.From >= 0; !valid { // NaN is not
+			if valid := player.Speed > 0 && player.IdleLimit >= 0 && player.From >= 0; !valid { // this form also rejects NaN
 				return &usageError{cmd, errors.New("--speed must be more than zero, and --idle-limit and --from at least zero")}
 			}
 			if screen := terminalScreen(s.out); screen != nil {
@@ -128,10 +130,12 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 		},
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().DurationVar(&player.From, "from", 0, `Start at this offset, as printed by "kuberelay sessions search". Earlier output appears immediately.`)
+	cmd.Flags().DurationVar(&player.From, "from", 0,
+		`Start at this offset, as printed by "kuberelay sessions search". Earlier output appears immediately.`)
 	complete(cmd, "from")
 	cmd.Flags().Float64Var(&player.Speed, "speed", 1, "Playback speed multiplier.")
-	cmd.Flags().DurationVar(&player.IdleLimit, "idle-limit", 2*time.Second, "Maximum length of a pause during playback. 0 means no limit.")
+	cmd.Flags().DurationVar(&player.IdleLimit, "idle-limit", 2*time.Second,
+		"Maximum length of a pause during playback. 0 means no limit.")
 	complete(cmd, "speed")
 	complete(cmd, "idle-limit")
 	r.addFlags(cmd)
@@ -191,7 +195,8 @@ COMMAND 3fa9c1d2 --format=binary | tar -t`,
 	cmd.Flags().SortFlags = false
 	cmd.Flags().StringVar(&format, "format", "asciicast", "Output format. One of (asciicast|text|binary).")
 	cmd.Flags().BoolVar(&timestamps, "timestamps", false, "If true, with --format=text, begin each line with its time.")
-	cmd.Flags().StringVar(&stream, "stream", "", "Stream to export with --format=binary. One of (stdin|stdout|stderr). Default: the first binary stream.")
+	cmd.Flags().StringVar(&stream, "stream", "",
+		"Stream to export with --format=binary. One of (stdin|stdout|stderr). Default: the first binary stream.")
 	complete(cmd, "format", keys(formats)...)
 	complete(cmd, "stream", streamNames...)
 	r.addFlags(cmd)

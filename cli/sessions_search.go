@@ -65,9 +65,11 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 			if err != nil {
 				return err
 			}
-			summary := fmt.Sprintf("Found %s in %s", message.Count(totals.Matches, "line"), message.Count(totals.Recordings, "recording"))
+			summary := fmt.Sprintf("Found %s in %s",
+				message.Count(totals.Matches, "line"), message.Count(totals.Recordings, "recording"))
 			if totals.Problems > 0 {
-				summary += fmt.Sprintf(", but the search is incomplete: see the %s above", message.Count(totals.Problems, "warning"))
+				summary += fmt.Sprintf(", but the search is incomplete: see the %s above",
+					message.Count(totals.Problems, "warning"))
 			}
 			if fmt.Fprintln(s.err, summary+"."); totals.Matches == 0 {
 				return errNo
@@ -110,7 +112,10 @@ func (o *searchOutput) match(m sessions.Match) error {
 		_, err := o.out.Write(append(terminal.EscapeJSON(nil, document), '\n'))
 		return err
 	}
-	cells := []string{shortID(h.ID), offset.String(), at.Local().Format(time.RFC3339), whoOf(h.Client, h.Person), h.Host, h.Cluster, h.Namespace + "/" + h.Pod, m.In}
+	cells := []string{
+		shortID(h.ID), offset.String(), at.Local().Format(time.RFC3339),
+		callerName(h.Client, h.Person), h.Host, h.Cluster, h.Namespace + "/" + h.Pod, m.In,
+	}
 	for i := range cells {
 		cells[i] = cmp.Or(message.OneLine(cells[i]), "-")
 	}
@@ -144,7 +149,8 @@ func (o *searchOutput) progress(done, total recording.BundleHeader) {
 		return
 	}
 	width, _ := o.screen.size()
-	text := fmt.Sprintf("Searching: %d of %d recordings, %s of %s", done.Recordings, total.Recordings, byteSize(done.Bytes), byteSize(max(total.Bytes, done.Bytes)))
+	text := fmt.Sprintf("Searching: %d of %d recordings, %s of %s",
+		done.Recordings, total.Recordings, byteSize(done.Bytes), byteSize(max(total.Bytes, done.Bytes)))
 	fmt.Fprint(o.err, "\r"+cut(text, width-1)+"\x1b[K")
 	o.shown, o.shownAt = true, time.Now()
 }

@@ -73,7 +73,8 @@ COMMAND --directory=a --directory=b --audit-log=all.jsonl`,
 		},
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().StringArrayVar(&auditLogs, "audit-log", nil, "Path to an audit log, plain or gzipped, to verify the index against. Can be repeated.")
+	cmd.Flags().StringArrayVar(&auditLogs, "audit-log", nil,
+		"Path to an audit log, plain or gzipped, to verify the index against. Can be repeated.")
 	a.addFlags(cmd)
 	return cmd
 }

@@ -57,6 +57,8 @@ func startSharedHost(t *testing.T, issuer *fakeissuer.Issuer) *sharedHost {
 	}
 	cfg.Credentials = append(cfg.Credentials, auth.CredentialConfig{Name: "ci", TokenFile: token})
 	testdaemon.ClientOf(cfg, "ci").Grants[0].Credential = "ci"
+	cfg.Clusters[0].HealthCheck.Timeout = 15 * time.Second // a busy machine must not make servers look unresponsive
+	testdaemon.ClientOf(cfg, "engineering").Limits.MaxWatches /= floodDivisor
 	cfg.Admin = admin.Config{Address: "127.0.0.1:0"}
 	cfg.Listeners = slices.DeleteFunc(cfg.Listeners, func(l config.Listener) bool { return l.TLS == nil })
 	for i := range cfg.Listeners {
@@ -112,7 +114,7 @@ type hostUser struct {
 }
 
 func (h *sharedHost) login(name, group string) hostUser {
-	connected, disconnect := context.WithTimeout(h.t.Context(), 2*time.Minute)
+	connected, disconnect := context.WithTimeout(h.t.Context(), 5*time.Minute)
 	return hostUser{
 		t: h.t, url: "https://" + h.daemon.Addr("kubectl").String(), disconnect: disconnect,
 		token: h.issuer.IDToken(map[string]any{"sub": name, "email": name + "@example.org", "email_verified": true, "groups": []string{group}}),

@@ -46,8 +46,8 @@ otherwise:
 		Example: `# Show the status of the daemon on this machine
 COMMAND
 
-# Query a process at its admin address
-COMMAND --admin=127.0.0.1:9801
+# Query a proxy that was started with the same flag
+COMMAND --admin-address=127.0.0.1:9801
 
 # Refresh every two seconds, until Ctrl-C
 COMMAND --watch`,
@@ -65,7 +65,7 @@ COMMAND --watch`,
 			defer client.Close()
 			ask := func(ctx context.Context) (admin.Status, error) {
 				status, err := client.Status(ctx)
-				return status, elsewhere(err)
+				return status, withSocketHint(err)
 			}
 			v := viewer{ask: ask, out: s.out, wide: output == "wide", json: output == "json", strict: strict, now: time.Now}
 			if !watch {
@@ -82,13 +82,17 @@ COMMAND --watch`,
 			return v.watch(ctx, tick.C)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "Output format. One of (table|wide|json). wide adds details about peers, and json is the same as /api/v1/status.")
+	cmd.Flags().StringVarP(&output, "output", "o", "table",
+		"Output format. One of (table|wide|json). wide adds details about peers, and json is the same as /api/v1/status.")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "If true, refresh every two seconds until interrupted.")
-	cmd.Flags().BoolVar(&strict, "strict", false, "If true, also exit with code 3 on warnings, such as an API server that is not ready, "+
-		"differences between hosts, or a host that is drained or has no live peers.")
+	cmd.Flags().BoolVar(&strict, "strict", false,
+		"If true, also exit with code 3 on warnings, such as an API server that is not ready, "+
+			"differences between hosts, or a host that is drained or has no live peers.")
 	cmd.Flags().StringVar(&address, "admin", "", "HOST:PORT of the process's admin server, instead of a control socket.")
+	cmd.Flags().StringVar(&address, "admin-address", "", "Same as --admin.")
 	complete(cmd, "output", "table", "wide", "json")
 	complete(cmd, "admin")
+	complete(cmd, "admin-address")
 	c.addFlags(cmd.Flags())
 	return cmd
 }
@@ -130,11 +134,11 @@ func (v *viewer) show(ctx context.Context) error {
 	if err := v.write(s); err != nil {
 		return err
 	}
-	found := sufferings(s, v.now())
+	found := userFacingProblems(s, v.now())
 	if v.strict {
 		found = append(found, statusWarnings(s, v.now())...)
 	}
-	return verdict(s, found...)
+	return degradedErrors(s, found...)
 }
 
 func (v *viewer) write(s admin.Status) error {
@@ -144,7 +148,7 @@ func (v *viewer) write(s admin.Status) error {
 	return v.text(statusTable(s, v.now(), v.wide))
 }
 
-// writeJSON writes a document whose texts may be a client's, so that a terminal can show it.
+// writeJSON writes v as JSON that is safe for a terminal, because its strings may come from clients.
 func writeJSON(out io.Writer, v any) error {
 	document, err := json.MarshalIndent(v, "", "  ")
 	if err == nil {
@@ -153,7 +157,7 @@ func writeJSON(out io.Writer, v any) error {
 	return err
 }
 
-// text writes a text; on a screen, below the time.
+// text writes text to the output. On a screen, it adds a header with the current time.
 func (v *viewer) text(text string) error {
 	if v.screen == nil {
 		_, err := io.WriteString(v.out, text)
@@ -180,7 +184,7 @@ func untilSignal(parent context.Context) (context.Context, func()) {
 }
 
 // watch shows the status at each tick until ctx ends. It waits for a process that
-// restarts, but not for one that has never answered.
+// restarts, but not for one that has never responded.
 func (v *viewer) watch(ctx context.Context, ticks <-chan time.Time) error {
 	for first := true; ; first = false {
 		s, err := v.ask(ctx)
@@ -191,7 +195,7 @@ func (v *viewer) watch(ctx context.Context, ticks <-chan time.Time) error {
 		case err != nil && first:
 			return err
 		case err != nil:
-			err = v.trouble(err)
+			err = v.showError(err)
 		default:
 			err = v.write(s)
 		}
@@ -209,7 +213,7 @@ func (v *viewer) watch(ctx context.Context, ticks <-chan time.Time) error {
 // ended reports whether the command was interrupted.
 func ended(ctx context.Context) bool { return ctx.Err() != nil }
 
-func (v *viewer) trouble(err error) error {
+func (v *viewer) showError(err error) error {
 	if v.json {
 		return nil // only JSON documents are printed
 	}
@@ -221,19 +225,24 @@ func (v *viewer) trouble(err error) error {
 	return v.screen.show(text + "The last known status follows.\n\n" + v.last)
 }
 
-// verdict returns everything that is wrong, or nil. found is what the caller has found wrong.
-func verdict(s admin.Status, found ...string) error {
+// degradedErrors returns a degradedError for each problem in the status and each entry of found, or
+// nil if there are none.
+func degradedErrors(s admin.Status, found ...string) error {
 	var errs []error
 	for _, stall := range s.Stalled {
-		errs = append(errs, &degradedError{fmt.Errorf("a part of the process is stuck, %s: restart kuberelay, unless a watchdog does", message.OneLine(stall.Name()))})
+		errs = append(errs,
+			&degradedError{fmt.Errorf("a part of the process is stuck, %s: restart kuberelay, unless a watchdog does",
+				message.OneLine(stall.Name()))})
 	}
 	for _, c := range s.Clusters {
 		if !c.Ready {
-			errs = append(errs, &degradedError{fmt.Errorf("cluster %s is not ready: %s", message.OneLine(c.Name), message.OneLine(c.Reason))})
+			errs = append(errs, &degradedError{fmt.Errorf("cluster %s is not ready: %s",
+				message.OneLine(c.Name), message.OneLine(c.Reason))})
 		}
 	}
 	if s.Config != nil && s.Config.LastReload != nil && !s.Config.LastReload.OK {
-		errs = append(errs, &degradedError{errors.New("the last reload was refused; the previous configuration stays in force")})
+		errs = append(errs,
+			&degradedError{errors.New("the last reload was refused; the previous configuration stays in effect")})
 	}
 	if s.Audit != nil && s.Audit.Blocks && s.Audit.Error != "" {
 		errs = append(errs, &degradedError{errors.New("audit events cannot be written; " + auditEffect(s.Audit))})
@@ -243,11 +252,13 @@ func verdict(s admin.Status, found ...string) error {
 	}
 	for _, c := range s.Credentials {
 		if c.Refused {
-			errs = append(errs, &degradedError{fmt.Errorf("the credential %s is %s", message.OneLine(c.Name), message.OneLine(c.Error))})
+			errs = append(errs, &degradedError{fmt.Errorf("the credential %s is %s",
+				message.OneLine(c.Name), message.OneLine(c.Error))})
 		}
 	}
 	for _, f := range s.Files {
-		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used", message.OneLine(f.What), message.OneLine(f.Path))})
+		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used",
+			message.OneLine(f.What), message.OneLine(f.Path))})
 	}
 	for _, text := range found {
 		errs = append(errs, &degradedError{errors.New(message.OneLine(text))})
@@ -255,7 +266,7 @@ func verdict(s admin.Status, found ...string) error {
 	return errors.Join(errs...)
 }
 
-// auditEffect says what clients notice of a failing audit log that blocks requests.
+// auditEffect says which requests a failing audit log blocks.
 func auditEffect(a *admin.AuditStatus) string {
 	if a.BlocksReads {
 		return "all requests are refused"

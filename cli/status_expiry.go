@@ -24,6 +24,14 @@ func certificateRows(s admin.Status, now time.Time) (rows [][]any) {
 	return rows
 }
 
+// expiringRows lists the clients' credentials that are due for renewal.
+func expiringRows(s admin.Status, now time.Time) (rows [][]any) {
+	for _, e := range s.Expiring {
+		rows = append(rows, []any{e.Client, e.Name, expiresIn(e.ExpiresAt, now)})
+	}
+	return rows
+}
+
 // expiresIn formats an expiry; the zero time means never.
 func expiresIn(at, now time.Time) string {
 	switch left := at.Sub(now); {

@@ -19,14 +19,16 @@ func (f *statusFindings) add(applies bool, text string) {
 	}
 }
 
-// sufferings lists what fails users' requests, although each part of the process works.
-func sufferings(s admin.Status, now time.Time) (found statusFindings) {
-	found.add(!s.DrainedSince.IsZero() && !hasUndrainedPeer(s), "this host is drained, and no undrained host is left for load balancers: run kuberelay hosts undrain")
+// userFacingProblems lists the conditions that make users' requests fail although the process itself works.
+func userFacingProblems(s admin.Status, now time.Time) (found statusFindings) {
+	found.add(!s.DrainedSince.IsZero() && !hasUndrainedPeer(s),
+		"this host is drained, and no undrained host is left for load balancers: run kuberelay hosts undrain")
 	for _, c := range s.Clusters {
 		has := func(state string) bool {
 			return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
 		}
-		found.add(c.Ready && has("DEGRADED") && !has("READY") && !has("SUSPECT"), "cluster "+c.Name+" has only DEGRADED API servers left: check etcd and their load")
+		onlyDegraded := has("DEGRADED") && !has("READY") && !has("SUSPECT")
+		found.add(c.Ready && onlyDegraded, "cluster "+c.Name+" has only DEGRADED API servers left: check etcd and their load")
 		found.add(c.Ready && c.Failing, "requests for cluster "+c.Name+" failed or were throttled within the last two minutes")
 	}
 	for _, c := range s.Certificates {
@@ -37,12 +39,13 @@ func sufferings(s admin.Status, now time.Time) (found statusFindings) {
 		found.add(c.FromFile && now.After(c.ExpiresAt), "the credential "+c.Name+" has expired")
 	}
 	for _, i := range s.Issuers {
-		found.add(i.Error != "" && now.After(i.ExpiresAt), "the tokens of issuer "+i.URL+" are refused, because its keys cannot be fetched")
+		found.add(i.Error != "" && now.After(i.ExpiresAt),
+			"the tokens of issuer "+i.URL+" are refused, because its keys cannot be fetched")
 	}
 	return found
 }
 
-// statusWarnings lists what needs attention before users suffer.
+// statusWarnings lists the conditions that need attention before they affect users.
 func statusWarnings(s admin.Status, now time.Time) statusFindings {
 	found := statusFindings(configdiff.BetweenHosts(s, now))
 	found.add(s.Alone(), "this host is alone")
@@ -51,6 +54,8 @@ func statusWarnings(s admin.Status, now time.Time) statusFindings {
 	found.add(s.GossipError != "", "gossip is not running")
 	found.add(s.AdminError != "", "the admin server has failed")
 	found.add(s.StateLost != "", "revocations may be lost")
+	found.add(s.Decisions.NearLimit(), "revocations and other decisions are close to their limit")
+	found.add(len(s.Expiring) > 0, "a client's certificate or token is due for renewal")
 	found.add(s.WebhookError != "", "the webhook does not accept notices")
 	found.add(s.Audit != nil && !s.Audit.Blocks && s.Audit.Error != "", "audit events are lost")
 	found.add(s.Recording != nil && !s.Recording.Blocks && s.Recording.Error != "", "exec sessions are not recorded")
@@ -61,7 +66,8 @@ func statusWarnings(s admin.Status, now time.Time) statusFindings {
 		}
 	}
 	for _, c := range s.Certificates {
-		found.add(c.ExpiresAt.Sub(now) < expiry.Soon, "a certificate is due for renewal: "+strings.TrimSpace(c.Kind+" "+c.Name))
+		found.add(c.ExpiresAt.Sub(now) < expiry.Soon,
+			"a certificate is due for renewal: "+strings.TrimSpace(c.Kind+" "+c.Name))
 	}
 	for _, c := range s.Credentials {
 		found.add(c.Error != "" && !c.Refused, "credential "+c.Name+": "+c.Error)

@@ -31,7 +31,8 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	b.WriteString("\n")
 	writeDrained(&b, s, now)
 	for _, stall := range s.Stalled {
-		fmt.Fprintf(&b, "THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: %s has not moved for %s\n", message.OneLine(stall.Name()), age(stall.Since, now))
+		fmt.Fprintf(&b, "THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: %s has not moved for %s\n",
+			message.OneLine(stall.Name()), age(stall.Since, now))
 	}
 	if s.Isolated {
 		fmt.Fprintf(&b, "THIS HOST SEEMS CUT OFF: %s\n", message.OneLine(s.IsolatedReason))
@@ -41,13 +42,18 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	}
 	writeAudit(&b, s.Audit)
 	for _, f := range s.Files {
-		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n", strings.ToUpper(message.OneLine(f.What)), message.OneLine(f.Path), message.OneLine(f.Error))
+		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n",
+			strings.ToUpper(message.OneLine(f.What)), message.OneLine(f.Path), message.OneLine(f.Error))
 	}
 	if s.StateLost != "" {
 		fmt.Fprintf(&b, "REVOCATIONS MAY BE LOST: %s\n", message.OneLine(s.StateLost))
 	}
 	if s.WebhookError != "" {
 		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", message.OneLine(s.WebhookError))
+	}
+	if d := s.Decisions; d.NearLimit() {
+		fmt.Fprintf(&b, "%d OF AT MOST %d DECISIONS ARE IN EFFECT: lift the revocations that you no longer need\n",
+			d.Active, d.Limit)
 	}
 	writeHostProblems(&b, s.Peers)
 	writeGossipProblems(&b, s)
@@ -59,10 +65,15 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		fmt.Fprintln(&b, message.OneLine(difference))
 	}
 	writeRecording(&b, s.Recording)
-	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON", upstreamRows(s, now))
+	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON",
+		upstreamRows(s, now))
 	for _, c := range s.Clusters {
+		if c.Failover != "" {
+			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
+		}
 		if c.MixedVersions() {
-			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n", message.OneLine(c.Name), message.OneLine(c.APIVersion))
+			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n",
+				message.OneLine(c.Name), message.OneLine(c.APIVersion))
 		}
 	}
 	writeTable(&b, "LISTENER\tADDRESS\tMODE\tCLUSTER\tTLS\tIDENTIFY", listenerRows(s))
@@ -70,16 +81,18 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		writeTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
 	}
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
-	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", shellRows(s, now))
-	writeTable(&b, grantHeading, grantRows(s, now))
+	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", sessionRows(s, now, wide))
+	writeTable(&b, grantHeading, summarized(grantRows(s, now), "access requests", wide))
 	if wide {
-		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS", widePeerRows(s, now))
+		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP\tADDRESS\tADMIN\tKEYS\tIN-FLIGHT\tSTREAMS",
+			widePeerRows(s, now))
 		writeTable(&b, "CLUSTER\tUPSTREAM\tOBSERVER\tSTATE\tSINCE", observationRows(s, now))
 	} else {
 		writeTable(&b, "PEER\tSTATE\tHEARD\tVERSION\tCONFIG\tUDP", peerRows(s, now))
 	}
 	writeTable(&b, "CREDENTIAL\tEXPIRES\tERROR", credentialRows(s, now))
 	writeTable(&b, "CERTIFICATE\tOF\tEXPIRES\tRENEW", certificateRows(s, now))
+	writeTable(&b, "CLIENT\tDUE FOR RENEWAL\tEXPIRES", summarized(expiringRows(s, now), "are due", wide))
 	writeTable(&b, "ISSUER\tTOKENS\tKEYS\tFETCHED\tERROR", issuerRows(s, now))
 	writeTable(&b, "AGO\tEVENT\tOF\tWHAT", eventRows(s, now))
 	return b.String()
@@ -136,6 +149,18 @@ func writeTable(b *strings.Builder, heading string, rows [][]any) {
 	}
 }
 
+// summaryRows is how many rows of a long list are shown without -o wide.
+const summaryRows = 20
+
+// summarized replaces the end of a long list with a count, unless all rows are wanted.
+func summarized(rows [][]any, what string, all bool) [][]any {
+	if all || len(rows) <= summaryRows+1 {
+		return rows
+	}
+	return append(rows[:summaryRows],
+		[]any{fmt.Sprintf("(%d %s; -o wide lists the other %d)", len(rows), what, len(rows)-summaryRows)})
+}
+
 func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, c := range s.Clusters {
 		if len(c.Upstreams) == 0 {
@@ -149,7 +174,10 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			if u.Unlisted {
 				state += ",UNLISTED"
 			}
-			rows = append(rows, []any{c.Name, u.ID, state, age(u.Since, now), u.Breaker, u.InFlight, u.Streams, latency(u.Latency), u.Runs(), u.Reason})
+			rows = append(rows, []any{
+				c.Name, u.ID, state, age(u.Since, now), u.Breaker,
+				u.InFlight, u.Streams, latency(u.Latency), u.Runs(), u.Reason,
+			})
 		}
 	}
 	return rows
@@ -199,10 +227,10 @@ func advertisedRows(s admin.Status) (rows [][]any) {
 	return rows
 }
 
-// clientRows lists the clients that have sent requests or are revoked, and with all also
-// those that have not called yet.
+// clientRows lists the clients that have sent requests or are revoked. If all is true, it lists every client.
 func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
-	silent, called := 0, make(map[string]bool) // clients of whose people somebody has called
+	var revokedRows [][]any
+	unused, called := 0, make(map[string]bool) // called: clients in which some person has sent requests
 	for _, c := range s.Clients {
 		if client, _, person := strings.Cut(c.Name, "/"); person && c.Requests > 0 {
 			called[client] = true
@@ -211,7 +239,7 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 	for _, c := range s.Clients {
 		if !all && c.Requests == 0 && c.InFlight+c.Watches+c.Upgrades == 0 && !c.Revoked {
 			if !called[c.Name] {
-				silent++
+				unused++
 			}
 			continue
 		}
@@ -222,18 +250,26 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 		case c.Revoked:
 			revoked = duration.HumanDuration(c.RevokedUntil.Sub(now)) + " left"
 		}
-		rows = append(rows, []any{c.Name, c.InFlight, c.Watches, c.Upgrades, c.Requests, age(c.LastSeen, now), revoked})
+		row := []any{c.Name, c.InFlight, c.Watches, c.Upgrades, c.Requests, age(c.LastSeen, now), revoked}
+		if c.Revoked {
+			revokedRows = append(revokedRows, row)
+		} else {
+			rows = append(rows, row)
+		}
 	}
+	rows = slices.Concat(summarized(rows, "are active", all), summarized(revokedRows, "are revoked", all))
+	// Move the one-cell summary rows to the end, where they do not break the column alignment.
+	slices.SortStableFunc(rows, func(a, b []any) int { return len(b) - len(a) })
 	if len(rows) == 0 {
 		return nil
 	}
 	switch {
-	case silent == 1:
-		rows = append(rows, []any{"(1 more has not called yet)"})
-	case silent > 1:
-		rows = append(rows, []any{fmt.Sprintf("(%d more have not called yet)", silent)})
+	case unused == 1:
+		rows = append(rows, []any{"(1 more has made no requests)"})
+	case unused > 1:
+		rows = append(rows, []any{fmt.Sprintf("(%d more have made no requests)", unused)})
 	}
-	if rest := s.ClientsTotal - len(s.Clients); rest > 0 { // a status has a limited number of them
+	if rest := s.ClientsTotal - len(s.Clients); rest > 0 { // the status lists a limited number of clients
 		rows = append(rows, []any{fmt.Sprintf("(%d more)", rest)})
 	}
 	return rows
@@ -241,7 +277,7 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 
 const grantHeading = "REQUEST\tCLIENT\tCLUSTER\tGRANT\tSTATE\tAPPROVED BY\tREASON"
 
-// grantRows lists the grants on request: those that wait and those in effect.
+// grantRows lists the pending and active access requests.
 func grantRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, g := range s.Grants {
 		state := duration.HumanDuration(max(g.Until.Sub(now), 0)) + " left"

@@ -78,7 +78,7 @@ CLIENT   IN-FLIGHT   WATCHES   UPGRADES   REQUESTS   SEEN   REVOKED
 alice    1           2         0          4711       1s     -
 bob      0           0         0          0          -      until lifted
 carol    0           0         0          1          60m    24h left
-(1 more has not called yet)
+(1 more has made no requests)
 (1996 more)
 
 PEER        STATE   HEARD   VERSION   CONFIG    UDP
@@ -147,7 +147,7 @@ func TestStatusExitCodes(t *testing.T) {
 	}{
 		{"all is well", full(), 0, ""},
 		{"a cluster is not ready", down, 3, "error: degraded: cluster dev is not ready: no API server is usable\n"},
-		{"a reload was refused", refused, 3, "error: degraded: the last reload was refused; the previous configuration stays in force\n"},
+		{"a reload was refused", refused, 3, "error: degraded: the last reload was refused; the previous configuration stays in effect\n"},
 		{"a part stands still", hung, 3, "error: degraded: a part of the process is stuck, health checks of cluster prod (10.0.0.11:6443): restart kuberelay, unless a watchdog does\n"},
 		{"audit events are written", recorded, 0, ""},
 		{"audit events are lost", gap, 0, ""},
@@ -181,13 +181,15 @@ func TestStatusOfAnAdminAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := server.Addr().String()
-	if r := run(t, "kuberelay", "status", "--admin", address); r.code != 0 || !strings.Contains(r.stdout, "alice") {
-		t.Errorf("%+v, want the table", r)
+	for _, flag := range []string{"--admin", "--admin-address"} {
+		if r := run(t, "kuberelay", "status", flag, address); r.code != 0 || !strings.Contains(r.stdout, "alice") {
+			t.Errorf("%s: %+v, want the table", flag, r)
+		}
 	}
 	if err := server.Shutdown(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if r := run(t, "kuberelay", "status", "--admin", address); r != (result{4, "", "error: kuberelay is not running: nothing answers on " + address + "\n"}) {
+	if r := run(t, "kuberelay", "status", "--admin", address); r != (result{4, "", "error: kuberelay is not running: nothing responds on " + address + "\n"}) {
 		t.Errorf("%+v, want exit code 4", r)
 	}
 }
@@ -201,7 +203,7 @@ func TestStatusOfAStoppedProcess(t *testing.T) {
 	}
 	defer l.Close()
 	address := l.Addr().String()
-	want := result{4, "", "error: kuberelay does not answer on " + address + ": the process hangs or is stopped; restart it, unless a watchdog does\n"}
+	want := result{4, "", "error: kuberelay does not respond on " + address + ": the process hangs or is stopped; restart it, unless a watchdog does\n"}
 	if r := run(t, "kuberelay", "status", "--admin", address); r != want {
 		t.Errorf("%+v, want %+v", r, want)
 	}

@@ -46,11 +46,11 @@ func TestWideStatusListsClientsThatHaveNotCalledYet(t *testing.T) {
 		t.Errorf("got %s, want dave in it", got)
 	}
 	s.Clients = append(s.Clients, admin.ClientStatus{Name: "erin"})
-	if got := statusTable(s, now, false); !strings.Contains(got, "\n(2 more have not called yet)\n") {
+	if got := statusTable(s, now, false); !strings.Contains(got, "\n(2 more have made no requests)\n") {
 		t.Errorf("got %s, want how many have not called", got)
 	}
 	s.Clients = append(s.Clients, admin.ClientStatus{Name: "erin/ann", Requests: 1})
-	if got := statusTable(s, now, false); !strings.Contains(got, "\n(1 more has not called yet)\n") {
+	if got := statusTable(s, now, false); !strings.Contains(got, "\n(1 more has made no requests)\n") {
 		t.Errorf("got %s, want that a client has called if one of its people has", got)
 	}
 }

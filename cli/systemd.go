@@ -21,15 +21,15 @@ import (
 // serviceManager notifies systemd of the process's state, if systemd has started it.
 // Failing to notify is not fatal.
 type serviceManager struct {
-	to   *sdnotify.Manager // nil: there is none
-	log  *zap.Logger
-	stop context.CancelFunc // ends the repeated notifications
-	loud func()             // makes SIGABRT print all stacks again; nil: it does
+	to           *sdnotify.Manager // nil: there is none
+	log          *zap.Logger
+	stop         context.CancelFunc // ends the repeated notifications
+	restoreAbort func()             // undoes abortQuietly; nil unless that is in effect
 }
 
 var (
-	telling  = guard.At("service manager")
-	checking = guard.At("listener check")
+	notifying = guard.At("service manager")
+	checking  = guard.At("listener check")
 )
 
 // ready reports that all listeners are bound, and from then on the daemon's health.
@@ -38,13 +38,13 @@ func (m *serviceManager) ready(d *daemon.Daemon) {
 	m.stop = cancel
 	m.failed(m.to.Ready())
 	p := liveness{d}
-	telling.GoLoop(ctx, func() {
-		m.to.Run(ctx, sdnotify.Watch{Status: p.sentence, Awake: d.Awake, Check: p.check, Failed: m.hangs})
+	notifying.GoLoop(ctx, func() {
+		m.to.Run(ctx, sdnotify.Watch{Status: p.summary, Awake: d.Awake, Check: p.check, Failed: m.hangs})
 	})
 }
 
-// reload reports the beginning and end of a reload by signal. A reload through
-// kuberelay reload, as in the unit's ExecReload=, is waited for by that command.
+// reload notifies systemd before and after a reload by signal. kuberelay reload, as in the unit's
+// ExecReload=, needs no notification, because that command waits for the result.
 func (m *serviceManager) reload(reload func()) {
 	m.failed(m.to.Reloading())
 	reload()
@@ -62,7 +62,7 @@ func (m *serviceManager) stopping(grace time.Duration) {
 
 // died reports why the process failed, for systemctl status.
 func (m *serviceManager) died(err error) {
-	if _, told := errors.AsType[interrupted](err); err != nil && !told {
+	if _, ok := errors.AsType[interrupted](err); err != nil && !ok {
 		m.failed(m.to.Status(errorText(message.SplitErrors(err)[0])))
 	}
 }
@@ -76,27 +76,27 @@ func (m *serviceManager) failed(err error) {
 // hangs logs when the watchdog's check begins to fail, and when it passes again. It logs
 // all stacks once, unless the daemon has logged them already for a stalled part.
 func (m *serviceManager) hangs(err error) {
-	if m.loud != nil {
-		m.loud()
-		m.loud = nil
+	if m.restoreAbort != nil {
+		m.restoreAbort()
+		m.restoreAbort = nil
 	}
 	if err == nil {
-		m.log.Info("kuberelay no longer hangs: its listeners answer again")
+		m.log.Info("kuberelay no longer hangs: its listeners respond again")
 		return
 	}
 	fields := []zap.Field{zap.Error(err)}
-	if _, told := errors.AsType[*stalledError](err); !told {
-		fields = append(fields, zap.String("goroutines", stall.Stacks(endStacks)))
+	if _, ok := errors.AsType[*stalledError](err); !ok {
+		fields = append(fields, zap.String("goroutines", stall.Stacks(maxStackBytes)))
 	}
 	m.log.Error("kuberelay hangs: systemd will kill and restart this process unless it recovers first", fields...)
-	m.loud = abortQuietly()
+	m.restoreAbort = abortQuietly()
 }
 
 // stalledError says that a part of the daemon is stuck.
 type stalledError struct{ error }
 
 // liveness checks whether the daemon is alive: whether its parts make progress and its data
-// path answers. The state of clusters does not count, since a restart cannot repair it.
+// path responds. The state of clusters does not count, since a restart cannot repair it.
 type liveness struct {
 	daemon interface {
 		Moving() error
@@ -105,8 +105,8 @@ type liveness struct {
 	}
 }
 
-// sentence summarises the status.
-func (p liveness) sentence() string {
+// summary returns the one-line status that systemctl status shows.
+func (p liveness) summary() string {
 	if err := p.daemon.Moving(); err != nil {
 		return "Stalled: " + err.Error()
 	}
@@ -144,26 +144,26 @@ func (p liveness) sentence() string {
 }
 
 // check fails while a part of the daemon is stuck. Otherwise it sends a request to each
-// listener until one answers. One is enough: a listener at its connection limit does
-// not answer, but is not dead.
+// listener until one responds. One is enough: a listener at its connection limit does
+// not respond, but is not dead.
 func (p liveness) check(ctx context.Context) error {
 	if err := p.daemon.Moving(); err != nil {
 		return &stalledError{err}
 	}
 	listeners := p.daemon.Status().Listeners
-	answers := make(chan error, len(listeners))
+	results := make(chan error, len(listeners))
 	for _, l := range listeners {
 		address := p.daemon.Addr(l.Name)
 		if address == nil { // a reload has just removed it
-			answers <- fmt.Errorf("listener %s is gone", l.Name)
+			results <- fmt.Errorf("listener %s is gone", l.Name)
 			continue
 		}
 		err := guard.ErrPanicked
-		checking.Go(func() { err = sdnotify.Answers(ctx, address) }, func() { answers <- err })
+		checking.Go(func() { err = sdnotify.Answers(ctx, address) }, func() { results <- err })
 	}
 	var errs []error
 	for range listeners {
-		err := <-answers
+		err := <-results
 		if err == nil {
 			return nil
 		}

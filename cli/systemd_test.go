@@ -52,7 +52,7 @@ func TestSentenceForTheServiceManager(t *testing.T) {
 		"2/3 API servers ready, 1/2 peers":    {Clusters: []admin.ClusterStatus{prod}, Peers: []admin.PeerStatus{{Self: true, State: admin.PeerAlive}, {State: admin.PeerAlive}, {State: admin.PeerDead}}},
 		"2/3 API servers ready; the last reload was refused, see kuberelay status": {Clusters: []admin.ClusterStatus{prod}, Config: refused},
 	} {
-		if got := (liveness{stub{status: s}}).sentence(); got != want {
+		if got := (liveness{stub{status: s}}).summary(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -68,7 +68,7 @@ func TestWhatStandsStillStarvesTheWatchdog(t *testing.T) {
 	if err := (liveness{s}).check(t.Context()); err == nil || err.Error() != "gossip has not moved since noon" {
 		t.Errorf("%v", err)
 	}
-	if got, want := (liveness{s}).sentence(), "Stalled: gossip has not moved since noon"; got != want {
+	if got, want := (liveness{s}).summary(), "Stalled: gossip has not moved since noon"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -83,7 +83,7 @@ func TestALogOfAHangHasTheStacksOnce(t *testing.T) {
 	if n := logs.FilterFieldKey("goroutines").Len(); n != 0 || logs.Len() != 2 {
 		t.Errorf("%d dumps, want none: %v", n, logs.All())
 	}
-	m.hangs(errors.New("no answer in time"))
+	m.hangs(errors.New("no response in time"))
 	m.hangs(nil)
 	if all := logs.FilterFieldKey("goroutines").All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["goroutines"].(string), "TestALogOfAHang") {
 		t.Errorf("want the stacks once: %v", all)
@@ -121,7 +121,7 @@ func TestOneListenerThatAnswersIsAPulse(t *testing.T) {
 		listeners []string
 		want      string
 	}{
-		{"all hang", []string{"hung"}, "no answer in time"},
+		{"all hang", []string{"hung"}, "no response in time"},
 		{"one answers", []string{"hung", "alive"}, ""},
 		{"a reload took one away", []string{"gone"}, "listener gone is gone"},
 		{"a reload took one of two away", []string{"gone", "alive"}, ""},

@@ -11,8 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// lastSpans bounds how long the shutdown waits for the collector.
-const lastSpans = 2 * time.Second
+// flushTimeout bounds how long the shutdown waits for the collector.
+const flushTimeout = 2 * time.Second
 
 // traces exports OpenTelemetry traces if the environment asks for them. The zero value
 // exports none.
@@ -31,8 +31,8 @@ func newTraces(log *zap.Logger) traces {
 	return traces{log, on}
 }
 
-// ofRequests returns what creates the spans of requests; nil if tracing is disabled.
-func (t traces) ofRequests() *proxy.Tracing {
+// forRequests returns the tracer for requests, or nil if tracing is disabled.
+func (t traces) forRequests() *proxy.Tracing {
 	if t.on == nil {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (t traces) end(err error) error {
 	if _, now := errors.AsType[interrupted](err); now || t.on == nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lastSpans)
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	if lost := t.on.Stop(ctx); lost != nil {
 		t.log.Warn("the last spans were not sent", zap.Error(lost))

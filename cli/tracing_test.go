@@ -145,7 +145,7 @@ func TestSecondSignalDoesNotWaitForTheCollector(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	on := newTraces(zap.New(core))
 	gaveUp := func() bool { return logs.FilterMessage("the last spans were not sent").Len() > 0 }
-	_, span := on.ofRequests().Tracer.Start(t.Context(), "s")
+	_, span := on.forRequests().Tracer.Start(t.Context(), "s")
 	span.End()
 	begun, told := time.Now(), interrupted{syscall.SIGTERM}
 	if err := on.end(told); err != error(told) {
@@ -157,7 +157,7 @@ func TestSecondSignalDoesNotWaitForTheCollector(t *testing.T) {
 	if err := on.end(nil); err != nil { // which the collector keeps waiting
 		t.Errorf("error %v, want none: the program has not failed", err)
 	}
-	if took := time.Since(begun); took < lastSpans || !gaveUp() {
-		t.Errorf("ended after %v with the log %v, want it to give up after %v", took, logs.All(), lastSpans)
+	if took := time.Since(begun); took < flushTimeout || !gaveUp() {
+		t.Errorf("ended after %v with the log %v, want it to give up after %v", took, logs.All(), flushTimeout)
 	}
 }

@@ -20,10 +20,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
-// released is a directory that kuberelay v0.5.0 wrote, with these commands and fake API servers. Its
-// keys were made for this test, and protect nothing.
+// released is a directory in testdata that a release of kuberelay wrote, with these commands and fake API
+// servers. Its keys were made for this test, and protect nothing.
 //
-//	init --dir=/tmp/kuberelay-v0.5.0 --host=bastion-1.example.org --address=127.50.0.1 --users=alice,bob
+//	init --dir=/tmp/kuberelay-VERSION --host=bastion-1.example.org --address=127.50.0.1 --users=alice,bob
 //	clusters add staging --grants-like=prod
 //	serve &
 //	kubeconfig --client=alice >stolen.kubeconfig
@@ -32,25 +32,28 @@ import (
 //	kubeconfig --client=bob >bob.kubeconfig
 //	revoke bob
 //	clusters remove staging
-const released = "testdata/v0.5.0"
+type released struct {
+	version, dir string
+	ca           string // what follows the @ in the names of its certificates
+}
 
-// installReleased copies that directory. It changes only paths, the host's address, the API server,
+// install copies the directory. It changes only paths, the host's address, the API server,
 // the certificates' dates, and alice's Unix user, who becomes the current one.
-func installReleased(t *testing.T, prod *fakeapi.Server) teamHost {
+func (r released) install(t *testing.T, prod *fakeapi.Server) teamHost {
 	t.Helper()
 	h := teamHost{issuingHost{t, t.TempDir()}, loopbackNetwork(t) + "1"}
-	here := strings.NewReplacer("/tmp/kuberelay-v0.5.0", h.dir, "127.50.0.1", h.address,
+	here := strings.NewReplacer("/tmp/kuberelay-"+r.version, h.dir, "127.50.0.1", h.address,
 		`unixUser: "alice"`, fmt.Sprint("uid: ", os.Getuid()), `unixUser: "bob"`, `unixUser: "no-such-user"`)
-	err := fs.WalkDir(os.DirFS(released), ".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(r.dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case entry.IsDir():
 			return os.MkdirAll(h.path(name), 0o700)
 		}
-		content := []byte(here.Replace(read(t, released+"/"+name)))
+		content := []byte(here.Replace(read(t, r.dir+"/"+name)))
 		if strings.HasSuffix(name, ".crt") {
-			content = validNow(t, content)
+			content = r.validNow(t, content)
 		}
 		return os.WriteFile(h.path(name), content, 0o600)
 	})
@@ -66,9 +69,9 @@ func installReleased(t *testing.T, prod *fakeapi.Server) teamHost {
 }
 
 // validNow signs certificates of the released CA again, with current dates and all else unchanged.
-func validNow(t *testing.T, chain []byte) (signed []byte) {
+func (r released) validNow(t *testing.T, chain []byte) (signed []byte) {
 	t.Helper()
-	ca, err := tls.LoadX509KeyPair(released+"/authority.crt", released+"/authority.key")
+	ca, err := tls.LoadX509KeyPair(r.dir+"/authority.crt", r.dir+"/authority.key")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,13 +86,13 @@ func validNow(t *testing.T, chain []byte) (signed []byte) {
 	return signed
 }
 
-// releasedClient loads one of the released kubeconfigs. Its exec plugin is this program.
-func releasedClient(h teamHost, kubeconfig string) *rest.Config {
+// client loads one of the released kubeconfigs. Its exec plugin is this program.
+func (r released) client(h teamHost, kubeconfig string) *rest.Config {
 	c := configOf(h.t, h.path(kubeconfig))
-	c.ServerName, c.CAData = "bastion-1.example.org", validNow(h.t, c.CAData)
+	c.ServerName, c.CAData = "bastion-1.example.org", r.validNow(h.t, c.CAData)
 	c.Host = strings.Replace(c.Host, c.ServerName, h.address, 1)
 	if c.ExecProvider == nil {
-		c.CertData = validNow(h.t, c.CertData)
+		c.CertData = r.validNow(h.t, c.CertData)
 		return c
 	}
 	program := command(h.t, c.ExecProvider.Command)
@@ -102,21 +105,27 @@ func releasedClient(h teamHost, kubeconfig string) *rest.Config {
 }
 
 func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
+	for version, ca := range map[string]string{"v0.5.0": "0e052842", "v0.6.0": "1e87110a"} {
+		t.Run(version, released{version, "testdata/" + version, ca}.stillWorks)
+	}
+}
+
+func (r released) stillWorks(t *testing.T) {
 	prod := fakeapi.New(t, fakeapi.Options{UID: "prod"})
 	prod.RequireToken("not-a-secret")
 	prod.Handle(shopPods, fakeapi.Text(http.StatusOK, "pods"))
-	h := installReleased(t, prod)
+	h := r.install(t, prod)
 	h.expect(0, "ok, 1 cluster, 2 clients, 3 listeners", "check")
 	h.start()
 	for kubeconfig, want := range map[string]string{
 		"kubeconfig": "^200 pods$", "alice.kubeconfig": "^200 pods$", "stolen.kubeconfig": "^401 .*revoked", "bob.kubeconfig": "^401 .*revoked",
 	} {
-		code, body := askWith(t, releasedClient(h, kubeconfig), http.MethodGet, shopPods)
+		code, body := askWith(t, r.client(h, kubeconfig), http.MethodGet, shopPods)
 		if got := fmt.Sprint(code, " ", body); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s: %s, want %s", kubeconfig, got, want)
 		}
 	}
-	h.expect(0, `^(certificate:\w+@0e052842\n){2}$`, "certificates --client=alice -o name")
+	h.expect(0, `^(certificate:\w+@`+r.ca+`\n){2}$`, "certificates --client=alice -o name")
 	h.issue("--client=alice")
 
 	// Only ports.json says that staging had 8444 and 8002.

@@ -12,7 +12,7 @@ import (
 // release is the version of a release build: -ldflags "-X github.com/kuberelay/kuberelay/cli.release=v1.2.3".
 var release string
 
-// version is the release, or what the Go toolchain recorded of the source.
+// version returns the release, or else the module version that the Go toolchain recorded.
 func version() string {
 	if release != "" {
 		return release

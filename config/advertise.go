@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// checkAdvertiseURL checks what needs no file.
+// checkAdvertiseURL validates advertiseURL without reading the certificate.
 func (l *Listener) checkAdvertiseURL() error {
 	if l.AdvertiseURL == "" {
 		return nil
@@ -29,19 +29,22 @@ func (l *Listener) checkAdvertiseURL() error {
 	return nil
 }
 
-// checkSharedName also refuses a name and port that an earlier listener has, since they lead to only one.
+// checkSharedName validates sharedName. It also refuses a NAME:PORT that an earlier listener has,
+// because one port can lead to only one listener.
 func (l *Listener) checkSharedName(earlier []Listener) error {
 	if l.SharedName == "" {
 		return nil
 	}
 	name, err := hosts.ParseSharedName(l.SharedName)
-	switch i := slices.IndexFunc(earlier, func(other Listener) bool { return strings.EqualFold(other.SharedName, l.SharedName) }); {
+	i := slices.IndexFunc(earlier, func(other Listener) bool { return strings.EqualFold(other.SharedName, l.SharedName) })
+	switch {
 	case err != nil:
 		return fmt.Errorf("%q: %w", shorten(l.SharedName), err)
 	case l.Mode != Shared || l.TLS == nil:
 		return errors.New("applies only to shared listeners with tls: remove it")
 	case name.Port != "" && i >= 0:
-		return fmt.Errorf("%q already leads to listeners[%d]: leave the port out, or keep one listener without a cluster, which serves them all", l.SharedName, i)
+		return fmt.Errorf("%q already leads to listeners[%d]: leave the port out, or keep one listener without a cluster, which serves them all",
+			l.SharedName, i)
 	}
 	return nil
 }
@@ -50,8 +53,10 @@ func (l *Listener) checkSharedName(earlier []Listener) error {
 // certificate.
 func (l *Listener) checkAdvertisedName() error {
 	u, invalid := hosts.ParseURL(l.AdvertiseURL)
-	if invalid == nil && l.Mode == Shared && filepath.IsAbs(l.TLS.CertFile) && filepath.IsAbs(l.TLS.KeyFile) { // else said elsewhere
-		if pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile); err == nil && pair.Leaf.VerifyHostname(u.Hostname()) != nil {
+	// Other checks report an invalid URL, a wrong mode and relative paths.
+	if invalid == nil && l.Mode == Shared && filepath.IsAbs(l.TLS.CertFile) && filepath.IsAbs(l.TLS.KeyFile) {
+		pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
+		if err == nil && pair.Leaf.VerifyHostname(u.Hostname()) != nil {
 			return fmt.Errorf("the certificate in %s is for %s, not for %s: advertise one of its names, or add this one to the certificate",
 				l.TLS.CertFile, certifiedNames(pair.Leaf.DNSNames, pair.Leaf.IPAddresses), u.Hostname())
 		}

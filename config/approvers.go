@@ -11,29 +11,29 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
-// approversTime bounds the lookups of all approvers.
-const approversTime = 10 * time.Second
+// approversTimeout bounds the lookups of all approvers.
+const approversTimeout = 10 * time.Second
 
-// countDistinct returns how many different persons the approvers are, up to limit. Approvers who
+// countDistinct returns the number of distinct people among the approvers, up to limit. Approvers who
 // may be the same person count once.
 func (o *OnRequest) countDistinct(cfg *Configuration, limit int) int {
-	own := make(map[string]string, len(o.Approvers)) // without client and prefix
+	bareName := make(map[string]string, len(o.Approvers)) // each approver's name without client and prefix
 	for listed := range o.Approvers {
-		own[listed] = listed
+		bareName[listed] = listed
 		if name, is := strings.CutPrefix(listed, ClientApprover); is {
 			client, person, one := strings.Cut(name, "/")
 			switch c := cfg.clientNamed(client); {
 			case c == nil || c.People == nil:
-				own[listed] = name
+				bareName[listed] = name
 			case one:
-				own[listed] = strings.TrimPrefix(person, c.People.Prefix)
+				bareName[listed] = strings.TrimPrefix(person, c.People.Prefix)
 			default:
-				return limit // any number
+				return limit // all people of a client, who can be any number
 			}
 		}
 	}
 	same := func(one, other string) bool {
-		return identify.SamePerson(own[one], own[other]) || identify.ShareName(o.Approvers[one], o.Approvers[other])
+		return identify.SamePerson(bareName[one], bareName[other]) || identify.ShareName(o.Approvers[one], o.Approvers[other])
 	}
 	var count func(users []string, limit int) int
 	count = func(users []string, limit int) (best int) {
@@ -58,19 +58,20 @@ func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Dire
 	}
 	slices.Sort(names)
 	users.Refresh(context.Background(), slices.Compact(names))
-	ctx, cancel := context.WithTimeout(context.Background(), approversTime)
+	ctx, cancel := context.WithTimeout(context.Background(), approversTimeout)
 	defer cancel()
 	for i := range c.Clients {
-		of := &c.Clients[i]
-		for _, g := range of.Grants {
-			if sources := c.approversNaming(of, g.OnRequest); len(sources) > 1 {
-				all = append(all, fmt.Sprintf("one person could approve a request of client %s for policy %s twice, as its approvers are named by %s: list each person as %q, in one way",
-					of.Name, g.Policy, strings.Join(sources, " and by "), ClientApprover+"CLIENT/PERSON"))
+		requester := &c.Clients[i]
+		for _, g := range requester.Grants {
+			if sources := c.approverNameSources(requester, g.OnRequest); len(sources) > 1 {
+				all = append(all,
+					fmt.Sprintf("one person could approve a request of client %s for policy %s twice, as its approvers are named by %s: list each person as %q, in one way",
+						requester.Name, g.Policy, strings.Join(sources, " and by "), ClientApprover+"CLIENT/PERSON"))
 			}
 		}
-		for _, name := range of.approvers() {
-			if why := c.whyCannotApprove(ctx, name, of, users, d); why != "" {
-				all = append(all, fmt.Sprintf("%s cannot approve requests of client %s%s", name, of.Name, why))
+		for _, name := range requester.approvers() {
+			if why := c.whyCannotApprove(ctx, name, requester, users, d); why != "" {
+				all = append(all, fmt.Sprintf("%s cannot approve requests of client %s%s", name, requester.Name, why))
 			}
 		}
 	}
@@ -79,7 +80,9 @@ func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Dire
 
 // users returns the approvers who are Unix users.
 func (o *OnRequest) users() []string {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(o.Approvers)), func(name string) bool { return strings.HasPrefix(name, ClientApprover) })
+	return slices.DeleteFunc(slices.Collect(maps.Keys(o.Approvers)), func(name string) bool {
+		return strings.HasPrefix(name, ClientApprover)
+	})
 }
 
 // approvers returns the Unix users who may approve requests of the client, each once.
@@ -95,7 +98,9 @@ func (c *Client) approvers() (names []string) {
 
 // whyCannotApprove returns the end of a sentence that says why the Unix user of that name cannot
 // approve the requests of a client. It returns "" if the user can approve them.
-func (c *Configuration) whyCannotApprove(ctx context.Context, name string, client *Client, users *identify.Users, d *identify.Directory) string {
+func (c *Configuration) whyCannotApprove(
+	ctx context.Context, name string, client *Client, users *identify.Users, d *identify.Directory,
+) string {
 	uid, err := users.Lookup(name)
 	if err != nil {
 		why := fmt.Sprintf(" until this system knows the user: %v", err)

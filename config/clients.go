@@ -12,12 +12,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// grantName tells a client's grants apart.
+// grantName identifies one of a client's grants. requested is the policy of an onRequest grant, and
+// otherwise empty.
 type grantName struct{ cluster, requested string }
 
 func (c *Client) validate(field string, known known, p *problems) {
 	if len(c.Match) == 0 {
-		p.add(field+".match", errors.New("is missing: want at least one way to identify the client"))
+		p.add(field+".match", errors.New("is missing: want at least one way to authenticate the client"))
 	}
 	granted := make(map[grantName]int, len(c.Grants))
 	for i := range c.Grants {
@@ -32,22 +33,28 @@ func (c *Client) validate(field string, known known, p *problems) {
 		case !twice || g.Cluster == "":
 			granted[name] = i
 		case g.OnRequest == nil:
-			p.add(at+".cluster", fmt.Errorf("%q is already granted by grants[%d]: a client can have only one grant per cluster, besides those with onRequest", shorten(g.Cluster), first))
+			p.add(at+".cluster",
+				fmt.Errorf("%q is already granted by grants[%d]: a client can have only one grant per cluster, besides those with onRequest",
+					shorten(g.Cluster), first))
 		default:
-			p.add(at+".policy", fmt.Errorf("%q can already be requested by grants[%d]: such grants of a cluster are told apart by their policies", shorten(g.Policy), first))
+			p.add(at+".policy",
+				fmt.Errorf("%q can already be requested by grants[%d]: such grants of a cluster are told apart by their policies",
+					shorten(g.Policy), first))
 		}
 		g.validate(at, c.People != nil, known, p)
 		if known.callers[g.Credential] {
 			c.validateCaller(at, g, p)
 		}
 		if c.People == nil && g.Impersonate.ForPeople() {
-			p.add(at+".impersonate", errors.New("{person} and groupsFrom need a client that is many people: add people, such as people: {claim: email}, to the client"))
+			p.add(at+".impersonate",
+				errors.New("{person} and groupsFrom need a client that is many people: add people, such as people: {claim: email}, to the client"))
 		}
 	}
 	p.addFields(field+".limits", c.Limits.Validate())
 	for i, user := range c.AllowImpersonation.Users {
 		if strings.Contains(user, header.PersonMark) {
-			p.add(fmt.Sprintf("%s.allowImpersonation.users[%d]", field, i), fmt.Errorf("%q: %s is only for impersonate.user", user, header.PersonMark))
+			p.add(fmt.Sprintf("%s.allowImpersonation.users[%d]", field, i),
+				fmt.Errorf("%q: %s is only for impersonate.user", user, header.PersonMark))
 		}
 		p.addEmpty(fmt.Sprintf("%s.allowImpersonation.users[%d]", field, i), user)
 	}
@@ -59,10 +66,12 @@ func (c *Client) validate(field string, known known, p *problems) {
 // validateCaller checks a grant with which the client's own token goes to the cluster.
 func (c *Client) validateCaller(at string, g *Grant, p *problems) {
 	if g.Impersonate.User != "" {
-		p.add(at+".impersonate", fmt.Errorf("cannot be used with credential %q: the client calls as itself, with its own token", g.Credential))
+		p.add(at+".impersonate",
+			fmt.Errorf("cannot be used with credential %q: the client calls as itself, with its own token", g.Credential))
 	}
 	if slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.OIDC == nil }) {
-		p.add(at+".credential", fmt.Errorf("%q is the client's own ID token: every match of the client must be oidc", g.Credential))
+		p.add(at+".credential", fmt.Errorf("%q is the client's own ID token: every match of the client must be oidc",
+			g.Credential))
 	}
 }
 
@@ -97,7 +106,8 @@ func (g *Grant) validate(field string, people bool, known known, p *problems) {
 	}
 	p.add(field+".impersonate", err)
 	if from := who.GroupsFrom; from != nil && len(from.Allow) == 0 {
-		p.add(field+".impersonate.groupsFrom.allow", errors.New(`is missing: list the groups that count at the cluster, such as ["team-*"]`))
+		p.add(field+".impersonate.groupsFrom.allow",
+			errors.New(`is missing: list the groups that count at the cluster, such as ["team-*"]`))
 	}
 }
 
@@ -106,8 +116,12 @@ func (c *Configuration) Identities() []identify.Client {
 	all := make([]identify.Client, len(c.Clients))
 	for i := range c.Clients {
 		client := &c.Clients[i]
-		all[i] = identify.Client{Name: client.Name, Match: client.Match, People: client.People, FallThrough: client.FallThrough}
-		all[i].PassesGroups = new(slices.ContainsFunc(client.Grants, func(g Grant) bool { return g.Impersonate.GroupsFrom != nil }))
+		all[i] = identify.Client{
+			Name: client.Name, Match: client.Match, People: client.People, FallThrough: client.FallThrough,
+		}
+		all[i].PassesGroups = new(slices.ContainsFunc(client.Grants, func(g Grant) bool {
+			return g.Impersonate.GroupsFrom != nil
+		}))
 		if !client.FallThrough {
 			continue
 		}
@@ -121,8 +135,8 @@ func (c *Configuration) Identities() []identify.Client {
 	return all
 }
 
-// validateIdentities checks how clients are identified. Without files, Unix
-// users and issuers' certificates are assumed to be valid.
+// validateIdentities checks how clients authenticate. Unless withFiles is true, Unix users and
+// issuers' certificates are assumed to be valid.
 func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 	clients := c.Identities()
 	issuers := identify.NewIssuers(nil)
@@ -142,8 +156,8 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 		match, ok := errors.AsType[*identify.MatchError](err)
 		switch {
 		case !ok:
-			p.addOfIssuer(err)
-		case match.Field != "name": // names are addNames's
+			p.addIssuerError(err)
+		case match.Field != "name": // addNames reports invalid names
 			p.add(match.Path(), match.Err)
 		}
 	}

@@ -201,7 +201,7 @@ type Cluster struct {
 type Connection struct {
 	// Load reads the files again and returns the parameters of one kubeconfig
 	// user at one cluster, with every override of the command line applied. The
-	// result belongs to the caller.
+	// result belongs to the caller. Its WrapTransport, Transport and Dial are ignored.
 	Load func() (*rest.Config, error)
 
 	// Files are the paths of the kubeconfig files that Load reads, in order of
@@ -216,8 +216,8 @@ type Connection struct {
 	// that clients get when the plugin fails. Nil means kubectl version.
 	Login func() string
 
-	// Pinned keeps the cluster to which Load leads when the daemon is built: a later result
-	// is used only if it leads to the same cluster. Otherwise every result is used.
+	// Pinned keeps the daemon on the cluster that Load returned at startup: later results of Load are
+	// ignored unless they lead to the same cluster.
 	Pinned bool
 }
 
@@ -249,13 +249,12 @@ type Discovery struct {
 type Mode string
 
 const (
-	// Single does not identify clients: anyone who can reach the listener acts
-	// as the kubeconfig's user, as with kubectl proxy. A client's own
-	// Authorization takes precedence over that user's.
+	// Single does not authenticate clients: anyone who can reach the listener has the permissions of
+	// the kubeconfig's user, as with kubectl proxy. A client's own Authorization header takes
+	// precedence over that user's credential.
 	Single Mode = "single"
 
-	// Shared identifies each client, and calls the cluster as that client's
-	// user.
+	// Shared authenticates each client, and calls the cluster as that client's user.
 	Shared Mode = "shared"
 
 	// Passthrough passes each TCP connection to an API server. Clients bring their own
@@ -329,6 +328,10 @@ type Listener struct {
 	// Headlamp and Freelens. These requests must have a token in the Authorization header, and
 	// cannot use a proxy subresource. Default false.
 	GraphicalClients bool `yaml:"graphicalClients"`
+
+	// RetryWrites is the value of --retry-writes for kuberelay proxy and run, and otherwise nil. A
+	// configuration file cannot set it, because only the writer can accept the risk.
+	RetryWrites *bool `yaml:"-" json:"-"`
 
 	// HTTP2 enables HTTP/2 over TLS, so that a client's requests and watches share one connection.
 	// Exec, attach and port-forward always use HTTP/1.1. Default true.

@@ -7,7 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 )
 
-// validateCredentials checks the credentials, and those that request others.
+// validateCredentials checks each credential, and the references of serviceAccountToken credentials.
 func (c *Configuration) validateCredentials(known known, p *problems) {
 	for i := range c.Credentials {
 		field := fmt.Sprintf("credentials[%d]", i)
@@ -16,10 +16,12 @@ func (c *Configuration) validateCredentials(known known, p *problems) {
 			p.addDangling(field+".serviceAccountToken.credential", t.Credential, known.credentials)
 			p.addDangling(field+".serviceAccountToken.cluster", t.Cluster, known.clusters)
 			if known.callers[t.Credential] {
-				p.add(field+".serviceAccountToken.credential", fmt.Errorf("%q is the token of whoever calls, with which kuberelay cannot request another", t.Credential))
+				p.add(field+".serviceAccountToken.credential",
+					fmt.Errorf("%q is the token of whoever calls, with which kuberelay cannot request another",
+						t.Credential))
 			}
-			if circle := c.circle(i, known.credentials); circle != "" {
-				p.add(field+".serviceAccountToken.credential", fmt.Errorf("requests its own token: %s", circle))
+			if cycle := c.cycle(i, known.credentials); cycle != "" {
+				p.add(field+".serviceAccountToken.credential", fmt.Errorf("requests its own token: %s", cycle))
 			}
 		}
 	}
@@ -29,15 +31,15 @@ func (p *problems) validateCredential(field string, credential auth.CredentialCo
 	var found problems
 	found.addFields(field, credential.Validate())
 	for _, problem := range found {
-		if problem.Path != field+".name" { // names are addNames's
+		if problem.Path != field+".name" { // addNames reports invalid names
 			*p = append(*p, problem)
 		}
 	}
 }
 
-// circle follows the chain of credentials with which a token is requested, and
+// cycle follows the chain of credentials with which a token is requested, and
 // returns their names if they lead back to the first.
-func (c *Configuration) circle(start int, credentials names) string {
+func (c *Configuration) cycle(start int, credentials names) string {
 	chain := []string{c.Credentials[start].Name}
 	for at := start; len(chain) <= len(c.Credentials); {
 		t := c.Credentials[at].ServiceAccountToken
@@ -54,5 +56,5 @@ func (c *Configuration) circle(start int, credentials names) string {
 		}
 		at = next
 	}
-	return "" // a circle of other credentials, reported for those
+	return "" // a cycle that excludes start is reported for its own members
 }

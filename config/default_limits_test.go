@@ -50,3 +50,26 @@ func TestABadDefaultLimitIsReportedOnceWithItsLine(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestALowRateInheritsASmallBurst(t *testing.T) {
+	const defaults = "defaultLimits: {requestsPerSecond: 1000, burst: 5000}"
+	for _, c := range []struct {
+		defaults, own string
+		burst         int
+	}{
+		{defaults, "requestsPerSecond: 10", 50},
+		{defaults, "requestsPerSecond: 0.01", 1},
+		{defaults, "requestsPerSecond: 10, burst: 700", 700},
+		{defaults, "requestsPerSecond: 2000", 5000},
+		{"defaultLimits: {requestsPerSecond: 1, burst: 90}", "", 90},
+		{"", "requestsPerSecond: 1", 100},
+	} {
+		cfg, err := parseLimits(c.defaults, "limits: {"+c.own+"}")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cfg.Clients[0].Limits.Burst; got != c.burst {
+			t.Errorf("%+v: the burst is %d", c, got)
+		}
+	}
+}

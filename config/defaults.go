@@ -21,7 +21,7 @@ const (
 	DefaultDiscoveryInterval = 30 * time.Second
 
 	// DefaultMaxHeaderBytes has room for the longest tokens and group lists in
-	// use, but bounds the memory that a malicious head can take.
+	// use, but bounds the memory that malicious headers can take.
 	DefaultMaxHeaderBytes = 64 << 10
 
 	// maxMaxHeaderBytes is what kubectl proxy and API servers accept.

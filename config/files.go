@@ -52,9 +52,10 @@ func (c *Configuration) checkPaths(p *problems) {
 	}
 	for i := range c.Listeners {
 		field, l := fmt.Sprintf("listeners[%d]", i), &c.Listeners[i]
-		if socket, ok := unixSocket(l.Address); ok && socket != "" && !strings.HasPrefix(socket, "@") && !filepath.IsAbs(socket) {
+		socket, isSocket := unixSocket(l.Address)
+		if isSocket && socket != "" && !strings.HasPrefix(socket, "@") && !filepath.IsAbs(socket) {
 			p.add(field+".address", fmt.Errorf("%q: want an absolute path: unix:///PATH", shorten(l.Address)))
-		} else if ok {
+		} else if isSocket {
 			p.addSocketPath(field+".address", socket)
 		} else if _, port, err := net.SplitHostPort(l.Address); err == nil && !strings.HasPrefix(l.Address, inheritedPrefix) {
 			p.addPort(field+".address", port)
@@ -131,12 +132,12 @@ func (c *Configuration) checkFiles(p *problems) {
 		p.add("recording.directory", fileperm.Kept(filepath.Join(c.Recording.Directory, "index")))
 	}
 	p.addWritten("stateFile", c.StateFile)
-	if filepath.IsAbs(c.Admin.ControlSocket) { // its substitute could say that a client is revoked
+	if filepath.IsAbs(c.Admin.ControlSocket) { // a user who replaced the socket could falsely confirm a revocation
 		p.add("admin.controlSocket", fileperm.Kept(c.Admin.ControlSocket))
 	}
 }
 
-// addWritten reports a file that kuberelay writes if other users may write or remove it.
+// addWritten checks a file that kuberelay writes, and reports it if other users can modify or remove it.
 func (p *problems) addWritten(field, path string) {
 	if !filepath.IsAbs(path) {
 		return // not set, or reported elsewhere
@@ -148,8 +149,8 @@ func (p *problems) addWritten(field, path string) {
 	p.add(field, err)
 }
 
-// checkCredential reads the files that the credential names. It requests no
-// lease, so nothing is contacted and no plugin runs.
+// checkCredential reads the files that the credential names. It does not use the credential, so
+// nothing is contacted and no plugin runs.
 func checkCredential(field string, c auth.CredentialConfig, p *problems) {
 	if c.Validate() != nil { // reported elsewhere
 		return
@@ -184,10 +185,10 @@ func checkCredential(field string, c auth.CredentialConfig, p *problems) {
 }
 
 func (t *ListenerTLS) checkFiles(field string, p *problems) {
-	keyed := p.addSecretFile(field+".keyFile", t.KeyFile)
+	keyUsable := p.addSecretFile(field+".keyFile", t.KeyFile)
 	if filepath.IsAbs(t.CertFile) {
 		err := fileperm.ReadablePublic(t.CertFile)
-		if keyed && !errors.Is(err, fs.ErrPermission) {
+		if keyUsable && !errors.Is(err, fs.ErrPermission) {
 			if _, unusable := textfile.KeyPair(t.CertFile, t.KeyFile); unusable != nil {
 				err = fmt.Errorf("cannot be used: %w", unusable)
 			}
@@ -198,7 +199,7 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 		return
 	}
 	if !filepath.IsAbs(t.ClientCAFile) {
-		return // said elsewhere
+		return // reported by checkPaths
 	}
 	pem, err := textfile.Read(t.ClientCAFile)
 	if err == nil {
@@ -228,7 +229,7 @@ func (p *problems) addSecrets(field string, c auth.CredentialConfig) bool {
 // reason if not.
 func (p *problems) addSecretFile(field, path string) bool {
 	if !filepath.IsAbs(path) {
-		return false // said elsewhere
+		return false // not set, or reported by checkPaths
 	}
 	err := fileperm.ReadableSecret(path)
 	p.add(field, err)
@@ -245,12 +246,13 @@ func (c *Configuration) ExpiringRevocations(now time.Time) (all []string) {
 		}
 		pem, err := textfile.Read(t.ClientCAFile)
 		if err != nil {
-			continue // said elsewhere, as is what follows
+			continue // checkFiles reports this, and errors in the CRL
 		}
 		lists, err := crl.Read(t.ClientCRLFile, crl.Authorities(pem))
 		if err == nil && now.Add(crl.Soon).After(lists.Expires()) {
-			all = append(all, fmt.Sprintf("listener %q: a revocation list in %s expires at %s; then all certificates of its CA are refused",
-				c.Listeners[i].Name, t.ClientCRLFile, lists.Expires().UTC().Format(time.RFC3339)))
+			all = append(all,
+				fmt.Sprintf("listener %q: a revocation list in %s expires at %s; then all certificates of its CA are refused",
+					c.Listeners[i].Name, t.ClientCRLFile, lists.Expires().UTC().Format(time.RFC3339)))
 		}
 	}
 	return all

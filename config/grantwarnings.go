@@ -13,27 +13,28 @@ import (
 // because it lacks the paths that kubectl reads first.
 func (c *Configuration) discoveryWarnings() (w []string) {
 	lacking := map[string][]string{} // the paths, by policy
-	for _, of := range c.Policies {
-		compiled, err := policy.Compile(of)
-		if err != nil || !slices.ContainsFunc(of.Rules, func(r policy.Rule) bool { return len(r.Resources) > 0 }) {
+	for _, spec := range c.Policies {
+		compiled, err := policy.Compile(spec)
+		if err != nil || !slices.ContainsFunc(spec.Rules, func(r policy.Rule) bool { return len(r.Resources) > 0 }) {
 			continue
 		}
 		needed := []string{"/api", "/apis"}
-		if slices.ContainsFunc(of.Rules, storesObjects) {
+		if slices.ContainsFunc(spec.Rules, storesObjects) {
 			needed = append(needed, "/openapi/v3") // kubectl apply validates with it
 		}
-		lacking[of.Name] = slices.DeleteFunc(needed, compiled.AllowsPath)
+		lacking[spec.Name] = slices.DeleteFunc(needed, compiled.AllowsPath)
 	}
 	for i := range c.Clients {
 		grants := c.Clients[i].Grants
 		for _, g := range grants {
-			// A grant on request is used together with the client's ordinary grant.
+			// An onRequest grant is used together with the client's permanent grant.
 			covered := g.OnRequest != nil && slices.ContainsFunc(grants, func(other Grant) bool {
 				return other.OnRequest == nil && other.Cluster == g.Cluster
 			})
 			if paths := lacking[g.Policy]; len(paths) > 0 && !covered {
-				w = append(w, fmt.Sprintf("policy %q does not allow discovery (%s), which kubectl and Helm need: add the rule %s",
-					g.Policy, message.List(paths), policy.DiscoveryRule))
+				w = append(w,
+					fmt.Sprintf("policy %q does not allow discovery (%s), which kubectl and Helm need: add the rule %s",
+						g.Policy, message.List(paths), policy.DiscoveryRule))
 				delete(lacking, g.Policy)
 			}
 		}
@@ -41,8 +42,8 @@ func (c *Configuration) discoveryWarnings() (w []string) {
 	return w
 }
 
-// impersonationWarnings returns warnings about users that constrained impersonation refuses. They
-// are no errors, because the verb impersonate allows such users.
+// impersonationWarnings returns warnings about users that constrained impersonation refuses. These are
+// not errors, because the impersonate verb allows such users.
 func (c *Configuration) impersonationWarnings() (w []string) {
 	var reasons []string
 	clients := map[string][]string{} // by reason
@@ -50,7 +51,7 @@ func (c *Configuration) impersonationWarnings() (w []string) {
 		for _, g := range c.Clients[i].Grants {
 			as := g.Impersonate
 			reason := header.User{User: as.User, UID: as.UID, Groups: as.Groups, Extra: as.Extra}.Unconstrainable()
-			if reason == "" || slices.Contains(as.Groups, masters) { // which has its own warning
+			if reason == "" || slices.Contains(as.Groups, masters) { // mastersWarning covers that group
 				continue
 			}
 			if clients[reason] == nil {

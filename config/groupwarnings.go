@@ -8,8 +8,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
 
-// groupWarnings returns a warning for each group that its own client passes on to a cluster, and another
-// client does not. A person in two groups is only one of the clients there, and would lose the group.
+// groupWarnings warns about each group that one client matches on and passes to a cluster, but an
+// overlapping client does not pass on. A person who matches both is treated as only one of the
+// clients, and could lose the group.
 func (c *Configuration) groupWarnings() (w []string) {
 	for i := range c.Clients {
 		own := &c.Clients[i]
@@ -31,7 +32,8 @@ func (c *Configuration) groupWarnings() (w []string) {
 	return w
 }
 
-// matchedGroups returns the groups whose members match the client. claim has the groups of an ID token.
+// matchedGroups returns the groups whose members match the client. claim is the ID token claim that
+// lists groups.
 func (c *Client) matchedGroups(claim string) (groups []string) {
 	for _, m := range c.Match {
 		group := m.UnixGroup
@@ -50,21 +52,24 @@ func (c *Client) matchedGroups(claim string) (groups []string) {
 	return groups
 }
 
-// lackingGroup returns the other clients that a client's people may match, and that pass groups on to a
-// cluster, but not this one.
+// lackingGroup returns the clients that overlap with own, and whose groupsFrom for the cluster does
+// not allow group.
 func (c *Configuration) lackingGroup(own *Client, cluster, group string) (names []string) {
 	lacks := func(g Grant) bool {
 		return g.Cluster == cluster && g.OnRequest == nil && g.Impersonate.GroupsFrom != nil && !g.passesOn(group)
 	}
 	for i := range c.Clients {
-		if other := &c.Clients[i]; other != own && slices.ContainsFunc(other.Grants, lacks) && own.mayOverlap(other, c.Issuers) {
+		other := &c.Clients[i]
+		if other != own && slices.ContainsFunc(other.Grants, lacks) && own.mayOverlap(other, c.Issuers) {
 			names = append(names, other.Name)
 		}
 	}
 	return names
 }
 
-// passesOn reports whether the grant's groupsFrom, which it must have, allows a group.
+// passesOn reports whether the grant's groupsFrom allows a group. GroupsFrom must not be nil.
 func (g *Grant) passesOn(group string) bool {
-	return slices.ContainsFunc(g.Impersonate.GroupsFrom.Allow, func(pattern string) bool { return wildcard.Match(pattern, group) })
+	return slices.ContainsFunc(g.Impersonate.GroupsFrom.Allow, func(pattern string) bool {
+		return wildcard.Match(pattern, group)
+	})
 }

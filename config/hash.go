@@ -26,14 +26,14 @@ func (c *Configuration) Hash() string {
 		Credentials []auth.CredentialConfig
 		Policies    []policy.Config
 		Clients     []Client
-		Issuers     []identify.IssuerConfig `json:",omitempty"` // without any, the hash is that of earlier releases
+		Issuers     []identify.IssuerConfig `json:",omitempty"` // omitted so that the hash matches earlier releases
 		ShareLimits bool                    `json:",omitempty"`
 	}{c.Clusters, c.Credentials, c.Policies, c.Clients, c.Issuers, c.ShareLimits}
 	encoded, err := json.Marshal(common)
 	if err != nil { // plain data always encodes
 		return fmt.Sprintf("unknown: %v", err)
 	}
-	sum := sha256.Sum256(append(c.Host.shared(encoded), '\n')) // the newline is part of earlier releases' hashes
+	sum := sha256.Sum256(append(c.Host.unmapDirectories(encoded), '\n')) // the newline is part of earlier releases' hashes
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -42,7 +42,8 @@ func (c *Configuration) Hash() string {
 func (c *Configuration) SectionHashes() map[string]string {
 	only := func(restore func(*Configuration)) string {
 		part := *c
-		part.Clusters, part.Credentials, part.Policies, part.Issuers, part.Clients, part.ShareLimits = nil, nil, nil, nil, nil, false
+		part.Clusters, part.Credentials, part.Policies = nil, nil, nil
+		part.Issuers, part.Clients, part.ShareLimits = nil, nil, false
 		restore(&part)
 		return part.Hash()
 	}
@@ -61,9 +62,9 @@ func (c *Configuration) SectionHashes() map[string]string {
 	return all
 }
 
-// textHashes returns a hash of what a configuration file says in each section, before a host's name and
-// the defaults are filled in. So it depends on neither the host nor the release, nor on comments. The
-// hashes are short, because all must fit into one fact of gossip.
+// textHashes hashes each section of a configuration file before the host's values and the defaults are
+// filled in. The hashes therefore do not depend on the host, the release or comments. They are short
+// because all of them must fit into one gossip fact.
 func textHashes(text []byte) map[string]string {
 	var sections map[string]any
 	_ = yaml.Unmarshal(textfile.Clean(text), &sections) // the strict decoder has accepted the text

@@ -21,8 +21,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-// Host is the content of the file that [Configuration.HostFile] names: what differs between the
-// hosts of a service.
+// Host is the content of the file that [Configuration.HostFile] names: the settings that differ
+// between the hosts of an installation.
 type Host struct {
 	// Name is the DNS name or IP address at which clients reach this host. It replaces {host}.
 	Name string `yaml:"name"`
@@ -45,7 +45,7 @@ type Host struct {
 	sections map[string]string // see [textHashes]
 }
 
-// HostPeer is another host of the service.
+// HostPeer is another host of the installation.
 type HostPeer struct {
 	// Name is the peer's [Host.Name].
 	Name string `yaml:"name"`
@@ -54,7 +54,7 @@ type HostPeer struct {
 	Address string `yaml:"address"`
 }
 
-// HostDirectory moves the files of a directory.
+// HostDirectory maps a directory in the configuration file to its path on this host.
 type HostDirectory struct {
 	// From is the directory's path in the configuration file.
 	From string `yaml:"from"`
@@ -66,8 +66,7 @@ type HostDirectory struct {
 // Node returns the host's name in gossip.
 func (h *Host) Node() string { return cmp.Or(h.NodeName, strings.ReplaceAll(h.Name, ":", "-")) }
 
-// Expand returns a text with this host's name, address and directories in place of those that
-// stand for them.
+// Expand replaces {host}, {address} and the mapped directories in text with this host's values.
 func (h *Host) Expand(text []byte) []byte {
 	pairs := []string{
 		"{host}:", net.JoinHostPort(h.Name, ""), "{host}", h.Name,
@@ -79,9 +78,9 @@ func (h *Host) Expand(text []byte) []byte {
 	return []byte(strings.NewReplacer(pairs...).Replace(string(text)))
 }
 
-// shared restores the paths of the configuration file in an encoded section, so that hosts with
-// other directories have the same hashes. h may be nil.
-func (h *Host) shared(encoded []byte) []byte {
+// unmapDirectories reverses the directory mapping in an encoded section, so that hosts with different
+// directories get the same hashes. h may be nil.
+func (h *Host) unmapDirectories(encoded []byte) []byte {
 	if h != nil {
 		for _, d := range h.Directories {
 			encoded = bytes.ReplaceAll(encoded, []byte(d.To+"/"), []byte(d.From+"/"))
@@ -95,7 +94,7 @@ func ReadHost(hostFile, configPath string) (*Host, error) {
 	return readHost(hostFile, configPath, false)
 }
 
-// readHost is [ReadHost]. With files, it also checks the file's permissions.
+// readHost is like [ReadHost]. If withFiles is true, it also checks the file's permissions.
 func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 	h := &Host{Path: filepath.Join(filepath.Dir(configPath), filepath.Base(hostFile))}
 	if _, err := os.Stat(h.Path); err != nil {
@@ -131,7 +130,8 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 // plainPath matches the paths that mean the same in every style of YAML and in JSON.
 var plainPath = regexp.MustCompile(`^(/[-\w.@+=~]+)+$`)
 
-// validate also keeps YAML's syntax out of the values, which become part of the configuration's text.
+// validate checks the host file. Its values are substituted into the configuration's text, so they
+// must not contain YAML syntax.
 func (h *Host) validate() Problems {
 	var p problems
 	check := func(field, name, address string) {
@@ -151,7 +151,9 @@ func (h *Host) validate() Problems {
 	}
 	for i, d := range h.Directories {
 		if !plainPath.MatchString(d.From) || !plainPath.MatchString(d.To) {
-			p.add(fmt.Sprintf("directories[%d]", i), fmt.Errorf("%q and %q: want absolute paths of letters, digits and -_.@+=~", shorten(d.From), shorten(d.To)))
+			p.add(fmt.Sprintf("directories[%d]", i),
+				fmt.Errorf("%q and %q: want absolute paths of letters, digits and -_.@+=~",
+					shorten(d.From), shorten(d.To)))
 		}
 	}
 	return Problems(p)

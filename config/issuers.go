@@ -7,7 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
-// validateIssuers checks what identify does not: the issuers' names, and the claims of grants.
+// validateIssuers checks what package identify does not: the issuers' names, and the grants' group claims.
 func (c *Configuration) validateIssuers(p *problems) {
 	names := make([]string, len(c.Issuers))
 	for i := range c.Issuers {
@@ -17,14 +17,16 @@ func (c *Configuration) validateIssuers(p *problems) {
 	for i := range c.Clients {
 		for j := range c.Clients[i].Grants {
 			if as := &c.Clients[i].Grants[j].Impersonate; as.GroupsFrom != nil {
-				p.add(fmt.Sprintf("clients[%d].grants[%d].impersonate.groupsFrom.claim", i, j), identify.CheckClaim(as.GroupClaim()))
+				p.add(fmt.Sprintf("clients[%d].grants[%d].impersonate.groupsFrom.claim", i, j),
+					identify.CheckClaim(as.GroupClaim()))
 			}
 		}
 	}
 }
 
-// addOfIssuer records an error of [identify.NewDirectory] that begins with the field of an issuer.
-func (p *problems) addOfIssuer(err error) {
+// addIssuerError records an error from [identify.NewDirectory], whose text begins with the path of an
+// issuer's field.
+func (p *problems) addIssuerError(err error) {
 	field, _, _ := strings.Cut(err.Error(), ": ")
 	p.add(field, &trimmed{err, field + ": "})
 }

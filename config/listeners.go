@@ -24,7 +24,8 @@ func (l *Listener) validate(field string, p *problems) {
 	p.add(field+".maxHeaderBytes", checkMaxHeaderBytes(l.MaxHeaderBytes))
 	p.add(field+".advertiseURL", l.checkAdvertiseURL())
 	if l.GraphicalClients && (l.Mode != Shared || !l.accepts(identify.Bearer, identify.OIDC)) {
-		p.add(field+".graphicalClients", errors.New("applies only to shared listeners that identify by bearer or oidc: a graphical client needs a token"))
+		p.add(field+".graphicalClients",
+			errors.New("applies only to shared listeners that authenticate by bearer or oidc: a graphical client needs a token"))
 	}
 	if l.ProxyProtocol != nil {
 		l.validateProxyProtocol(field+".proxyProtocol", p)
@@ -32,12 +33,12 @@ func (l *Listener) validate(field string, p *problems) {
 	switch l.Mode {
 	case Single:
 		l.validateSingle(field, p)
-		l.validateReading(field, p)
+		l.rejectPassthroughFields(field, p)
 	case Shared:
 		l.validateShared(field, p)
-		l.validateReading(field, p)
+		l.rejectPassthroughFields(field, p)
 	case Passthrough, Connect:
-		l.validatePassing(field, p)
+		l.validatePassthrough(field, p)
 	}
 }
 
@@ -87,10 +88,12 @@ func (l *Listener) validateShared(field string, p *problems) {
 		p.add(fmt.Sprintf("%s.hosts[%d]", field, i), checkHost(host))
 	}
 	if !reflect.DeepEqual(l.Filter, filter.Config{}) {
-		p.add(field+".filter", errors.New("applies only to single listeners: use policies to restrict the clients of a shared one"))
+		p.add(field+".filter",
+			errors.New("applies only to single listeners: use policies to restrict the clients of a shared one"))
 	}
 	if l.APIPrefix != DefaultAPIPrefix {
-		p.add(field+".apiPrefix", errors.New("applies only to single listeners: a shared one serves its cluster at / and the others under /clusters/NAME/"))
+		p.add(field+".apiPrefix",
+			errors.New("applies only to single listeners: a shared one serves its cluster at / and the others under /clusters/NAME/"))
 	}
 	if l.StaticDir != "" {
 		p.add(field+".staticDir", errors.New("applies only to single listeners: a shared one serves only the API"))
@@ -99,7 +102,8 @@ func (l *Listener) validateShared(field string, p *problems) {
 
 func (l *Listener) validateIdentify(field string, p *problems) {
 	if len(l.Identify) == 0 {
-		p.add(field+".identify", errors.New("is missing: a shared listener needs at least one of "+strings.Join(methods(), ", ")))
+		p.add(field+".identify",
+			errors.New("is missing: a shared listener needs at least one of "+strings.Join(methods(), ", ")))
 	}
 	for i, method := range l.Identify {
 		at := fmt.Sprintf("%s.identify[%d]", field, i)
@@ -107,7 +111,7 @@ func (l *Listener) validateIdentify(field string, p *problems) {
 		case slices.Contains(l.Identify[:i], method):
 			p.add(at, fmt.Errorf("%q is listed twice", shorten(string(method))))
 		case method == identify.UID && l.reach() == reachNetwork:
-			p.add(at, errors.New("clients can be identified by uid only on Unix sockets and loopback addresses"))
+			p.add(at, errors.New("clients can be authenticated by uid only on Unix sockets and loopback addresses"))
 		case method == identify.Certificate && (l.TLS == nil || l.TLS.ClientCAFile == ""):
 			p.add(at, errors.New("needs tls.clientCAFile, the CA that signs the clients' certificates"))
 		default:
@@ -141,14 +145,15 @@ func (l *Listener) validateTLS(field string, p *problems) {
 // beyond what API servers accept.
 func checkMaxHeaderBytes(n int) error {
 	if n < 4<<10 || n > maxMaxHeaderBytes {
-		return fmt.Errorf("%d: want a number of bytes from 4096 to %d (default %d)", n, maxMaxHeaderBytes, DefaultMaxHeaderBytes)
+		return fmt.Errorf("%d: want a number of bytes from 4096 to %d (default %d)",
+			n, maxMaxHeaderBytes, DefaultMaxHeaderBytes)
 	}
 	return nil
 }
 
-// claim records a listener's address, and reports one that another listener
+// claimAddress records a listener's address, and reports one that another listener
 // already has.
-func (l *Listener) claim(addresses map[string]int, index int, p *problems) {
+func (l *Listener) claimAddress(addresses map[string]int, index int, p *problems) {
 	address := l.Address
 	if host, port, err := net.SplitHostPort(address); err == nil && l.reach() <= reachNetwork {
 		if port == "0" {
@@ -162,7 +167,8 @@ func (l *Listener) claim(addresses map[string]int, index int, p *problems) {
 		address = "unix:" + path.Clean(socket)
 	}
 	if first, taken := addresses[address]; taken && l.Address != "" {
-		p.add(fmt.Sprintf("listeners[%d].address", index), fmt.Errorf("%q is already the address of listeners[%d]", l.Address, first))
+		p.add(fmt.Sprintf("listeners[%d].address", index),
+			fmt.Errorf("%q is already the address of listeners[%d]", l.Address, first))
 		return
 	}
 	addresses[address] = index
@@ -175,7 +181,7 @@ const (
 	reachLoopback  reach = iota // processes of this machine, by TCP
 	reachNetwork                // other machines, or unknown
 	reachUnix                   // processes of this machine, by a Unix socket
-	reachInherited              // known once the socket is there
+	reachInherited              // unknown until systemd passes the socket
 )
 
 func (l *Listener) reach() reach {
@@ -198,9 +204,8 @@ func (l *Listener) reach() reach {
 	return reachNetwork
 }
 
-// CheckBound applies the rules for configured addresses to the one that l's
-// socket is bound to, which is unknown before for an inherited socket or a host
-// name.
+// CheckBound applies the rules for configured addresses to the address that l is actually bound to.
+// For an inherited socket or a host name, that address is unknown during validation.
 func (l *Listener) CheckBound(a net.Addr) error {
 	switch {
 	case l.Mode.Passes() && len(l.AllowedCIDRs) == 0 && !listen.Loopback(a):
@@ -208,9 +213,11 @@ func (l *Listener) CheckBound(a net.Addr) error {
 	case l.Mode != Shared || listen.Loopback(a):
 		return nil
 	case l.TLS == nil:
-		return fmt.Errorf("listener %q is bound to %v, which other machines can reach: a shared listener needs tls there", l.Name, a)
+		return fmt.Errorf("listener %q is bound to %v, which other machines can reach: a shared listener needs tls there",
+			l.Name, a)
 	case l.accepts(identify.UID):
-		return fmt.Errorf("listener %q is bound to %v, which is not a loopback address: it cannot identify clients by uid there", l.Name, a)
+		return fmt.Errorf("listener %q is bound to %v, which is not a loopback address: it cannot authenticate clients by uid there",
+			l.Name, a)
 	}
 	return nil
 }
@@ -253,7 +260,7 @@ func checkAddress(address string) error {
 	return nil
 }
 
-// checkHost checks a name that a listener or the admin server answers to.
+// checkHost checks a host name that a listener or the admin server accepts.
 func checkHost(host string) error {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return nil

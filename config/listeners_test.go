@@ -57,7 +57,7 @@ func TestSharedListenersThatAreRefused(t *testing.T) {
 		{"uid and TLS on the network", "10.0.0.1:8443", func(l *Listener) {
 			l.TLS = &ListenerTLS{CertFile: "/c", KeyFile: "/k"}
 			l.Identify = []identify.Method{"bearer", "uid"}
-		}, "listeners[0].identify[1]: clients can be identified by uid only on Unix sockets and loopback addresses"},
+		}, "listeners[0].identify[1]: clients can be authenticated by uid only on Unix sockets and loopback addresses"},
 		{"certificates without their authority", "127.0.0.1:1", func(l *Listener) {
 			l.TLS = &ListenerTLS{CertFile: "/c", KeyFile: "/k"}
 			l.Identify = []identify.Method{"certificate"}
@@ -124,7 +124,7 @@ func TestCheckBound(t *testing.T) {
 		{"shared on the network with TLS", Listener{Mode: Shared, TLS: tls, Identify: []identify.Method{"bearer"}}, network, ""},
 		{"shared on the network without TLS", Listener{Mode: Shared, Identify: []identify.Method{"bearer"}}, network, "needs tls"},
 		{"shared on every address without TLS", Listener{Mode: Shared}, &net.TCPAddr{IP: net.IPv6zero}, "needs tls"},
-		{"uid on the network", Listener{Mode: Shared, TLS: tls, Identify: []identify.Method{"bearer", "uid"}}, network, "cannot identify clients by uid"},
+		{"uid on the network", Listener{Mode: Shared, TLS: tls, Identify: []identify.Method{"bearer", "uid"}}, network, "cannot authenticate clients by uid"},
 		{"single on the network", Listener{Mode: Single}, network, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -23,7 +23,7 @@ func (l NamespaceListing) validate() error {
 	return fmt.Errorf("unknown value %q: want %s or %s", shorten(string(l)), ListNamespacesAllowed, ListNamespacesByRules)
 }
 
-// Apply returns the compiled policy of a grant as that grant uses it.
+// Apply returns p, extended to list its namespaces if l is [ListNamespacesAllowed].
 func (l NamespaceListing) Apply(p *policy.Policy) *policy.Policy {
 	if l == ListNamespacesAllowed {
 		return p.WithNamespaceList()
@@ -35,6 +35,8 @@ func (l NamespaceListing) Apply(p *policy.Policy) *policy.Policy {
 // listNamespaces: allowed.
 func listsNamespaces(clients []Client, policyName string) bool {
 	return slices.ContainsFunc(clients, func(c Client) bool {
-		return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Policy == policyName && g.ListNamespaces == ListNamespacesAllowed })
+		return slices.ContainsFunc(c.Grants, func(g Grant) bool {
+			return g.Policy == policyName && g.ListNamespaces == ListNamespacesAllowed
+		})
 	})
 }

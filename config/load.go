@@ -33,7 +33,8 @@ type File struct {
 	Configuration
 
 	// DefaultLimits provides the value for any limit that a client does not set. The built-in
-	// defaults are too low for large Helm charts, so kuberelay init writes higher values here.
+	// defaults are too low for large Helm charts, so kuberelay init writes higher values here. A client
+	// that sets a lower requestsPerSecond inherits a burst of at most five times that rate.
 	DefaultLimits limit.Config `yaml:"defaultLimits"`
 }
 
@@ -70,19 +71,20 @@ func Parse(data []byte, path string) (*Configuration, error) {
 	return parse(data, path, readHost, false)
 }
 
-// ParseShared is [Parse] for a copy of the file away from its hosts, as in a repository. It reads no
-// hostFile: {host} and {address} stand for an example.
+// ParseShared is like [Parse], for a copy of the file that is not on a host, such as in a repository.
+// It reads no hostFile, and replaces {host} and {address} with example values.
 func ParseShared(data []byte, path string) (*Configuration, error) {
 	example := func(address string) (*Configuration, error) {
-		return parse(data, path, func(string, string, bool) (*Host, error) { return &Host{Name: "host.example", Address: address}, nil }, false)
+		exampleHost := func(string, string, bool) (*Host, error) { return &Host{Name: "host.example", Address: address}, nil }
+		return parse(data, path, exampleHost, false)
 	}
 	if c, err := example("192.0.2.1"); err == nil {
 		return c, nil
 	}
-	return example("127.0.0.1") // hosts on one machine also use {address} for what must be on loopback
+	return example("127.0.0.1") // hosts that share a machine may use {address} where loopback is required
 }
 
-// hostReader has the form of [readHost].
+// hostReader is the signature of [readHost].
 type hostReader func(hostFile, configPath string, withFiles bool) (*Host, error)
 
 func read(path string) ([]byte, error) {
@@ -99,7 +101,7 @@ func read(path string) ([]byte, error) {
 		err = fileperm.Kept(path)
 	}
 	if err != nil {
-		return nil, &trimmed{err, path + " "} // already in front of the error
+		return nil, &trimmed{err, path + " "} // the Problem already names the file
 	}
 	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
 	if err != nil {
@@ -108,8 +110,7 @@ func read(path string) ([]byte, error) {
 	return data, nil
 }
 
-// cause removes the operation and path from an error of package os: the path is
-// already in front of it.
+// cause strips the operation and path from an os.PathError, because the Problem already names the file.
 func cause(err error) error {
 	if wrapped, ok := errors.AsType[*os.PathError](err); ok {
 		return wrapped.Err
@@ -117,7 +118,9 @@ func cause(err error) error {
 	return err
 }
 
-func parse(data []byte, path string, hostOf hostReader, withFiles bool, more ...func(*Configuration, *problems)) (*Configuration, error) {
+func parse(
+	data []byte, path string, hostOf hostReader, withFiles bool, more ...func(*Configuration, *problems),
+) (*Configuration, error) {
 	var file File
 	file.SetDefaults()
 	document, err := strictyaml.Decode(data, &file)
@@ -136,8 +139,8 @@ func parse(data []byte, path string, hostOf hostReader, withFiles bool, more ...
 	if err != nil && !errors.As(err, &found) {
 		return nil, err
 	}
-	if document.Has("") { // it is YAML
-		if other := file.version(document); other != nil {
+	if document.Has("") { // the file is valid YAML
+		if other := file.checkVersion(document); other != nil {
 			found = Problems{other}
 		} else {
 			found = append(found, file.check(document, found, withFiles, more)...)
@@ -156,7 +159,9 @@ func parse(data []byte, path string, hostOf hostReader, withFiles bool, more ...
 
 // check completes the configuration and returns the problems with its values,
 // except those that follow from problems found before.
-func (f *File) check(document *strictyaml.Document, before Problems, withFiles bool, more []func(*Configuration, *problems)) Problems {
+func (f *File) check(
+	document *strictyaml.Document, before Problems, withFiles bool, more []func(*Configuration, *problems),
+) Problems {
 	var p problems
 	if f.Kind != Kind {
 		p.add("kind", fmt.Errorf("%q: want %s", f.Kind, Kind))
@@ -179,9 +184,9 @@ func (f *File) check(document *strictyaml.Document, before Problems, withFiles b
 	return kept
 }
 
-// version refuses a file of another version. Its fields may differ, so no other
+// checkVersion refuses a file of another version. Its fields may differ, so no other
 // problem is reported.
-func (f *File) version(document *strictyaml.Document) *strictyaml.Problem {
+func (f *File) checkVersion(document *strictyaml.Document) *strictyaml.Problem {
 	if f.APIVersion == APIVersion {
 		return nil
 	}
@@ -193,21 +198,21 @@ func (f *File) version(document *strictyaml.Document) *strictyaml.Problem {
 	return &strictyaml.Problem{Line: line, Column: column, Path: "apiVersion", Err: err}
 }
 
-// without returns the problems that do not concern a field that could not be
-// decoded, nor its parents or children.
+// without drops the problems that follow from the decoding errors in before: problems with a field
+// that could not be decoded, or with its parents or children.
 func (p problems) without(before Problems) Problems {
-	undecoded, holders := make(map[string]bool), make(map[string]bool)
+	undecoded, ancestors := make(map[string]bool), make(map[string]bool)
 	for _, b := range before {
 		undecoded[b.Path] = true
 		if unknown, ok := errors.AsType[*strictyaml.UnknownField](b.Err); ok && unknown.Meant != "" {
 			undecoded[strings.TrimPrefix(parent(b.Path)+"."+unknown.Meant, ".")] = true // it is not missing, but misspelt
 		}
 		for path := b.Path; path != ""; path = parent(path) {
-			holders[path] = true
+			ancestors[path] = true
 		}
 	}
 	follows := func(path string) bool {
-		if holders[path] {
+		if ancestors[path] {
 			return true
 		}
 		for ; path != ""; path = parent(path) {

@@ -6,12 +6,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
-// Login is one client ID, the audience, at an issuer that clients are matched with.
+// Login is a pair of an OIDC issuer and an audience (client ID) that some client matches on.
 type Login struct {
 	identify.IssuerConfig
-	// Scopes are those with which the issuer adds the claims that its clients need, sorted.
+	// Scopes are the sorted scopes to request, so that ID tokens have the claims that the clients need.
 	Scopes []string
-	// People says that one of the clients is many people.
+	// People is true if one of those clients sets people.
 	People bool
 }
 
@@ -40,8 +40,9 @@ func (c *Configuration) Logins() (all []Login) {
 	return all
 }
 
-// scopes returns the scopes with which issuers add the claims that the client needs (OpenID Connect
-// Core 1.0 §5.4), besides those of a match. Many have a scope groups as well.
+// scopes returns the scopes to request for the given claims, and for the claims in the client's people
+// and groupsFrom (OpenID Connect Core 1.0 §5.4). The scope groups is not standard, but many issuers
+// have it.
 func (c *Client) scopes(claims ...string) (scopes []string) {
 	if c.People != nil {
 		claims = append(claims, c.People.Claim)

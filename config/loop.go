@@ -13,24 +13,26 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
-// checkLoop refuses a cluster all of whose servers lead to one of its listeners, as they do in a
-// kubeconfig that was written for kuberelay's clients.
+// checkLoop refuses a cluster whose servers all lead back to one of kuberelay's own listeners. This
+// happens with a kubeconfig that was written for kuberelay's clients.
 func (c *Cluster) checkLoop(ctx context.Context, listeners []Listener) error {
 	hops := c.firstHops()
 	for i := range listeners {
 		l := &listeners[i]
-		if l.Cluster != c.Name && l.Cluster != "" || l.reach() > reachNetwork || len(hops) == 0 {
+		servesOther := l.Cluster != c.Name && l.Cluster != ""
+		if servesOther || l.reach() > reachNetwork || len(hops) == 0 {
 			continue
 		}
 		bound, err := net.ResolveTCPAddr("tcp", l.Address)
 		if err != nil {
-			continue // reported at the address
+			continue // reported for the listener's address
 		}
 		if bound.IP == nil {
 			bound.IP = net.IPv6unspecified
 		}
 		if !slices.ContainsFunc(hops, func(hop string) bool { return !listen.Reaches(ctx, hop, bound) }) {
-			return fmt.Errorf("its server or proxy leads to kuberelay's own listener %q at %s, so requests would go round: use a kubeconfig that leads to the API servers", l.Name, l.Address)
+			return fmt.Errorf("its server or proxy leads to kuberelay's own listener %q at %s, so requests would go round: use a kubeconfig that leads to the API servers",
+				l.Name, l.Address)
 		}
 	}
 	return nil

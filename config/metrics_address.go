@@ -15,19 +15,23 @@ func (c *Configuration) checkMetricsAddress() error {
 		return err
 	}
 	type field struct{ name, address string }
-	others := []field{{"admin.address", c.Admin.Address}, {"gossip.bindAddress", c.Gossip.BindAddress}, {"gossip.relay.bindAddress", c.Gossip.Relay.BindAddress}}
+	others := []field{
+		{"admin.address", c.Admin.Address}, {"gossip.bindAddress", c.Gossip.BindAddress},
+		{"gossip.relay.bindAddress", c.Gossip.Relay.BindAddress},
+	}
 	for i := range c.Listeners {
 		others = append(others, field{fmt.Sprintf("listeners[%d].address", i), c.Listeners[i].Address})
 	}
 	for _, other := range others {
 		if addressesCollide(address, other.address) {
-			return fmt.Errorf("%q is already taken by %s, which is %q: choose another port", address, other.name, other.address)
+			return fmt.Errorf("%q is already taken by %s, which is %q: choose another port",
+				address, other.name, other.address)
 		}
 	}
 	return nil
 }
 
-// addressesCollide reports whether only one of two TCP addresses can be listened on.
+// addressesCollide reports whether two TCP addresses cannot both be bound.
 func addressesCollide(a, b string) bool {
 	hostA, portA := canonicalAddress(a)
 	hostB, portB := canonicalAddress(b)

@@ -32,112 +32,125 @@ type OnRequest struct {
 	Approvers map[string][]string `yaml:"approvers"`
 }
 
-// ClientApprover begins the name of an approver who is a client, or one of its people.
+// ClientApprover is the prefix for an approver who is a client, or one of its people.
 const ClientApprover = "client:"
 
 const (
-	// longestGrant is how long other hosts remember that a decision was withdrawn: one
-	// that was away for longer could bring a longer grant back.
-	longestGrant  = 7 * 24 * time.Hour
-	mostApprovals = 5
-	// longestApprover bounds the bytes of an operator's name without its domain: hosts
-	// send each other those of five.
-	longestApprover = 31
+	// maxGrantDuration equals the time for which hosts remember that a decision was withdrawn. A host
+	// that returns after that time could revive a grant that lasts longer.
+	maxGrantDuration = 7 * 24 * time.Hour
+	maxApprovals     = 5
+	// maxApproverName bounds the bytes of an approver's name without its domain, because hosts gossip
+	// up to five names for one request.
+	maxApproverName = 31
 )
 
-// SetDefaults sets the defaults of a grant on request.
+// SetDefaults sets the defaults of an onRequest section.
 func (o *OnRequest) SetDefaults() { *o = OnRequest{Approvals: 1} }
 
 func (o *OnRequest) validate(field string, p *problems) {
 	switch {
 	case o.MaxFor == 0:
-		p.add(field+".maxFor", errors.New("is missing: want the longest time for which the grant can be requested, such as 4h"))
-	case o.MaxFor < time.Minute, o.MaxFor > longestGrant:
+		p.add(field+".maxFor",
+			errors.New("is missing: want the longest time for which the grant can be requested, such as 4h"))
+	case o.MaxFor < time.Minute, o.MaxFor > maxGrantDuration:
 		p.add(field+".maxFor", fmt.Errorf("%v: want 1m to 168h; for longer, use a grant without onRequest", o.MaxFor))
 	}
-	if o.Approvals < 0 || o.Approvals > mostApprovals {
-		p.add(field+".approvals", fmt.Errorf("%d: want 0 (takes effect at once) to %d", o.Approvals, mostApprovals))
+	if o.Approvals < 0 || o.Approvals > maxApprovals {
+		p.add(field+".approvals", fmt.Errorf("%d: want 0 (takes effect at once) to %d", o.Approvals, maxApprovals))
 	}
 }
 
-// validateApprovers checks that nobody can be the requester and an approver without kuberelay
-// knowing it, as far as the configuration shows that.
-func (o *OnRequest) validateApprovers(field string, of *Client, in *Configuration, p *problems) {
+// validateApprovers checks that there are enough approvers and that, as far as the configuration
+// shows, none of them could approve their own request undetected.
+func (o *OnRequest) validateApprovers(field string, requester *Client, cfg *Configuration, p *problems) {
 	if o.Approvals > 0 && len(o.Approvers) == 0 {
 		p.add(field, errors.New("is missing: want the Unix users who may approve requests, each with their names among the people of the client, such as {bob: []}; or a client, such as {\"client:security\": []}"))
 		return
 	}
-	if o.Approvals > 0 && o.Approvals <= mostApprovals {
-		switch persons := o.countDistinct(in, o.Approvals); {
+	if o.Approvals > 0 && o.Approvals <= maxApprovals {
+		switch persons := o.countDistinct(cfg, o.Approvals); {
 		case persons == o.Approvals:
 		case len(o.Approvers) < o.Approvals:
 			p.add(field, fmt.Errorf("has %d, but a request needs the approvals of %d", len(o.Approvers), o.Approvals))
 		default:
-			p.add(field, fmt.Errorf("a request needs the approvals of %d different people, but by their names these %d users may be only %d", o.Approvals, len(o.Approvers), persons))
+			p.add(field, fmt.Errorf("a request needs the approvals of %d different people, but by their names these %d users may be only %d",
+				o.Approvals, len(o.Approvers), persons))
 		}
 	}
 	for _, user := range slices.Sorted(maps.Keys(o.Approvers)) {
 		if name, client := strings.CutPrefix(user, ClientApprover); client {
-			if err := in.checkClientApprover(name, o.Approvers[user], of); err != nil {
+			if err := cfg.checkClientApprover(name, o.Approvers[user], requester); err != nil {
 				p.add(field, fmt.Errorf("%q %w", shorten(user), err))
 			}
 			continue
 		}
-		if client, _, person := strings.Cut(user, "/"); person && in.clientNamed(client) != nil {
-			p.add(field, fmt.Errorf("%q is not a Unix user, and could never approve: write %q", shorten(user), ClientApprover+shorten(user)))
+		if client, _, person := strings.Cut(user, "/"); person && cfg.clientNamed(client) != nil {
+			p.add(field, fmt.Errorf("%q is not a Unix user, and could never approve: write %q",
+				shorten(user), ClientApprover+shorten(user)))
 			continue
 		}
-		if short := identify.Unqualified(user); short == "" || len(short) > longestApprover || strings.ContainsFunc(user, func(c rune) bool { return c == ',' || !unicode.IsPrint(c) }) {
-			p.add(field, fmt.Errorf("%q: want the name of a Unix user, with at most %d bytes besides its domain", shorten(user), longestApprover))
+		short := identify.Unqualified(user)
+		hasBadCharacter := strings.ContainsFunc(user, func(c rune) bool { return c == ',' || !unicode.IsPrint(c) })
+		if short == "" || len(short) > maxApproverName || hasBadCharacter {
+			p.add(field, fmt.Errorf("%q: want the name of a Unix user, with at most %d bytes besides its domain",
+				shorten(user), maxApproverName))
 			continue
 		}
 		if strings.Trim(user, "0123456789") == "" {
 			p.add(field, fmt.Errorf("%q: want the name of a Unix user, not a user ID", user))
 			continue
 		}
-		if err := of.checkApprover(user, o.Approvers[user]); err != nil {
+		if err := requester.checkApprover(user, o.Approvers[user]); err != nil {
 			p.add(field, fmt.Errorf("%s %w", shorten(user), err))
 		}
 	}
 }
 
-// checkApprover returns why it is not clear who an operator is as the client.
+// checkApprover returns an error if self-approval cannot be ruled out for an approver of c's access
+// requests. names are the approver's names among c's people.
 func (c *Client) checkApprover(user string, names []string) error {
 	if c.People == nil {
 		if len(names) > 0 {
-			return fmt.Errorf("must have []: client %s is one person or program, and only operators who cannot call as it may approve its requests", shorten(c.Name))
+			return fmt.Errorf("must have []: client %s is one person or program, and only operators who cannot call as it may approve its requests",
+				shorten(c.Name))
 		}
-		if slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.UnixUser != "" && identify.SamePerson(m.UnixUser, user) }) {
+		isUser := func(m identify.Match) bool { return m.UnixUser != "" && identify.SamePerson(m.UnixUser, user) }
+		if slices.ContainsFunc(c.Match, isUser) {
 			return fmt.Errorf("is client %s, and nobody may approve their own request", shorten(c.Name))
 		}
 		return nil
 	}
 	if names == nil {
-		return fmt.Errorf("has nothing: want the operator's names among the people of client %s, or [] if they are none of them", shorten(c.Name))
+		return fmt.Errorf("has nothing: want the operator's names among the people of client %s, or [] if they are none of them",
+			shorten(c.Name))
 	}
 	for _, name := range names {
 		if rest, has := strings.CutPrefix(name, c.People.Prefix); !has || rest == "" {
-			return fmt.Errorf("has the name %q: want a name as in CLIENT/NAME; those of client %s begin with %q", shorten(name), shorten(c.Name), c.People.Prefix)
+			return fmt.Errorf("has the name %q: want a name as in CLIENT/NAME; those of client %s begin with %q",
+				shorten(name), shorten(c.Name), c.People.Prefix)
 		}
 	}
 	return nil
 }
 
-// validateOnRequest checks what grants on request need besides their own fields.
+// validateOnRequest checks what onRequest grants need from the rest of the configuration.
 func (c *Configuration) validateOnRequest(p *problems) {
 	for i := range c.Clients {
 		for j := range c.Clients[i].Grants {
-			asked := c.Clients[i].Grants[j].OnRequest
+			onRequest := c.Clients[i].Grants[j].OnRequest
 			field := fmt.Sprintf("clients[%d].grants[%d].onRequest", i, j)
 			switch {
-			case asked == nil:
-			case !c.shared():
+			case onRequest == nil:
+			case !c.hasSharedListener():
 				p.add(field, errors.New("cannot be requested: no listener has mode: shared, and others do not authenticate clients"))
-			case asked.Approvals > 0 && c.Admin.ControlSocket == "" && (len(asked.Approvers) == 0 || len(asked.users()) > 0):
-				p.add(field+".approvals", errors.New("nobody could approve a request: set admin.controlSocket, through which Unix users do; or have only clients as approvers, or approvals: 0"))
+			case onRequest.Approvals > 0 && c.Admin.ControlSocket == "" &&
+				(len(onRequest.Approvers) == 0 || len(onRequest.users()) > 0):
+				p.add(field+".approvals",
+					errors.New("nobody could approve a request: set admin.controlSocket, through which Unix users do; or have only clients as approvers, or approvals: 0"))
 			}
-			if asked != nil {
-				asked.validateApprovers(field+".approvers", &c.Clients[i], c, p)
+			if onRequest != nil {
+				onRequest.validateApprovers(field+".approvers", &c.Clients[i], c, p)
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func (l *Listener) Allowed() (networks []netip.Prefix) {
 
 const needsCIDRs = "list the clients' networks in allowedCIDRs, or 0.0.0.0/0 and ::/0 for everyone"
 
-func (l *Listener) validatePassing(field string, p *problems) {
+func (l *Listener) validatePassthrough(field string, p *problems) {
 	for _, f := range []struct {
 		name string
 		set  bool
@@ -44,7 +44,8 @@ func (l *Listener) validatePassing(field string, p *problems) {
 		{"appendServerPath", l.AppendServerPath},
 	} {
 		if f.set {
-			p.add(field+"."+f.name, fmt.Errorf("has no effect with mode %s, where clients speak TLS with the API server itself: remove it", l.Mode))
+			p.add(field+"."+f.name,
+				fmt.Errorf("has no effect with mode %s, where clients speak TLS with the API server itself: remove it", l.Mode))
 		}
 	}
 	p.addNetworks(field+".allowedCIDRs", l.AllowedCIDRs)
@@ -55,7 +56,8 @@ func (l *Listener) validatePassing(field string, p *problems) {
 		p.add(field+".allowedCIDRs", errors.New("has no effect on a Unix socket: use socketMode"))
 	}
 	if l.MaxConnectionsPerAddress < 0 {
-		p.add(field+".maxConnectionsPerAddress", fmt.Errorf("%d: want at least 1 (default %d)", l.MaxConnectionsPerAddress, DefaultMaxConnectionsPerAddress))
+		p.add(field+".maxConnectionsPerAddress", fmt.Errorf("%d: want at least 1 (default %d)",
+			l.MaxConnectionsPerAddress, DefaultMaxConnectionsPerAddress))
 	}
 }
 
@@ -67,13 +69,15 @@ func (p *problems) addNetworks(field string, networks []string) {
 		case err != nil || network.Addr().Is4In6():
 			p.add(at, fmt.Errorf("%q: want a network such as 10.1.0.0/24, 10.1.0.7/32 or fd00::/8", shorten(text)))
 		case network != network.Masked():
-			p.add(at, fmt.Errorf("%q: want %s for the network, or %s/%d for the host", text, network.Masked(), network.Addr(), network.Addr().BitLen()))
+			p.add(at, fmt.Errorf("%q: want %s for the network, or %s/%d for the host",
+				text, network.Masked(), network.Addr(), network.Addr().BitLen()))
 		}
 	}
 }
 
-// validateReading refuses the fields of passing listeners on one that reads requests.
-func (l *Listener) validateReading(field string, p *problems) {
+// rejectPassthroughFields reports the fields of a single or shared listener that apply only to
+// passthrough and connect listeners.
+func (l *Listener) rejectPassthroughFields(field string, p *problems) {
 	const only = "applies only to the modes passthrough and connect: "
 	if l.AllowedCIDRs != nil {
 		p.add(field+".allowedCIDRs", errors.New(only+"remove it, and use a firewall"))

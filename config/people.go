@@ -8,25 +8,26 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
-// namer is how the people of one client are named at a cluster: what an issuer says, between
-// two texts.
-type namer struct {
+// userTemplate describes the Kubernetes user names of one client's people in one cluster: before + the
+// value of the issuer's claim + after.
+type userTemplate struct {
 	client, cluster string
 	issuer, claim   string
 	before, after   string
 }
 
-// validatePeople refuses clients whose people could take each other's names at a cluster: as
-// one issuer's ann@example.org is another person than another's, and as a name that people
-// choose themselves may begin with the prefix of others.
+// validatePeople refuses clients whose people could get the same user name in a cluster. For example,
+// ann@example.org may be a different person at each issuer, and a self-chosen name may begin with
+// another client's prefix.
 func (c *Configuration) validatePeople(p *problems) {
-	var all []namer
+	var all []userTemplate
 	for i := range c.Clients {
-		for _, n := range c.Clients[i].namers(c.Issuers) {
+		for _, n := range c.Clients[i].userTemplates(c.Issuers) {
 			for _, other := range all {
-				if n.mayNameAlike(other) {
-					p.add(fmt.Sprintf("clients[%d].people.prefix", i), fmt.Errorf("%q: client %q also has people whom an issuer names, by another claim or another issuer, "+
-						"and at cluster %q two persons could have one name: choose prefixes of which none begins with the other", c.Clients[i].People.Prefix, other.client, n.cluster))
+				if n.mayCollide(other) {
+					p.add(fmt.Sprintf("clients[%d].people.prefix", i),
+						fmt.Errorf("%q: client %q also has people whom an issuer names, by another claim or another issuer, "+
+							"and at cluster %q two persons could have one name: choose prefixes of which none begins with the other", c.Clients[i].People.Prefix, other.client, n.cluster))
 					return
 				}
 			}
@@ -35,18 +36,18 @@ func (c *Configuration) validatePeople(p *problems) {
 	}
 }
 
-// namers returns how an issuer names the client's people, for each cluster.
-func (c *Client) namers(issuers []identify.IssuerConfig) (all []namer) {
+// userTemplates returns a template for each grant that derives the impersonated user from an OIDC claim.
+func (c *Client) userTemplates(issuers []identify.IssuerConfig) (all []userTemplate) {
 	if c.People == nil {
 		return nil
 	}
-	n := namer{client: c.Name, claim: c.People.Claim}
+	n := userTemplate{client: c.Name, claim: c.People.Claim}
 	if n.claim == "" {
 		n.claim = "sub"
 	}
 	for i := range c.Match {
 		if c.Match[i].OIDC != nil {
-			n.issuer = c.Match[i].OIDC.Settings(issuers).URL // it is the same in all
+			n.issuer = c.Match[i].OIDC.Settings(issuers).URL // all of the client's matches have the same issuer
 		}
 	}
 	for i := range c.Grants {
@@ -60,8 +61,8 @@ func (c *Client) namers(issuers []identify.IssuerConfig) (all []namer) {
 	return all
 }
 
-// mayNameAlike reports whether two persons could get one name.
-func (n namer) mayNameAlike(other namer) bool {
+// mayCollide reports whether the two templates could give different people the same user name.
+func (n userTemplate) mayCollide(other userTemplate) bool {
 	begins := strings.HasPrefix(n.before, other.before) || strings.HasPrefix(other.before, n.before)
 	ends := strings.HasSuffix(n.after, other.after) || strings.HasSuffix(other.after, n.after)
 	return n.cluster == other.cluster && (n.issuer != other.issuer || n.claim != other.claim) && begins && ends

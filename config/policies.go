@@ -21,7 +21,7 @@ func (c *Configuration) validatePolicies(p *problems) {
 				p.add(field, err)
 			case rule.Rule >= 0:
 				p.add(fmt.Sprintf("%s.rules[%d].%s", field, rule.Rule, rule.Field), rule.Err)
-			case rule.Field != "name": // names are addNames's
+			case rule.Field != "name": // addNames reports invalid names
 				p.add(field+"."+rule.Field, rule.Err)
 			}
 		}
@@ -30,28 +30,32 @@ func (c *Configuration) validatePolicies(p *problems) {
 
 // policyWarnings returns warnings about rules that allow more or less than they seem to.
 func (c *Configuration) policyWarnings() (w []string) {
-	for _, of := range c.Policies {
-		compiled, err := policy.Compile(of)
+	for _, spec := range c.Policies {
+		compiled, err := policy.Compile(spec)
 		if err != nil {
-			continue // a problem, not a warning
+			continue // reported by validatePolicies
 		}
 		warn := func(rule int, text string) {
-			w = append(w, fmt.Sprintf("policy %q, rules[%d]: %s", of.Name, rule, text))
+			w = append(w, fmt.Sprintf("policy %q, rules[%d]: %s", spec.Name, rule, text))
 		}
-		if len(of.Namespaces()) == 0 && listsNamespaces(c.Clients, of.Name) {
-			w = append(w, fmt.Sprintf("policy %q names no namespace for a grant's listNamespaces to list: add namespaces to its rules, or remove listNamespaces", of.Name))
+		if len(spec.Namespaces()) == 0 && listsNamespaces(c.Clients, spec.Name) {
+			w = append(w, fmt.Sprintf("policy %q names no namespace for a grant's listNamespaces to list: add namespaces to its rules, or remove listNamespaces",
+				spec.Name))
 		}
 		everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
-		if i, credential := slices.IndexFunc(of.Rules, storesObjects), c.actsItself(of.Name); i >= 0 && credential != "" && !compiled.Holds("", everything) {
+		credential := c.credentialWithoutImpersonation(spec.Name)
+		if i := slices.IndexFunc(spec.Rules, storesObjects); i >= 0 && credential != "" && !compiled.Holds("", everything) {
 			warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose permissions, not the policy, decide what a cluster's admission checks ask for, "+
 				"such as use of a security context constraint: set impersonate in the grant, or give that user no more than kuberelay rbac prints", credential))
 		}
-		for i, r := range of.Rules {
-			if slices.Contains(r.Resources, "certificatesigningrequests/approval") && writes(r) && !slices.ContainsFunc(of.Rules, approves) {
+		for i, r := range spec.Rules {
+			writesApproval := slices.Contains(r.Resources, "certificatesigningrequests/approval") && writes(r)
+			if writesApproval && !slices.ContainsFunc(spec.Rules, approves) {
 				warn(i, "approves no certificate unless a rule allows the verb approve on signers of the group certificates.k8s.io")
 			}
 			for _, resource := range r.Resources {
-				if strings.HasSuffix(resource, "/proxy") && has(r.Verbs, "create") && !slices.ContainsFunc(of.Rules, reads(resource)) {
+				postsToProxy := strings.HasSuffix(resource, "/proxy") && has(r.Verbs, "create")
+				if postsToProxy && !slices.ContainsFunc(spec.Rules, allowsGet(resource)) {
 					warn(i, "create on "+resource+" allows only POST: add get for GET, and likewise for other methods")
 				}
 			}
@@ -65,12 +69,12 @@ func (c *Configuration) policyWarnings() (w []string) {
 	return w
 }
 
-// actsItself returns a credential whose own user a grant with the policy acts as; "" if there is
-// none.
-func (c *Configuration) actsItself(policyName string) string {
+// credentialWithoutImpersonation returns a credential that a grant with the policy uses directly,
+// or "" if there is none.
+func (c *Configuration) credentialWithoutImpersonation(policyName string) string {
 	for i := range c.Clients {
 		for _, g := range c.Clients[i].Grants {
-			if g.Policy == policyName && g.Impersonate.User == "" && !c.caller(g.Credential) {
+			if g.Policy == policyName && g.Impersonate.User == "" && !c.isCallerCredential(g.Credential) {
 				return g.Credential
 			}
 		}
@@ -86,24 +90,31 @@ func writes(r policy.Rule) bool {
 	return has(r.Verbs, "create") || has(r.Verbs, "update") || has(r.Verbs, "patch")
 }
 
-// storesObjects reports whether a rule allows writes of more than subresources.
+// storesObjects reports whether a rule allows writes to a resource, and not only to subresources.
 func storesObjects(r policy.Rule) bool {
-	return writes(r) && slices.ContainsFunc(r.Resources, func(resource string) bool { return !strings.Contains(resource, "/") })
+	return writes(r) && slices.ContainsFunc(r.Resources, func(resource string) bool {
+		return !strings.Contains(resource, "/")
+	})
 }
 
 func approves(r policy.Rule) bool { return has(r.Verbs, "approve") && has(r.Resources, "signers") }
 
-// reads returns whether a rule allows get on a subresource.
-func reads(resource string) func(policy.Rule) bool {
+// allowsGet returns a function that reports whether a rule allows get on a subresource.
+func allowsGet(resource string) func(policy.Rule) bool {
 	name, sub, _ := strings.Cut(resource, "/")
 	return func(r policy.Rule) bool {
 		return has(r.Verbs, "get") && (has(r.Resources, resource) || has(r.Resources, name+"/*") || has(r.Resources, "*/"+sub))
 	}
 }
 
-// sameEffect returns an excepted verb, and one that is left and has its effect.
+// sameEffect finds an ineffective exception. It returns the excepted verb, and a verb with the same
+// effect that is still allowed.
 func sameEffect(allowed, excepted []string) (verb, by string) {
-	for _, pair := range [][2]string{{"get", "list"}, {"get", "watch"}, {"list", "watch"}, {"delete", "deletecollection"}, {"update", "patch"}, {"patch", "update"}} {
+	pairs := [][2]string{
+		{"get", "list"}, {"get", "watch"}, {"list", "watch"},
+		{"delete", "deletecollection"}, {"update", "patch"}, {"patch", "update"},
+	}
+	for _, pair := range pairs {
 		if slices.Contains(excepted, pair[0]) && has(allowed, pair[1]) && !has(excepted, pair[1]) {
 			return pair[0], pair[1]
 		}

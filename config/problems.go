@@ -75,12 +75,14 @@ func (p *problems) addNames(kind, list string, all []string) names {
 			p.add(field, errors.New("is missing"))
 			continue
 		case secret.Scrub(name) != name:
-			p.add(field, errors.New("is a token, and names are shown in logs and metrics: choose a name, and replace the token"))
+			p.add(field,
+				errors.New("is a token, and names are shown in logs and metrics: choose a name, and replace the token"))
 		case taken:
 			p.add(field, fmt.Errorf("%q is already the name of %s[%d]: names must be unique", name, list, first))
 			continue
 		case len(name) > maxName || !wellFormed.MatchString(name):
-			p.add(field, fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit, at most %d of them", shorten(name), maxName))
+			p.add(field, fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit, at most %d of them",
+				shorten(name), maxName))
 		}
 		n.index[name] = i
 	}

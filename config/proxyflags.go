@@ -61,6 +61,7 @@ type ProxyFlags struct {
 	ResumeStreams   bool     // --resume-streams: see stream.Config
 	ShareWatches    bool     // --share-watches: see stream.Config
 	Hedge           bool     // --hedge: see hedge.Config
+	RetryWrites     bool     // --retry-writes: see Listener.RetryWrites
 
 	FollowKubeconfig bool // --follow-kubeconfig: the opposite of Connection.Pinned
 
@@ -99,9 +100,9 @@ func DefaultProxyFlags() ProxyFlags {
 // reached through connection, and warnings for the user. It loads the
 // connection once, to check its server; it contacts nothing.
 //
-// The error is one of connection.Load, a *[url.Error] of the kubeconfig's server,
-// a *[filter.PatternError] whose List is a flag, or else one or more errors (see
-// [errors.Join]) of one line each that name the flag.
+// The error comes from connection.Load, or is a *[url.Error] for the kubeconfig's server, or a
+// *[filter.PatternError] whose List is a flag. Otherwise it joins one-line errors that each name a
+// flag (see [errors.Join]).
 func (f ProxyFlags) Configuration(connection Connection) (c *Configuration, warnings []string, err error) {
 	loaded, err := connection.Load()
 	if err != nil {
@@ -161,11 +162,12 @@ func (f ProxyFlags) listener() (Listener, error) {
 		RejectMethods: filter.SplitList(f.RejectMethods),
 		Disabled:      f.DisableFilter,
 	}
-	l.APIPrefix = slashed(f.APIPrefix)
+	l.APIPrefix = withTrailingSlash(f.APIPrefix)
 	l.StaticDir = f.StaticDir
-	l.StaticPrefix = slashed(f.StaticPrefix)
+	l.StaticPrefix = withTrailingSlash(f.StaticPrefix)
 	l.AppendServerPath = f.AppendServerPath
 	l.KeepAlive = f.KeepAlive
+	l.RetryWrites = &f.RetryWrites
 	return l, f.checkFilter(l.Filter)
 }
 
@@ -259,7 +261,7 @@ func (f ProxyFlags) warnings(server *url.URL, l Listener) []string {
 	return w
 }
 
-func slashed(prefix string) string {
+func withTrailingSlash(prefix string) string {
 	if strings.HasSuffix(prefix, "/") {
 		return prefix
 	}

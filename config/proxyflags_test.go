@@ -55,6 +55,7 @@ func TestNoFlagsAreKubectlProxy(t *testing.T) {
 			HTTP2: true, MaxHeaderBytes: 1 << 20, // as kubectl proxy
 			APIPrefix:    "/",
 			StaticPrefix: "/static/",
+			RetryWrites:  new(false),
 		}},
 		Log:   LogConfig{Level: "info", Format: "auto"},
 		Grace: 10 * time.Second,
@@ -115,6 +116,7 @@ func TestEachFlagReachesItsField(t *testing.T) {
 		f.LogFormat = "json"
 		f.AccessLog = true
 		f.Grace = 0
+		f.RetryWrites = true
 	})
 	l := c.Listeners[0]
 	want := Listener{
@@ -123,6 +125,7 @@ func TestEachFlagReachesItsField(t *testing.T) {
 			AcceptHosts: []string{"^a$", "b"}, RejectPaths: []string{"^/x"}, RejectMethods: []string{"POST", "PUT"},
 		},
 		HTTP2: true, MaxHeaderBytes: 1 << 20, APIPrefix: "/k8s/", StaticDir: "www", StaticPrefix: "files/", AppendServerPath: true, KeepAlive: -time.Second,
+		RetryWrites: new(true),
 	}
 	if d := cmp.Diff(want, l); d != "" {
 		t.Errorf("Listener (-want +got):\n%s", d)

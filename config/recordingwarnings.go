@@ -13,10 +13,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-// packagedLogs is where the packages' logrotate takes *.jsonl, also from each subdirectory.
+// packagedLogs is the directory in which the packages' logrotate configuration rotates *.jsonl,
+// including in its subdirectories.
 const packagedLogs = "/var/log/kuberelay"
 
-// recordingWarnings names what lets a shell go without a record, or weakens the record. Ways
+// recordingWarnings reports settings that let an exec session bypass or weaken recording. Bypasses
 // that nearly every policy leaves open, such as creating a pod, are left to docs/recordings.md.
 func (c *Configuration) recordingWarnings() (w []string) {
 	clusters := map[string]bool{} // with a recorded grant
@@ -33,24 +34,28 @@ func (c *Configuration) recordingWarnings() (w []string) {
 	case len(clusters) == 0:
 		return nil
 	}
-	w = c.waysAroundRecords()
+	w = c.bypassWarnings()
 	for i := range c.Listeners {
-		if l := &c.Listeners[i]; clusters[l.Cluster] && l.Mode == Single && passesShells(l.Filter) {
-			w = append(w, fmt.Sprintf("listener %q: exec sessions through it at cluster %q are not recorded: keep exec and attach in filter.rejectPaths", l.Name, l.Cluster))
+		if l := &c.Listeners[i]; clusters[l.Cluster] && l.Mode == Single && filterAllowsExec(l.Filter) {
+			w = append(w, fmt.Sprintf("listener %q: exec sessions through it at cluster %q are not recorded: keep exec and attach in filter.rejectPaths",
+				l.Name, l.Cluster))
 		}
 	}
 	if c.Recording.OnFailure == recording.OnFailureIgnore {
 		w = append(w, "recording.onFailure is ignore: whoever fills the disk or maxSessionBytes goes on without a record")
 	}
 	if age := c.Recording.MaxAge; age > 0 && age < 24*time.Hour {
-		w = append(w, fmt.Sprintf("recording.maxAge is %s, so recordings are removed within a day: m means minutes, and 90 days are 2160h", message.Duration(age)))
+		w = append(w, fmt.Sprintf("recording.maxAge is %s, so recordings are removed within a day: m means minutes, and 90 days are 2160h",
+			message.Duration(age)))
 	}
-	// Retention frees a twentieth more than it must.
+	// Retention frees an extra 5% of the total.
 	if session, total := c.Recording.Limits(); c.Recording.MinAge == 0 && session >= total-total/20 {
-		w = append(w, fmt.Sprintf("one exec session can displace all other recordings, as recording.maxSessionBytes is %d and maxTotalBytes %d: lower maxSessionBytes, or set minAge", session, total))
+		w = append(w, fmt.Sprintf("one exec session can displace all other recordings, as recording.maxSessionBytes is %d and maxTotalBytes %d: lower maxSessionBytes, or set minAge",
+			session, total))
 	}
 	if c.Audit.File == "" || c.Audit.Level == audit.LevelNone {
-		w = append(w, "without an audit log, nothing outside recording.directory has the recordings' hashes, so whoever can write there can change them unnoticed: set audit.file, with a level other than None")
+		w = append(w,
+			"without an audit log, nothing outside recording.directory has the recordings' hashes, so whoever can write there can change them unnoticed: set audit.file, with a level other than None")
 	}
 	if strings.TrimRight(c.Recording.Directory, "/") == packagedLogs {
 		w = append(w, "recording.directory is "+packagedLogs+", where logrotate would take the index of recordings for audit logs: use "+packagedLogs+"/sessions")
@@ -58,17 +63,17 @@ func (c *Configuration) recordingWarnings() (w []string) {
 	return w
 }
 
-// waysAroundRecords has one warning for each way, with the clients that can take it.
-func (c *Configuration) waysAroundRecords() (w []string) {
-	allowed := make(map[string]shellRights, len(c.Policies))
+// bypassWarnings returns one warning for each way to bypass recording, with the clients that can use it.
+func (c *Configuration) bypassWarnings() (w []string) {
+	allowed := make(map[string]execPermissions, len(c.Policies))
 	for _, p := range c.Policies {
-		allowed[p.Name] = shellRightsOf(p)
+		allowed[p.Name] = execPermissionsOf(p)
 	}
 	clients := map[string][]string{} // by way
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		for j := range client.Grants {
-			for _, way := range c.waysAround(client, &client.Grants[j], allowed[client.Grants[j].Policy]) {
+			for _, way := range c.recordingBypasses(client, &client.Grants[j], allowed[client.Grants[j].Policy]) {
 				names := clients[way]
 				if names == nil {
 					w = append(w, way)
@@ -85,30 +90,35 @@ func (c *Configuration) waysAroundRecords() (w []string) {
 	return w
 }
 
-// waysAround returns the ways that a grant opens. An ordinary grant without record opens none,
-// whatever can be requested besides: its shells were never meant to be recorded.
-func (c *Configuration) waysAround(client *Client, g *Grant, rights shellRights) (ways []string) {
-	if !g.Record && !slices.ContainsFunc(client.Grants, func(ordinary Grant) bool {
-		return ordinary.Record && ordinary.OnRequest == nil && ordinary.Cluster == g.Cluster
-	}) {
+// recordingBypasses returns the ways to avoid recording under a grant. It returns none for a permanent
+// grant without record, even if the client can request a recorded grant: its sessions were never meant
+// to be recorded.
+func (c *Configuration) recordingBypasses(client *Client, g *Grant, permissions execPermissions) (ways []string) {
+	isRecordedPermanent := func(other Grant) bool {
+		return other.Record && other.OnRequest == nil && other.Cluster == g.Cluster
+	}
+	if !g.Record && !slices.ContainsFunc(client.Grants, isRecordedPermanent) {
 		return nil
 	}
-	if !g.Record && rights.shells {
-		ways = append(ways, fmt.Sprintf("policy %q, on request at cluster %q, allows exec or attach: add record: true to that grant", g.Policy, g.Cluster))
+	if !g.Record && permissions.exec {
+		ways = append(ways,
+			fmt.Sprintf("policy %q, on request at cluster %q, allows exec or attach: add record: true to that grant",
+				g.Policy, g.Cluster))
 	}
-	if len(rights.around) > 0 {
+	if len(permissions.bypasses) > 0 {
 		ways = append(ways, fmt.Sprintf("policy %q allows %s: remove that from its rules, or add except: [{resources: [%s]}]",
-			g.Policy, strings.Join(rights.around, " and "), strings.Join(rights.around, ", ")))
+			g.Policy, strings.Join(permissions.bypasses, " and "), strings.Join(permissions.bypasses, ", ")))
 	}
-	if c.caller(g.Credential) {
-		ways = append(ways, fmt.Sprintf("credential %q is their own token, which cluster %q also accepts %s: use a credential that impersonates them",
-			g.Credential, g.Cluster, c.otherEntrances(g.Cluster)))
+	if c.isCallerCredential(g.Credential) {
+		ways = append(ways,
+			fmt.Sprintf("credential %q is their own token, which cluster %q also accepts %s: use a credential that impersonates them",
+				g.Credential, g.Cluster, c.unrecordedRoutes(g.Cluster)))
 	}
 	return ways
 }
 
-// otherEntrances says where a cluster takes a token without a shared listener.
-func (c *Configuration) otherEntrances(cluster string) string {
+// unrecordedRoutes describes how a token can reach a cluster without going through a shared listener.
+func (c *Configuration) unrecordedRoutes(cluster string) string {
 	for i := range c.Listeners {
 		if l := &c.Listeners[i]; l.Cluster == cluster && l.Mode.Passes() {
 			return fmt.Sprintf("directly and through listener %q", l.Name)
@@ -117,16 +127,17 @@ func (c *Configuration) otherEntrances(cluster string) string {
 	return "directly"
 }
 
-// shellRights is what a policy allows, in any namespace or for any name, that leads to a shell.
-type shellRights struct {
-	shells bool     // exec or attach
-	around []string // the kubelet's own exec, and tokens that the API server takes directly
+// execPermissions holds the permissions of a policy that can lead to an exec session, in any namespace
+// or for any name.
+type execPermissions struct {
+	exec     bool     // exec or attach
+	bypasses []string // resources that give access to the kubelet's exec, or to tokens that work without kuberelay
 }
 
-func shellRightsOf(config policy.Config) (rights shellRights) {
+func execPermissionsOf(config policy.Config) (permissions execPermissions) {
 	compiled, err := policy.Compile(config)
 	if err != nil {
-		return rights // a problem, not a warning
+		return permissions // reported by validatePolicies
 	}
 	creates := func(resource string, namespaced bool) bool {
 		return slices.ContainsFunc(config.Rules, func(r policy.Rule) bool {
@@ -140,18 +151,18 @@ func shellRightsOf(config policy.Config) (rights shellRights) {
 			})
 		})
 	}
-	rights.shells = creates("pods/exec", true) || creates("pods/attach", true)
+	permissions.exec = creates("pods/exec", true) || creates("pods/attach", true)
 	if creates("nodes/proxy", false) {
-		rights.around = append(rights.around, "nodes/proxy")
+		permissions.bypasses = append(permissions.bypasses, "nodes/proxy")
 	}
 	if creates("serviceaccounts/token", true) {
-		rights.around = append(rights.around, "serviceaccounts/token")
+		permissions.bypasses = append(permissions.bypasses, "serviceaccounts/token")
 	}
-	return rights
+	return permissions
 }
 
-// passesShells reports whether a single listener's filter lets exec or attach through.
-func passesShells(config filter.Config) bool {
+// filterAllowsExec reports whether a single listener's filter lets exec or attach through.
+func filterAllowsExec(config filter.Config) bool {
 	const pod = "/api/v1/namespaces/default/pods/web/"
 	f, err := filter.New(config)
 	return err == nil && slices.ContainsFunc([]string{pod + "exec", pod + "attach"}, func(path string) bool {

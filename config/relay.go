@@ -13,7 +13,7 @@ import (
 
 const relayField = "gossip.relay"
 
-// checkRelayFiles checks that only their owner can change the relay's files, and what they hold.
+// checkRelayFiles checks the permissions and contents of the relay's files.
 func (c *Configuration) checkRelayFiles(p *problems) {
 	files := c.Gossip.Relay
 	usable := p.addSecretFile(relayField+".keyFile", files.KeyFile)
@@ -38,7 +38,7 @@ func (c *Configuration) checkRelayStart(ctx context.Context, p *problems) {
 	if address == "" {
 		return
 	}
-	if !p.about(relayField+".bindAddress") && !strings.HasPrefix(address, inheritedPrefix) {
+	if !p.has(relayField+".bindAddress") && !strings.HasPrefix(address, inheritedPrefix) {
 		_, err := listen.Probe(ctx, address)
 		p.add(relayField+".bindAddress", err)
 	}

@@ -34,9 +34,9 @@ type RunFlags struct {
 	AuditLog       string   // --audit-log: a file
 }
 
-// Apply turns a configuration of [ProxyFlags.Configuration] into that of kuberelay run. Its
-// listener is then a shared one on a free loopback port, with one client: whoever has the token.
-// That client calls the cluster as the kubeconfig's user, as far as all flags allow.
+// Apply turns the result of [ProxyFlags.Configuration] into the configuration for kuberelay run. It
+// has a shared listener on a free loopback port, and one client, which authenticates with the token.
+// That client calls the cluster as the kubeconfig's user, restricted by the flags.
 //
 // The error has one line for each problem, with the name of its flag.
 func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 string) error {
@@ -55,11 +55,11 @@ func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 s
 		allowed.Flag = "--as"
 	}
 	client := Client{Name: RunName, Match: []identify.Match{{TokenSHA256: tokenSHA256}}, Grants: []Grant{grant}}
-	client.AllowImpersonation.Anyone = allowed.Flag == "" && len(allowed.Within) == 0 // otherwise it could undo a flag
+	client.AllowImpersonation.Anyone = allowed.Flag == "" && len(allowed.Within) == 0 // or --as could bypass a restriction
 
 	l := DefaultListener(RunName, "127.0.0.1:0", ProxyCluster)
 	l.Mode, l.Filter, l.Identify, l.TLS = Shared, filter.Config{}, []identify.Method{identify.Bearer}, &certificate
-	l.GraphicalClients = true
+	l.GraphicalClients, l.RetryWrites = true, c.Listeners[0].RetryWrites
 	c.Listeners, c.Clients, c.Policies = []Listener{l}, []Client{client}, []policy.Config{allowed}
 	if f.AuditLog == audit.StandardOutput {
 		return errors.New(`--audit-log: "-": standard output belongs to the command: name a file`)
@@ -74,14 +74,14 @@ func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 s
 	return c.Validate()
 }
 
-// discovery allows the paths that clients need besides those of resources. It must not allow all
-// paths: a gateway or a kuberelay host serves resources under others, such as /clusters/NAME/api.
+// discovery allows the non-resource paths that clients need. It must not allow all of them, because a
+// gateway or a kuberelay host serves resources under paths such as /clusters/NAME/api.
 var discovery = policy.Rule{Verbs: []string{"get"}, NonResourceURLs: []string{
 	"/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version", "/version/",
 	"/healthz", "/healthz/*", "/livez", "/livez/*", "/readyz", "/readyz/*",
 }}
 
-// policy returns the policy that allows what all flags allow.
+// policy returns a policy that allows a request only if every flag allows it.
 func (f RunFlags) policy() (policy.Config, error) {
 	all := []string{"*"}
 	everything := policy.Rule{Verbs: all, APIGroups: all, Resources: all}
@@ -94,7 +94,8 @@ func (f RunFlags) policy() (policy.Config, error) {
 			}
 		}
 		everything.Namespaces, allowed.CreatesNamespaces = f.OnlyNamespaces, true
-		allowed.Flag, allowed.Rules = "--only-namespaces="+strings.Join(f.OnlyNamespaces, ","), []policy.Rule{everything, discovery}
+		allowed.Flag = "--only-namespaces=" + strings.Join(f.OnlyNamespaces, ",")
+		allowed.Rules = []policy.Rule{everything, discovery}
 	}
 	if f.ReadOnly {
 		allowed.Within = append(allowed.Within, f.readOnly())
@@ -102,7 +103,9 @@ func (f RunFlags) policy() (policy.Config, error) {
 	if f.Rules != "" {
 		rules, err := readRules(f.Rules)
 		errs = append(errs, err)
-		allowed.Within = append(allowed.Within, policy.Config{Name: RunName, Flag: rulesFlag + f.Rules, Rules: append(rules, discovery)})
+		allowed.Within = append(allowed.Within, policy.Config{
+			Name: RunName, Flag: rulesFlag + f.Rules, Rules: append(rules, discovery),
+		})
 	}
 	return allowed, errors.Join(errs...)
 }
@@ -116,7 +119,7 @@ func (f RunFlags) readOnly() policy.Config {
 	}
 	c := policy.Config{Name: RunName, Flag: "--read-only", Rules: []policy.Rule{reads, discovery}}
 	if f.AllowDryRun {
-		writes := reads // the answer to a dry run shows the object, so Secrets are excepted here too
+		writes := reads // the response to a dry run shows the object, so Secrets are excepted here too
 		writes.Verbs = all
 		c.DryRuns = []policy.Rule{writes}
 	}
@@ -128,19 +131,20 @@ const rulesFlag = "--rules="
 // Warnings returns what kuberelay check would say about the file of --rules, for a configuration
 // that [RunFlags.Apply] has made.
 func (f RunFlags) Warnings(c *Configuration) (warnings []string) {
-	for _, of := range c.Policies[0].Within {
-		if of.Flag != rulesFlag+f.Rules {
+	for _, spec := range c.Policies[0].Within {
+		if spec.Flag != rulesFlag+f.Rules {
 			continue
 		}
-		file := policy.Config{Name: RunName, Rules: of.Rules}
-		for _, text := range append(strictyaml.Pasted(&file), (&Configuration{Policies: []policy.Config{file}}).policyWarnings()...) {
-			warnings = append(warnings, of.Flag+": "+strings.TrimPrefix(text, fmt.Sprintf("policy %q, ", RunName)))
+		file := policy.Config{Name: RunName, Rules: spec.Rules}
+		rulesOnly := &Configuration{Policies: []policy.Config{file}}
+		for _, text := range append(strictyaml.Pasted(&file), rulesOnly.policyWarnings()...) {
+			warnings = append(warnings, spec.Flag+": "+strings.TrimPrefix(text, fmt.Sprintf("policy %q, ", RunName)))
 		}
 	}
 	return warnings
 }
 
-// listStart matches a YAML document up to the first character of a list at its top.
+// listStart matches the start of a YAML document whose top level is a list, up to the list's first character.
 var listStart = regexp.MustCompile(`\A(?:\s|#.*\n|---\s)*(?:-\s|\[)`)
 
 // readRules reads a file with one policy, whose name is optional, or with only its list of rules.

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"strconv"
 	"strings"
@@ -15,6 +16,9 @@ import (
 // is refused. The result has scheme and host only. The error quotes the value
 // without a possible password.
 func ParseServer(value string) (*url.URL, error) {
+	if _, port, err := net.SplitHostPort(value); err == nil && validPort(port) {
+		return nil, serverError(value, "does not begin with https://")
+	}
 	u, err := url.Parse(value)
 	if err != nil {
 		if wrapped, ok := errors.AsType[*url.Error](err); ok {

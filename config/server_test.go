@@ -35,7 +35,7 @@ func TestParseServerRefuses(t *testing.T) {
 		name, value, problem string
 	}{
 		{"nothing", "", "does not begin with https://"},
-		{"an address without a scheme", "10.0.0.1:6443", "first path segment in URL cannot contain colon"},
+		{"an address without a scheme", "10.0.0.1:6443", "does not begin with https://"},
 		{"a name without a scheme", "localhost:6443", "does not begin with https://"},
 		{"another scheme", "ftp://h", "does not begin with https://"},
 		{"no host", "https://:6443", "no host"},

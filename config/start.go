@@ -34,7 +34,7 @@ func (c *Configuration) checkStart(p *problems) {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	check := func(field, value string, check func() error) {
-		if value != "" && !p.about(field) {
+		if value != "" && !p.has(field) {
 			p.add(field, check())
 		}
 	}
@@ -45,7 +45,7 @@ func (c *Configuration) checkStart(p *problems) {
 	if c.Audit.Level != audit.LevelNone && c.Audit.File != audit.StandardOutput {
 		check("audit.file", c.Audit.File, func() error { return appendable(c.Audit.File) })
 	}
-	check("recording.directory", c.Recording.Directory, func() error { return fillable(c.Recording.Directory) })
+	check("recording.directory", c.Recording.Directory, func() error { return writableDirectory(c.Recording.Directory) })
 	check("admin.controlSocket", c.Admin.ControlSocket, func() error { return bindable(c.Admin.ControlSocket) })
 	check("admin.address", c.Admin.Address, func() error {
 		_, err := listen.Probe(ctx, c.Admin.Address)
@@ -67,16 +67,17 @@ func (c *Configuration) checkStart(p *problems) {
 		l := &c.Listeners[i]
 		field := fmt.Sprintf("listeners[%d]", i)
 		// Validation may have refused the address already, under the name of another field.
-		if !slices.ContainsFunc(*p, func(known *strictyaml.Problem) bool {
+		refused := slices.ContainsFunc(*p, func(known *strictyaml.Problem) bool {
 			return known.Path == field+".tls" || strings.HasPrefix(known.Path, field+".identify")
-		}) {
+		})
+		if !refused {
 			check(field+".address", l.Address, func() error { return l.checkStart(ctx) })
 		}
 	}
 }
 
-// about reports whether a field has a problem already.
-func (p *problems) about(field string) bool {
+// has reports whether a field has a problem already.
+func (p *problems) has(field string) bool {
 	for _, problem := range *p {
 		if problem.Path == field {
 			return true
@@ -111,8 +112,8 @@ func appendable(path string) error {
 	return f.Close()
 }
 
-// fillable checks a directory that kuberelay creates if it is missing.
-func fillable(dir string) error {
+// writableDirectory checks a directory that kuberelay creates if it is missing.
+func writableDirectory(dir string) error {
 	switch info, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		return creatable(dir)

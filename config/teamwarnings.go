@@ -24,7 +24,9 @@ func (c *Configuration) droppedPathWarnings() (w []string) {
 		if l.Mode != Shared || l.Cluster == "" || l.reach() == reachUnix { // no kubeconfig leads to a Unix socket
 			continue
 		}
-		exposed := slices.DeleteFunc(c.usedBesideOwn(l), func(cluster string) bool { return c.ListenerFor(l, cluster) != l })
+		exposed := slices.DeleteFunc(c.otherGrantedClusters(l), func(cluster string) bool {
+			return c.ListenerFor(l, cluster) != l
+		})
 		if len(exposed) > 0 {
 			w = append(w, DroppedPathWarning(l, exposed))
 		}
@@ -32,22 +34,25 @@ func (c *Configuration) droppedPathWarnings() (w []string) {
 	return w
 }
 
-// usedBesideOwn returns the other clusters of those who may use a listener's own cluster through it.
-func (c *Configuration) usedBesideOwn(l *Listener) (clusters []string) {
+// otherGrantedClusters returns the other clusters that are granted to callers who can use l's default
+// cluster through l.
+func (c *Configuration) otherGrantedClusters(l *Listener) (clusters []string) {
 	var callers []*Client
-	addUp := false
+	combined := false // with fallThrough, one caller may have the grants of several clients
 	for i := range c.Clients {
 		client := &c.Clients[i]
-		if slices.ContainsFunc(client.Match, func(m identify.Match) bool {
+		canAuthenticate := slices.ContainsFunc(client.Match, func(m identify.Match) bool {
 			method := methodOf(&m)
+			// A Unix user can get a bearer token from any listener that accepts uid.
 			return l.accepts(method) || method == identify.UID && l.accepts(identify.Bearer) && c.accepts(identify.UID)
-		}) {
-			callers, addUp = append(callers, client), addUp || client.FallThrough
+		})
+		if canAuthenticate {
+			callers, combined = append(callers, client), combined || client.FallThrough
 		}
 	}
-	addUp = addUp && slices.ContainsFunc(callers, func(client *Client) bool { return client.hasGrant(l.Cluster) })
+	combined = combined && slices.ContainsFunc(callers, func(client *Client) bool { return client.hasGrant(l.Cluster) })
 	for _, client := range callers {
-		if !addUp && !client.hasGrant(l.Cluster) {
+		if !combined && !client.hasGrant(l.Cluster) {
 			continue
 		}
 		for _, g := range client.Grants {
@@ -67,10 +72,10 @@ func (c *Client) hasPermanentGrant(cluster string) bool {
 	return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Cluster == cluster && g.OnRequest == nil })
 }
 
-// hidingWarnings returns a warning for each client that takes a cluster away from those who match
-// another client as well.
+// hidingWarnings warns about each client that shadows a later client, so that callers who match both
+// lose access to a cluster.
 func (c *Configuration) hidingWarnings() (w []string) {
-	var groups []int // only a client that is many people can come after another
+	var groups []int // only a client with people can be shadowed
 	for i := range c.Clients {
 		if c.Clients[i].People != nil {
 			groups = append(groups, i)
@@ -110,7 +115,7 @@ func (c *Configuration) hidingWarnings() (w []string) {
 	return w
 }
 
-// hides returns the clusters that somebody loses who matches c before another client.
+// hides returns the clusters of later that a caller loses by matching c first.
 func (c *Client) hides(later *Client) (lost []string) {
 	for _, g := range later.Grants {
 		switch {

@@ -17,8 +17,8 @@ func (c *Configuration) Validate() error {
 	return p.orNil()
 }
 
-// validate is Validate; with files, it also looks up users and reads the
-// certificates of issuers.
+// validate is like Validate. If withFiles is true, it also looks up users and reads the issuers'
+// certificates.
 func (c *Configuration) validate(withFiles bool, p *problems) {
 	if len(c.Clusters) == 0 {
 		p.add("clusters", errors.New("there must be at least one"))
@@ -46,7 +46,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 		}
 		c.Listeners[i].validate(field, p)
 		p.add(field+".sharedName", c.Listeners[i].checkSharedName(c.Listeners[:i]))
-		c.Listeners[i].claim(addresses, i, p)
+		c.Listeners[i].claimAddress(addresses, i, p)
 	}
 	p.add("admin.address", c.Admin.Validate())
 	p.add("admin.metricsAddress", c.checkMetricsAddress())
@@ -58,23 +58,25 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	p.addFields("recording", c.Recording.Validate())
 	p.addFields("gossip", c.Gossip.Validate())
 	if c.ShareLimits && !c.Gossip.Enabled() {
-		p.add("shareLimits", errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))
+		p.add("shareLimits",
+			errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))
 	}
 	p.addFields("webhook", c.Webhook.Validate())
 	c.validateOnRequest(p)
 	if c.Installation != "" && !wellFormed.MatchString(c.Installation) {
-		p.add("installation", fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit", shorten(c.Installation)))
+		p.add("installation", fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit",
+			shorten(c.Installation)))
 	}
 	if c.Grace < 0 {
 		p.add("gracePeriod", fmt.Errorf("%v: must not be negative", c.Grace))
 	}
 }
 
-// known are the names that can be referred to.
+// known holds what other parts of the configuration can refer to.
 type known struct {
 	clusters, credentials, policies names
 	callers                         map[string]bool // credentials that are the client's own token
-	recordings                      bool            // have a directory
+	recordings                      bool            // recording.directory is set
 }
 
 func (c *Configuration) addNames(p *problems) known {
@@ -86,9 +88,15 @@ func (c *Configuration) addNames(p *problems) known {
 		return all
 	}
 	k := known{
-		clusters:    p.addNames("cluster", "clusters", list(len(c.Clusters), func(i int) string { return c.Clusters[i].Name })),
-		credentials: p.addNames("credential", "credentials", list(len(c.Credentials), func(i int) string { return c.Credentials[i].Name })),
-		policies:    p.addNames("policy", "policies", list(len(c.Policies), func(i int) string { return c.Policies[i].Name })),
+		clusters: p.addNames("cluster", "clusters", list(len(c.Clusters), func(i int) string {
+			return c.Clusters[i].Name
+		})),
+		credentials: p.addNames("credential", "credentials", list(len(c.Credentials), func(i int) string {
+			return c.Credentials[i].Name
+		})),
+		policies: p.addNames("policy", "policies", list(len(c.Policies), func(i int) string {
+			return c.Policies[i].Name
+		})),
 	}
 	k.callers, k.recordings = make(map[string]bool), c.Recording.Directory != ""
 	for i := range c.Credentials {

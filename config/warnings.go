@@ -37,17 +37,19 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	w = append(w, c.policyWarnings()...)
 	w = append(w, c.discoveryWarnings()...)
 	w = append(w, c.recordingWarnings()...)
-	if c.shared() && c.Audit.File == "" {
+	if c.hasSharedListener() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
 	}
 	if c.Audit.File != "" && c.Audit.Level == audit.LevelNone {
 		w = append(w, "audit.level is None: neither requests nor operators' actions are recorded, and onFailure has no effect")
 	}
-	if single := c.single(); c.Audit.File != "" && len(single) > 0 {
-		w = append(w, "single listeners do not authenticate clients, so requests through them are not in the audit log: "+message.List(single))
+	if single := c.singleListeners(); c.Audit.File != "" && len(single) > 0 {
+		w = append(w,
+			"single listeners do not authenticate clients, so requests through them are not in the audit log: "+message.List(single))
 	}
 	if c.Webhook.Exposed() {
-		w = append(w, "webhook.url may be a secret, as it is at most chats, and others may read this file: put it into a file of its own, and set urlFile")
+		w = append(w,
+			"webhook.url may be a secret, as it is at most chats, and others may read this file: put it into a file of its own, and set urlFile")
 	}
 	if c.Gossip.Enabled() && c.StateFile == "" {
 		w = append(w, StatelessWarning)
@@ -55,7 +57,7 @@ func (c *Configuration) Warnings(now time.Time) []string {
 	return w
 }
 
-func (c *Configuration) single() (names []string) {
+func (c *Configuration) singleListeners() (names []string) {
 	for i := range c.Listeners {
 		if c.Listeners[i].Mode == Single {
 			names = append(names, c.Listeners[i].Name)
@@ -64,7 +66,7 @@ func (c *Configuration) single() (names []string) {
 	return names
 }
 
-func (c *Configuration) shared() bool {
+func (c *Configuration) hasSharedListener() bool {
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Mode == Shared })
 }
 
@@ -95,11 +97,14 @@ func (l *Listener) warnings() []string {
 	if l.Mode == Single {
 		switch reach := l.reach(); {
 		case reach == reachNetwork:
-			warn("anyone who can reach %s, from this machine or another, acts as the user of the kubeconfig of cluster %q", l.Address, l.Cluster)
+			warn("anyone who can reach %s, from this machine or another, can use the credential in the kubeconfig of cluster %q",
+				l.Address, l.Cluster)
 		case reach == reachLoopback:
-			warn("every user of this machine can reach %s and act as the user of the kubeconfig of cluster %q", l.Address, l.Cluster)
+			warn("every user of this machine can reach %s and use the credential in the kubeconfig of cluster %q",
+				l.Address, l.Cluster)
 		case reach == reachUnix && l.SocketMode&0o002 != 0:
-			warn("every user of this machine can connect to its socket and act as the user of the kubeconfig of cluster %q", l.Cluster)
+			warn("every user of this machine can connect to its socket and use the credential in the kubeconfig of cluster %q",
+				l.Cluster)
 		}
 		if l.Filter.Disabled {
 			warn(filter.DisabledWarning)
@@ -117,22 +122,25 @@ func (l *Listener) accepts(methods ...identify.Method) bool {
 	return slices.ContainsFunc(methods, func(m identify.Method) bool { return slices.Contains(l.Identify, m) })
 }
 
-// caller reports whether a credential is the client's own token.
-func (c *Configuration) caller(credential string) bool {
-	return slices.ContainsFunc(c.Credentials, func(of auth.CredentialConfig) bool { return of.Name == credential && of.Caller })
+// isCallerCredential reports whether a credential is the client's own token.
+func (c *Configuration) isCallerCredential(credential string) bool {
+	return slices.ContainsFunc(c.Credentials, func(spec auth.CredentialConfig) bool {
+		return spec.Name == credential && spec.Caller
+	})
 }
 
 func (c *Configuration) clientWarnings(now time.Time) []string {
 	var withoutGrant, expired, merged []string
-	unheard := map[identify.Method][]string{}
+	withoutListener := map[identify.Method][]string{}
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		if len(client.Grants) == 0 && !c.approves(client.Name) {
 			withoutGrant = append(withoutGrant, client.Name)
 		}
-		if i := slices.IndexFunc(client.Grants, func(g Grant) bool {
-			return !strings.Contains(g.Impersonate.User, header.PersonMark) && !c.caller(g.Credential)
-		}); client.People != nil && i >= 0 {
+		sharesUser := func(g Grant) bool {
+			return !strings.Contains(g.Impersonate.User, header.PersonMark) && !c.isCallerCredential(g.Credential)
+		}
+		if i := slices.IndexFunc(client.Grants, sharesUser); client.People != nil && i >= 0 {
 			merged = append(merged, "client "+client.Name+" calls cluster "+client.Grants[i].Cluster)
 		}
 		for j := range client.Match {
@@ -140,8 +148,10 @@ func (c *Configuration) clientWarnings(now time.Time) []string {
 			if !m.Expires.IsZero() && !m.Expires.After(now) {
 				expired = append(expired, client.Name)
 			}
-			if method := methodOf(m); !c.accepts(method) && !slices.Contains(unheard[method], client.Name) && len(unheard[method]) < message.MaxListed+1 {
-				unheard[method] = append(unheard[method], client.Name)
+			method := methodOf(m)
+			listed := withoutListener[method]
+			if !c.accepts(method) && !slices.Contains(listed, client.Name) && len(listed) <= message.MaxListed {
+				withoutListener[method] = append(withoutListener[method], client.Name)
 			}
 		}
 	}
@@ -160,16 +170,16 @@ func (c *Configuration) clientWarnings(now time.Time) []string {
 		w = append(w, "clients with an expired token: "+message.List(expired))
 	}
 	for _, method := range identify.Methods() {
-		if len(unheard[method]) > 0 {
-			w = append(w, fmt.Sprintf("no listener identifies clients by %s, as these need: %s", method, message.List(unheard[method])))
+		if len(withoutListener[method]) > 0 {
+			w = append(w, fmt.Sprintf("no listener authenticates clients by %s, as these need: %s",
+				method, message.List(withoutListener[method])))
 		}
 	}
 	return w
 }
 
-// methodOf is the method that a listener needs in order to recognise m. For a
-// Unix user that is uid: the tokens of kuberelay credential come from a
-// listener that identifies by uid.
+// methodOf returns the authentication method that a listener must accept for m. For a Unix user that
+// is uid, because even the tokens of kuberelay credential come from a listener that accepts uid.
 func methodOf(m *identify.Match) identify.Method {
 	switch {
 	case m.TokenSHA256 != "":
@@ -190,7 +200,7 @@ func (c *Configuration) accepts(method identify.Method) bool {
 // service account tokens granted for a cluster that did not issue them.
 func (c *Configuration) unused() []string {
 	clusters, credentials, policies := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	issuers := map[string]string{} // of service accounts' tokens: the cluster
+	issuers := map[string]string{} // the issuing cluster of each serviceAccountToken credential
 	for i := range c.Credentials {
 		if t := c.Credentials[i].ServiceAccountToken; t != nil {
 			clusters[t.Cluster], credentials[t.Credential] = true, true
@@ -212,7 +222,8 @@ func (c *Configuration) unused() []string {
 	var w []string
 	for i := range c.Clusters {
 		if !clusters[c.Clusters[i].Name] {
-			w = append(w, fmt.Sprintf("cluster %q is not used: no listener serves it, and no client has a grant for it", c.Clusters[i].Name))
+			w = append(w, fmt.Sprintf("cluster %q is not used: no listener serves it, and no client has a grant for it",
+				c.Clusters[i].Name))
 		}
 	}
 	for i := range c.Credentials {
@@ -225,15 +236,17 @@ func (c *Configuration) unused() []string {
 			w = append(w, fmt.Sprintf("policy %q is not used", c.Policies[i].Name))
 		}
 	}
-	if c.Webhook.Enabled() && !slices.ContainsFunc(c.Clients, func(client Client) bool {
+	hasOnRequest := func(client Client) bool {
 		return slices.ContainsFunc(client.Grants, func(g Grant) bool { return g.OnRequest != nil })
-	}) {
+	}
+	if c.Webhook.Enabled() && !slices.ContainsFunc(c.Clients, hasOnRequest) {
 		w = append(w, "webhook is not used: no grant has onRequest")
 	}
 	var foreign []string
 	for pair := range pairs {
-		foreign = append(foreign, fmt.Sprintf("credential %q is a service account token of cluster %q, but a grant uses it for cluster %q, which does not accept it",
-			pair[0], issuers[pair[0]], pair[1]))
+		foreign = append(foreign,
+			fmt.Sprintf("credential %q is a service account token of cluster %q, but a grant uses it for cluster %q, which does not accept it",
+				pair[0], issuers[pair[0]], pair[1]))
 	}
 	slices.Sort(foreign)
 	return append(w, foreign...)

@@ -24,15 +24,15 @@ func TestConfigurationWarnings(t *testing.T) {
 		{"what is shared and complete", func(*Configuration) {}, nil},
 		{"a single listener on loopback", func(c *Configuration) {
 			c.Listeners = append(c.Listeners, DefaultListener("me", "localhost:8001", "prod"))
-		}, []string{`listener "me": every user of this machine can reach localhost:8001 and act as the user of the kubeconfig of cluster "prod"`, unrecorded}},
+		}, []string{`listener "me": every user of this machine can reach localhost:8001 and use the credential in the kubeconfig of cluster "prod"`, unrecorded}},
 		{"a single listener on the network", func(c *Configuration) {
 			c.Listeners = append(c.Listeners, DefaultListener("me", ":8001", "prod"))
-		}, []string{`listener "me": anyone who can reach :8001, from this machine or another, acts as the user of the kubeconfig of cluster "prod"`, unrecorded}},
+		}, []string{`listener "me": anyone who can reach :8001, from this machine or another, can use the credential in the kubeconfig of cluster "prod"`, unrecorded}},
 		{"a single listener on an open socket", func(c *Configuration) {
 			l := DefaultListener("me", "unix:///s", "prod")
 			l.SocketMode = 0o666
 			c.Listeners = append(c.Listeners, l)
-		}, []string{`listener "me": every user of this machine can connect to its socket and act as the user of the kubeconfig of cluster "prod"`, unrecorded}},
+		}, []string{`listener "me": every user of this machine can connect to its socket and use the credential in the kubeconfig of cluster "prod"`, unrecorded}},
 		{"a single listener on a socket of one's own", func(c *Configuration) {
 			l := DefaultListener("me", "unix:///s", "prod")
 			l.SocketMode = 0o700
@@ -69,7 +69,7 @@ func TestConfigurationWarnings(t *testing.T) {
 		}, []string{"everyone in client alice calls cluster prod as the same user: put {person} into impersonate.user; likewise, client bob calls cluster prod"}},
 		{"a token that has expired, and no listener for it", func(c *Configuration) {
 			c.Clients[0].Match = append(c.Clients[0].Match, identify.Match{TokenSHA256: "x", Expires: now})
-		}, []string{"clients with an expired token: alice", "no listener identifies clients by bearer, as these need: alice"}},
+		}, []string{"clients with an expired token: alice", "no listener authenticates clients by bearer, as these need: alice"}},
 		{"things that are not used", func(c *Configuration) {
 			c.Clusters = append(c.Clusters, Cluster{Name: "c"})
 			c.Credentials = append(c.Credentials, c.Credentials[0])
@@ -102,7 +102,7 @@ func TestConfigurationWarnings(t *testing.T) {
 }
 
 func TestExampleWarnings(t *testing.T) {
-	want := []string{`listener "me": every user of this machine can reach 127.0.0.1:8002 and act as the user of the kubeconfig of cluster "staging"`, unrecorded}
+	want := []string{`listener "me": every user of this machine can reach 127.0.0.1:8002 and use the credential in the kubeconfig of cluster "staging"`, unrecorded}
 	if d := cmp.Diff(want, load(t).Warnings(time.Now())); d != "" {
 		t.Errorf("Warnings() (-want +got):\n%s", d)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// obtainCredentials is the first step of [Options.AwaitClusters]. It comes before all probes,
-// because they would time out while an exec plugin waits for a person.
+// obtainCredentials is the first step of [Options.AwaitClusters]. It runs before any probe, because probes
+// would time out while an exec plugin waits for user input.
 func (g *generation) obtainCredentials(ctx context.Context) error {
 	for _, c := range g.clusters {
 		if _, err := c.Route().Credentials.Lease(ctx); err != nil {
@@ -32,7 +32,7 @@ func (g *generation) awaitServers(ctx context.Context) error {
 var checkingIdentity = guard.At("comparison of servers")
 
 // checkIdentities fails if the configured servers of a cluster belong to different clusters.
-// The clusters are checked side by side, so that one that does not answer delays the start only once.
+// The clusters are checked concurrently, so that unresponsive ones delay the start only once.
 func (g *generation) checkIdentities(ctx context.Context) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(g.clusters))

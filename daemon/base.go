@@ -17,10 +17,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// base is what all parts of one daemon have in common. It refers to none of them.
+// base is the state that all components of a daemon share. It refers to no component.
 type base struct {
 	options Options
-	initial *config.Configuration // the configuration at the start, parts of which last until a restart
+	initial *config.Configuration // the configuration at startup; some fields change only with a restart
 	life    lifetime
 
 	log     *zap.Logger
@@ -29,7 +29,7 @@ type base struct {
 	pulse   stall.Monitor // watches everything that could get stuck
 
 	registry proxy.Registry             // the requests in flight
-	current  atomic.Pointer[generation] // the one in force; only the reloader stores it
+	current  atomic.Pointer[generation] // only the reloader stores it
 }
 
 // The parts that can get stuck. These names appear in the status, and in the label "what" of
@@ -75,11 +75,11 @@ type lifetime struct {
 	ctx    context.Context // of the background work
 	cancel context.CancelFunc
 	work   sync.WaitGroup
-	rest   *resting.Gate // closed while no client uses the daemon; nil unless [Options.sleeps]
+	rest   *resting.Gate // closed in idle mode; nil unless [Options.sleeps]
 }
 
-// loop runs f in the background, and again after a panic or a rest, which ends its context. Stop
-// waits for it.
+// loop runs f in the background, and restarts it after a panic. Idle mode cancels f's context, and f is
+// restarted when idle mode ends. Stop waits for f.
 func (l *lifetime) loop(at *guard.Place, f func(context.Context)) {
 	at.Loop(l.ctx, &l.work, func() { l.rest.Run(l.ctx, f) })
 }
@@ -87,6 +87,6 @@ func (l *lifetime) loop(at *guard.Place, f func(context.Context)) {
 func (l *lifetime) fail(err error) {
 	select {
 	case l.failed <- err:
-	default: // one is enough
+	default: // only the first error is reported
 	}
 }

@@ -30,7 +30,10 @@ type builder struct {
 // generate builds the generation of a configuration, and keeps the parts of the old one that have
 // not changed. It starts nothing, and leaves the old generation as it was.
 func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
-	next := &generation{config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg), issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential)}
+	next := &generation{
+		config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg),
+		issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential),
+	}
 	next.sections = cfg.SectionHashes()
 	next.changedAt = changedAt(r.options.ConfigFile, old, next.sections)
 	b := &builder{factories: r.factories, next: next, old: old, undo: undo}

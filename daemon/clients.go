@@ -25,25 +25,27 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// clients knows who may do what through shared listeners. It has the state that outlives a reload,
-// and builds the [proxy.Access] of each generation from it.
+// clients handles authentication and authorization on shared listeners. It holds the state that outlives a
+// reload, and builds each generation's [proxy.Access] from that state.
 type clients struct {
 	*base
-	access atomic.Pointer[proxy.Access] // the one in force; only the enforcer stores it
+	access atomic.Pointer[proxy.Access] // the current access rules; only the enforcer stores them
 
-	now      func() time.Time // the clock for the evidence of new requests
+	now      func() time.Time // the clock for verifying client credentials
 	minter   *identify.Minter
 	issuers  *identify.Issuers
 	users    *identify.Users
 	counts   proxy.Counts
-	refusals credcheck.Monitor // which credentials of grants the clusters refuse
+	refusals credcheck.Monitor // tracks which of the grants' credentials the clusters refuse
 	shells   *recording.Recorder
 }
 
 func newClients(b *base) *clients {
 	cs := &clients{base: b, now: time.Now, issuers: identify.NewIssuers(time.Now), users: identify.NewUsers()}
 	cs.minter = identify.NewMinterWithKey(signingkey.Load(b.options.SigningKeyFile, b.log), time.Now)
-	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) { observe.Recordings(cs.access.Load().Audit, n) })
+	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) {
+		observe.Recordings(cs.access.Load().Audit, n)
+	})
 	machine, _ := os.Hostname() // without a name, audit events and recordings name no host
 	cs.shells.Host = cmp.Or(b.initial.Gossip.NodeName, machine)
 	b.metrics.Registry().MustRegister(cs.shells)
@@ -64,7 +66,10 @@ func (cs *clients) start(usersChanged func()) {
 	cs.life.loop(tryingImpersonation, cs.tryImpersonation)
 	cs.life.loop(watchingIssuers, cs.watchIssuers)
 	cs.life.loop(checkingCredentials, func(ctx context.Context) {
-		cs.refusals.Run(ctx, credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add, Check: cs.checkCredential, LacksRoles: cs.lacksRoles, Next: cs.nextCredential})
+		cs.refusals.Run(ctx, credcheck.Options{
+			Log: cs.log.Named("credential"), Event: cs.events.Add,
+			Check: cs.checkCredential, LacksRoles: cs.lacksRoles, Next: cs.nextCredential,
+		})
 	})
 	cs.shells.Run(cs.life.ctx, &cs.life.work)
 }
@@ -73,7 +78,9 @@ func (cs *clients) start(usersChanged func()) {
 func (cs *clients) checkCredential(ctx context.Context, use credcheck.Use) (refused bool, err error) {
 	g := cs.current.Load()
 	granted := slices.ContainsFunc(g.config.Clients, func(c config.Client) bool {
-		return slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Credential == use.Credential && g.Cluster == use.Cluster })
+		return slices.ContainsFunc(c.Grants, func(g config.Grant) bool {
+			return g.Credential == use.Credential && g.Cluster == use.Cluster
+		})
 	})
 	if !granted { // a reload has removed the last grant
 		return false, nil
@@ -85,8 +92,8 @@ func (cs *clients) checkCredential(ctx context.Context, use credcheck.Use) (refu
 	return status == http.StatusUnauthorized, err
 }
 
-// watchIssuers keeps the keys of OpenID Connect issuers current, and reports when that begins
-// to fail, and when it works again.
+// watchIssuers keeps the JWKS of each OpenID Connect issuer current. It reports when fetching starts to
+// fail, and when it recovers.
 func (cs *clients) watchIssuers(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -97,11 +104,12 @@ func (cs *clients) watchIssuers(ctx context.Context) {
 			s := issuer.State()
 			switch {
 			case s.Err != nil && !failing[s.URL] && ctx.Err() == nil:
-				cs.log.Warn("cannot fetch the keys of an issuer", zap.String("issuer", s.URL), zap.Int("usableKeys", s.Keys), zap.Error(s.Err))
+				cs.log.Warn("cannot fetch the keys of an issuer",
+					zap.String("issuer", s.URL), zap.Int("usableKeys", s.Keys), zap.Error(s.Err))
 				cs.event(admin.EventIssuer, "cannot fetch the keys of "+s.URL+": "+s.Err.Error())
 			case s.Err == nil && failing[s.URL]:
-				cs.log.Info("the issuer answers again", zap.String("issuer", s.URL))
-				cs.event(admin.EventIssuer, s.URL+" answers again")
+				cs.log.Info("the issuer responds again", zap.String("issuer", s.URL))
+				cs.event(admin.EventIssuer, s.URL+" responds again")
 			}
 			failing[s.URL] = s.Err != nil
 		}

@@ -36,7 +36,9 @@ func (cs *clients) newAccess(g *generation) (a proxy.Access, err error) {
 		}
 		a.Clients[c.Name] = client
 	}
-	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{Issuers: g.config.Issuers, Minter: cs.minter, OIDC: cs.issuers, Users: cs.users, Now: cs.now})
+	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{
+		Issuers: g.config.Issuers, Minter: cs.minter, OIDC: cs.issuers, Users: cs.users, Now: cs.now,
+	})
 	if err != nil {
 		return a, err
 	}
@@ -88,7 +90,10 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 	case rules == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = proxy.Terms{Cluster: cluster.Route(), Policy: c.ListNamespaces.Apply(rules), PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice}
+	t = proxy.Terms{
+		Cluster: cluster.Route(), Policy: c.ListNamespaces.Apply(rules),
+		PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice,
+	}
 	if c.KubeconfigUser {
 		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
 	} else {

@@ -14,11 +14,11 @@ import (
 
 var tryingImpersonation = guard.At("trials of impersonation")
 
-// tryImpersonation tries impersonation at the start, after a reload, and when a credential's file
-// has changed.
+// tryImpersonation tests whether the clusters honour impersonation. It does so at startup, after a reload,
+// and when a credential's file has changed.
 func (cs *clients) tryImpersonation(ctx context.Context) {
 	var g *generation
-	var users map[credcheck.Use][]*header.As // those of g
+	var users map[credcheck.Use][]*header.As // computed from g
 	o := credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add}
 	cs.refusals.RunTrials(auth.Unattended(ctx), o, func(ctx context.Context) map[credcheck.Use]credcheck.Trial {
 		if now := cs.current.Load(); now != g {
@@ -51,7 +51,7 @@ func newTrial(ctx context.Context, g *generation, use credcheck.Use, users []*he
 	credential, route := g.credentials[use.Credential].live, g.cluster(use.Cluster).Route()
 	var lease *auth.Lease
 	if _, fromFile := credential.Expiry(); fromFile { // a plugin is not run just to look for a change
-		lease, _ = credential.Lease(ctx) // the attempt gets the same error
+		lease, _ = credential.Lease(ctx) // Try will report the same error
 	}
 	return credcheck.Trial{Version: [2]any{g, lease}, Try: func(ctx context.Context) error {
 		return whoami.Post(func(as *header.As, path string, body []byte) (int, []byte, error) {

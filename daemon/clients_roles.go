@@ -16,8 +16,8 @@ import (
 // maxTriedUsers bounds the requests of one check, which is repeated every second.
 const maxTriedUsers = 4
 
-// lacksRoles asks a cluster whether a credential may act as none of its users. In doubt the answer
-// is no, because yes may take this host out of use.
+// lacksRoles reports whether the cluster forbids a credential to impersonate every one of its users. When
+// in doubt it returns false, because true can make this host unready.
 func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, error) {
 	g := cs.current.Load()
 	users, all := usersToTry(g.config, use)
@@ -31,8 +31,9 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 			return false, err
 		}
 	}
-	// Constrained impersonation may allow other requests than the one that was tried, and any
-	// impersonation may allow other users.
+	// Look in the credential's rules for permissions that the attempts above could have missed. Constrained
+	// impersonation (impersonate:…) may allow other requests. If some users were not tried, any impersonate
+	// verb may allow those users.
 	verb := `"impersonate`
 	if all {
 		verb += ":"
@@ -48,10 +49,11 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 	if err != nil || !all && !complete || bytes.Contains(rules.Body, []byte(verb)) {
 		return false, err
 	}
-	return forward.ForbidsActingAs(ctx, route, credential, users[0]) // the server may have been starting until the review
+	// Try again, in case the earlier attempts were forbidden only because the server was starting.
+	return forward.ForbidsActingAs(ctx, route, credential, users[0])
 }
 
-// usersToTry returns users that a credential acts as, and whether there are no others.
+// usersToTry returns up to maxTriedUsers users that a credential impersonates, and whether that list is complete.
 func usersToTry(cfg *config.Configuration, use credcheck.Use) (users []*header.As, all bool) {
 	people := false
 	for i := range cfg.Clients {

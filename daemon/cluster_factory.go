@@ -41,7 +41,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 		Config: c, Log: f.log, Metrics: f.metrics, Version: f.options.Version,
 		Credential: f.options.kubeconfigCredential(name),
 		Drained:    f.store.Drained(name),
-		Personal:   personal, RarelyProbed: personal && hasUsualIntervals(&c),
+		Personal:   personal, RarelyProbed: personal && hasDefaultIntervals(&c),
 		Rest: rest, Key: key, InUse: func() bool { return f.registry.Uses(made.Route()) },
 		Dial: f.options.Dial, Lookup: f.options.Lookup, Random: f.options.Random, Relay: f.host.throughPeers(),
 		Directory:   f.options.CacheDirectory,
@@ -58,6 +58,9 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 			},
 			MoveWatches: func(ctx context.Context, upstream string) int {
 				return f.registry.MoveWatches(ctx, at(upstream))
+			},
+			EndStale: func(ctx context.Context, upstream string) int {
+				return f.registry.End(ctx, at(upstream), flight.Stale(enforce.ErrStale))
 			},
 			Cut: func(ctx context.Context, upstream string) {
 				f.registry.End(ctx, at(upstream), flight.Cut)
@@ -77,10 +80,11 @@ func (f *clusterFactory) pinned(c config.Cluster, uid func() string, gate *resti
 	if c.Connection.Load == nil {
 		return nil // cluster.New returns an error then
 	}
+	log := f.log.With(zap.String("cluster", c.Name))
 	kept := pin.NewCluster(pin.Options{
-		Load: c.Connection.Load, Follow: !c.Connection.Pinned, UID: uid,
-		Resting: func() bool { return gate.Resting() && !gate.Closed() }, // at a closed gate, only a request loads it
-		Dial:    f.options.Dial, UserAgent: auth.UserAgent(f.options.Version), Log: f.log.With(zap.String("cluster", c.Name)),
+		Load: warnOfIgnoredHooks(c.Connection.Load, log), Follow: !c.Connection.Pinned, UID: uid,
+		Resting: func() bool { return gate.Resting() && !gate.Closed() }, // with the gate closed, only requests call Load
+		Dial:    f.options.Dial, UserAgent: auth.UserAgent(f.options.Version), Log: log,
 	})
 	return func() (*rest.Config, error) { return kept.Load(f.life.ctx) }
 }
@@ -112,9 +116,9 @@ func (f *clusterFactory) newCredential(c auth.CredentialConfig) (*credential, er
 	return made, err
 }
 
-// kubeconfigCredential returns the name that the credential of a cluster's kubeconfig has in logs
-// and metrics. No configured credential can have that name. kuberelay proxy has no others, and so
-// needs no prefix.
+// kubeconfigCredential returns the name, in logs and metrics, of the credential in a cluster's kubeconfig.
+// The prefix prevents a clash with a configured credential. kuberelay proxy has no configured credentials,
+// and so needs no prefix.
 func (o *Options) kubeconfigCredential(cluster string) string {
 	if o.ConfigFile == "" {
 		return cluster

@@ -91,7 +91,6 @@ func shown(r *testdaemon.Relay, id string) admin.UpstreamStatus {
 // starts them again: each must be used again, and nothing may deadlock. With
 // KUBERELAY_E2E_LONG it does so for some minutes, with pauses of up to 8 s.
 func TestServersComeBackUnderLoad(t *testing.T) {
-	t.Parallel()
 	rounds, pause := 3, time.Duration(0)
 	if os.Getenv("KUBERELAY_E2E_LONG") != "" {
 		rounds, pause = 30, 8*time.Second

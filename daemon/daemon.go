@@ -31,8 +31,8 @@ type Options struct {
 	ConfigFile string
 	// Load reads the configuration file. Its error has one line for each problem.
 	Load func() (*config.Configuration, error)
-	// Inherited are the sockets of listeners, and of the relay, whose address is systemd:NAME
-	// or that of the socket. The daemon does not close them.
+	// Inherited are sockets that were opened for the daemon. A listener or the relay uses one if its
+	// address is systemd:NAME or equals the socket's address. The daemon does not close them.
 	Inherited listen.Inherited
 	// Tracing creates a span for each request, unless it is nil. The caller exports the spans, and
 	// may do so after the daemon has stopped.
@@ -51,15 +51,15 @@ type Options struct {
 	// Listen opens the network on which the hosts gossip. Default: UDP and TCP sockets.
 	Listen gossip.Listen
 	// Random returns numbers in [0,1), which break ties between API servers and add jitter to
-	// timers. Default: those of package rand.
+	// timers. Default: package rand's generator.
 	Random func() float64
 	// AwaitClusters makes Start obtain the credential of each cluster's kubeconfig, and wait until
 	// it has a connection to one of its API servers. Start fails if there is no credential or no
 	// such server. It skips the check that the configured servers belong to the same cluster.
 	AwaitClusters bool
-	// Sleep stops all periodic work, including the probes, while no client uses the daemon. Its status
-	// and readiness then stay as they were. Only a daemon like that of kuberelay proxy sleeps: one
-	// with a single cluster and listener, the default intervals, and no admin address.
+	// Sleep stops all periodic work, including the probes, while no client uses the daemon. Status and
+	// readiness are not updated meanwhile. It applies only to a daemon configured like kuberelay proxy: a
+	// single cluster and listener, the default intervals, and no admin address.
 	Sleep bool
 }
 
@@ -151,7 +151,7 @@ func (d *Daemon) Addr(name string) net.Addr { return d.current.Load().addr(name)
 func (d *Daemon) AdminAddr() net.Addr { return d.operators.adminAddr() }
 
 // Status returns what /api/v1/status shows. It waits at most a second for any lock: a part that
-// does not answer is shown as it last was.
+// does not respond is shown with its last known state.
 func (d *Daemon) Status() admin.Status { return d.status.report() }
 
 // Moving returns nil while every part of the daemon makes progress. Otherwise its error says which

@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/webhook"
 )
 
-// decisions has the parts that make, store and enforce drains, revocations and grants on request.
+// decisions holds the components that make, store and enforce drains, revocations and access requests.
 type decisions struct {
 	*base
 	store       *decision.Store
@@ -24,13 +24,13 @@ type decisions struct {
 	grants      *grant.Service
 	revocations *revocation.Service
 	webhook     *webhook.Notifier
-	shells      *recording.Recorder // a revocation names the shells that it has ended
+	shells      *recording.Recorder // a revocation names the exec sessions that it has ended
 }
 
 // newDecisions opens the state file. Gossip does not exist yet, so the grants reach it through the
 // enforcer.
 func newDecisions(b *base, cs *clients) (*decisions, error) {
-	b.expectState()
+	b.ensureStateFile()
 	store, err := decision.Open(b.initial.StateFile, b.log, b.pulse.Of(stuckState))
 	if err != nil {
 		return nil, err
@@ -49,10 +49,13 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 		Confirmed: func(ctx context.Context, target string) *admin.Hosts {
 			return d.enforcer.Peers.Hosts(ctx, gossip.Grant, target, decision.Effect{})
 		},
-		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add, Notify: d.webhook.Send, NoticeLost: d.metrics.NoticeLost,
+		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add,
+		Notify: d.webhook.Send, NoticeLost: d.metrics.NoticeLost,
 	})
 	d.enforcer.Grants = d.grants
-	d.revocations = revocation.New(d.enforcer, revocation.Options{Store: d.store, Access: &cs.access, Aliases: d.grants.Aliases})
+	d.revocations = revocation.New(d.enforcer, revocation.Options{
+		Store: d.store, Access: &cs.access, Aliases: d.grants.Aliases,
+	})
 	return d, nil
 }
 
@@ -88,14 +91,14 @@ func (d *decisions) start() {
 	d.life.loop(notifying, d.grants.RunNotices)
 }
 
-// revoke carries out kuberelay revoke, whose answer names the shells that were ended.
+// revoke carries out kuberelay revoke, whose response names the exec sessions that were ended.
 func (d *decisions) revoke(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
 	return shells.Revoke(d.shells, func() (admin.Revoked, error) { return d.revocations.Order(ctx, o) })
 }
 
-// answerSessions serves kuberelay sessions, from the directory that is configured now.
-func (d *decisions) answerSessions(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
-	if r.Action != "end" { // even a revoked operator may end a shell, since that only takes rights away
+// handleSessions serves kuberelay sessions, from the directory that is configured now.
+func (d *decisions) handleSessions(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
+	if r.Action != "end" { // even a revoked operator may end an exec session, which grants nothing
 		if err := d.revocations.RefuseRevoked(ctx, r.Users, "read recordings"); err != nil {
 			return admin.SessionAnswer{}, err
 		}

@@ -22,8 +22,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/relay"
 )
 
-// files checks the files and sockets that a daemon relies on, and creates its own ones again. Other
-// programs may delete, replace or rotate them at any time.
+// files checks the files and sockets that a daemon relies on, and recreates those that the daemon owns.
+// Other programs may delete, replace or rotate them at any time.
 type files struct {
 	*base
 	store     *decision.Store
@@ -58,7 +58,7 @@ func (f *files) pause(ctx context.Context) bool {
 	next, awake := time.After(filePoll), (<-chan struct{})(nil)
 	if rest := f.life.rest; rest.Closed() {
 		next, awake = nil, rest.Opened()
-		// Only a request ends a rest, and none arrives without the listener's socket.
+		// Keep checking a Unix socket in idle mode: if it is deleted, no request can arrive to wake the daemon.
 		if strings.HasPrefix(f.initial.Listeners[0].Address, "unix:") {
 			next = time.After(time.Minute)
 		}
@@ -125,7 +125,8 @@ func (f *files) named(c *config.Configuration, file string) (all []filestate.Kep
 	for i := range c.Credentials {
 		add("credential", c.Credentials[i].TokenFile, ifPresent(fileperm.ReadableSecret))
 		if ref := c.Credentials[i].Kubeconfig; ref != nil {
-			add("credential", ref.Path, ifPresent(func(string) error { return f.kubeconfigs.check(source.Kubeconfig(*ref), true) }))
+			add("credential", ref.Path,
+				ifPresent(func(string) error { return f.kubeconfigs.check(source.Kubeconfig(*ref), true) }))
 		}
 		if pair := c.Credentials[i].ClientCertificate; pair != nil {
 			add("credential", pair.KeyFile, ifPresent(fileperm.ReadableSecret))
@@ -142,7 +143,8 @@ func (f *files) named(c *config.Configuration, file string) (all []filestate.Kep
 // ifPresent makes a check accept a file that does not exist, or that is a named pipe.
 func ifPresent(check func(string) error) func(string) error {
 	return func(path string) error {
-		if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeNamedPipe {
+		info, err := os.Stat(path)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeNamedPipe {
 			return nil
 		}
 		return check(path)
@@ -161,11 +163,12 @@ func (f *files) all() (all []admin.FileStatus) {
 	return all
 }
 
-// failing returns the files that cannot be used. It omits a lost state, and the audit log if that has
-// an error in its own status.
+// failing returns the files that cannot be used. It omits problems that the status reports elsewhere: a
+// lost state file, and an audit log whose own status has an error.
 func (f *files) failing(log *admin.AuditStatus) []admin.FileStatus {
 	return slices.DeleteFunc(f.all(), func(s admin.FileStatus) bool {
-		return s.Error == "" || s.What == lostState || s.What == auditFile && log != nil && log.Error != ""
+		reportedElsewhere := s.What == lostState || s.What == auditFile && log != nil && log.Error != ""
+		return s.Error == "" || reportedElsewhere
 	})
 }
 

@@ -57,9 +57,15 @@ func TestServersBehindAProxyAreNotUsed(t *testing.T) {
 	})
 	const word = "the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it"
 	r.Await("word of the proxy in the log", func() bool { return r.Logs.FilterMessage(word).Len() > 0 })
-	r.Await("three more lookups", func() bool {
-		return len(front.Requests("GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices")) > 3
-	})
+	awaitLookups := func() {
+		const lookup = "GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
+		before := r.Received(lookup)
+		r.Await("three more lookups", func() bool { return r.Received(lookup) >= before+3 })
+	}
+	awaitLookups()
+	behind[0].Down() // a proxy stays one while the servers behind it do not respond
+	behind[1].Down()
+	awaitLookups()
 	if n := r.Logs.FilterMessage(word).Len(); n != 1 {
 		t.Errorf("the log says it %d times, want once", n)
 	}

@@ -5,6 +5,13 @@
 // returns a listener's address, and [Daemon.Reload] applies a new configuration. Call [Daemon.Stop]
 // to shut down, even if Start has failed. The package example is a complete program.
 //
+// The example's listener does not authenticate its clients: every user and process on the machine can
+// connect to its port, and use the cluster's credential. To prevent that, use a Unix socket or a shared
+// listener.
+//
+// A daemon makes its own connections. It ignores WrapTransport, Transport and Dial of a rest.Config, and
+// logs a warning if one is set. To impersonate a user, set Impersonate; to dial, set [Options.Dial].
+//
 // A daemon installs no signal handlers, logs only to [Options.Log], and has its own metrics
 // registry, so several can run in one process. Recovered panics are process-wide: every daemon logs
 // and counts all of them.

@@ -16,6 +16,8 @@ import (
 
 // A program embeds kuberelay: it builds a configuration, starts a daemon, and stops it. To use a
 // configuration file instead, call [config.Load].
+//
+// As with kubectl proxy, the port is unauthenticated: every local user can use the cluster's credential.
 func Example() {
 	// This server simulates a cluster's API server.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

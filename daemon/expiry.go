@@ -28,9 +28,9 @@ func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 		add(admin.CertificateListener, name, own)
 		add(admin.CertificateClientCA, name, clientCA)
 	}
-	own, authority := r.host.relay.Expiries()
+	own, relayCA := r.host.relay.Expiries()
 	add(admin.CertificateRelay, "", own)
-	add(admin.CertificateRelayCA, "", authority)
+	add(admin.CertificateRelayCA, "", relayCA)
 	for _, c := range g.clusters {
 		add(admin.CertificateClusterCA, c.Config().Name, c.AuthorityExpiry())
 	}
@@ -40,8 +40,8 @@ func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 	return all
 }
 
-// credentials lists the configured credentials, and then those of the clusters' kubeconfigs
-// that are read from a file and expire.
+// credentials lists the configured credentials, followed by each cluster's kubeconfig credential if it is
+// read from a file and has an expiry.
 func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 	g := r.current.Load()
 	for _, c := range g.config.Credentials {
@@ -56,8 +56,18 @@ func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 	return all
 }
 
-// issuerCAs returns when the authorities of OpenID Connect issuers expire, by the file's path.
-// Like the authorities themselves, they are read once for each generation.
+// expiring lists the clients' credentials that are due for renewal. A stored credential is omitted as soon
+// as its file is replaced.
+func (r *statusReporter) expiring() []admin.ExpiringStatus {
+	g, all := r.current.Load(), r.clients.counts.Expiring(r.clients.access.Load(), time.Now())
+	return slices.DeleteFunc(all, func(e admin.ExpiringStatus) bool {
+		c := g.credentials[e.Name]
+		return e.Kind == "stored" && (c == nil || !c.status().ExpiresAt.Equal(e.ExpiresAt))
+	})
+}
+
+// issuerCAs returns when the CAs of OpenID Connect issuers expire, by file path. Like the CAs themselves,
+// the times are read once for each generation.
 func issuerCAs(c *config.Configuration) map[string]time.Time {
 	all := make(map[string]time.Time)
 	for _, path := range configdiff.IssuerCAFiles(c) {

@@ -126,7 +126,6 @@ var mishaps = []mishap{
 // TestNoMishapOfAFileGoesUnnoticed: a file is made anew with all that was entrusted to it; or the
 // status and the metric show the failure until it is remedied, and /readyz if requests fail.
 func TestNoMishapOfAFileGoesUnnoticed(t *testing.T) {
-	t.Parallel()
 	running := make(chan struct{}, 4) // more than t.Parallel allows on two cores: they mostly wait for the clock
 	var all sync.WaitGroup
 	defer all.Wait()

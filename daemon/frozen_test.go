@@ -77,7 +77,6 @@ func (r freezing) look(path string) (code int, body string) {
 
 // TestTheStatusWaitsForNoLock holds every lock that there is, one at a time.
 func TestTheStatusWaitsForNoLock(t *testing.T) {
-	t.Parallel()
 	r, locks := startWithLocks(t, time.Hour) // a stuck part would have the stacks of all running tests dumped
 	if len(locks) < 30 {
 		t.Fatalf("only %d locks found", len(locks))

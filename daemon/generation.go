@@ -23,7 +23,7 @@ type generation struct {
 	sections    map[string]string    // the hash of each section that is compared with the peers'
 	changedAt   time.Time            // when one of the sections last changed
 	files       configdiff.Files     // the state of the named files when the generation was built
-	issuerCAs   map[string]time.Time // when they expire, by path
+	issuerCAs   map[string]time.Time // expiry times, by file path
 	clusters    []*cluster.Cluster
 	credentials map[string]*credential
 	listeners   []*frontend.Listener
@@ -67,8 +67,8 @@ func (g *generation) credential(name string) *credential {
 	return g.credentials[name]
 }
 
-// listener returns a listener with c's address that is not among those taken. Several can have the
-// same address if its port is 0, and then the one with c's name is preferred.
+// listener returns a listener that has c's address and is not in taken. Several listeners can have the same
+// address if its port is 0; the listener named like c is then preferred.
 func (g *generation) listener(c config.Listener, taken []*frontend.Listener) (found *frontend.Listener) {
 	if g == nil {
 		return nil
@@ -110,7 +110,9 @@ func (g *generation) addr(name string) net.Addr {
 // open opens the new listeners. Their addresses may overlap with those of the old listeners that are
 // about to be retired.
 func (g *generation) open(ctx context.Context, old *generation) error {
-	replaced := slices.DeleteFunc(slices.Clone(old.listeners), func(l *frontend.Listener) bool { return slices.Contains(g.listeners, l) })
+	replaced := slices.DeleteFunc(slices.Clone(old.listeners), func(l *frontend.Listener) bool {
+		return slices.Contains(g.listeners, l)
+	})
 	for _, l := range g.fresh.listeners {
 		if err := l.Open(ctx, replaced...); err != nil {
 			return err

@@ -22,7 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// host is this daemon as one host of a service: it gossips with the peers, relays for them, and
+// host is this daemon as one host of an installation: it gossips with the peers, relays for them, and
 // tells clients which hosts to use.
 type host struct {
 	*base
@@ -31,7 +31,7 @@ type host struct {
 
 	peers   *peering.Mesh
 	relay   *relay.Relay              // nil if it is off
-	moves   quota.Moves               // streams that clients have opened again
+	moves   quota.Moves               // streams that clients have reopened
 	notice  hosts.Notice              // lets clients' probes notice a drain or a stop
 	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
 
@@ -59,7 +59,10 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 			return slices.ContainsFunc(d.grants.Status(), func(g admin.GrantStatus) bool { return g.Request == request })
 		},
 		Self: func() gossip.Particulars {
-			return gossip.Particulars{Version: h.options.Version, ConfigHash: h.current.Load().hash, Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero()}
+			return gossip.Particulars{
+				Version: h.options.Version, ConfigHash: h.current.Load().hash,
+				Started: *h.life.started.Load(), Drained: !h.drainedSince().IsZero(),
+			}
 		},
 		Load: func() gossip.Load {
 			now := inFlight(&h.registry)
@@ -75,9 +78,9 @@ var (
 	endingMoved   = guard.At("moved streams")
 )
 
-// start opens the relay, joins the peers, and begins to end the streams that their clients have
-// opened again, here or on a peer. If the configuration asks for it, the clients' counts are
-// shared with the peers.
+// start opens the relay and joins the peers. It also starts the loop that ends obsolete streams, which
+// their clients have reopened here or on a peer. With shareLimits, the clients' usage counts are shared
+// with the peers.
 func (h *host) start(ctx context.Context, counts *proxy.Counts) error {
 	h.startRelay()
 	h.enforcer.UpdatePeers()
@@ -99,7 +102,7 @@ func (h *host) start(ctx context.Context, counts *proxy.Counts) error {
 	return nil
 }
 
-// report answers a client's probe of the named cluster. The name is empty if the client may not use
+// report responds to a client's probe of the named cluster. The name is empty if the client may not use
 // the cluster.
 func (h *host) report(name string) (r hosts.Report) {
 	g := h.current.Load()
@@ -114,7 +117,8 @@ func (h *host) report(name string) (r hosts.Report) {
 	case r.Problem == hosts.Unidentified: // more specific than Starting
 	case h.hasPeers() && h.peers.Uninformed(*h.life.started.Load()):
 		r.Problem = hosts.Starting
-	case r.Problem != hosts.CutOff && !h.drainedSince().IsZero(): // CutOff is kept, because it also makes clients move their streams
+	// CutOff takes precedence over Drained, because it also makes clients move their streams.
+	case r.Problem != hosts.CutOff && !h.drainedSince().IsZero():
 		r.Problem = hosts.Drained
 	case r.Problem == "" && g.audit.Blocks() && g.audit.Healthy() != nil:
 		r.Problem = hosts.NoAudit
@@ -143,7 +147,10 @@ func (h *host) advertise() {
 // they have changed.
 func (h *host) advertiseHashes() {
 	if g := h.current.Load(); h.peers.Enabled() {
-		h.peers.SetConfiguration(gossip.Configuration{Sections: configdiff.WithAuthority(g.sections, g.config), Clusters: h.clusterHashes(g), Changed: g.changedAt})
+		h.peers.SetConfiguration(gossip.Configuration{
+			Sections: configdiff.WithAuthority(g.sections, g.config),
+			Clusters: h.clusterHashes(g), Changed: g.changedAt,
+		})
 	}
 }
 

@@ -33,8 +33,9 @@ func (h *host) clusterHashes(g *generation) map[string]string {
 	return hashes
 }
 
-// readHiddenUIDs keeps lateUIDs current, until ctx ends. kuberelay clusters add makes a host probe a
-// cluster before its roles are applied, and probes ask for the UID again only on a new connection.
+// readHiddenUIDs periodically reads the cluster UIDs that probes were forbidden to read, and stores them in
+// lateUIDs, until ctx ends. After kuberelay clusters add, a host probes the cluster before its RBAC roles
+// are applied, and probes request the UID again only on a new connection.
 func (h *host) readHiddenUIDs(ctx context.Context) {
 	tick := time.NewTicker(hiddenUIDInterval)
 	defer tick.Stop()
@@ -67,7 +68,7 @@ func readUID(ctx context.Context, c *cluster.Cluster) string {
 	defer cancel()
 	var namespace struct{ Metadata struct{ UID string } }
 	if body, _, err := c.Route().Get(ctx, "/api/v1/namespaces/kube-system?resourceVersion=0", "application/json"); err == nil {
-		_ = json.Unmarshal(body, &namespace) // a refusal has no UID
+		_ = json.Unmarshal(body, &namespace) // an error response contains no UID
 	}
 	return namespace.Metadata.UID
 }

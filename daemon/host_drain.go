@@ -11,8 +11,8 @@ import (
 
 var errHostDrained = errors.New("an operator has drained this host: kuberelay hosts undrain ends that")
 
-// drain takes this host out of use, or puts it back. It ends and refuses no request: clients that
-// have another host leave by themselves. It returns once their probes have had time to notice.
+// drain takes this host out of use, or puts it back. It neither ends nor refuses requests: clients that
+// know another host switch by themselves. It returns once their probes have had time to notice.
 func (h *host) drain(ctx context.Context, on bool) (admin.HostDrain, error) {
 	changed := false
 	err := h.enforcer.Decide(ctx, func() (err error) {

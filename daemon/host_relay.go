@@ -59,7 +59,8 @@ func (h *host) startRelay() {
 		return
 	}
 	h.relay.Serve(h.life.ctx, func() (net.Listener, error) {
-		sockets, err := h.options.Inherited.Listen(h.life.ctx, h.initial.Gossip.Relay.BindAddress, listen.Options{MaxConnections: -1}) // the relay has its own limits
+		options := listen.Options{MaxConnections: -1} // the relay has its own limits
+		sockets, err := h.options.Inherited.Listen(h.life.ctx, h.initial.Gossip.Relay.BindAddress, options)
 		if err != nil {
 			return nil, err
 		}
@@ -67,7 +68,8 @@ func (h *host) startRelay() {
 			for _, l := range sockets {
 				_ = l.Close() // nothing was accepted
 			}
-			return nil, fmt.Errorf("%d sockets have the relay's name, but peers are told one address: give the unit one ListenStream=", len(sockets))
+			return nil, fmt.Errorf("%d sockets have the relay's name, but peers are told one address: give the unit one ListenStream=",
+				len(sockets))
 		}
 		h.peers.SetRelay(sockets[0].Addr())
 		return sockets[0], nil

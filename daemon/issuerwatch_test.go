@@ -45,7 +45,7 @@ func TestAnIssuerIsWatchedBeforeAnyTokenComes(t *testing.T) {
 	if got := r.Do("GET", testdaemon.Pods+"/p", "", "Authorization", "Bearer "+token); got.Code != 200 {
 		t.Errorf("%d %s", got.Code, got.Body)
 	}
-	await("answers again", "1", 1)
+	await("responds again", "1", 1)
 	if n := r.Logs.FilterMessage("cannot fetch the keys of an issuer").Len(); n != 1 {
 		t.Errorf("the log says it %d times", n)
 	}

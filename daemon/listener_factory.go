@@ -32,7 +32,9 @@ type listenerFactory struct {
 }
 
 func (f *listenerFactory) newListener(c config.Listener) *frontend.Listener {
-	return frontend.New(c, frontend.Options{Log: f.log, Inherited: f.options.Inherited, Full: proxy.AnswerFull, Failed: f.life.fail})
+	return frontend.New(c, frontend.Options{
+		Log: f.log, Inherited: f.options.Inherited, Full: proxy.AnswerFull, Failed: f.life.fail,
+	})
 }
 
 // newService connects a listener to its cluster.
@@ -65,6 +67,7 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	} else if err := f.addSingleOptions(&o, c, cluster); err != nil {
 		return nil, err
 	}
+	o.RetryWrites = c.RetryWrites
 	handler := proxy.NewHandler(o)
 	s.Handler, s.Drain = handler, handler.Drain
 	s.Remove = func() {
@@ -144,7 +147,7 @@ func (f *listenerFactory) addHosts(s *proxy.SharedOptions, c config.Listener) {
 	}
 	s.Report, s.Reopened = f.host.report, f.host.moves.Reopened
 	if c.TLS != nil && slices.Contains(c.Identify, identify.OIDC) {
-		s.Enrolling = &enrolling{current: &f.current, peers: f.host.peers, listener: c}
+		s.Enrolling = &loginService{current: &f.current, peers: f.host.peers, listener: c}
 	}
 }
 

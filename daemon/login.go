@@ -15,9 +15,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// enrolling answers kuberelay login URL at one listener. A listener outlives reloads, so the answers
-// are those of the current generation.
-type enrolling struct {
+// loginService serves kuberelay login URL at one listener. A listener outlives reloads, so its responses
+// come from the current generation.
+type loginService struct {
 	current  *atomic.Pointer[generation]
 	peers    *peering.Mesh
 	listener config.Listener
@@ -28,7 +28,7 @@ type enrolling struct {
 }
 
 // Logins returns where people log in.
-func (e *enrolling) Logins() hosts.Logins {
+func (e *loginService) Logins() hosts.Logins {
 	cfg := e.current.Load().config
 	e.mu.Lock()
 	of, logins := e.of, e.logins
@@ -42,18 +42,21 @@ func (e *enrolling) Logins() hosts.Logins {
 	return logins
 }
 
-// loginsOf returns the issuers at which people can log in. If some issuer identifies people, those
-// that identify only single clients, such as CI jobs, are left out.
+// loginsOf returns the issuers at which people can log in. If any issuer authenticates people, issuers that
+// authenticate only individual clients, such as CI jobs, are left out.
 func loginsOf(cfg *config.Configuration) hosts.Logins {
 	all, offered := cfg.Logins(), []hosts.Login{}
 	forPeople := slices.ContainsFunc(all, func(l config.Login) bool { return l.People })
 	for _, l := range all {
-		switch i := slices.IndexFunc(offered, func(other hosts.Login) bool { return other.Issuer == l.URL && other.ClientID == l.Audience }); {
+		sameLogin := func(other hosts.Login) bool { return other.Issuer == l.URL && other.ClientID == l.Audience }
+		switch i := slices.IndexFunc(offered, sameLogin); {
 		case l.People != forPeople:
 		case i >= 0: // the same issuer under two names
 			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
 		default:
-			offered = append(offered, hosts.Login{Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: certificatesIn(l.CAFile)})
+			offered = append(offered, hosts.Login{
+				Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: certificatesIn(l.CAFile),
+			})
 		}
 	}
 	return hosts.Logins{Logins: offered}
@@ -74,7 +77,7 @@ func certificatesIn(path string) (certificates []byte) {
 }
 
 // Clusters tells a client of this listener where it reaches each cluster.
-func (e *enrolling) Clusters() []hosts.Cluster {
+func (e *loginService) Clusters() []hosts.Cluster {
 	cfg, asked := e.current.Load().config, &e.listener
 	all := make([]hosts.Cluster, len(cfg.Clusters))
 	for i := range all {
@@ -99,7 +102,7 @@ func (e *enrolling) Clusters() []hosts.Cluster {
 
 // portOf returns the port at which clients reach another listener, or 0 if that is not known.
 // They use the same host name as for this listener.
-func (e *enrolling) portOf(l *config.Listener) int {
+func (e *loginService) portOf(l *config.Listener) int {
 	if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
 		port, _ := strconv.Atoi(cmp.Or(u.Port(), "443")) // ParseURL has checked it
 		return port

@@ -29,7 +29,7 @@ func TestPeopleAreOfferedTheirIssuerAndNoKey(t *testing.T) {
 		Clients: []config.Client{client("ci", "sub", nil), client("a", "groups", &identify.People{}), client("b", "hd", &identify.People{Claim: "email"})},
 	}
 	want := []hosts.Login{{Issuer: "https://corp", ClientID: "k", Scopes: []string{"email", "groups"}, Authority: []byte(certificate)}}
-	e := &enrolling{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh)}
+	e := &loginService{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh)}
 	e.current.Store(&generation{config: cfg})
 	if diff := cmp.Diff(want, e.Logins().Logins); diff != "" {
 		t.Error(diff)
@@ -48,7 +48,7 @@ func TestPeopleAreToldEachClustersPort(t *testing.T) {
 		Clusters:  []config.Cluster{{Name: "prod"}, {Name: "staging"}, {Name: "web"}, {Name: "far"}},
 		Listeners: []config.Listener{listener("prod", "https://a:8443"), listener("staging", "https://a:8444"), listener("web", "https://a"), listener("far", "https://b:8443")},
 	}
-	e := &enrolling{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh), listener: cfg.Listeners[0]}
+	e := &loginService{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh), listener: cfg.Listeners[0]}
 	e.current.Store(&generation{config: cfg})
 	want := []hosts.Cluster{
 		{Name: "prod", Hosts: []string{"https://a:8443"}}, {Name: "staging", Port: 8444, Hosts: []string{"https://a:8444"}}, {Name: "web", Port: 443, Hosts: []string{"https://a"}},

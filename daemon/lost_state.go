@@ -10,15 +10,18 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// lostState is the kind of file, among those that [files] checks, whose error is [decision.Loss].
+// lostState labels the entry in which [files] reports the error from [decision.Loss].
 const lostState = "earlier state"
 
-// expectState creates a missing state file on a host of a service with its own authority, so that a
-// later start can tell a lost file from one that was never needed. With certificates on record, the
-// file has been lost already, as by a restore of only the configuration's directory.
-func (b *base) expectState() {
+// ensureStateFile creates the state file if it is missing and the installation has its own CA. A later start
+// can then tell a lost file from a file that was never needed. If the CA has a record of issued
+// certificates, the file is marked as lost already, as happens when only the configuration directory is
+// restored from a backup.
+func (b *base) ensureStateFile() {
 	dir, path := filepath.Dir(b.options.ConfigFile), b.initial.StateFile
-	if _, err := os.Stat(filepath.Join(dir, authority.CertFile)); err != nil || b.options.ConfigFile == "" || !decision.Missing(path) {
+	_, err := os.Stat(filepath.Join(dir, authority.CertFile))
+	hasOwnCA := err == nil && b.options.ConfigFile != ""
+	if !hasOwnCA || !decision.Missing(path) {
 		return
 	}
 	if err := decision.Create(path, authority.HasRecord(dir)); err != nil {

@@ -332,7 +332,6 @@ func TestSimultaneousDecisionsAgree(t *testing.T) {
 
 // TestDrainDuringAReload: the clusters that it makes have it, too.
 func TestDrainDuringAReload(t *testing.T) {
-	t.Parallel()
 	h := newHosts(t, 2)
 	server := h.servers[1].Addr
 	reading := make(chan struct{})

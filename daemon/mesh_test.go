@@ -228,7 +228,7 @@ func TestDecisionsHoldOnAllHosts(t *testing.T) {
 		{b, admin.EventDrain, "drained"},
 		{b, admin.EventDrain, "back in use"},
 		{a, admin.EventRevoke, "revoked: lost"},
-		{a, admin.EventRevoke, "may call again"},
+		{a, admin.EventRevoke, "has access again"},
 	} {
 		if !slices.ContainsFunc(e.on.Daemon.Status().Events, func(had admin.Event) bool { return had.Kind == e.kind && had.Text == e.text }) {
 			t.Errorf("no event %s %q of a decision that was made elsewhere", e.kind, e.text)

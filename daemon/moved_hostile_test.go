@@ -64,7 +64,6 @@ func (m *moving) watchMany(t *testing.T, n int) {
 // TestMoreWatchesMoveThanTheGracePeriodHasRoomFor: they move one after the other, and none
 // is cut because its turn has not come.
 func TestMoreWatchesMoveThanTheGracePeriodHasRoomFor(t *testing.T) {
-	t.Parallel()
 	for name, single := range map[string]bool{"single": true, "shared": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

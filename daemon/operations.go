@@ -26,15 +26,15 @@ func (d *Daemon) Drain(cluster, upstream string, on bool) error {
 }
 
 // Revoke refuses a client's requests on all hosts that gossip, ends its open requests, and returns
-// their number. client is the name of a client, of one person as CLIENT/PERSON, or of one piece of
-// evidence as in [identify.Identity.ID]. It can also be a token: see
-// [identify.Directory.NameOfToken]. If until is zero, the revocation lasts until [Daemon.Unrevoke].
-// It is an error if the name can match nobody. Other errors are like those of [Daemon.Drain].
+// their number. client names a client, one person as CLIENT/PERSON, or one client credential as in
+// [identify.Identity.ID]. It can also be a token: see [identify.Directory.NameOfToken]. If until is zero,
+// the revocation lasts until [Daemon.Unrevoke]. It is an error if the name cannot match anyone. For other
+// errors, see [Daemon.Drain].
 func (d *Daemon) Revoke(client string, until time.Time, reason string) (ended int, err error) {
 	return d.decisions.revocations.Revoke(client, until, reason)
 }
 
-// Unrevoke gives a client its rights back, on all hosts that gossip.
+// Unrevoke lifts a client's revocation, on all hosts that gossip.
 func (d *Daemon) Unrevoke(client string) error {
 	return d.decisions.revocations.Lift(client)
 }

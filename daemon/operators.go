@@ -100,7 +100,9 @@ var (
 )
 
 func (c *control) start(ctx context.Context) error {
-	socket, err := listen.Listen(ctx, listen.Unix(c.path), listen.Options{Log: c.log, SocketMode: controlMode, MaxConnections: controlConnections})
+	socket, err := listen.Listen(ctx, listen.Unix(c.path), listen.Options{
+		Log: c.log, SocketMode: controlMode, MaxConnections: controlConnections,
+	})
 	if err != nil {
 		return fmt.Errorf("admin.controlSocket: %w", err)
 	}
@@ -119,6 +121,6 @@ func (c *control) stop(ctx context.Context) {
 	if c.socket == nil {
 		return
 	}
-	_ = c.server.Shutdown(ctx) // the error is that ctx ended, and connections were cut
+	_ = c.server.Shutdown(ctx) // fails only if ctx has ended, in which case connections were aborted
 	c.work.Wait()
 }

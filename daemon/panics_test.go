@@ -178,10 +178,15 @@ func TestAPanicEndsOneRequest(t *testing.T) {
 		}},
 		{"request body", func(t *testing.T) {
 			w := r.Connect("proxy")
-			body := strings.Repeat("a", 1<<20)
-			w.Send(testdaemon.Lines(fmt.Sprintf("POST %s HTTP/1.1\nHost: localhost\nContent-Length: %d%s", testdaemon.Pods, len(body), testdaemon.Bearer(testdaemon.AliceToken))) + body)
+			w.Send(testdaemon.Lines("POST "+testdaemon.Pods+" HTTP/1.1\n"+streamedUpload) + emptyChunks)
 			if got := w.Receive("POST"); got.Code < 400 {
 				t.Errorf("answer %d", got.Code)
+			}
+		}},
+		{"request body's buffer", func(t *testing.T) { // the body is streamed instead
+			body := strings.Repeat("a", 1<<20)
+			if got := r.Do("POST", testdaemon.Pods, body, "Authorization", "Bearer "+testdaemon.AliceToken); got.Code != 200 {
+				t.Errorf("got %+v, want 200", got)
 			}
 		}},
 		{"watch connection", func(t *testing.T) {
@@ -295,11 +300,16 @@ func leave(r *testdaemon.Shared) {
 	r.Handle(slow, fakeapi.Never())
 	before := r.Received(slow)
 	w := r.Connect("proxy")
-	w.Send(testdaemon.Lines(slow + " HTTP/1.1\nHost: localhost\nContent-Length: 0" + testdaemon.Bearer(testdaemon.AliceToken)))
+	w.Send(testdaemon.Lines(slow+" HTTP/1.1\n"+streamedUpload) + emptyChunks)
 	r.Await("it arrives", func() bool { return r.Received(slow) > before })
 	_ = w.Conn.Close()
 	r.Await("alice has nothing open", func() bool { return r.OpenOf("alice") == 0 })
 }
+
+// streamedUpload has the headers of a request that goes upstream over HTTP/1.1, because its length is unknown.
+var streamedUpload = "Host: localhost\nTransfer-Encoding: chunked" + testdaemon.Bearer(testdaemon.AliceToken)
+
+const emptyChunks = "0\r\n\r\n"
 
 func TestADaemonStopsDespitePanics(t *testing.T) {
 	r := startWhole(t)

@@ -52,18 +52,20 @@ func (d *Daemon) readyFor(g *generation, clusters ...*cluster.Cluster) error {
 
 // hostFailure returns what keeps this host from serving any cluster, or nil.
 func (d *Daemon) hostFailure(g *generation) error {
+	isShared := func(l config.Listener) bool { return l.Mode == config.Shared }
 	switch {
 	case d.host.peers.IsRemoved():
 		return peering.ErrRemoved
 	case d.faults.Stalled()[stuckAudit]:
-		return errors.New("the audit log's disk does not answer")
-	case g.audit.Blocks() && slices.ContainsFunc(g.config.Listeners, func(l config.Listener) bool { return l.Mode == config.Shared }):
+		return errors.New("the audit log's disk does not respond")
+	case g.audit.Blocks() && slices.ContainsFunc(g.config.Listeners, isShared):
 		return g.audit.Healthy()
 	}
 	return nil
 }
 
-// hostState is for [admin.Metrics.Host]. It leaves out the API servers, which have metrics of their own.
+// hostState reports, for [admin.Metrics.Host], which clusters this host can serve and whether it is
+// drained. It ignores the health of the API servers, which has its own metrics.
 func (d *Daemon) hostState() (able map[string]bool, drained bool) {
 	g := d.current.Load()
 	failure, state := d.hostFailure(g), d.clients.readiness(g, d.files.brokenSockets())
@@ -82,7 +84,8 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 		Config: g.config, Now: now, Sockets: sockets,
 		Revoked: func(client string) bool { return access.RevocationOf(client, now) != "" },
 		Refusal: func(grant *config.Grant) error {
-			return cs.refusals.Err(credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}, grant.Impersonate.User != "")
+			use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
+			return cs.refusals.Err(use, grant.Impersonate.User != "")
 		},
 	}
 	for _, l := range g.listeners {

@@ -97,7 +97,7 @@ func TestTheLogSaysWhyAnIDTokenIsRefused(t *testing.T) {
 		"more than 500 groups": append(manyTeams(501), "engineering"),
 	} {
 		got := r.Do("GET", testdaemon.Pods+"/p", "", "Authorization", "Bearer "+issuer.IDToken(map[string]any{"aud": "APPLICATION-ID", "oid": "1", "roles": roles}))
-		logged := fmt.Sprint(r.Logs.FilterMessage("cannot identify clients").All())
+		logged := fmt.Sprint(r.Logs.FilterMessage("cannot authenticate clients").All())
 		if got.Code != 401 || !strings.Contains(logged, want) || strings.Contains(logged, fakeissuer.Canary) {
 			t.Errorf("%d, and the log has %s; want %s", got.Code, logged, want)
 		}

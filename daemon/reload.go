@@ -24,7 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-// reloader replaces the current generation with that of a new configuration.
+// reloader builds a generation from a new configuration, and replaces the current generation with it.
 type reloader struct {
 	*base
 	factories
@@ -66,7 +66,7 @@ var (
 // reloadTimeout is how long a reload may take, as disks may be slow.
 const reloadTimeout = 20 * time.Second
 
-// reloadAndAudit is [Daemon.Reload].
+// reloadAndAudit implements [Daemon.Reload].
 func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err error) {
 	begun := time.Now()
 	changed, err = r.reload(ctx, false)
@@ -74,7 +74,8 @@ func (r *reloader) reloadAndAudit(ctx context.Context) (changed []string, err er
 	return changed, err
 }
 
-// reload leaves the audit event to its caller. With force, it may cut off peers.
+// reload loads and applies the configuration file. The caller writes the audit event. With force, it
+// accepts gossip keys that cut off peers.
 func (r *reloader) reload(ctx context.Context, force bool) (changed []string, err error) {
 	if r.options.Load == nil {
 		return nil, errNoFile
@@ -104,13 +105,18 @@ func (r *reloader) reload(ctx context.Context, force bool) (changed []string, er
 	if err != nil {
 		return nil, err
 	}
+	for _, c := range cfg.Credentials { // so that replaced credential files are in use when the reload returns
+		if kept := old.credential(c.Name); kept != nil {
+			kept.live.Refresh(ctx)
+		}
+	}
 	if changed, err = r.replace(ctx, cfg, old, force); err == nil && reopenErr != nil && cfg.Audit == old.config.Audit {
 		changed = append(changed, reopenErr.Error()) // reported, but no reason to reject the configuration
 	}
 	return changed, err
 }
 
-// compare says whose rights a reload of a file with this content would change.
+// compare describes whose permissions a reload would change. file is the content of the new configuration file.
 func (r *reloader) compare(file string) ([]string, error) {
 	if r.options.Load == nil {
 		return nil, errNoFile
@@ -155,7 +161,8 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 	r.enforcer.UpdatePeers()
 	for _, u := range next.updates {
 		if err := u.listener.Update(u.service); err != nil {
-			r.log.Warn("cannot change the mode of a listener's socket", zap.String("listener", u.service.Config.Name), zap.Error(err))
+			r.log.Warn("cannot change the mode of a listener's socket",
+				zap.String("listener", u.service.Config.Name), zap.Error(err))
 		}
 	}
 	for _, l := range next.fresh.listeners {
@@ -187,8 +194,9 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 func (r *reloader) logSwitches(old, next *generation) {
 	for _, c := range next.fresh.clusters {
 		if before := old.cluster(c.Config().Name); before != nil && !cluster.Same(c, before) {
-			r.log.Warn("the cluster's new kubeconfig names another server or authority; requests go there from now on",
-				zap.String("cluster", c.Config().Name), zap.Strings("upstreams", c.IDs()), zap.Strings("previous", before.IDs()))
+			r.log.Warn("the cluster's new kubeconfig names another server or CA; requests go there from now on",
+				zap.String("cluster", c.Config().Name),
+				zap.Strings("upstreams", c.IDs()), zap.Strings("previous", before.IDs()))
 		}
 	}
 	for _, u := range next.updates {
@@ -256,7 +264,7 @@ func hashFile(path string) string {
 const reloadWait = 2 * time.Second
 
 // stop waits for a reload in progress, and refuses later ones. It gives up on a stuck reload, which
-// must not prevent an orderly end of the requests.
+// must not keep requests from ending cleanly.
 func (r *reloader) stop(ctx context.Context) {
 	if err := r.mu.Await(ctx, reloadWait); err != nil {
 		r.log.Error("stopping in spite of a reload that does not end", zap.Error(err))

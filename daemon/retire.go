@@ -13,11 +13,23 @@ import (
 
 // The reasons for which a reload ends requests.
 var (
-	errListenerRemoved   = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener was removed from the configuration, or identifies its clients now"}
-	errServerDraining    = &flight.EndedError{Reason: flight.CloseDrain, Message: "the API server was removed from the configuration", Moves: true}
-	errServerGraceOver   = &flight.EndedError{Reason: flight.CloseReload, Message: "the API server was removed from the configuration"}
-	errConnectionChanged = &flight.EndedError{Reason: flight.CloseReload, Message: "a reload changed how the cluster is reached", Moves: true}
-	errClusterRemoved    = &flight.EndedError{Reason: flight.CloseReload, Message: "the cluster was removed from the configuration, or its name now stands for another cluster"}
+	errListenerRemoved = &flight.EndedError{
+		Reason:  flight.CloseRemoved,
+		Message: "the listener was removed from the configuration, or identifies its clients now",
+	}
+	errServerDraining = &flight.EndedError{
+		Reason: flight.CloseDrain, Message: "the API server was removed from the configuration", Moves: true,
+	}
+	errServerGraceOver = &flight.EndedError{
+		Reason: flight.CloseReload, Message: "the API server was removed from the configuration",
+	}
+	errConnectionChanged = &flight.EndedError{
+		Reason: flight.CloseReload, Message: "a reload changed how the cluster is reached", Moves: true,
+	}
+	errClusterRemoved = &flight.EndedError{
+		Reason:  flight.CloseReload,
+		Message: "the cluster was removed from the configuration, or its name now stands for another cluster",
+	}
 )
 
 // Retirement is repeated after a panic, so that no cluster or credential stays open.
@@ -70,7 +82,7 @@ func (r *reloader) retireCluster(c *cluster.Cluster, why *flight.EndedError, gra
 		r.registry.End(ctx, all, flight.Drain(why)) // repeated, because a request in flight may still become a watch
 		return !r.registry.Uses(c.Route())
 	})
-	// What is still open leads to a cluster that is no longer configured.
+	// End the remaining requests, since their cluster is no longer configured.
 	c.Route().Retire(why)
 	r.registry.End(r.life.ctx, all, flight.Refuse(why))
 	c.Close()

@@ -169,7 +169,12 @@ func TestARevocationThatCanMatchNobodyFails(t *testing.T) {
 		"oidc:https://other.example#ann": "no client has this issuer, only " + r.issuer.URL,
 		"staff/ann":                      "have only these names: e-mail addresses, eve",
 	} {
-		_, err := r.operator.Revoke(t.Context(), name, 0, "")
+		var err error
+		r.Await("a response of the user database in time", func() bool {
+			_, err = r.operator.Revoke(t.Context(), name, 0, "")
+			// If the lookup times out, a user ID is revoked to be safe.
+			return err != nil || !strings.HasPrefix(name, "uid:") || r.Daemon.Unrevoke(name) != nil
+		})
 		wantError(t, name, err, "can match nobody on this host: ")
 		wantError(t, name, err, want)
 	}

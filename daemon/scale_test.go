@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector would distort the times. hack/test.sh runs this test without it.
+// The race detector would distort the times.
 
 package daemon_test
 

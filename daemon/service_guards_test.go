@@ -25,6 +25,20 @@ func TestTheListOfGroupsCountsTowardsTheRate(t *testing.T) {
 	}
 }
 
+func TestAHostWithoutItsListOfGroupsDoesNotSayThatThereIsNone(t *testing.T) {
+	t.Parallel()
+	const apiServices = "/apis/apiregistration.k8s.io/v1/apiservices"
+	s := newService(t)
+	a := s.plan("a", 1)
+	a.Servers[0].Handle(apiServices, fakeapi.Text(http.StatusOK, "truncated"))
+	s.start(a)
+	if got := a.ask(protocol.GroupsPath); got.Code != http.StatusGatewayTimeout {
+		t.Errorf("while the list cannot be read: %d %s, want 504", got.Code, got.Body)
+	}
+	a.Servers[0].Handle(apiServices, fakeapi.Text(http.StatusOK, `{"kind":"APIServiceList","items":[]}`))
+	a.Await("the list", func() bool { return a.ask(protocol.GroupsPath).Code == http.StatusOK })
+}
+
 // The hosts do not gossip, so the one that is left has not heard of the revocation.
 func TestARevocationOutlastsItsHostWhenOneOtherIsLeft(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
@@ -38,17 +39,22 @@ type views struct {
 	events   stall.Query[[]admin.Event]
 
 	credentials stall.Query[[]admin.CredentialStatus]
+	expiring    stall.Query[[]admin.ExpiringStatus]
+	decisions   stall.Query[admin.DecisionsStatus]
 }
 
 // connect sets up the views, and registers the metrics that are computed at each scrape.
 func (r *statusReporter) connect() {
 	v, p, access := &r.views, r.pulse.Of(stuckStatus), &r.clients.access
-	v.inFlight.Read, v.inFlight.Beat = func() admin.InFlightStatus { return inFlight(&r.registry) }, p.Beat("requests in flight")
+	v.inFlight.Read = func() admin.InFlightStatus { return inFlight(&r.registry) }
+	v.inFlight.Beat = p.Beat("requests in flight")
 	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(access.Load()) }, p.Beat("clients")
 	v.shells.Read, v.shells.Beat = func() admin.Status { return shells.Status(r.clients.shells) }, p.Beat("shells")
 	v.peers.Read, v.peers.Beat = r.host.peersStatus, p.Beat("peers")
 	v.events.Read, v.events.Beat = r.events.Latest, p.Beat("events")
 	v.credentials.Read, v.credentials.Beat = r.credentials, p.Beat("credentials")
+	v.expiring.Read, v.expiring.Beat = r.expiring, p.Beat("expiring credentials")
+	v.decisions.Read, v.decisions.Beat = r.countDecisions, p.Beat("decisions")
 
 	r.metrics.Connections(r.connections)
 	r.metrics.Issuers(r.issuers)
@@ -58,13 +64,26 @@ func (r *statusReporter) connect() {
 		all, _ := v.credentials.Get()
 		return all
 	})
+	r.metrics.ClientExpiries(func() []admin.ExpiringStatus {
+		all, _ := v.expiring.Get()
+		return all
+	})
 }
 
-// report is [Daemon.Status].
+func (r *statusReporter) countDecisions() admin.DecisionsStatus {
+	if !r.initial.Gossip.Enabled() { // there is no limit
+		return admin.DecisionsStatus{}
+	}
+	return admin.DecisionsStatus{Active: r.decisions.store.Snapshot().Active(time.Now()), Limit: wire.MaxDecisions}
+}
+
+// report implements [Daemon.Status].
 func (r *statusReporter) report() admin.Status {
 	g := r.current.Load()
-	inFlight, clients, peers, events := r.views.inFlight.Start(), r.views.clients.Start(), r.views.peers.Start(), r.views.events.Start()
+	inFlight, clients := r.views.inFlight.Start(), r.views.clients.Start()
+	peers, events := r.views.peers.Start(), r.views.events.Start()
 	shells, credentials := r.views.shells.Start(), r.views.credentials.Start()
+	expiring, decided := r.views.expiring.Start(), r.views.decisions.Start()
 	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
 	for _, c := range g.clusters {
 		clusters = append(clusters, c.Status())
@@ -82,7 +101,7 @@ func (r *statusReporter) report() admin.Status {
 	}
 	for i, c := range g.clusters {
 		status, _ := clusters[i]()
-		status.Name = c.Config().Name // even if it has never answered
+		status.Name = c.Config().Name // even if it has never responded
 		status.Failing = r.failing(&status)
 		s.Clusters = append(s.Clusters, status)
 	}
@@ -112,10 +131,17 @@ func (r *statusReporter) report() admin.Status {
 	s.Events, _ = events()
 	s.Clients, _ = clients()
 	s.ClientsTotal = len(s.Clients)
+	for _, c := range s.Clients {
+		if c.Revoked {
+			s.RevokedTotal++
+		}
+	}
+	s.Expiring, _ = expiring()
+	s.Decisions, _ = decided()
 	return s
 }
 
-// failing reports whether a cluster's requests fail. Failures before a server's recovery are over.
+// failing reports whether a cluster's requests fail. Failures before a server's recovery are ignored.
 func (r *statusReporter) failing(c *admin.ClusterStatus) bool {
 	after := time.Now().Add(-2 * time.Minute)
 	for i := range c.Upstreams {
@@ -140,7 +166,10 @@ func (r *reloadState) status(file, hash string) *admin.ConfigStatus {
 
 func statusOf(l *frontend.Listener) admin.ListenerStatus {
 	c := l.Config()
-	s := admin.ListenerStatus{Name: c.Name, Address: l.Address(), Mode: string(c.Mode), Cluster: c.Cluster, TLS: c.TLS != nil, AdvertiseURL: c.AdvertiseURL}
+	s := admin.ListenerStatus{
+		Name: c.Name, Address: l.Address(), Mode: string(c.Mode),
+		Cluster: c.Cluster, TLS: c.TLS != nil, AdvertiseURL: c.AdvertiseURL,
+	}
 	if addr := l.Addr(); addr != nil {
 		s.Address = addr.String()
 	}
@@ -193,7 +222,7 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 			}
 		}
 	}
-	for name, until := range a.Revoked { // adds revoked evidence, people who have not called lately, and removed clients
+	for name, until := range a.Revoked { // adds revoked client credentials, inactive people and removed clients
 		if !listed[name] && (until.IsZero() || now.Before(until)) {
 			clients = append(clients, admin.ClientStatus{Name: name, Revoked: true, RevokedUntil: until})
 		}

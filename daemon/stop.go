@@ -65,7 +65,7 @@ func (d *Daemon) finish(ctx context.Context, g *generation) error {
 	var servers sync.WaitGroup
 	for _, l := range g.listeners {
 		if l.Addr() != nil {
-			endingListener.Join(&servers, func() { _ = l.Shutdown(ctx) }) // awaitIdle finds what is left
+			endingListener.Join(&servers, func() { _ = l.Shutdown(ctx) }) // awaitIdle reports unfinished requests
 		}
 	}
 	servers.Wait()
@@ -86,7 +86,7 @@ func (d *Daemon) finish(ctx context.Context, g *generation) error {
 // stopParts ends everything besides the listeners.
 func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	d.operators.stop(ctx)
-	// Gossip stops this late because revocations by other hosts must end requests until the last one.
+	// Leave the mesh only now, so that revocations from other hosts apply for as long as any request is open.
 	within(ctx, peering.LeaveTimeout, d.host.peers.Leave)
 	d.life.cancel()
 	d.life.work.Wait()
@@ -105,7 +105,7 @@ func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	}
 }
 
-// within calls f with a context that ends after a time, even if ctx has ended already.
+// within calls f with a context that times out after limit, and that ignores the cancellation of ctx.
 func within(ctx context.Context, limit time.Duration, f func(context.Context)) {
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()

@@ -95,7 +95,6 @@ func TestARevocationShowsUnderThePersonsOtherName(t *testing.T) {
 // and on each host separately the names and the order of the clients. Ben has the same groups, and
 // is always served.
 func TestARevokedPersonIsNeverServed(t *testing.T) {
-	t.Parallel()
 	issuer := fakeissuer.Start(t)
 	groups, names := []string{"dev", "data", "sre", "qa"}, []string{"dev", "data", "sre", "qa", "platform", "ann"}
 	steps := 40

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 )
 
-// build makes the parts, each from those before it, and puts the first generation into force.
+// build creates the components in dependency order, and activates the first generation.
 func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	d.faults = &faults.Reporter{Log: d.log, Metrics: d.metrics, Pulse: &d.pulse, Rest: d.life.rest, Event: d.events.Add}
 	d.metrics.Stalled(d.faults.Stalled)
@@ -27,9 +27,12 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	}
 	undo.add("gossip", d.host.peers.Stop)
 	d.reloader = newReloader(d.base, d.host, enforcer, factories{
-		clients:   d.clients,
-		clusters:  &clusterFactory{base: d.base, host: d.host, store: store, enforcer: enforcer},
-		listeners: &listenerFactory{base: d.base, host: d.host, clients: d.clients, decisions: d.decisions, passed: passthrough.NewMetrics(d.metrics.Registry())},
+		clients:  d.clients,
+		clusters: &clusterFactory{base: d.base, host: d.host, store: store, enforcer: enforcer},
+		listeners: &listenerFactory{
+			base: d.base, host: d.host, clients: d.clients, decisions: d.decisions,
+			passed: passthrough.NewMetrics(d.metrics.Registry()),
+		},
 	})
 	first, err := d.reloader.generate(cfg, nil, undo)
 	if err != nil {
@@ -66,7 +69,10 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 
 // adminOptions are common to the admin server and the control socket.
 func (d *Daemon) adminOptions() admin.Options {
-	o := admin.Options{Status: d.Status, Ready: d.Ready, ClusterReady: d.clusterReady, Moving: d.Moving, Registry: d.metrics.Registry(), Log: d.log.Named("admin")}
+	o := admin.Options{
+		Status: d.Status, Ready: d.Ready, ClusterReady: d.clusterReady,
+		Moving: d.Moving, Registry: d.metrics.Registry(), Log: d.log.Named("admin"),
+	}
 	if d.options.ConfigFile != "" {
 		o.Source, o.Hosts = "admin.address", "admin.hosts"
 	}
@@ -80,7 +86,7 @@ func (d *Daemon) controlOptions() admin.ControlOptions {
 		Options: d.adminOptions(),
 		Operations: admin.Operations{
 			Reload: d.reloader.reload, Compare: d.reloader.compare, Order: d.decisions.revoke, LogLevel: d.reloader.setLogLevel,
-			Approve: grants.Approve, Deny: grants.Deny, Sessions: d.decisions.answerSessions, DrainHost: d.host.drain,
+			Approve: grants.Approve, Deny: grants.Deny, Sessions: d.decisions.handleSessions, DrainHost: d.host.drain,
 			LastChange: func() admin.Change { return d.reloader.state.Load().change },
 			RemoveHost: func(ctx context.Context, host string, on bool) (admin.HostRemoval, error) {
 				return enforcer.RemoveHost(ctx, d.current.Load().config.Host, host, on)

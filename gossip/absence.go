@@ -19,9 +19,9 @@ const (
 	CauseKey        Cause = "key"         // the two nodes cannot decrypt each other's messages
 	CauseOwnAddress Cause = "own-address" // this host no longer has the address that the node is bound to
 	CauseNetwork    Cause = "network"     // this node's allowedCIDRs lack the peer's address
-	CauseRejected   Cause = "rejected"    // the peer closes connections without an answer
+	CauseRejected   Cause = "rejected"    // the peer closes connections without responding
 	CauseClosedPort Cause = "closed-port" // nothing listens at the peer's address
-	CauseLeft       Cause = "left"        // the peer has stopped in order
+	CauseLeft       Cause = "left"        // the peer has shut down cleanly
 	CauseSilent     Cause = "silent"      // nothing comes back from the peer's address
 	CauseLookup     Cause = "lookup"      // an entry of the configured peers cannot be looked up
 )
@@ -81,11 +81,12 @@ func (e *expectedPeers) absences(now time.Time) []Absence {
 		switch {
 		case p.Removed, p.State != PeerAlive && !expected:
 			continue
-		case !e.allowed.Allows(own.address.Addr()): // it stays alive while it answers this node's connections
+		case !e.allowed.Allows(own.address.Addr()): // such a peer stays alive while it accepts our connections
 			cause = CauseNetwork
 		case p.State == PeerAlive:
 			continue
-		// Nobody joins a peer that has left, but it tries to join this node once in each interval.
+		// No node tries to join a peer that has left, so there is no join error. But the peer tries to join
+		// this node once per interval, which reveals a wrong key.
 		case failed.Joins[p.Address] == nil && now.Sub(own.otherKey) < 2*e.search.Interval:
 			cause = CauseKey
 		case p.State == PeerLeft && (cause == CauseSilent || cause == CauseClosedPort):
@@ -110,12 +111,13 @@ func (e *expectedPeers) missing() []string {
 	return slices.DeleteFunc(e.search.Missing(), func(address string) bool {
 		name := (*e.names.Load())[address]
 		p := e.known.peerTable.peers[name]
-		return e.known.removedAt(address) || name != "" && e.known.removed(name) || p != nil && p.address.String() != address
+		moved := p != nil && p.address.String() != address
+		return e.known.removedAt(address) || name != "" && e.known.removed(name) || moved
 	})
 }
 
-// noteOtherKey notes that a message from an address could not be decrypted. Anyone can send one, so
-// it counts only for a known peer that is not alive. It locks mu itself.
+// noteOtherKey records that a message from an address could not be decrypted. Anyone can send such a
+// message, so it counts only for a known peer that is not alive. noteOtherKey locks mu itself.
 func (s *meshState) noteOtherKey(from netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 // clockTolerance is the greatest difference between two nodes' clocks that is not reported.
 const clockTolerance = 5 * time.Second
 
-// clockPayload is what a node adds to its answer to a probe: its clock, as milliseconds since 1970
-// in 8 bytes, big-endian. Nodes up to v0.2.0 add nothing.
+// clockPayload is what a node adds to its response to a probe: its clock, as milliseconds since 1970 in 8 bytes,
+// big-endian. Nodes up to v0.2.0 add nothing.
 func clockPayload(now time.Time) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli()))
 }

@@ -96,7 +96,8 @@ func (c Config) Validate() error {
 		problems = append(problems, field("nodeName", wire.CheckName(c.NodeName)))
 	}
 	if len(c.Peers) > maxPeers {
-		problems = append(problems, fmt.Errorf("peers: %d: want at most %d; a host name or exec: can stand for many", len(c.Peers), maxPeers))
+		problems = append(problems,
+			fmt.Errorf("peers: %d: want at most %d; a host name or exec: can stand for many", len(c.Peers), maxPeers))
 	}
 	for i, peer := range c.Peers {
 		_, err := join.ParseSeed(peer)

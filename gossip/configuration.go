@@ -32,11 +32,12 @@ func (m *Mesh) SetConfiguration(c Configuration) {
 		sent.Sections = append(sent.Sections, &wire.Section{Name: name, Hash: []byte(c.Sections[name])})
 	}
 	bodies := map[replica.Subject][]byte{configurationSubject: wire.Body(sent)}
-	// Each cluster has a fact of its own, because all would not fit into one. Earlier releases read
-	// only the fact without an ID, and pass the others on.
+	// Each cluster is published as a separate fact, because a single fact is too small for all clusters.
+	// Earlier releases read only the fact without an ID, and forward the others.
 	for name, hash := range c.Clusters {
 		id, _ := rawID(nameID("cluster", name))
-		bodies[replica.Subject{Kind: wire.Fact_CONFIGURATION, Upstream: id}] = wire.Body(&wire.Configuration{Sections: []*wire.Section{{Name: name, Hash: []byte(hash)}}})
+		body := wire.Body(&wire.Configuration{Sections: []*wire.Section{{Name: name, Hash: []byte(hash)}}})
+		bodies[replica.Subject{Kind: wire.Fact_CONFIGURATION, Upstream: id}] = body
 	}
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()

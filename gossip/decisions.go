@@ -31,7 +31,7 @@ func (m *Mesh) Intend(i Intent) (Intent, error) {
 	if _, err := rawID(i.Target); err != nil {
 		return i, err
 	}
-	if numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind) == 0 {
+	if enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind) == 0 {
 		return i, fmt.Errorf("gossip: %q is not a kind of decision", i.Kind)
 	}
 	if len(i.Name) > wire.MaxPerson {
@@ -71,7 +71,8 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 		ds.expect(d, now)
 		ds.hooks.removal(d)
 	case replica.Full:
-		return nil, fmt.Errorf("gossip: there are %d decisions in effect, and no room for more: withdraw some, for example revocations of clients that can be removed from the configuration", wire.MaxDecisions)
+		return nil, fmt.Errorf("gossip: there are %d decisions in effect, and no room for more: withdraw some, for example revocations of clients that can be removed from the configuration",
+			wire.MaxDecisions)
 	case replica.Known, replica.Older:
 		return ds.known.replica.Decision(replica.TargetOf(d)), nil
 	}

@@ -25,10 +25,10 @@ type delegate struct {
 }
 
 // NodeMeta implements [memberlist.Delegate]. A node has no metadata, because it publishes its
-// particulars as a fact.
+// [Particulars] as a fact.
 func (d *delegate) NodeMeta(int) []byte { return nil }
 
-// NotifyMsg implements [memberlist.Delegate]: it takes one fact, decision, receipt or report.
+// NotifyMsg implements [memberlist.Delegate]: it handles one fact, decision, receipt or report.
 func (d *delegate) NotifyMsg(raw []byte) {
 	d.metrics.countReceived(sentUpdate, len(raw))
 	if len(raw) > wire.MaxMessage {
@@ -51,10 +51,10 @@ func (d *delegate) NotifyMsg(raw []byte) {
 	if r := msg.GetReport(); r != nil {
 		d.known.peerTable.takeReport(r, time.Now())
 	}
-	d.inbox.news(msg)
+	d.inbox.mergeUpdate(msg)
 }
 
-// LocalState implements [memberlist.Delegate]: it returns all that this node knows.
+// LocalState implements [memberlist.Delegate]: it returns this node's full state.
 func (d *delegate) LocalState(bool) []byte {
 	d.known.mu.Lock()
 	d.known.own.refresh(d.profile.PushPullInterval / 2)
@@ -68,8 +68,7 @@ func (d *delegate) LocalState(bool) []byte {
 	return raw
 }
 
-// MergeRemoteState implements [memberlist.Delegate]: it takes all that a peer
-// knows.
+// MergeRemoteState implements [memberlist.Delegate]: it merges a peer's full state.
 func (d *delegate) MergeRemoteState(raw []byte, join bool) {
 	d.metrics.countReceived(sentFullState, len(raw))
 	msg, err := wire.Decode(raw)
@@ -79,7 +78,7 @@ func (d *delegate) MergeRemoteState(raw []byte, join bool) {
 	}
 	d.known.mu.Lock()
 	defer d.known.mu.Unlock()
-	d.inbox.all(msg, join)
+	d.inbox.mergeFullState(msg, join)
 }
 
 // GetBroadcasts implements [memberlist.Delegate].
@@ -176,8 +175,7 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 // AckPayload implements [memberlist.PingDelegate].
 func (d *delegate) AckPayload() []byte { return clockPayload(time.Now()) }
 
-// NotifyPingComplete implements [memberlist.PingDelegate]: a packet reached the peer
-// and its answer came back.
+// NotifyPingComplete implements [memberlist.PingDelegate]: a packet reached the peer and its response came back.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	d.compareClock(n.Name, payload, rtt)
 	d.noteUDP(n.Name, UDPOK)

@@ -51,8 +51,8 @@ func (s recoveringDelegate) NotifyLeave(n *memberlist.Node) {
 // NotifyUpdate implements [memberlist.EventDelegate].
 func (s recoveringDelegate) NotifyUpdate(n *memberlist.Node) { s.to.NotifyUpdate(n) }
 
-// NotifyAlive implements [memberlist.AliveDelegate]. If it panics, the node is kept out,
-// unless it is this one, without which memberlist cannot start.
+// NotifyAlive implements [memberlist.AliveDelegate]. After a panic it rejects the node, except for the
+// local node, without which memberlist cannot start.
 func (s recoveringDelegate) NotifyAlive(n *memberlist.Node) error {
 	err := guard.ErrPanicked
 	if called.Do(func() { err = s.to.NotifyAlive(n) }) || n.Name != s.to.known.name {

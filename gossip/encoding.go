@@ -15,8 +15,13 @@ var (
 		wire.Observation_READY: StateReady, wire.Observation_SUSPECT: StateSuspect, wire.Observation_DEGRADED: StateDegraded,
 		wire.Observation_DOWN: StateDown, wire.Observation_MISCONFIGURED: StateMisconfigured,
 	}
-	breakers = []string{wire.Observation_CLOSED: "closed", wire.Observation_HALF_OPEN: "half-open", wire.Observation_OPEN: "open"}
-	kinds    = []IntentKind{wire.Decision_DRAIN: Drain, wire.Decision_REVOKE: Revoke, wire.Decision_GRANT: Grant, wire.Decision_REMOVE: Remove}
+	breakers = []string{
+		wire.Observation_CLOSED: "closed", wire.Observation_HALF_OPEN: "half-open", wire.Observation_OPEN: "open",
+	}
+	kinds = []IntentKind{
+		wire.Decision_DRAIN: Drain, wire.Decision_REVOKE: Revoke,
+		wire.Decision_GRANT: Grant, wire.Decision_REMOVE: Remove,
+	}
 )
 
 // enumName returns the name of a wire enum's number. A number that only newer nodes
@@ -28,8 +33,8 @@ func enumName[T ~string, N ~int32](names []T, number N) T {
 	return T("UNKNOWN-" + strconv.Itoa(int(number)))
 }
 
-// numberFor returns the number for word, or 0.
-func numberFor[T ~string, N ~int32](names []T, word T) N {
+// enumNumber returns the wire enum's number for word, or 0.
+func enumNumber[T ~string, N ~int32](names []T, word T) N {
 	for i, w := range names {
 		if w == word {
 			return N(i)
@@ -40,11 +45,12 @@ func numberFor[T ~string, N ~int32](names []T, word T) N {
 
 func encodeObservation(o Observation) []byte {
 	sent := &wire.Observation{
-		State: numberFor[State, wire.Observation_State](states, o.Direct()), Breaker: numberFor[string, wire.Observation_Breaker](breakers, o.Breaker),
+		State:   enumNumber[State, wire.Observation_State](states, o.Direct()),
+		Breaker: enumNumber[string, wire.Observation_Breaker](breakers, o.Breaker),
 		SinceMs: wire.Milliseconds(o.Since), Reason: wire.Cut(o.Reason, wire.MaxReason),
 	}
 	if o.Via != "" {
-		sent.Via, sent.ViaState = o.Via, numberFor[State, wire.Observation_State](states, o.State)
+		sent.Via, sent.ViaState = o.Via, enumNumber[State, wire.Observation_State](states, o.State)
 	}
 	return wire.Body(sent)
 }
@@ -80,8 +86,10 @@ func validRelay(address string) string {
 
 func particularsOf(p *wire.Particulars) Particulars {
 	return Particulars{
-		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(), AdminAddress: p.GetAdminAddress(), RelayAddress: validRelay(p.GetRelayAddress()),
-		Started: wire.Time(p.GetStartedMs()), Load: Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()}, Drained: p.GetDrained(),
+		Version: p.GetVersion(), ConfigHash: p.GetConfigHash(),
+		AdminAddress: p.GetAdminAddress(), RelayAddress: validRelay(p.GetRelayAddress()),
+		Started: wire.Time(p.GetStartedMs()),
+		Load:    Load{InFlight: p.GetInFlight(), Streams: p.GetStreams()}, Drained: p.GetDrained(),
 	}
 }
 
@@ -89,11 +97,13 @@ func particularsOf(p *wire.Particulars) Particulars {
 func encodeIntent(i Intent) *wire.Decision {
 	target, _ := hex.DecodeString(i.Target)
 	return &wire.Decision{
-		Kind: numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter, By: i.By,
+		Kind: enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter, By: i.By,
 		Body: wire.Body((&wire.Verdict{
-			On: i.On, UntilMs: wire.Milliseconds(i.Until), Reason: wire.Cut(i.Reason, wire.MaxReason), AtMs: wire.Milliseconds(i.At), Name: i.Name,
-			Request: wire.Cut(i.Request, wire.MaxRequest), WantedMs: uint64(max(0, i.Wanted.Milliseconds())), ApprovedBy: wire.Cut(i.ApprovedBy, wire.MaxApprovedBy),
-			Addresses: wire.Cut(i.Addresses, wire.MaxAddresses),
+			On: i.On, UntilMs: wire.Milliseconds(i.Until),
+			Reason: wire.Cut(i.Reason, wire.MaxReason), AtMs: wire.Milliseconds(i.At), Name: i.Name,
+			Request: wire.Cut(i.Request, wire.MaxRequest), WantedMs: uint64(max(0, i.Wanted.Milliseconds())),
+			ApprovedBy: wire.Cut(i.ApprovedBy, wire.MaxApprovedBy),
+			Addresses:  wire.Cut(i.Addresses, wire.MaxAddresses),
 		}).Fit()),
 	}
 }
@@ -103,7 +113,8 @@ func intentOf(d *wire.Decision) (Intent, error) {
 	return Intent{
 		Kind: enumName(kinds, d.GetKind()), Target: hex.EncodeToString(d.GetTarget()), Counter: d.GetCounter(), By: d.GetBy(),
 		On: v.GetOn(), Until: wire.Time(v.GetUntilMs()), Reason: v.GetReason(), At: wire.Time(v.GetAtMs()), Name: v.GetName(),
-		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond, ApprovedBy: v.GetApprovedBy(), Addresses: v.GetAddresses(),
+		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond,
+		ApprovedBy: v.GetApprovedBy(), Addresses: v.GetAddresses(),
 	}, err
 }
 

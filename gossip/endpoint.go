@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// firstOpening limits the first attempt to listen, because the caller of Start waits for it.
-	firstOpening = 2 * time.Second
-	// troubleLogEvery is how often an unchanged reason is logged.
+	// firstListenTimeout limits the first attempt to listen, because the caller of Start waits for it.
+	firstListenTimeout = 2 * time.Second
+	// troubleLogEvery is how often the same failure to listen is logged.
 	troubleLogEvery = 10 * time.Minute
 )
 
@@ -101,9 +101,9 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	return c
 }
 
-// keepOpening retries with doubling pauses after open has failed with err. It returns true once the
-// node listens, and false if ctx ends first.
-func (e *endpoint) keepOpening(ctx context.Context, c Config, err error) bool {
+// retryOpen retries with exponential backoff after open has failed with err. It returns true once the node
+// listens, and false if ctx ends first.
+func (e *endpoint) retryOpen(ctx context.Context, c Config, err error) bool {
 	pause, limit := e.options.Profile.RejoinInterval/10, 6*e.options.Profile.RejoinInterval
 	var logged string
 	every := &rate.Sometimes{}
@@ -168,7 +168,8 @@ func (e *endpoint) sendTo(wanted func(node string) bool, raw []byte) {
 			defer func() { <-slots }()
 			e.metrics.countSent(sentIntent, len(raw))
 			if err := members.SendReliable(p.node(), raw); err != nil && !e.closed.Load() {
-				e.options.Log.Debug("cannot send a decision or a receipt to the peer by a connection", zap.String("peer", p.name), zap.Error(err))
+				e.options.Log.Debug("cannot send a decision or a receipt to the peer by a connection",
+					zap.String("peer", p.name), zap.Error(err))
 			}
 		})
 	}

@@ -200,8 +200,8 @@ func TestStartDoesNotWaitForASlowNameServer(t *testing.T) {
 		if err := n.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took > 2*firstOpening {
-			t.Errorf("Start took %v, want %v at most", took, firstOpening)
+		if took := time.Since(began); took > 2*firstListenTimeout {
+			t.Errorf("Start took %v, want %v at most", took, firstListenTimeout)
 		}
 		within(t, time.Second, "the reason", func() bool { return strings.Contains(n.Trouble(), "slow.example.org") })
 	})

@@ -15,7 +15,7 @@ const (
 	StateMisconfigured State = "MISCONFIGURED"
 )
 
-// Up reports whether the upstream answers the node that observes it.
+// Up reports whether the upstream responds to the node that observes it.
 func (s State) Up() bool { return s == StateReady || s == StateDegraded }
 
 // Decided reports whether the state is conclusive. SUSPECT is not, because it rests on at most one
@@ -58,9 +58,9 @@ type Load struct {
 	Streams  uint64 // watches, log follows, upgrades
 }
 
-// Particulars are what a node publishes about itself.
+// Particulars is the metadata that a node publishes about itself.
 type Particulars struct {
-	// Version is that of the program, at most 64 bytes.
+	// Version is the program's version, at most 64 bytes.
 	Version string
 	// ConfigHash identifies the configuration, at most 64 bytes. Nodes whose
 	// hashes differ have drifted apart.
@@ -83,13 +83,13 @@ type IntentKind string
 
 // The kinds of intent.
 const (
-	// Drain sends an upstream no new requests.
+	// Drain stops new requests to an upstream.
 	Drain IntentKind = "drain"
-	// Revoke withdraws the rights of a client.
+	// Revoke withdraws a client's permissions.
 	Revoke IntentKind = "revoke"
-	// Grant gives a client rights that its configuration offers only on request.
+	// Grant gives a client the permissions that it has asked for in an access request.
 	Grant IntentKind = "grant"
-	// Remove takes a node out of the service: see [Removal].
+	// Remove takes a node out of the installation: see [Removal].
 	Remove IntentKind = "remove"
 )
 

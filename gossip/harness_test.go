@@ -17,6 +17,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/testing/polling"
 )
 
 // simulate runs a test in virtual time: it waits for no clock, and everything between
@@ -175,17 +176,7 @@ func whole(nodes []*node) bool {
 // within waits until ok.
 func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-deadline.C:
-			t.Fatalf("waited %v for %s", limit, what)
-		case <-tick.C:
-		}
-	}
+	polling.Schedule{Interval: 5 * time.Millisecond, Timeout: limit}.UntilTrue(t, what, ok)
 }
 
 // stays fails if ok ends during that time.

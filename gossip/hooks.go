@@ -12,8 +12,8 @@ import (
 
 var notifying = guard.At("gossip notices")
 
-// hookTime is how long a hook may run before it counts as stalled. A hook may write a file.
-const hookTime = 10 * time.Second
+// hookTimeout is how long a hook may run before it counts as stalled. A hook may write a file.
+const hookTimeout = 10 * time.Second
 
 // hooks queues the callbacks of [Options], and runs them on one goroutine. At most one call is
 // queued for each subject, and that call reads the current state when it runs. So the queue is
@@ -26,7 +26,7 @@ type hooks struct {
 	mu      sync.Mutex
 	order   []any          // guarded by mu: subjects
 	waiting map[any]func() // guarded by mu: calls, by subject
-	moved   Moves          // guarded by mu: what the next call of OnMoves gets
+	moved   Moves          // guarded by mu: the argument for the next call of OnMoves
 }
 
 func newHooks(known *meshState, o Options) *hooks {
@@ -73,7 +73,7 @@ func (h *hooks) run(ctx context.Context, beat *stall.Beat) {
 			if ctx.Err() != nil {
 				return
 			}
-			beat.Within(hookTime)
+			beat.Within(hookTimeout)
 			notifying.Do(call)
 		}
 	}

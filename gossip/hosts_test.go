@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -141,6 +142,7 @@ func TestAReplacedKeyIsUsedOnceAllPeersHaveIt(t *testing.T) {
 			return !slices.ContainsFunc(nodes, func(n *node) bool { return slices.Contains(n.Snapshot().KeyIDs, old) })
 		})
 		within(t, time.Minute, "the removed node's exclusion", func() bool { return whole(nodes) })
+		synctest.Wait() // the failure is counted after the peer has left the table
 		for _, n := range nodes {
 			if failed := n.metric("peer_events_total", eventFailed); failed != 1 {
 				t.Errorf("%s saw %v peers fail, want only the removed one", n.name, failed)

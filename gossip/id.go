@@ -12,11 +12,9 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// UpstreamID identifies an API server to all nodes, whatever name it has on each of
-// them: the first 16 hexadecimal digits of the SHA-256 of its URL and of the
-// certificates of its authority, in PEM. The order of the certificates does not
-// matter, nor do comments between them; nor do a default port, letter case and a
-// trailing slash in the URL.
+// UpstreamID identifies an API server to all nodes, whatever name it has on each of them: the first 16 hexadecimal
+// digits of the SHA-256 of its URL and of its CA certificates, in PEM. The order of the certificates does not
+// matter, nor do comments between them; nor do a default port, letter case and a trailing slash in the URL.
 func UpstreamID(server string, caPEM []byte) string {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "kuberelay upstream\x00%s\x00", canonicalURL(server))
@@ -57,8 +55,8 @@ func canonicalURL(server string) string {
 // configuration.
 func ClientID(name string) string { return nameID("client", name) }
 
-// GrantID identifies a grant on request to all nodes. Each combination of client, cluster and
-// policy has its own ID. For one person of a client, client is CLIENT/PERSON.
+// GrantID identifies a requestable grant to all nodes. Each combination of client, cluster and policy has its own
+// ID. For one person of a client, client is CLIENT/PERSON.
 func GrantID(client, cluster, policy string) string { return nameID("grant", client, cluster, policy) }
 
 // nameID returns the first 16 hexadecimal digits of the SHA-256 of names, none of which

@@ -16,17 +16,16 @@ type inbox struct {
 	outbox  *outbox
 	hooks   *hooks
 	metrics *metrics
-	joined  bool // all facts were exchanged with a peer
+	joined  bool // the first full state sync with a peer is done
 }
 
-// news merges a message with which a peer spreads a change. If the change is new to this node, it
-// is forwarded.
-func (i *inbox) news(msg *wire.Message) { i.merge(msg, true, true) }
+// mergeUpdate merges a change that a peer has broadcast, and forwards it if it is new to this node.
+func (i *inbox) mergeUpdate(msg *wire.Message) { i.merge(msg, true, true) }
 
-// all merges everything that a peer knows. msg begins with the peer's own facts. join is true if
-// one of the two nodes has just joined the other.
-func (i *inbox) all(msg *wire.Message, join bool) {
-	// What this node learns when it first joins is not new to anyone else.
+// mergeFullState merges a peer's full state. msg begins with the peer's own facts. join is true if one of
+// the two nodes has just joined the other.
+func (i *inbox) mergeFullState(msg *wire.Message, join bool) {
+	// Do not forward the state received on the first join: the other peers already have it.
 	first := join && !i.joined && len(msg.GetRecords()) > 0 && msg.GetRecords()[0].GetNode() != i.known.name
 	i.joined = i.joined || first
 	i.merge(msg, false, !first)
@@ -35,15 +34,15 @@ func (i *inbox) all(msg *wire.Message, join bool) {
 	}
 }
 
-// merge puts msg into the replica. What has changed is reported to the hooks and,
-// with passOn, sent to the other peers.
-func (i *inbox) merge(msg *wire.Message, news, passOn bool) {
+// merge puts msg into the replica, and reports the changes to the hooks. With forward, it also sends them
+// to the other peers. isUpdate is false for a full state sync.
+func (i *inbox) merge(msg *wire.Message, isUpdate, forward bool) {
 	now := time.Now()
 	for _, r := range msg.GetRecords() {
 		node := r.GetNode()
 		for _, f := range r.GetFacts() {
 			if node == i.known.name {
-				i.known.own.mergeOwn(r.GetEpoch(), f, news, now)
+				i.known.own.mergeOwn(r.GetEpoch(), f, isUpdate, now)
 				continue
 			}
 			result := i.known.replica.Merge(node, r.GetEpoch(), f, now)
@@ -51,14 +50,14 @@ func (i *inbox) merge(msg *wire.Message, news, passOn bool) {
 			if result != replica.Changed {
 				continue
 			}
-			// Load changes all the time, and goes only with exchanges of all facts.
-			if important := i.factChanged(node, f, now); passOn && (important || news) {
+			// Load changes constantly, so a change of load alone spreads only through full state syncs.
+			if important := i.factChanged(node, f, now); forward && (important || isUpdate) {
 				i.outbox.fact(node, r.GetEpoch(), f)
 			}
 		}
 	}
 	for _, d := range msg.GetDecisions() {
-		i.decision(d, passOn, now)
+		i.decision(d, forward, now)
 	}
 }
 
@@ -113,7 +112,7 @@ func (p *peer) describe(f *wire.Fact) (changed bool) {
 }
 
 // decision merges a decision that an operator has made on another node.
-func (i *inbox) decision(d *wire.Decision, passOn bool, now time.Time) {
+func (i *inbox) decision(d *wire.Decision, forward bool, now time.Time) {
 	if replica.Over(d, now) {
 		i.known.replica.Count(d.GetCounter())
 		i.metrics.ignore(ignoredExpired)
@@ -130,7 +129,7 @@ func (i *inbox) decision(d *wire.Decision, passOn bool, now time.Time) {
 	} else {
 		i.metrics.ignore(ignoredKind)
 	}
-	if passOn {
+	if forward {
 		i.outbox.decision(d)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // An operator changes the key by replacing its file on one node after the other. Each node then
 // goes through three steps by itself: it adds the new key, encrypts with the new key once all live
-// peers have it, and drops the old key once no live peer encrypts with that.
+// peers have it, and drops the old key once no live peer encrypts with it.
 
 // keyChanger takes the keyring through these steps.
 type keyChanger struct {
@@ -33,10 +33,11 @@ func (k *keyChanger) change(wanted []key, force, running bool) error {
 	next := wanted
 	if !force && k.check(wanted, k.peerKeys()) != nil {
 		if running {
-			k.askPeers() // a peer may have reloaded a moment ago
+			k.syncWithPeers() // a peer may have reloaded a moment ago
 		}
 		peers, ids, now := k.peerKeys(), keyIDs(wanted), k.ids()
-		replaces := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(now, id) }) && len(now)+len(ids) <= wire.MaxKeys
+		disjoint := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(now, id) })
+		replaces := disjoint && len(now)+len(ids) <= wire.MaxKeys
 		if replaces || slices.Equal(ids, keyIDs(k.wanted)) {
 			next = k.towards(wanted, peers)
 		} else if err := k.check(wanted, peers); err != nil {
@@ -60,7 +61,8 @@ func (k *keyring) towards(wanted []key, peers map[string][]string) []key {
 // union returns the keys in first, and then the other keys in second.
 func union(first, second []key) []key {
 	ids := keyIDs(first)
-	return slices.Concat(first, slices.DeleteFunc(slices.Clone(second), func(k key) bool { return slices.Contains(ids, k.id()) }))
+	return slices.Concat(first,
+		slices.DeleteFunc(slices.Clone(second), func(k key) bool { return slices.Contains(ids, k.id()) }))
 }
 
 // advance takes the next step of a change of keys, if the peers are ready for it.
@@ -79,9 +81,9 @@ func (k *keyChanger) advance() {
 
 var askingPeers = guard.At("gossip question for keys")
 
-// askPeers exchanges all facts with each live peer. If a peer does not answer within the stream
-// timeout, its earlier facts stay in use.
-func (k *keyChanger) askPeers() {
+// syncWithPeers exchanges all facts with each live peer. If a peer does not respond within the stream timeout, its
+// earlier facts stay in use.
+func (k *keyChanger) syncWithPeers() {
 	if k.endpoint.members.Load() == nil {
 		return
 	}
@@ -126,6 +128,7 @@ func (k *keyChanger) use(keys, wanted []key) error {
 	k.known.own.keyIDs = after
 	k.known.own.describe(true)
 	k.known.mu.Unlock()
-	k.log.Info("gossip keys changed", zap.Strings("before", before), zap.Strings("keys", after), zap.Bool("waits-for-peers", k.wanted != nil))
+	k.log.Info("gossip keys changed",
+		zap.Strings("before", before), zap.Strings("keys", after), zap.Bool("waits-for-peers", k.wanted != nil))
 	return nil
 }

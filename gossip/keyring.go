@@ -14,7 +14,7 @@ import (
 // one change may run at a time.
 type keyring struct {
 	ring *memberlist.Keyring
-	keys atomic.Pointer[[]key] // the one that encrypts first
+	keys atomic.Pointer[[]key] // the first key encrypts
 }
 
 func newKeyring(files []string) (*keyring, error) {

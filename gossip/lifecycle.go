@@ -20,7 +20,7 @@ var (
 	reaching    = guard.At("gossip reachability")
 )
 
-// lifecycle records how far a mesh has come from Start to Stop, and which goroutines it runs.
+// lifecycle tracks whether a mesh has started, left or stopped, and which goroutines it runs.
 type lifecycle struct {
 	mu                     sync.Mutex // serialises Leave, Stop, Reload and the beginning of Start
 	started, left, stopped bool       // guarded by mu
@@ -34,7 +34,7 @@ type lifecycle struct {
 
 // begin marks the mesh as started. It returns the contexts of the hooks and of the other loops, and
 // the configuration, whose addresses no reload can change. The caller then opens the endpoint without
-// a lock, because [Options.Listen] is foreign code, and finally calls l.opening.Done.
+// a lock, because [Options.Listen] is a user-supplied callback, and finally calls l.opening.Done.
 func (l *lifecycle) begin() (hooks, loops context.Context, c Config, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +68,7 @@ func (m *Mesh) Start(ctx context.Context) error {
 	m.known.mu.Lock()
 	m.known.own.describe(false)
 	m.known.mu.Unlock()
-	bounded, cancel := context.WithTimeout(ctx, firstOpening)
+	bounded, cancel := context.WithTimeout(ctx, firstListenTimeout)
 	defer cancel()
 	defer opening.OnDone(loops, cancel)()
 	err = m.endpoint.open(bounded, c)
@@ -80,7 +80,7 @@ func (m *Mesh) Start(ctx context.Context) error {
 	maintaining.Loop(loops, &m.life.loops, func() { m.maintain(loops) })
 	if err != nil {
 		opening.Loop(loops, &m.life.opening, func() {
-			if m.endpoint.keepOpening(loops, c, err) {
+			if m.endpoint.retryOpen(loops, c, err) {
 				m.findPeers(loops)
 			}
 		})

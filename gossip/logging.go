@@ -38,9 +38,9 @@ var logLevels = map[string]zapcore.Level{
 	"ERR": zapcore.WarnLevel, "ERROR": zapcore.WarnLevel,
 }
 
-// refusals map text in a line to the reason why memberlist refused something, which
-// it reports in no other way. The first match counts. Tests that send such things fail
-// if a new version words it differently.
+// refusals map log text to the reason why memberlist refused a message, which memberlist reports in no
+// other way. The first match wins. The tests send such messages, so they fail if a new version of
+// memberlist changes its wording.
 var refusals = []struct{ text, reason string }{
 	{undecryptable, ignoredKey},
 	{"remote state is not encrypted", ignoredPlain},
@@ -62,9 +62,9 @@ var refusals = []struct{ text, reason string }{
 	{"truncated messages", ignoredMalformed},
 }
 
-// restated has text from lines that are not errors, or that the mesh logs in its own words. Such
+// debugOnly has text from lines that are not errors, or that the mesh logs in its own words. Such
 // lines are logged at level debug, and are not counted.
-var restated = []string{
+var debugOnly = []string{
 	transport.ErrSilent.Error(),
 	"over TCP but UDP probes failed",
 	"Conflicting address for",
@@ -89,7 +89,7 @@ func (w *logWriter) write(line []byte) {
 	text = strings.ToValidUTF8(strings.TrimPrefix(text, "memberlist: "), "?")
 	kind, _, _ := strings.Cut(text, ":")
 	kind = kind[:min(len(kind), 24)]
-	if slices.ContainsFunc(restated, func(s string) bool { return strings.Contains(text, s) }) {
+	if slices.ContainsFunc(debugOnly, func(s string) bool { return strings.Contains(text, s) }) {
 		level = zapcore.DebugLevel
 	}
 	if level >= zapcore.WarnLevel {

@@ -50,17 +50,19 @@ func New(c Config, o Options) (*Mesh, error) {
 	m.outbox = newOutbox(func() int { return int(peers.alive.Load()) + 1 }, m.metrics)
 	m.known = &meshState{name: name, replica: facts, peerTable: peers, own: &publisher{
 		node: name, replica: facts, outbox: m.outbox, metrics: m.metrics, log: o.Log,
-		unheard: map[replica.Subject]published{}, keyIDs: keys.ids(),
+		awaitingEcho: map[replica.Subject]published{}, keyIDs: keys.ids(),
 	}}
 	m.known.own.republish(o.epoch)
 	m.hooks = newHooks(m.known, o)
 	m.decisions = &decisions{known: m.known, outbox: m.outbox, hooks: m.hooks, receipts: map[replica.Target]*receipts{}}
-	m.endpoint = &endpoint{options: o, metrics: m.metrics, label: c.label(), allowed: allowed, keys: keys, known: m.known, delegate: &delegate{
+	m.endpoint = &endpoint{options: o, metrics: m.metrics, label: c.label(), allowed: allowed, keys: keys, known: m.known}
+	m.endpoint.delegate = &delegate{
 		inbox:     inbox{known: m.known, outbox: m.outbox, hooks: m.hooks, metrics: m.metrics},
 		decisions: m.decisions, allowed: allowed, profile: o.Profile, log: o.Log,
-	}}
+	}
 	m.expected = &expectedPeers{known: m.known, allowed: allowed, search: join.New(join.Options{
-		Interval: o.Profile.RejoinInterval, Resolver: o.Resolver, Reachable: m.endpoint.reachable, Log: o.Log, Meter: m.metrics, Pulse: o.Pulse,
+		Interval: o.Profile.RejoinInterval, Resolver: o.Resolver,
+		Reachable: m.endpoint.reachable, Log: o.Log, Meter: m.metrics, Pulse: o.Pulse,
 	}, c.seeds())}
 	m.expected.names.Store(&c.PeerNames)
 	m.keys = &keyChanger{keyring: keys, known: m.known, endpoint: m.endpoint, log: o.Log}

@@ -298,12 +298,12 @@ func TestFactsThatNoPeerPassesOnAreCounted(t *testing.T) {
 	n := unstarted(t)
 	n.known.peerTable.join(&memberlist.Node{Name: "there", Addr: net.IPv4(10, 0, 0, 1)}, time.Now())
 	n.see(upstreamA, StateDown)
-	n.known.expire(time.Now().Add(unheardAfter-time.Second), n.options.Profile)
+	n.known.expire(time.Now().Add(echoTimeout-time.Second), n.options.Profile)
 	if got := n.metric("propagation_lost_total", ""); got != 0 {
 		t.Errorf("%v counted too early", got)
 	}
-	n.known.expire(time.Now().Add(unheardAfter), n.options.Profile)
-	n.known.expire(time.Now().Add(2*unheardAfter), n.options.Profile)
+	n.known.expire(time.Now().Add(echoTimeout), n.options.Profile)
+	n.known.expire(time.Now().Add(2*echoTimeout), n.options.Profile)
 	if got := n.metric("propagation_lost_total", ""); got != 1 {
 		t.Errorf("%v counted, want 1", got)
 	}

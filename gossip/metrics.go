@@ -37,10 +37,10 @@ var ignoredReasons = []string{
 
 // Values of the other labels.
 const (
-	sentUpdate    = "update"     // one fact or decision, by a packet
+	sentUpdate    = "update"     // one fact or decision, over UDP
 	sentFullState = "full_state" // all facts and decisions
-	sentIntent    = "intent"     // one decision or receipt, by a connection
-	sentUsage     = "usage"      // what clients use of their limits, by a packet
+	sentIntent    = "intent"     // one decision or receipt, over TCP
+	sentUsage     = "usage"      // clients' usage of their limits, over UDP
 
 	receivedNew   = "new"
 	receivedKnown = "known" // received again, for example a replayed packet
@@ -51,7 +51,7 @@ const (
 	eventLeft   = "left"
 )
 
-// metrics are those of a mesh. All series exist from the start.
+// metrics holds a mesh's Prometheus metrics. All series exist from the start.
 type metrics struct {
 	sent, sentBytes, received, receivedBytes *prometheus.CounterVec // by type
 	entries                                  *prometheus.CounterVec // by result
@@ -61,26 +61,26 @@ type metrics struct {
 	joins                                    *prometheus.CounterVec // by result
 	seedErrors, pruned, dropped, conflicts   prometheus.Counter
 	propagation                              prometheus.Histogram
-	unheard                                  prometheus.Counter
+	propagationLost                          prometheus.Counter
 	gauges                                   *gauges
 }
 
 func newMetrics() *metrics {
 	m := &metrics{
-		sent:          counters("messages_sent_total", "Messages sent, by type; each transmission of a message is counted.", "type"),
-		sentBytes:     counters("messages_sent_bytes_total", "Bytes of gossip messages sent, by type.", "type"),
-		received:      counters("messages_received_total", "Messages received, by type. An operator's decision received over TCP counts as an update.", "type"),
-		receivedBytes: counters("messages_received_bytes_total", "Bytes of gossip messages received, by type.", "type"),
-		entries:       counters("entries_received_total", "State entries and operators' decisions received, by whether they were new.", "result"),
-		ignored:       counters("ignored_total", "Packets, connections, state entries and operators' decisions that were ignored, by reason.", "reason"),
-		peerEvents:    counters("peer_events_total", "Peers that joined, failed or left.", "event"),
-		network:       counters("network_bytes_total", "Gossip traffic in bytes, excluding IP overhead, by direction and protocol.", "direction", "protocol"),
-		joins:         counters("joins_total", "Attempts to join a missing peer.", "result"),
-		seedErrors:    count("seed_errors_total", "Configured peers that could not be looked up."),
-		pruned:        count("messages_pruned_total", "Messages dropped because too many were queued. The next full state sync delivers their content."),
-		dropped:       count("oversize_dropped_total", "Messages not sent because they are too long."),
-		conflicts:     count("name_conflicts_total", "Conflicts between two nodes with the same name."),
-		unheard:       count("propagation_lost_total", "State entries that no peer was seen to forward within ten seconds."),
+		sent:            counters("messages_sent_total", "Messages sent, by type; each transmission of a message is counted.", "type"),
+		sentBytes:       counters("messages_sent_bytes_total", "Bytes of gossip messages sent, by type.", "type"),
+		received:        counters("messages_received_total", "Messages received, by type. An operator's decision received over TCP counts as an update.", "type"),
+		receivedBytes:   counters("messages_received_bytes_total", "Bytes of gossip messages received, by type.", "type"),
+		entries:         counters("entries_received_total", "State entries and operators' decisions received, by whether they were new.", "result"),
+		ignored:         counters("ignored_total", "Packets, connections, state entries and operators' decisions that were ignored, by reason.", "reason"),
+		peerEvents:      counters("peer_events_total", "Peers that joined, failed or left.", "event"),
+		network:         counters("network_bytes_total", "Gossip traffic in bytes, excluding IP overhead, by direction and protocol.", "direction", "protocol"),
+		joins:           counters("joins_total", "Attempts to join a missing peer.", "result"),
+		seedErrors:      count("seed_errors_total", "Configured peers that could not be looked up."),
+		pruned:          count("messages_pruned_total", "Messages dropped because too many were queued. The next full state sync delivers their content."),
+		dropped:         count("oversize_dropped_total", "Messages not sent because they are too long."),
+		conflicts:       count("name_conflicts_total", "Conflicts between two nodes with the same name."),
+		propagationLost: count("propagation_lost_total", "State entries that no peer was seen to forward within ten seconds."),
 		propagation: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: "kuberelay", Subsystem: "gossip", Name: "propagation_seconds",
 			Help:    "Time from publishing a state entry until it is received back from a peer.",
@@ -117,17 +117,17 @@ func (m *metrics) watch(read func() totals, pulse stall.Subject) {
 	m.gauges = &gauges{
 		seen: stall.Query[totals]{Read: read, Beat: pulse.Beat("metrics")},
 		all: []gauge{
-			level("peers", "Live peers, without this node.", func(t totals) int { return t.alive }),
-			level("failed_peers", "Peers that failed.", func(t totals) int { return t.failed }),
-			level("udp_blocked_peers", "Peers that are reached by TCP and not by UDP.", func(t totals) int { return t.blocked }),
-			level("facts", "State entries held for all hosts.", func(t totals) int { return t.facts }),
-			level("intents", "Operators' decisions, such as drains and revocations, including withdrawn ones.", func(t totals) int { return t.intents }),
-			level("messages_queued", "Messages waiting to be sent.", func(t totals) int { return t.queued }),
-			level("drifted_peers", "Live peers whose configuration differs from this host's.", func(t totals) int { return t.drifted }),
-			level("clock_skewed_peers", "Live peers whose clocks differ from this node's by more than five seconds.", func(t totals) int { return t.skewed }),
-			level("isolated_upstreams", "Upstreams that this node sees DOWN and most nodes see up.", func(t totals) int { return t.isolated }),
-			level("running", "1 when this node takes part in gossip, 0 while it cannot listen.", func(t totals) int { return t.running }),
-			level("health_score", "memberlist's health score for this host: 0 is healthy, 2 the worst.", func(t totals) int { return t.health }),
+			newGauge("peers", "Live peers, without this node.", func(t totals) int { return t.alive }),
+			newGauge("failed_peers", "Peers that failed.", func(t totals) int { return t.failed }),
+			newGauge("udp_blocked_peers", "Peers that are reached by TCP and not by UDP.", func(t totals) int { return t.blocked }),
+			newGauge("facts", "State entries held for all hosts.", func(t totals) int { return t.facts }),
+			newGauge("intents", "Operators' decisions, such as drains and revocations, including withdrawn ones.", func(t totals) int { return t.intents }),
+			newGauge("messages_queued", "Messages waiting to be sent.", func(t totals) int { return t.queued }),
+			newGauge("drifted_peers", "Live peers whose configuration differs from this host's.", func(t totals) int { return t.drifted }),
+			newGauge("clock_skewed_peers", "Live peers whose clocks differ from this node's by more than five seconds.", func(t totals) int { return t.skewed }),
+			newGauge("isolated_upstreams", "Upstreams that this node sees DOWN and most nodes see up.", func(t totals) int { return t.isolated }),
+			newGauge("running", "1 when this node takes part in gossip, 0 while it cannot listen.", func(t totals) int { return t.running }),
+			newGauge("health_score", "memberlist's health score for this host: 0 is healthy, 2 the worst.", func(t totals) int { return t.health }),
 		},
 	}
 }
@@ -144,7 +144,7 @@ type gauge struct {
 	value func(totals) int
 }
 
-func level(name, help string, value func(totals) int) gauge {
+func newGauge(name, help string, value func(totals) int) gauge {
 	return gauge{prometheus.NewDesc(prometheus.BuildFQName("kuberelay", "gossip", name), help, nil, nil), value}
 }
 
@@ -170,7 +170,7 @@ func (g *gauges) Collect(metrics chan<- prometheus.Metric) {
 func (m *metrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.sent, m.sentBytes, m.received, m.receivedBytes, m.entries, m.ignored, m.peerEvents, m.network,
-		m.joins, m.seedErrors, m.pruned, m.dropped, m.conflicts, m.propagation, m.unheard, m.gauges,
+		m.joins, m.seedErrors, m.pruned, m.dropped, m.conflicts, m.propagation, m.propagationLost, m.gauges,
 	}
 }
 
@@ -259,7 +259,8 @@ func (m *metrics) CountJoin(err error) {
 func (m *metrics) CountLookupError() { m.seedErrors.Inc() }
 
 func counters(name, help string, labels ...string) *prometheus.CounterVec {
-	return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "kuberelay", Subsystem: "gossip", Name: name, Help: help}, labels)
+	opts := prometheus.CounterOpts{Namespace: "kuberelay", Subsystem: "gossip", Name: name, Help: help}
+	return prometheus.NewCounterVec(opts, labels)
 }
 
 func count(name, help string) prometheus.Counter {

@@ -43,11 +43,10 @@ type Options struct {
 	OnPeer func(Peer)
 	// OnMoves gets what a peer has passed to [Mesh.AnnounceMoves].
 	OnMoves func(Moves)
-	// Pulse receives a sign of life from each loop, so that a stalled loop is noticed.
+	// Pulse receives a heartbeat from each loop, so that a stalled loop is noticed.
 	Pulse stall.Subject
 
-	// Listen opens the node's end of the network. It must not use the mesh. Default: UDP
-	// and TCP sockets.
+	// Listen opens the node's network transport. It must not use the mesh. Default: UDP and TCP sockets.
 	Listen Listen
 
 	// For tests: the epoch, and the addresses of this host.
@@ -55,7 +54,7 @@ type Options struct {
 	host  func() ([]transport.Candidate, error)
 }
 
-// Listen opens a node's end of the network through which it reaches its peers.
+// Listen opens the network transport through which a node reaches its peers.
 type Listen func(context.Context, transport.Addresses, *transport.AllowList, transport.Meter) (Network, error)
 
 // Network is how memberlist reaches peers.

@@ -11,10 +11,9 @@ import (
 )
 
 const (
-	// Each node sends a message retransmitMult times the decimal logarithm of the number of nodes,
-	// rounded up. When twenty nodes start with memberlist's default of 4, about one start in fifty
-	// leaves a node without some fact for ten seconds or more. With 7, that happens once in
-	// thousands of starts.
+	// Each node sends a message retransmitMult × ceil(log10(nodes+1)) times. When twenty nodes start with
+	// memberlist's default of 4, about one start in fifty leaves a node without some fact for ten seconds
+	// or more. With 7, that happens once in thousands of starts.
 	retransmitMult = 7
 	// maxQueued bounds the messages that wait; there is one for each subject.
 	maxQueued = 2048
@@ -38,7 +37,7 @@ type outbox struct {
 type queued struct {
 	subject string
 	raw     []byte
-	sent    int
+	sent    int // number of transmissions so far
 	order   uint64
 }
 

@@ -12,7 +12,7 @@ const (
 	PeerLeft   PeerState = "left"   // gone, as it had announced
 )
 
-// The values of [Peer.UDP], which say whether packets reach a peer and its answers come back.
+// The values of [Peer.UDP], which say whether packets reach a peer and its responses come back.
 const (
 	UDPOK      = "ok"
 	UDPBlocked = "blocked" // only TCP reaches the peer
@@ -22,17 +22,17 @@ const (
 // Peer is another node, as this one sees it.
 type Peer struct {
 	Name string
-	// Address is the one that the peer advertises.
+	// Address is the peer's advertised gossip address.
 	Address string
 	State   PeerState
-	// LastHeard is when its last sign of life came.
+	// LastHeard is when this node last heard from the peer.
 	LastHeard time.Time
 	// UDP is ok, blocked or unknown.
 	UDP string
 	// KeyIDs identify the peer's keys. The first key encrypts.
 	KeyIDs []string
-	// Rival is the address of another node with the same name; "" if none was seen
-	// in the last ten minutes, or if that node no longer answers.
+	// Rival is the address of another node with the same name; "" if none was seen in the last ten minutes, or if
+	// that node no longer responds.
 	Rival string
 	// Removed is true if an operator has removed the peer. It may still be alive.
 	Removed bool

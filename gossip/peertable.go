@@ -44,7 +44,7 @@ type peer struct {
 	reports  reports
 }
 
-// node returns the peer in the form in which memberlist takes a recipient.
+// node returns the peer as a recipient for memberlist's send methods.
 func (p *peer) node() *memberlist.Node {
 	return &memberlist.Node{Name: p.name, Addr: p.address.Addr().AsSlice(), Port: p.address.Port()}
 }
@@ -109,7 +109,7 @@ func (r *peerTable) present(node string) bool {
 	return node == r.self || p != nil && p.state == PeerAlive
 }
 
-// presence reports whether a node is alive and, if not, since when.
+// presence reports whether a node is alive and, if not, when it failed or left.
 func (r *peerTable) presence(node string) (gone time.Time, alive bool) {
 	if r.present(node) {
 		return time.Time{}, true
@@ -161,8 +161,8 @@ func (r *peerTable) logConflict(name string, now time.Time) bool {
 
 const conflictLogEvery = time.Minute
 
-// expire forgets the peers that have been gone for at least after, or for [keepHosts] if they
-// advertised a service.
+// expire forgets peers that have been gone for the given duration. A peer that advertised an address for
+// clients is kept for at least [keepHosts].
 func (r *peerTable) expire(now time.Time, after time.Duration) {
 	maps.DeleteFunc(r.peers, func(_ string, p *peer) bool {
 		gone := now.Sub(p.since)

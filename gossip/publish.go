@@ -13,7 +13,7 @@ func (m *Mesh) Observe(o Observation) error {
 	if err != nil {
 		return err
 	}
-	if numberFor[State, wire.Observation_State](states, o.State) == 0 {
+	if enumNumber[State, wire.Observation_State](states, o.State) == 0 {
 		return fmt.Errorf("gossip: %q is not a state of an upstream", o.State)
 	}
 	if err := wire.CheckName(o.Via); o.Via != "" && err != nil {

@@ -23,8 +23,8 @@ type publisher struct {
 	epoch   uint64 // of this run
 	seq     uint64 // the last sequence number of this run
 	reports uint64 // how many usage reports this run has sent
-	// unheard has the facts that were sent, and that no peer has been heard to forward yet.
-	unheard map[replica.Subject]published
+	// awaitingEcho holds the facts that were sent, and that no peer has forwarded back to this node yet.
+	awaitingEcho map[replica.Subject]published
 
 	// What the node publishes about itself.
 	particulars Particulars
@@ -48,7 +48,7 @@ func (a *publisher) publish(s replica.Subject, body []byte, send bool) {
 	f := &wire.Fact{Kind: s.Kind, Seq: a.seq, Upstream: []byte(s.Upstream), Body: body}
 	a.replica.Merge(a.node, a.epoch, f, now)
 	if send && a.outbox.fact(a.node, a.epoch, f) {
-		a.unheard[s] = published{f.GetSeq(), now}
+		a.awaitingEcho[s] = published{f.GetSeq(), now}
 	}
 }
 
@@ -122,10 +122,10 @@ func (a *publisher) self() []byte {
 	})
 }
 
-// refresh updates this node's load in the replica, unless the load is unchanged or the replica's
-// copy is younger than after.
-func (a *publisher) refresh(after time.Duration) {
-	if time.Since(a.described) < after {
+// refresh updates this node's load in the replica, unless the load is unchanged or the replica's copy is
+// younger than minAge.
+func (a *publisher) refresh(minAge time.Duration) {
+	if time.Since(a.described) < minAge {
 		return
 	}
 	f := a.replica.Fact(a.node, replica.Subject{Kind: wire.Fact_PARTICULARS})
@@ -134,8 +134,8 @@ func (a *publisher) refresh(after time.Duration) {
 	}
 }
 
-// repeat sends what the node has published while it had no peers. An exchange of all facts that is
-// already under way may lack it.
+// repeat sends the facts and decisions that the node published while it had no peers. A full state sync
+// that is already under way may lack them.
 func (a *publisher) repeat() {
 	for _, f := range a.replica.Facts(a.node) {
 		a.outbox.fact(a.node, a.epoch, f)
@@ -160,9 +160,9 @@ func (a *publisher) mergeOwn(epoch uint64, f *wire.Fact, direct bool, now time.T
 		a.metrics.countMerged(replica.Older)
 	case order == 0:
 		a.metrics.countMerged(replica.Known)
-		if sent, ok := a.unheard[s]; ok && direct && sent.seq == f.GetSeq() {
+		if sent, ok := a.awaitingEcho[s]; ok && direct && sent.seq == f.GetSeq() {
 			a.metrics.propagation.Observe(now.Sub(sent.at).Seconds())
-			delete(a.unheard, s)
+			delete(a.awaitingEcho, s)
 		}
 	default:
 		a.metrics.ignore(ignoredOwnName)
@@ -170,8 +170,8 @@ func (a *publisher) mergeOwn(epoch uint64, f *wire.Fact, direct bool, now time.T
 	}
 }
 
-// Two nodes with one name refute each other for as long as both are alive. So that
-// they do not flood the mesh, the pause between two refutations doubles.
+// Two nodes with the same name refute each other for as long as both are alive. Refutations use exponential
+// backoff, so that they do not flood the mesh.
 const (
 	refutePause    = time.Second
 	maxRefutePause = 5 * time.Minute
@@ -179,7 +179,8 @@ const (
 
 // refute raises this node's epoch above an epoch that peers attribute to it.
 func (a *publisher) refute(epoch uint64, now time.Time) {
-	if !a.refuted.IsZero() && now.Sub(a.refuted) < a.refuteAfter || !wire.ValidSequence(epoch+1) {
+	tooSoon := !a.refuted.IsZero() && now.Sub(a.refuted) < a.refuteAfter
+	if tooSoon || !wire.ValidSequence(epoch+1) {
 		return
 	}
 	if now.Sub(a.refuted) > 2*maxRefutePause {
@@ -197,7 +198,7 @@ func (a *publisher) republish(epoch uint64) {
 	facts := a.replica.Facts(a.node)
 	a.epoch = epoch
 	a.replica.Begin(a.node, epoch)
-	clear(a.unheard)
+	clear(a.awaitingEcho)
 	for _, f := range facts {
 		if !isWithdrawn(f) {
 			a.publish(replica.SubjectOf(f), f.GetBody(), true)
@@ -205,17 +206,17 @@ func (a *publisher) republish(epoch uint64) {
 	}
 }
 
-// unheardAfter is how long a node waits to hear a peer forward its fact. After that, the fact
+// echoTimeout is how long a node waits to hear a peer forward its fact. After that, the fact
 // counts as lost.
-const unheardAfter = 10 * time.Second
+const echoTimeout = 10 * time.Second
 
 // expire counts the facts that were lost.
 func (a *publisher) expire(now time.Time) {
-	for s, sent := range a.unheard {
-		if now.Sub(sent.at) >= unheardAfter {
-			delete(a.unheard, s)
+	for s, sent := range a.awaitingEcho {
+		if now.Sub(sent.at) >= echoTimeout {
+			delete(a.awaitingEcho, s)
 			if a.outbox.nodes() > 1 {
-				a.metrics.unheard.Inc()
+				a.metrics.propagationLost.Inc()
 			}
 		}
 	}

@@ -22,8 +22,7 @@ type Receipt struct {
 	Ended int
 	// Open counts the requests and streams that stay at a drained upstream until they end.
 	Open int
-	// Used is true if a revoked client has called lately, or a drained upstream still gets
-	// requests.
+	// Used is true if a revoked client has sent requests recently, or a drained upstream still gets requests.
 	Used bool
 	// Unsaved is true if the node could not write the decision to its state file.
 	Unsaved bool
@@ -34,8 +33,8 @@ type Receipt struct {
 	Similar string
 }
 
-// receiptsKept is how long receipts are collected after a decision.
-const receiptsKept = time.Minute
+// receiptTTL is how long receipts are collected after a decision.
+const receiptTTL = time.Minute
 
 // receipts holds the peers' receipts for this node's latest decision about one target.
 // meshState.mu guards it.
@@ -49,7 +48,7 @@ type receipts struct {
 
 // expect begins to collect the receipts for a decision of this node. The caller holds known.mu.
 func (ds *decisions) expect(d *wire.Decision, now time.Time) {
-	maps.DeleteFunc(ds.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptsKept })
+	maps.DeleteFunc(ds.receipts, func(_ replica.Target, r *receipts) bool { return now.Sub(r.since) > receiptTTL })
 	expected := &receipts{counter: d.GetCounter(), since: now, byNode: map[string]Receipt{}, changed: make(chan struct{})}
 	if d.GetKind() == wire.Decision_GRANT {
 		expected.atMs = wire.Milliseconds(now)
@@ -60,8 +59,11 @@ func (ds *decisions) expect(d *wire.Decision, now time.Time) {
 // receive records a peer's receipt, if it is expected. The caller holds known.mu.
 func (ds *decisions) receive(r *wire.Receipt) {
 	all := ds.receipts[replica.TargetOf(&wire.Decision{Kind: r.GetKind(), Target: r.GetTarget()})]
-	if all == nil || all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() || ds.known.peerTable.peers[r.GetNode()] == nil {
+	if all == nil || ds.known.peerTable.peers[r.GetNode()] == nil {
 		return
+	}
+	if all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() {
+		return // The receipt is for another decision about this target.
 	}
 	all.byNode[r.GetNode()] = Receipt{
 		Node: r.GetNode(), Unknown: r.GetUnknown(), Used: r.GetUsed(), Unsaved: r.GetUnsaved(), Mistimed: r.GetMistimed(),
@@ -75,9 +77,9 @@ func (ds *decisions) receive(r *wire.Receipt) {
 // Confirm reports the local effect of a decision to the node that made it. Confirm does not
 // wait, and a receipt that cannot be delivered is not sent again.
 func (m *Mesh) Confirm(i Intent, r Receipt) {
-	target, _ := hex.DecodeString(i.Target) // the peer refuses one that is not an ID
+	target, _ := hex.DecodeString(i.Target) // the peer ignores a receipt with an invalid target
 	m.endpoint.sendTo(func(node string) bool { return node == i.By }, wire.Encode(&wire.Message{Receipt: &wire.Receipt{
-		Node: m.name, Kind: numberFor[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
+		Node: m.name, Kind: enumNumber[IntentKind, wire.Decision_Kind](kinds, i.Kind), Target: target, Counter: i.Counter,
 		Unknown: r.Unknown, Ended: uint64(max(0, r.Ended)), Open: uint64(max(0, r.Open)), Used: r.Used,
 		Unsaved: r.Unsaved, Mistimed: r.Mistimed, AtMs: wire.Milliseconds(i.At), Similar: wire.Cut(r.Similar, wire.MaxPerson),
 	}}))
@@ -104,7 +106,9 @@ func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (go
 
 // collected returns what [Mesh.Receipts] would return now. more is closed when the next receipt
 // arrives, and is nil if no further receipt is expected.
-func (ds *decisions) collected(about replica.Target, peers *expectedPeers) (got []Receipt, silent []string, more <-chan struct{}) {
+func (ds *decisions) collected(
+	about replica.Target, peers *expectedPeers,
+) (got []Receipt, silent []string, more <-chan struct{}) {
 	ds.known.mu.Lock()
 	defer ds.known.mu.Unlock()
 	all := ds.receipts[about]

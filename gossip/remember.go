@@ -8,14 +8,14 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
-// keepHosts is how long a peer that advertises a service is remembered after it has gone. Such a
-// peer is expected back unless an operator removes it.
+// keepHosts is how long a peer that advertises an address for clients is remembered after it has gone. Such a peer
+// is expected back unless an operator removes it.
 const keepHosts = 14 * 24 * time.Hour
 
-// KnownPeer is a peer that advertises a service, in the form in which it is kept across restarts.
+// KnownPeer is the persisted form of a peer that advertises an address for clients.
 type KnownPeer struct {
 	Name string `json:"name"`
-	// Address is the one that the peer advertises for gossip.
+	// Address is the peer's advertised gossip address.
 	Address string `json:"address"`
 	// Services are the URLs at which clients reach the peer, by the name of the listener.
 	Services map[string]string `json:"services"`
@@ -25,10 +25,11 @@ type KnownPeer struct {
 
 // Equal reports whether all fields are equal.
 func (p KnownPeer) Equal(other KnownPeer) bool {
-	return p.Name == other.Name && p.Address == other.Address && maps.Equal(p.Services, other.Services) && p.Gone.Equal(other.Gone)
+	return p.Name == other.Name && p.Address == other.Address && maps.Equal(p.Services, other.Services) &&
+		p.Gone.Equal(other.Gone)
 }
 
-// KnownPeers returns the peers that advertise a service and were not removed, sorted by name.
+// KnownPeers returns the peers that advertise an address for clients and were not removed, sorted by name.
 func (m *Mesh) KnownPeers() (known []KnownPeer) {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()

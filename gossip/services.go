@@ -26,7 +26,8 @@ func (m *Mesh) Advertise(services map[string]string) error {
 			continue
 		}
 		id, _ := rawID(nameID("listener", listener))
-		bodies[replica.Subject{Kind: wire.Fact_SERVICE, Upstream: id}] = wire.Body(&wire.Service{Listener: listener, Url: services[listener]})
+		subject := replica.Subject{Kind: wire.Fact_SERVICE, Upstream: id}
+		bodies[subject] = wire.Body(&wire.Service{Listener: listener, Url: services[listener]})
 	}
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()

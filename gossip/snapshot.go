@@ -20,7 +20,7 @@ func (m *Mesh) Majority(upstream string) (state State, ok bool) {
 
 // Observations returns the live peers' observations of an upstream, sorted by the peer's name.
 func (m *Mesh) Observations(upstream string) []Observation {
-	raw, _ := rawID(upstream) // nobody observes what is not an ID
+	raw, _ := rawID(upstream) // an invalid ID matches no observation
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
 	var all []Observation
@@ -45,15 +45,15 @@ func (m *Mesh) Isolated() []string {
 type Snapshot struct {
 	// Node is this node's name.
 	Node string
-	// Address is the one that this node advertises.
+	// Address is this node's advertised gossip address.
 	Address string
 	// Rival is the address of another node with this node's name; "" if none was
 	// seen in the last ten minutes.
 	Rival string
 	// KeyIDs identify the keys in use. The first key encrypts.
 	KeyIDs []string
-	// Peers are sorted by name. A peer that is gone stays listed for ten minutes, or for 14 days if
-	// it advertised a service.
+	// Peers are sorted by name. A peer that is gone stays listed for ten minutes, or for 14 days if it advertised
+	// an address for clients.
 	Peers []Peer
 	// Missing are the addresses at which a peer is expected and has not been found.
 	Missing []string
@@ -111,8 +111,9 @@ func (m *Mesh) totals() totals {
 			if p.udp == UDPBlocked {
 				t.blocked++
 			}
-			if facts, ok := m.known.nodeInfo(name); ok && facts.GetConfigHash() != m.known.own.particulars.ConfigHash ||
-				len(own.Differing(m.configurationOf(name))) > 0 {
+			info, ok := m.known.nodeInfo(name)
+			hashDiffers := ok && info.GetConfigHash() != m.known.own.particulars.ConfigHash
+			if hashDiffers || len(own.Differing(m.configurationOf(name))) > 0 {
 				t.drifted++
 			}
 		case PeerFailed:

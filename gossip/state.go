@@ -137,7 +137,7 @@ func (s *meshState) isolated() []string {
 	return isolated
 }
 
-// expire forgets what is too old to matter. It locks mu itself.
+// expire drops expired facts, decisions and peers. It locks mu itself.
 func (s *meshState) expire(now time.Time, p Profile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,14 +2,12 @@ package gossip
 
 import "time"
 
-// Profile is the timing of a mesh. The default for each field is that of [LAN]. All nodes
-// of a mesh should have the same.
+// Profile is the timing of a mesh. Each field defaults to its value in [LAN]. All nodes of a mesh should
+// use the same profile.
 type Profile struct {
-	// ProbeInterval is the time between two of memberlist's probes, each of the
-	// next peer. Default 1s.
+	// ProbeInterval is the time between memberlist's probes, which visit the peers in turn. Default 1s.
 	ProbeInterval time.Duration
-	// ProbeTimeout is how long to wait for the answer to a probe by UDP.
-	// Default 500ms.
+	// ProbeTimeout is how long to wait for the response to a UDP probe. Default 500ms.
 	ProbeTimeout time.Duration
 	// GossipInterval is the time between two packets with facts. Default 200ms.
 	GossipInterval time.Duration
@@ -24,9 +22,9 @@ type Profile struct {
 	// FactTTL is how long the facts of a node that is gone are kept. They are not
 	// shown or used meanwhile. Default 90s.
 	FactTTL time.Duration
-	// ForgetAfter is how long a peer that is gone stays listed. If the peer has failed, the node
-	// also looks for it that long. It always looks for configured peers, and keeps a peer that
-	// advertises a service for 14 days. Default 10m.
+	// ForgetAfter is how long a peer that is gone stays listed. If the peer has failed, the node also looks for it
+	// that long. It always looks for configured peers, and keeps a peer that advertises an address for clients for
+	// 14 days. Default 10m.
 	ForgetAfter time.Duration
 	// DeadTime is how long memberlist remembers a dead node. Default 30s.
 	DeadTime time.Duration

@@ -60,7 +60,8 @@ func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort
 			return UDPUnknown
 		}
 	}
-	conn, err := c.endpoint.transport.DialAddressTimeout(memberlist.Address{Addr: address.String(), Name: name}, c.profile.StreamTimeout)
+	to := memberlist.Address{Addr: address.String(), Name: name}
+	conn, err := c.endpoint.transport.DialAddressTimeout(to, c.profile.StreamTimeout)
 	if err != nil {
 		return UDPUnknown
 	}
@@ -70,8 +71,8 @@ func (c udpCheck) reach(ctx context.Context, name string, address netip.AddrPort
 	return UDPBlocked
 }
 
-// checkConflicts forgets each conflict of names in which the other node no longer answers. A node
-// that replaces another sees such a conflict with its predecessor.
+// checkConflicts forgets each name conflict in which the other node no longer responds. A node that replaces
+// another sees such a conflict with its predecessor.
 func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
 	for name, conflict := range c.conflicts() {
 		beat.Within(3*c.profile.ProbeInterval + c.profile.StreamTimeout)

@@ -4,6 +4,7 @@
 #
 # The user exists only in a mount namespace, and gets a copy of this tree. Go's build cache depends
 # on the paths of the sources, so the tree and the modules keep theirs. No file of root's changes.
+# What the user compiles is kept for the next run in a directory beside root's cache, with the suffix -as-user.
 set -euo pipefail
 cd -P "$(dirname "$0")/.."
 source hack/tools.sh
@@ -16,7 +17,9 @@ if [ "$1" != --in-namespace ]; then
 	go mod download # which the user could not add to root's cache
 	work=$(mktemp -d /tmp/kuberelay-user-XXXXXX)
 	trap 'rm -rf "$work"' EXIT # outside the namespace, where nothing is mounted in it
-	unshare --mount --propagation=private hack/as-user.sh --in-namespace "$work" "$@"
+	kept=$(go env GOCACHE)-as-user
+	install -d -m 700 "$kept"
+	flock --close "$kept" unshare --mount --propagation=private hack/as-user.sh --in-namespace "$work" "$@"
 	exit
 fi
 work=$2 home=$2/home tree=$PWD name=kuberelay-tester mask=${UMASK:-002}
@@ -32,13 +35,15 @@ mount --bind "$work/passwd" /etc/passwd
 mount --bind "$work/group" /etc/group
 
 chmod 755 "$work"
-mkdir -p "$cache" "$home/go-build" "$work"/{tree,goroot,modules,cache}
+mkdir -p "$cache" "$cache-as-user/go-build" "$home/go-build" "$work"/{tree,goroot,modules,cache}
 mount --rbind "$goroot" "$work/goroot"
 mount --rbind "$modules" "$work/modules"
 mount --rbind "$cache" "$work/cache"
+mount --bind "$cache-as-user/go-build" "$home/go-build"
 
-# The user's build cache begins with a symlink to each entry of root's, or a copy if only root can read it.
-find "$work/cache" -mindepth 1 -maxdepth 1 -name '??' -exec cp -Rs -t "$home/go-build" {} +
+# The user's build cache gets a symlink to each entry of root's, or a copy if only root can read it.
+find "$home/go-build" -type l -delete # those of the previous run
+find "$work/cache" -mindepth 1 -maxdepth 1 -name '??' -exec cp -Rs --remove-destination -t "$home/go-build" {} +
 (cd "$work/cache" && find . -path './??/*' -type f ! -perm -o=r -exec cp --parents --remove-destination -t "$home/go-build" {} +)
 find "$home" "$work/tree" ! -type l -exec chown "$uid:$uid" {} +
 tar -c --exclude=./{.git,bin,dist} --mode=a+rwX . | (umask "$mask" && cd "$work/tree" && "${as_user[@]}" tar -x)

@@ -2,6 +2,7 @@
 # Builds kuberelay as it is released: hack/build.sh FILE (from the root of the
 # source tree, or absolute). The same source, VERSION and version of Go make the
 # same file, wherever it is built. GOOS and GOARCH choose another platform.
+# KUBERELAY_PGO=off leaves out the profile, with which every dependency is compiled again.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if [ $# != 1 ] || [[ $1 = -* ]]; then
@@ -12,5 +13,5 @@ fi
 VERSION=${VERSION:-$(hack/version.sh)}
 REVISION=${REVISION:-$(git rev-parse --verify HEAD 2>/dev/null || echo unknown)}
 module=github.com/kuberelay/kuberelay
-CGO_ENABLED=0 go build -trimpath -buildvcs=false -pgo=auto \
+CGO_ENABLED=0 go build -trimpath -buildvcs=false -pgo="${KUBERELAY_PGO:-auto}" \
 	-ldflags "-s -w -X $module/cli.release=$VERSION -X $module/admin.vcsRevision=$REVISION" -o "$1" ./cmd/kuberelay

@@ -1,34 +1,20 @@
 #!/usr/bin/env bash
-# Runs other people's programs through kuberelay; see test/clients. Arguments go
+# Runs other people's programs through kuberelay; see test/lab/clients. Arguments go
 # to go test: -short for the form that CI runs, -run=Helm for one program.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
 
-programs=(curl jq socat) modules=(test/clients)
+needed=(curl jq socat python/kubernetes:python3-kubernetes python/websocket:python3-websocket)
 if [[ " $* " != *" -short "* ]]; then
-	programs+=(tmux npm bwrap zsh fish)
-	[ -n "${CHROMIUM:-}" ] || programs+=(chromium)
+	needed+=(tmux npm bwrap:bubblewrap zsh fish javac:default-jdk-headless haproxy nginx:nginx-light sshd:openssh-server)
+	[ -n "${CHROMIUM:-}" ] || needed+=(chromium)
 fi
+provide "${needed[@]}"
+
+modules=(test/lab/clients)
 if [ $# = 0 ]; then
 	modules+=(test/e2e) # controller-runtime, and Python's WebSockets
 	export KUBERELAY_E2E_CLIENTS=1
 fi
-
-missing=()
-for program in "${programs[@]}"; do
-	command -v "$program" >/dev/null || missing+=("${program/bwrap/bubblewrap}")
-done
-if [[ " $* " != *" -short "* ]]; then
-	command -v javac >/dev/null || missing+=(default-jdk-headless)
-	for daemon in haproxy:haproxy nginx:nginx-light sshd:openssh-server; do
-		[ -x "/usr/sbin/${daemon%:*}" ] || missing+=("${daemon#*:}")
-	done
-fi
-/usr/bin/python3 -c 'import kubernetes.stream' 2>/dev/null || missing+=(python3-kubernetes python3-websocket)
-if [ ${#missing[@]} != 0 ] && ! apt_install "${missing[@]}"; then
-	echo "these tests need more packages; on Debian: apt-get install ${missing[*]}" >&2
-	exit 1
-fi
-
-exec hack/test.sh -count=1 -timeout=2h -run='^Test(Client|Manager|ServePythonClient)' "$@" "${modules[@]}"
+exec hack/test.sh -timeout=2h -run='^Test(Client|Manager|ServePythonClient)' "$@" "${modules[@]}"

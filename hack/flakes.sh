@@ -17,8 +17,9 @@ fi
 [ $# -gt 0 ] && shift
 folders=("$@")
 if [ ${#folders[@]} = 0 ]; then
-	all=$(for module in . hack/package test/lab test/logs test/docs test/oidc test/e2e; do
-		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./... || exit
+	all=$(for module in . hack/package test/lab test/logs test/lab/docs test/oidc test/e2e; do
+		# shellcheck disable=SC2046 # one word for each pattern
+		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' $(packages_of "$module") || exit
 	done)
 	mapfile -t folders <<<"$all"
 fi

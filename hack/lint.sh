@@ -17,7 +17,7 @@ go -C hack/lint test ./locks || failed=1
 go -C hack/lint run ./locks "$PWD" || failed=1
 echo "== protobuf: the generated code is up to date"
 go -C hack/protobuf test . || failed=1
-for module in . test/lab test/e2e test/logs test/docs test/oidc test/clients test/parity test/systemd test/oldclient hack/apidiff hack/package hack/protobuf; do
+for module in . test/lab test/e2e test/logs test/oidc test/oldclient hack/apidiff hack/package hack/protobuf; do
 	[ -f "$module/go.mod" ] || continue
 	echo "== golangci-lint: module $module"
 	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants ./...) || failed=1

@@ -5,13 +5,12 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
 
-packages=(containerd runc containernetworking-plugins iproute2 iptables busybox-static zsh curl openssl)
 [ "$(id -u)" = 0 ] || missing "a real node needs root"
 if ! unshare --net --mount --pid --fork true 2>/dev/null || ! grep -qw cgroup2 /proc/mounts; then
 	missing "a real node needs namespaces, and cgroups of version 2"
 fi
 command -v micromamba >/dev/null || missing "a real node needs micromamba, which installs the kubelet from conda-forge"
-if ! { hash containerd runc ip iptables busybox zsh curl openssl && [ -x /usr/lib/cni/bridge ]; } 2>/dev/null; then
-	apt_install "${packages[@]}" || missing "a real node needs Debian's ${packages[*]}"
-fi
+# Docker's packages have containerd and runc too, and conflict with Debian's.
+provide containerd runc /usr/lib/cni/bridge:containernetworking-plugins ip:iproute2 iptables \
+	busybox:busybox-static zsh curl openssl
 exec go -C test/lab test -count=1 -timeout=30m -parallel=8 -v ./nodetest "$@" -args -node

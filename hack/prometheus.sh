@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Checks what is shipped for Prometheus and Grafana: promtool on the rules and
-# their tests, then every expression of the rules and of the dashboard against
-# a real Prometheus that scrapes a real kuberelay (test/prometheus). It takes
-# a few minutes and leaves nothing running. With the argument incidents, it runs
-# test/lab/cmd/incidents instead.
+# Checks what is shipped for Prometheus and Grafana, and leaves nothing running. The argument is one of:
+#   rules      promtool on the rules and their tests
+#   scrape     every expression, on a real Prometheus that scrapes kuberelay (test/prometheus)
+#   incidents  the alerts in real incidents (test/lab/cmd/incidents, which gets further arguments)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,7 +15,7 @@ if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
 		mkdir -p "$tools"
 		(
 			cd "$tools"
-			if [ "$(id -u)" = 0 ]; then apt-get -qq update; fi
+			if [ "$(id -u)" = 0 ]; then flock "$(command -v apt-get)" apt-get -qq update; fi # as in tools.sh
 			# _apt, as whom root's apt-get downloads, may not write here.
 			apt-get -qq -o APT::Sandbox::User=root download prometheus
 			dpkg-deb -x prometheus_*.deb .
@@ -30,6 +29,11 @@ if ! command -v prometheus >/dev/null || ! command -v promtool >/dev/null; then
 	exit 1
 fi
 
+if [ "${1-}" = rules ]; then
+	promtool check rules deploy/prometheus/kuberelay.rules.yml
+	GOGC=400 exec promtool test rules deploy/prometheus/kuberelay.rules_test.yml
+fi
+
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 echo "building kuberelay (a first build compiles client-go: 1 to 3 minutes)"
@@ -39,12 +43,5 @@ if [ "${1-}" = incidents ]; then
 	"$built/incidents" -kuberelay "$built/kuberelay" "${@:2}"
 	exit
 fi
-
-promtool check rules deploy/prometheus/kuberelay.rules.yml
 go build -ldflags=-w -o "$built/check" ./test/prometheus
-# The rules' tests only compute, and the check mostly waits.
-(trap - INT && GOGC=400 nice promtool test rules deploy/prometheus/kuberelay.rules_test.yml) &
-failed=0
-"$built/check" -kuberelay "$built/kuberelay" || failed=1
-wait $! || failed=1
-exit "$failed"
+"$built/check" -kuberelay "$built/kuberelay"

@@ -3,6 +3,7 @@
 # the cases below with their ## comments. Most suites give further arguments (ARGS) to go test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source hack/tools.sh
 
 list() {
 	echo "make suite NAME=... runs one of these:"
@@ -12,6 +13,7 @@ list() {
 # long runs the long forms of the end-to-end tests that its arguments select.
 long() {
 	echo "starting a cluster (built for minutes the first time)"
+	provide ip:iproute2 || echo "the tests that cut links are skipped"
 	KUBERELAY_E2E_LONG=1 go -C test/e2e test -count=1 -timeout=40m -v "$@"
 }
 
@@ -33,7 +35,7 @@ mesh) ## Hosts that gossip are partitioned (root, 15 min).
 hosts) ## Hosts are killed, upgraded and cut off under load (root, 5 min).
 	long -parallel=1 -run=^TestHosts "$@" .
 	;;
-operator) ## The doctor's advice; hosts of an earlier release (root, 5 min).
+operator) ## The doctor's advice; earlier releases; key rotation (root, 7 min).
 	long "$@" ./operator
 	;;
 forward) ## forward beside kubectl port-forward, under faults (3 min).
@@ -43,31 +45,30 @@ layouts) ## A server fails in each layout of a control plane (6 min).
 	long -run=^TestLayouts "$@" .
 	;;
 recordings) ## Real clients' shells, with 100 MB and under faults (root).
-	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -run=^TestRecording "$@" test/e2e
+	KUBERELAY_E2E_LONG=1 hack/e2e.sh -run=^TestRecording "$@"
 	;;
 e2e-long) ## The long forms that those above leave out (root).
-	KUBERELAY_E2E_LONG=1 hack/test.sh -race=false -skip="$chaos"'|Mesh|^Test(Hosts|Layouts|Manager|Forward$|Recording|FollowingTheAdvice|WhatAnEarlierRelease)' "$@" test/e2e
+	KUBERELAY_E2E_LONG=1 hack/e2e.sh -skip="$chaos"'|Mesh|^Test(Hosts|Layouts|Manager|Forward$|Recording|Following|WhatAnEarlierRelease)' "$@"
 	KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
 	;;
 
 ##@ What else CI runs
-norace) ## The tests that the race detector distorts or only makes slow.
-	hack/test.sh -count=1 "$@" norace
-	;;
 root) ## The tests of make test that check more as root.
-	hack/test.sh -count=1 "$@" root
+	hack/test.sh -count=1 -short "$@" root
 	;;
 modules) ## The lab, followed logs, ID tokens, the manual's commands (root).
-	hack/test.sh "$@" hack/package test/lab test/logs test/docs test/oidc
+	hack/test.sh "$@" hack/package test/lab test/logs test/lab/docs test/oidc
+	;;
+stacked) ## kuberelay beside HAProxy on stacked etcd (root, 15 min; CI gives -short).
+	[ "$(id -u)" = 0 ] || missing "the nodes are network namespaces, which need root"
+	provide ip:iproute2 haproxy
+	go -C test/lab/parity test -count=1 -timeout=1h -v ./stacked "$@"
 	;;
 page) ## The status page in headless Chromium, with screenshots.
 	hack/page.sh "$@"
 	;;
-rules) ## The alert rules and the dashboard on a real Prometheus.
-	hack/prometheus.sh
-	;;
-incidents) ## Which alerts fire in real incidents; ARGS=-short for one.
-	hack/prometheus.sh incidents "$@"
+rules) ## The alert rules and their tests, by promtool.
+	hack/prometheus.sh rules
 	;;
 units) ## The systemd units, by systemd-analyze verify and security.
 	hack/units.sh
@@ -81,8 +82,23 @@ workflows) ## GitHub's workflows, by actionlint.
 	;;
 
 ##@ What else runs every night
+long) ## The long form of make test, with more seeds.
+	provide_for_unit_tests
+	hack/test.sh -count=1 "$@" .
+	;;
+race) ## The long form of make race.
+	have_compiler || missing "the race detector needs a C compiler: install gcc"
+	provide rsync || echo "the test that needs it is skipped"
+	CGO_ENABLED=1 hack/test.sh -race "$@" .
+	;;
+prometheus) ## The alert rules and the dashboard on a real Prometheus.
+	hack/prometheus.sh scrape
+	;;
+incidents) ## Which alerts fire in real incidents; ARGS=-short for one.
+	hack/prometheus.sh incidents "$@"
+	;;
 conformance) ## Kubernetes' API conformance tests, direct and proxied.
-	hack/test.sh -count=1 -race=false -timeout=2h -run=TestConformance "$@" test/clients
+	hack/test.sh -timeout=2h -run=TestConformance "$@" test/lab/clients
 	;;
 systemd) ## The package is installed and upgraded under systemd (root).
 	hack/systemd-test.sh "$@"
@@ -94,13 +110,20 @@ reproducible) ## Two builds of a tag are the same, byte for byte.
 	hack/release-test.sh
 	;;
 seeds) ## The random tests outside test/sim get more seeds, from SEED (2).
-	KUBERELAY_E2E_RULES=240 KUBERELAY_E2E_SEED=${SEED:-2} go -C test/e2e test -count=1 -timeout=30m -v -run=AllowNoMoreThanRoles .
+	KUBERELAY_E2E_RULES=240 KUBERELAY_E2E_SEED=${SEED:-2} \
+		go -C test/e2e test -count=1 -timeout=30m -v -run='AllowNoMoreThanRoles|RunReadOnly' .
 	go -C test/oidc test -count=1 . -args -seed="${SEED:-2}" -tokens=5000
 	go -C test/logs test -count=1 . -args -seeds=5000
-	KUBERELAY_SEED=${SEED:-2} hack/test.sh -count=1 norace
+	provide_for_unit_tests
+	KUBERELAY_SEED=${SEED:-2} go test -count=1 ./test/recordings
+	;;
+cost) ## Requests and watches cost at most 20% more than in the last release.
+	read -r _ commit < <(grep -m1 '^v' hack/releases.txt)
+	go run ./test/bench -check -before="$commit" -max-growth=1.2 \
+		-only=get,serve,list,idle,idle-http2,events,unread,http2-get,http2-list,http2-events "$@"
 	;;
 mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
-	go -C test/systemd test -count=1 -tags=mutants ./deadlock
+	go -C test/lab/systemd test -count=1 -tags=mutants ./deadlock
 	go test -count=1 -timeout=2h -v -tags=mutants -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"
 	;;
 

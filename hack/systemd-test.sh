@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the tests on hosts with systemd; see test/systemd. Arguments go to go test. It needs
+# Runs the tests on hosts with systemd; see test/lab/systemd. Arguments go to go test. It needs
 # root, debootstrap and systemd-nspawn, and installs the latter two if there is apt-get.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -12,7 +12,7 @@ have systemd-nspawn systemd-container || lack "systemd-nspawn is not installed"
 have ip iproute2 || lack "ip is not installed"
 unshare --mount --net --pid --fork mount -t tmpfs tmpfs /mnt 2>/dev/null || lack "root may not make namespaces and mounts"
 
-cd test/systemd
+cd test/lab/systemd
 echo "booting hosts with systemd: about fifteen minutes, the first time two more"
 go test -count=1 -tags=mutants ./deadlock # before any host is booted
 exec go test -count=1 -p=1 -timeout=40m -tags=mutants -v "$@" . ./user

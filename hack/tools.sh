@@ -1,15 +1,38 @@
 # shellcheck shell=bash
 # Sourced by the scripts that need more than Go.
 
-# apt_install PACKAGE... installs Debian's packages, and fails if that is not possible. Steps of
-# .ci/run may call it at the same time, and apt-get would not wait for another one.
+# apt_install PACKAGE... installs Debian's packages, and lists them with their dependencies. It fails
+# instead of removing a package that conflicts with them. Steps of .ci/run may call it at the same
+# time, and apt-get would not wait for another one.
 apt_install() {
 	[ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || return 1
 	echo "installing $* with apt-get"
 	{
-		flock 9 && apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@" 9<&-
-	} 9</var/lib/apt >/dev/null
+		flock 9 && apt-get -qq update &&
+			LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-remove --no-upgrade \
+				--no-install-recommends "$@" 9<&-
+	} 9<"$(command -v apt-get)" | sed -n 's/^Setting up \(.*\) \.\.\..*/  installed \1/p'
 }
+
+# provide WHAT[:PACKAGE]... installs the packages of only those things that are missing, or says how
+# to, and fails. WHAT is a program, or python/MODULE. By default, the package has the program's name.
+provide() {
+	local wanted what packages=()
+	for wanted in "$@"; do
+		what=${wanted%:*}
+		case $what in
+		python/*) /usr/bin/python3 -c "import ${what#*/}" 2>/dev/null ;;
+		*) PATH=$PATH:/usr/sbin command -v "$what" >/dev/null ;;
+		esac || packages+=("${wanted#*:}")
+	done
+	if [ ${#packages[@]} != 0 ] && ! apt_install "${packages[@]}"; then
+		echo "packages are missing; on Debian, run as root: apt-get install --no-remove ${packages[*]}" >&2
+		return 1
+	fi
+}
+
+# provide_for_unit_tests installs the programs without which make test skips tests in test/recordings.
+provide_for_unit_tests() { provide zsh busybox:busybox-static rsync; }
 
 # have PROGRAM PACKAGE... succeeds if the program is there, or could be installed.
 have() {
@@ -37,4 +60,10 @@ have_chromium() {
 missing() {
 	echo "error: $*" >&2
 	exit 1
+}
+
+# packages_of FOLDER prints the package patterns to test in a folder. For the lab, it omits the suites
+# that share the lab's module and are run separately.
+packages_of() {
+	if [ "$1" = test/lab ]; then echo . ./cmd/... ./internal/... ./nodetest; else echo ./...; fi
 }

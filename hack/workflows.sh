@@ -8,6 +8,7 @@ tools=$PWD/bin/actionlint
 PATH=$PATH:$tools/bin
 if ! command -v actionlint >/dev/null; then
 	command -v micromamba >/dev/null || missing "the workflows cannot be checked: install actionlint, or micromamba, which fetches it"
+	echo "installing actionlint into bin/actionlint with micromamba"
 	micromamba create --yes --quiet --prefix "$tools" --override-channels --channel=conda-forge actionlint=1.7.12
 fi
 actionlint .github/workflows/*.yml

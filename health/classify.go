@@ -52,9 +52,9 @@ func classify(err error) (ResultKind, string) {
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), neterr.IsTimeout(err):
-		return Timeout, "no answer in time"
+		return Timeout, "no response in time"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):
-		return Reset, "connection closed before the answer"
+		return Reset, "connection closed before the response"
 	case errors.Is(err, context.Canceled):
 		return Local, "canceled"
 	case errors.Is(err, guard.ErrPanicked):

@@ -69,13 +69,13 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	if report := hosts.ParseReport(res.body); report != nil && report.UID != "" { // from a kuberelay host
 		return report.UID, nil
 	}
-	e := &IdentityError{reason: fmt.Sprintf("%s answers HTTP %d to %s", address(t.URL), res.code, identityPath)}
+	e := &IdentityError{reason: fmt.Sprintf("%s returns HTTP %d to %s", address(t.URL), res.code, identityPath)}
 	switch {
 	case res.code == http.StatusOK:
 		if uid, ok := namespaceUID(res.body); ok {
 			return uid, nil
 		}
-		e.Withheld, e.reason = true, fmt.Sprintf("%s does not answer %s with a namespace", address(t.URL), identityPath)
+		e.Withheld, e.reason = true, fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), identityPath)
 	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
 		e.ServerError = res.code != http.StatusTooManyRequests
 		if seconds, err := strconv.ParseUint(res.retryAfter, 10, 32); err == nil {

@@ -21,7 +21,7 @@ func commonProblem(check string, responses []probeResponse, total int) string {
 	case total == 1:
 		who, refuse, fail = "the only API server", " refuses", " fails"
 	case len(responses) < total:
-		who = fmt.Sprintf("all API servers that answer (%d of %d)", len(responses), total)
+		who = fmt.Sprintf("all API servers that respond (%d of %d)", len(responses), total)
 	}
 	switch {
 	case sameKind(responses, Credential):

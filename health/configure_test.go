@@ -10,7 +10,7 @@ import (
 
 func TestConfigureKeepsStatesAndTakesEffectAtOnce(t *testing.T) {
 	bubble(t, Config{Interval: time.Hour}, targets("a b"), func(b *harness) {
-		b.prober.set("b", notReady(true, "etcd"))
+		b.prober.set("b", notReady(true, "log"))
 		b.group.ProbeNow("b")
 		b.until(time.Minute)
 		b.take()

@@ -8,7 +8,8 @@
 // (https://kubernetes.io/docs/reference/using-api/health-checks/). For passive checks, report the
 // outcomes of client requests to [Group.Observe]. They reveal a failure before the next probe would.
 //
-// docs/failover.md describes the states, thresholds and probe intervals. The sections below add details.
+// docs/how-failover-works.md describes the states, thresholds and probe intervals. The sections below add
+// details.
 //
 // # States
 //
@@ -18,6 +19,7 @@
 //   - A server that is shutting down is DEGRADED, and keeps its streams until it closes them.
 //   - Reads and watches can move away from an unresponsive server after half of a probe's timeout.
 //     See outlier.go for the rule, and docs/adr/0032 for the reasons.
+//   - A server that has lost etcd is DEGRADED, and traffic leaves it if another is healthy: see etcd.go.
 //   - On a slow network, the probe timeout grows to three times the time that connecting takes.
 //
 // # Probe rate

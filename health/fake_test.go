@@ -37,7 +37,7 @@ func hangs(paths ...string) behaviour {
 			return Result{Kind: Pass, Code: 200}
 		}
 		<-ctx.Done()
-		return Result{Kind: Timeout, Err: errors.New("no answer in time")}
+		return Result{Kind: Timeout, Err: errors.New("no response in time")}
 	}
 }
 

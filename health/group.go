@@ -21,14 +21,21 @@ type Options struct {
 	OnTransition func(Transition)
 	// OnProbe is called after each probe of the configured path, on the target's goroutine.
 	OnProbe func(id string, r Result)
-	// OnSilence is called for a target that is unresponsive while another target responds. The caller
-	// should move pending reads and watches elsewhere. It is called repeatedly while the condition
-	// lasts, on the goroutine of Run.
+	// OnSilence is called for a target that is unresponsive or has lost etcd, while another target
+	// responds. The caller should move pending reads and watches elsewhere. It is called repeatedly
+	// while the condition lasts, on the goroutine of Run.
 	OnSilence func(id string)
 	// OnReplaced is called when a target is DOWN and another target can take over. The caller should
 	// close its connections to the target. It is called at most once per DOWN period, on the goroutine
 	// of Run.
 	OnReplaced func(id string)
+	// OnStale is called for a target that has been without etcd for over 4 s while another server is
+	// healthy. The caller should end whatever would keep getting stale data there. It is called
+	// repeatedly while the condition lasts, on the goroutine of Run.
+	OnStale func(id string)
+	// Standby reports whether a target gets no requests whatever its state. Such a target is probed, but
+	// has no effect on the states and probes of the others.
+	Standby func(id string) bool
 	// Waiting returns the targets at which a request has been pending for longer than the given time.
 	// The group probes them early. It is polled on the goroutine of Run.
 	Waiting func(longer time.Duration) (ids []string)
@@ -219,17 +226,17 @@ func (g *Group) Snapshot() []Status {
 
 // reportCommonProblem calls OnTrouble if the problem that all targets share has changed.
 func (g *Group) reportCommonProblem() {
-	r := g.targetSet.Load()
-	responses := make([]probeResponse, 0, len(r.list))
+	active := g.active()
+	responses := make([]probeResponse, 0, len(active))
 	lastResort := false
-	for _, w := range r.list {
+	for _, w := range active {
 		p := w.published.Load()
 		lastResort = lastResort || p.lastResort
 		if p.lastResponse.kind != Unprobed {
 			responses = append(responses, p.lastResponse)
 		}
 	}
-	problem := commonProblem(strings.TrimPrefix(g.config.Load().Path, "/"), responses, len(r.list))
+	problem := commonProblem(strings.TrimPrefix(g.config.Load().Path, "/"), responses, len(active))
 	if problem == "" && lastResort {
 		problem = AllSlow
 	}

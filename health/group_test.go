@@ -59,7 +59,7 @@ func TestLostEtcdLeavesAllServersDegraded(t *testing.T) {
 	})
 }
 
-func TestTheServerWithoutEtcdIsDownWhenAnotherHasIt(t *testing.T) {
+func TestTheServerWithoutEtcdStaysDegradedWhenAnotherHasIt(t *testing.T) {
 	bubble(t, Config{}, targets("a b c"), func(b *harness) {
 		b.until(1 * time.Second)
 		for _, id := range []string{"a", "b", "c"} {
@@ -68,7 +68,7 @@ func TestTheServerWithoutEtcdIsDownWhenAnotherHasIt(t *testing.T) {
 		b.until(10 * time.Second)
 		b.prober.set("c", up)
 		b.until(14 * time.Second)
-		want := map[string]State{"a": Down, "b": Down, "c": Ready}
+		want := map[string]State{"a": Degraded, "b": Degraded, "c": Ready}
 		for id, state := range want {
 			if got := b.group.State(id); got != state {
 				t.Errorf("%s is %s, want %s", id, got, state)
@@ -304,7 +304,7 @@ func TestObserveErrorGivesItsReason(t *testing.T) {
 		b.group.ObserveError("a", context.DeadlineExceeded)
 		synctest.Wait()
 		b.expect("2.5s a READY→SUSPECT timeout")
-		if s := b.group.Snapshot()[0]; s.LastError != "no answer in time" {
+		if s := b.group.Snapshot()[0]; s.LastError != "no response in time" {
 			t.Errorf("last error %q", s.LastError)
 		}
 	})
@@ -327,6 +327,7 @@ func TestStatusOfATarget(t *testing.T) {
 		want := Status{
 			ID: "a", URL: "https://a:6443/k8s", State: Degraded, Since: b.start.Add(2 * time.Second), Reason: "readyz check [etcd] failed",
 			Cause: NotReady, LastProbe: b.start.Add(2500 * ms), LastError: "readyz check [etcd] failed",
+			LastErrorAt: b.start.Add(2500 * ms),
 		}
 		got, ok := b.group.Status("a")
 		if diff := cmp.Diff(want, got); diff != "" || !ok {
@@ -353,7 +354,7 @@ func TestCommonProblem(t *testing.T) {
 		{"one passes", []probeResponse{notReady("etcd"), {kind: Pass}, notReady("etcd")}, 3, ""},
 		{"all fail one check", []probeResponse{notReady("etcd", "x"), notReady("y", "etcd")}, 2, "all API servers fail readyz check [etcd]"},
 		{"all fail, each its own", []probeResponse{notReady("x"), notReady("y")}, 2, "all API servers fail readyz"},
-		{"all that answer fail", []probeResponse{notReady("etcd"), notReady("etcd")}, 3, "all API servers that answer (2 of 3) fail readyz check [etcd]"},
+		{"all that answer fail", []probeResponse{notReady("etcd"), notReady("etcd")}, 3, "all API servers that respond (2 of 3) fail readyz check [etcd]"},
 		{"all refuse the credential", []probeResponse{{kind: Credential}, {kind: Credential}}, 2, "all API servers refuse the probe's credential"},
 		{"the only one refuses the credential", []probeResponse{{kind: Credential}}, 1, "the only API server refuses the probe's credential"},
 		{"one fails, one refuses", []probeResponse{notReady("etcd"), {kind: Credential}}, 2, ""},

@@ -72,6 +72,8 @@ func (d *outlierDetector) detect(now time.Time) {
 				d.replaced[w] = p.status.Since
 				report(g.options.OnReplaced, w)
 			}
+		case p.etcd.confirmed && p.status.State == Degraded:
+			d.detectLostEtcd(w, p.etcd.since)
 		case !p.status.State.usable() || !w.isOutlier(p.overdue, now):
 		case p.status.State == Ready:
 			// Have the worker mark the target SUSPECT first, so that moved requests do not return to it.
@@ -96,7 +98,8 @@ func (w *worker) isOutlier(o overdue, now time.Time) bool {
 	case o.since.IsZero(), w.lastSuccess() > o.staleAfter.UnixNano():
 		return false
 	case o.timedOut:
-		return !w.requestsSucceed(now) && w.group.siblingsOf(w).anyResponded(o.since, now)
+		responds := w.requestsSucceed(now) || w.lastRequestSuccess.Load() > o.staleAfter.UnixNano()
+		return !responds && w.group.siblingsOf(w).anyResponded(o.since, now)
 	}
 	others := w.group.siblingsOf(w)
 	others.responses = slices.DeleteFunc(others.responses, func(resp probeResponse) bool {
@@ -118,7 +121,7 @@ func (w *worker) currentOverdue() overdue {
 }
 
 // markOverdue is called when a probe reaches half of its timeout. It does nothing if the previous
-// probe was slow too, or if anything has succeeded since this probe started.
+// probe was slow too, or if lastSuccess is after the start of this probe.
 func (w *worker) markOverdue(now time.Time) {
 	if w.lastResponse.fast && w.lastSuccess() < w.started.UnixNano() {
 		w.overdueSince = now
@@ -127,7 +130,7 @@ func (w *worker) markOverdue(now time.Time) {
 	}
 }
 
-// lastSuccess returns the time of the last successful request or probe, in Unix nanoseconds.
+// lastSuccess returns the time of the last successful probe or request that needed etcd, in Unix nanoseconds.
 func (w *worker) lastSuccess() int64 {
-	return max(w.lastRequestSuccess.Load(), w.lastProbeSuccess.Load())
+	return max(w.lastEtcdSuccess.Load(), w.lastProbeSuccess.Load())
 }

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"sync/atomic"
 	"time"
 )
 
@@ -30,10 +31,18 @@ func (g *Group) ObserveError(id string, err error) {
 }
 
 // ObservePass records a successful client request at now, in Unix nanoseconds. It takes no lock, and
-// is cheap enough to call for every request.
+// is cheap enough to call for every request. If the response needed no etcd, use [Group.ObserveAlive].
 func (g *Group) ObservePass(id string, now int64) {
 	if w := g.targetSet.Load().byID[id]; w != nil {
 		w.recordRequestSuccess(now)
+	}
+}
+
+// ObserveAlive is like [Group.ObservePass] for a response that needed no etcd, such as a read from the
+// watch cache. It shows that the process runs, but does not excuse a hanging probe.
+func (g *Group) ObserveAlive(id string, now int64) {
+	if w := g.targetSet.Load().byID[id]; w != nil {
+		storeCoarsely(&w.lastRequestSuccess, now)
 	}
 }
 
@@ -55,15 +64,22 @@ func (g *Group) observe(id string, o Observation, reason string) {
 
 // recordRequestSuccess may be called from any goroutine.
 func (w *worker) recordRequestSuccess(now int64) {
+	storeCoarsely(&w.lastRequestSuccess, now)
+	storeCoarsely(&w.lastEtcdSuccess, now)
+}
+
+func storeCoarsely(last *atomic.Int64, now int64) {
 	// age is negative if the clock was set back.
-	if age := now - w.lastRequestSuccess.Load(); age >= int64(passResolution) || age < 0 {
-		w.lastRequestSuccess.Store(now)
+	if age := now - last.Load(); age >= int64(passResolution) || age < 0 {
+		last.Store(now)
 	}
 }
 
 // requestsSucceed reports whether a client request has succeeded within passWindow.
-func (w *worker) requestsSucceed(now time.Time) bool {
-	age := now.UnixNano() - w.lastRequestSuccess.Load()
+func (w *worker) requestsSucceed(now time.Time) bool { return inPassWindow(&w.lastRequestSuccess, now) }
+
+func inPassWindow(last *atomic.Int64, now time.Time) bool {
+	age := now.UnixNano() - last.Load()
 	return age >= 0 && age <= int64(passWindow)
 }
 
@@ -89,11 +105,11 @@ func (w *worker) probeNow() {
 
 // observedReasons holds the default reason for each kind of observation.
 var observedReasons = [resultKinds]string{
-	ShuttingDown: "answers a request with \"shutting down\"",
+	ShuttingDown: "responds to a request with \"shutting down\"",
 	Refused:      "connection of a request refused",
 	Unreachable:  "unreachable for a request",
 	Unresolved:   "host name of a request not resolved",
-	Timeout:      "no answer to a request in time",
+	Timeout:      "no response to a request in time",
 	Reset:        "connection of a request reset",
 	Certificate:  "certificate does not verify on a request's connection",
 }
@@ -115,7 +131,7 @@ func (w *worker) processInbox() bool {
 		repeated := kind == Timeout && now.Sub(w.requestTimeouts.latest) <= passWindow
 		in.probe = in.probe || !repeated
 		if w.acceptObservation(kind, now) {
-			w.status.LastError = in.reasons[kind]
+			w.status.LastError, w.status.LastErrorAt = in.reasons[kind], now
 			if kind == Timeout {
 				if !repeated {
 					w.requestTimeouts.first = now
@@ -131,7 +147,7 @@ func (w *worker) processInbox() bool {
 	}
 	if m := &w.machine; in.outlier && m.state == Ready && !w.currentOverdue().since.IsZero() {
 		m.successes = 0
-		m.setState(Suspect, Timeout, "no answer to "+m.config.Path+" in time", now)
+		m.setState(Suspect, Timeout, "no response to "+m.config.Path+" in time", now)
 	}
 	if in.outlier || in.kinds != 0 {
 		w.publishAndNotify()

@@ -97,9 +97,9 @@ func TestProbeInterpretsTheResponse(t *testing.T) {
 	}{
 		{name: "ok", code: 200, body: "ok", kind: Pass, reason: "/readyz passes"},
 		{name: "failing checks", code: 500, body: notReadyBody, kind: NotReady, checks: []string{"etcd", "poststarthook/rbac/bootstrap-roles"}, reason: "readyz check [etcd poststarthook/rbac/bootstrap-roles] failed"},
-		{name: "shutting down", code: 429, body: "The apiserver is shutting down", kind: NotReady, reason: "/readyz answers HTTP 429"},
-		{name: "not set up", code: 503, kind: NotReady, reason: "/readyz answers HTTP 503"},
-		{name: "a login page", code: 302, kind: NotReady, reason: "/readyz answers HTTP 302"},
+		{name: "shutting down", code: 429, body: "The apiserver is shutting down", kind: NotReady, reason: "/readyz returns HTTP 429"},
+		{name: "not set up", code: 503, kind: NotReady, reason: "/readyz returns HTTP 503"},
+		{name: "a login page", code: 302, kind: NotReady, reason: "/readyz returns HTTP 302"},
 		{name: "forbidden", code: 403, kind: Pass, reason: "readyz forbidden, treated as ready"},
 		{name: "not found", code: 404, kind: Pass, reason: "readyz not found (a gateway?), treated as ready"},
 		{name: "credential refused", code: 401, credential: true, kind: Credential, reason: "API server refuses the probe's credential"},
@@ -212,13 +212,13 @@ func TestProbeClassifiesFailures(t *testing.T) {
 		}, Refused, "connection refused"},
 		{"a connection that is closed", func(t *testing.T) string {
 			return "https://" + listen(t, func(c net.Conn) { c.Read(make([]byte, 16<<10)) }).Addr().String()
-		}, Reset, "connection closed before the answer"},
+		}, Reset, "connection closed before the response"},
 		{"a connection that is closed within the answer", func(t *testing.T) string {
 			return "http://" + listen(t, func(c net.Conn) {
 				http.ReadRequest(bufio.NewReader(c))
 				io.WriteString(c, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nok")
 			}).Addr().String()
-		}, Reset, "connection closed before the answer"},
+		}, Reset, "connection closed before the response"},
 		{"a server without TLS", func(t *testing.T) string {
 			return "https" + strings.TrimPrefix(serve(t, nil, status(200, "ok")).URL, "http")
 		}, Protocol, "does not speak TLS on this port"},
@@ -308,8 +308,8 @@ func piped(h http.HandlerFunc) func(context.Context, string, string) (net.Conn, 
 func TestProbeSaysWhereAServerHangs(t *testing.T) {
 	for _, test := range []struct{ name, scheme, sent, reason string }{
 		{"before the handshake", "https", "", "accepts TCP, but the TLS handshake does not end in time: the process may hang"},
-		{"before its answer", "http", "", "no answer to /readyz in time"},
-		{"within its answer", "http", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n", "answer to /readyz not complete in time"},
+		{"before its answer", "http", "", "no response to /readyz in time"},
+		{"within its answer", "http", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n", "response to /readyz not complete in time"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

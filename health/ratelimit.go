@@ -54,14 +54,16 @@ func (p *probeLimiter) throttle(began time.Time, interval time.Duration) {
 // positive, the probe has been counted, and the caller must start it.
 func (w *worker) reserveProbe() time.Duration {
 	g, p := w.group, &w.group.limiter
-	targets, interval := len(g.targetSet.Load().list), g.config.Load().Interval
+	targets, standby, interval := len(g.active()), w.onStandby(), g.config.Load().Interval
 	unused := targets > unusedShare && g.options.Unused != nil && g.options.Unused(w.target.ID)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var gap time.Duration
 	switch {
 	case p.idle:
-		gap = idleGap
+		gap, targets = idleGap, len(g.targetSet.Load().list)
+	case standby: // it has its own backoff, and must not delay the probes of the others
+		return 0
 	case w.requested && w.throttled:
 		return time.Until(w.started.Add(interval))
 	case w.requested: // a request waits for the result

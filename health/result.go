@@ -118,7 +118,7 @@ func (r Result) Reason(path string) string {
 	case len(r.FailedChecks) > 0:
 		return oneLine(fmt.Sprintf("%s check [%s] failed", strings.TrimPrefix(path, "/"), listChecks(r.FailedChecks)))
 	case r.Code != 0:
-		return fmt.Sprintf("%s answers HTTP %d", path, r.Code)
+		return fmt.Sprintf("%s returns HTTP %d", path, r.Code)
 	}
 	return r.Kind.String()
 }

@@ -18,6 +18,8 @@ type probeResponse struct {
 	kind         ResultKind // Pass, NotReady or Credential
 	checks       []string
 	fast         bool      // the probe passed within a quarter of the timeout
+	ready        bool      // it passed with 2xx, and not with a status that hides readiness
+	readySince   time.Time // start of the current series of such probes, which a timeout ends even if it is excused
 	servingSince time.Time // since when the target is READY, or DEGRADED but responding; else zero
 }
 
@@ -55,7 +57,7 @@ func (others siblings) anyResponded(since, servingBy time.Time) bool {
 // siblingsOf summarizes all targets except self.
 func (g *Group) siblingsOf(self *worker) siblings {
 	var others siblings
-	for _, w := range g.targetSet.Load().list {
+	for _, w := range g.active() {
 		if w == self {
 			continue
 		}
@@ -70,9 +72,26 @@ func (g *Group) siblingsOf(self *worker) siblings {
 
 // probeSiblings probes all targets except self, to get recent results to compare with.
 func (g *Group) probeSiblings(self *worker) {
-	for _, w := range g.targetSet.Load().list {
+	if self.onStandby() {
+		return
+	}
+	for _, w := range g.active() {
 		if w != self {
 			w.probeNow()
 		}
 	}
+}
+
+// active returns the targets that are not on standby. The caller must not modify the result.
+func (g *Group) active() []*worker {
+	all := g.targetSet.Load().list
+	if !slices.ContainsFunc(all, (*worker).onStandby) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), (*worker).onStandby)
+}
+
+func (w *worker) onStandby() bool {
+	standby := w.group.options.Standby
+	return standby != nil && standby(w.target.ID)
 }

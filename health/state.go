@@ -88,4 +88,6 @@ type Status struct {
 	LastProbe time.Time
 	// LastError is the reason of the latest failed sample, kept after recovery.
 	LastError string
+	// LastErrorAt is the time of that sample.
+	LastErrorAt time.Time
 }

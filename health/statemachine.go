@@ -29,6 +29,8 @@ const (
 	// startupGrace is how long a NotReady server is expected to recover soon. After that it is assumed
 	// to be stuck, for example on a broken post-start hook.
 	startupGrace = 30 * time.Second
+	// authorizerCheck stands for the failed checks of a starting server that forbids the probe.
+	authorizerCheck = "authorizer"
 
 	jitterRatio = 0.2
 )
@@ -179,10 +181,13 @@ func (m *stateMachine) wasMisconfigured(kind ResultKind) bool {
 
 // sampleLiveness applies the result of the /livez probe that follows a NotReady sample.
 func (m *stateMachine) sampleLiveness(ok bool, reason string, now time.Time, others siblings) {
-	if ok {
+	switch {
+	case ok:
 		m.livezFailures = 0
-	} else {
+	case others.anyPasses(m.checks, m.notReadySince):
 		m.livezFailures++
+	default: // a cluster-wide failure must not count against the last server to recover
+		m.livezFailures = 1
 	}
 	threshold := m.config.UnhealthyThreshold
 	switch {
@@ -201,7 +206,7 @@ func (m *stateMachine) sampleLiveness(ok bool, reason string, now time.Time, oth
 // clients do not retry a 403.
 func (m *stateMachine) starting(now time.Time) bool {
 	return now.Sub(m.notReadySince) < startupGrace && slices.ContainsFunc(m.checks, func(c string) bool {
-		return c == "informer-sync" || strings.HasPrefix(c, "poststarthook/")
+		return c == "informer-sync" || c == authorizerCheck || strings.HasPrefix(c, "poststarthook/")
 	})
 }
 

@@ -179,7 +179,7 @@ func TestTimeline(t *testing.T) {
 	}, {
 		name:    "a server whose livez fails too is DOWN after three samples",
 		targets: targets("a b"),
-		events:  []event{becomes("1s a", notReady(false, "etcd"))},
+		events:  []event{becomes("1s a", notReady(false, "autoregister-completion"))},
 		until:   30 * time.Second,
 		want:    []string{"2s a READY→DEGRADED not-ready", "3s a DEGRADED→DOWN not-ready"},
 	}, {
@@ -193,14 +193,14 @@ func TestTimeline(t *testing.T) {
 		targets: []Target{target("a", Ready), target("b", Down)},
 		events: []event{
 			becomes("0s b", refuses),
-			becomes("1s a", notReady(false, "etcd")),
+			becomes("1s a", notReady(false, "autoregister-completion")),
 			becomes("20s b", notReady(true, "log")),
 		},
 		until: 24 * time.Second,
 		want: []string{
 			"2s a READY→DEGRADED not-ready",
 			`21.8s trouble: "all API servers fail readyz"`,
-			"21.8s a DEGRADED→DOWN not-ready",
+			"22.3s a DEGRADED→DOWN not-ready",
 			"22.4s b DOWN→DEGRADED not-ready",
 		},
 	}, {
@@ -306,7 +306,7 @@ func TestTimeline(t *testing.T) {
 		targets: targets("a b"),
 		events: []event{
 			becomes("1s a", frozen),
-			becomes("3.5s a", notReady(false, "etcd")),
+			becomes("3.5s a", notReady(false, "autoregister-completion")),
 		},
 		until: 10 * time.Second,
 		want: []string{

@@ -109,7 +109,7 @@ func (g *Group) Evidence(id string) silence.Evidence {
 	}
 	e.Prompt = g.config.Load().Timeout / 4
 	e.Alternative = slices.ContainsFunc(targets.list, func(w *worker) bool {
-		return w != self && w.published.Load().status.State == Ready
+		return w != self && w.published.Load().status.State == Ready && !w.onStandby()
 	})
 	return e
 }

@@ -24,7 +24,7 @@ func TestADownServerIsReplacedOnlyByOneThatResponds(t *testing.T) {
 	}{
 		"one hangs":                        {[]change{{s, "a", frozen}}, []string{"a"}},
 		"one is unreachable":               {[]change{{s, "a", unreachable}}, []string{"a"}},
-		"one fails readyz and livez":       {[]change{{s, "a", notReady(false, "etcd")}}, []string{"a"}},
+		"one fails readyz and livez":       {[]change{{s, "a", notReady(false, "log")}}, []string{"a"}},
 		"one has closed its port":          {[]change{{s, "a", refuses}}, nil},
 		"the name of one is not resolved":  {[]change{{s, "a", unresolved}}, nil},
 		"the network is down":              {[]change{{s, "a", unreachable}, {s, "b", unreachable}}, nil},

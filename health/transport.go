@@ -273,9 +273,9 @@ func (p phase) timeout(path string) string {
 	case phaseHandshake:
 		return "accepts TCP, but the TLS handshake does not end in time: the process may hang"
 	case phaseBody:
-		return "answer to " + path + " not complete in time"
+		return "response to " + path + " not complete in time"
 	}
-	return "no answer to " + path + " in time"
+	return "no response to " + path + " in time"
 }
 
 // phaseTracker records the current phase of a probe's request.

@@ -21,6 +21,7 @@ type worker struct {
 
 	wake               chan struct{}             // cap 1: the inbox is not empty
 	lastRequestSuccess atomic.Int64              // time of the last successful client request, in Unix nanoseconds
+	lastEtcdSuccess    atomic.Int64              // the same, of a request that needed etcd
 	lastProbeSuccess   atomic.Int64              // time of the last successful probe, in Unix nanoseconds
 	probeStart         atomic.Pointer[time.Time] // start of the probe in flight; nil if there is none
 	// published is updated before OnTransition is called, and reported after it returns. The outlier
@@ -46,6 +47,10 @@ type worker struct {
 	observed     bool      // a passive failure was counted since the latest probe ended
 	status       Status
 	lastResponse probeResponse // response to the latest probe; zero if there was none
+
+	etcd            etcdFailure
+	showedReadiness bool      // the latest response, apart from 403s during startupGrace, revealed the server's readiness
+	forbiddenSince  time.Time // when those 403s began; zero if there are none
 
 	connectTime     time.Duration // see [silence.Evidence.Setup]
 	overdueSince    time.Time     // when the probe in flight reached half of its timeout; otherwise zero
@@ -77,7 +82,7 @@ func (w *worker) run(ctx context.Context) {
 	w.beat.Within(0)
 	outcomes := make(chan probeOutcome)
 	due := after(0)
-	var halfTimeout <-chan time.Time
+	var halfTimeout, etcdGraceEnd <-chan time.Time
 	defer func() {
 		if w.inFlight {
 			<-outcomes
@@ -110,6 +115,8 @@ func (w *worker) run(ctx context.Context) {
 			halfTimeout = time.After(w.timeout() / 2)
 		case now := <-halfTimeout:
 			w.markOverdue(now)
+		case <-etcdGraceEnd:
+			w.group.probeSiblings(w) // detectLostEtcd needs a response from after this time
 		case o := <-outcomes:
 			w.inFlight, w.overdueSince, halfTimeout = false, time.Time{}, nil
 			if ctx.Err() != nil {
@@ -119,6 +126,7 @@ func (w *worker) run(ctx context.Context) {
 				due = after(time.Until(w.due))
 				w.beat.Within(time.Until(w.due))
 			}
+			etcdGraceEnd = w.etcd.graceEnd()
 		}
 	}
 }

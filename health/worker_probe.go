@@ -22,7 +22,7 @@ const (
 type probeOutcome struct {
 	liveness bool // the probe was for /livez
 	result   Result
-	pingOK   bool // the probe timed out, but the server responded to pingPath
+	alive    bool // the probe timed out, but the server responded to pingPath or to a client
 }
 
 var (
@@ -53,8 +53,7 @@ func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 	w.probeStart.Store(new(w.started))
 	w.inFlight = true
 	w.beat.Within(timeout)
-	// After a timeout, also request pingPath to learn whether the process or only a check hangs.
-	withPing := w.timedOut
+	pingAfter, withPing := w.pingDelay(timeout)
 	o := probeOutcome{result: panicResult}
 	probing.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -63,7 +62,11 @@ func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 		if withPing {
 			pingOK := false
 			pinging.Go(func() {
-				pingOK = w.group.prober.Probe(ctx, w.target, pingPath, fresh).Code != 0
+				select {
+				case <-after(pingAfter):
+					pingOK = w.group.prober.Probe(ctx, w.target, pingPath, fresh).Code != 0
+				case <-ctx.Done():
+				}
 			}, func() { ping <- pingOK })
 		}
 		probeCtx := context.WithValue(ctx, probeSuccessKey{}, &w.lastProbeSuccess)
@@ -72,9 +75,19 @@ func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 			if o.result.Kind != Timeout {
 				cancel()
 			}
-			o.pingOK = <-ping && o.result.Kind == Timeout
+			o.alive = <-ping && o.result.Kind == Timeout
 		}
 	}, func() { outcomes <- o })
+}
+
+// pingDelay returns whether, and how long after its start, a probe also requests pingPath to learn if the
+// process or only a check hangs. Beside a usable server, that must be known at the first timeout, because
+// hanging requests could mark the target DOWN before the second.
+func (w *worker) pingDelay(timeout time.Duration) (delay time.Duration, ping bool) {
+	if w.timedOut {
+		return 0, true
+	}
+	return timeout / 2, w.etcd.confirmed || w.machine.state.usable() && w.group.siblingsOf(w).usable
 }
 
 // startLivenessProbe is like startProbe for /livez. It follows a NotReady response.

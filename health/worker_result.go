@@ -23,7 +23,7 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 	w.timedOut = o.result.Kind == Timeout
 	w.observed, w.connectTime = false, o.result.connectTime
 	w.throttled = o.result.Code == http.StatusTooManyRequests && o.result.Kind != NotReady
-	if w.throttled {
+	if w.throttled && !w.onStandby() {
 		w.group.limiter.throttle(w.started, w.machine.config.Interval)
 	}
 	if o.result.Kind == Pass && w.lastProbeSuccess.Load() < w.started.UnixNano() {
@@ -33,7 +33,10 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 	if w.group.options.OnProbe != nil {
 		w.group.options.OnProbe(w.target.ID, o.result)
 	}
+	o.alive = o.alive || w.timedOut && w.requestsSucceed(now)
+	w.recordForbidden(o.result, now)
 	r := w.adjustResult(o, now)
+	w.etcd.record(r, o.alive, w.started)
 	firstNotReady := r.Kind == NotReady && w.machine.notReady == 0
 	firstTimeout := r.Kind.isTimeout() && !w.machine.timingOut()
 	reason := w.record(o, r)
@@ -41,7 +44,7 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 	if firstNotReady || firstTimeout {
 		w.group.probeSiblings(w) // to learn whether the failure is cluster-wide
 	}
-	if r.Kind == NotReady && !o.pingOK {
+	if r.Kind == NotReady && !o.alive {
 		w.startLivenessProbe(ctx, outcomes)
 		return
 	}
@@ -50,7 +53,7 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 
 // handleLiveness applies the result of a /livez probe.
 func (w *worker) handleLiveness(r Result, now time.Time) {
-	if errors.Is(r.Err, guard.ErrPanicked) {
+	if errors.Is(r.Err, guard.ErrPanicked) || w.etcd.confirmed && w.machine.state != Down { // /livez checks etcd too
 		return
 	}
 	w.machine.sampleLiveness(r.Kind == Pass, r.Reason(livezPath), now, w.group.siblingsOf(w))
@@ -66,16 +69,20 @@ func (w *worker) record(o probeOutcome, r Result) (reason string) {
 	}
 	w.status.LastProbe = w.started
 	if r.Kind != Pass {
-		w.status.LastError = reason
+		w.status.LastError, w.status.LastErrorAt = reason, w.started
+	}
+	readySince := w.started
+	if w.lastResponse.ready {
+		readySince = w.lastResponse.readySince
 	}
 	w.lastResponse = probeResponse{}
 	switch {
-	case r.Kind != o.result.Kind && !o.pingOK: // an adjusted result says nothing about the server's checks
+	case r.Kind != o.result.Kind && (!o.alive || r.Kind == Pass): // this says nothing about the server's checks
 	case r.Kind == Pass, r.Kind == NotReady, r.Kind == Credential:
 		took := time.Unix(0, w.lastProbeSuccess.Load()).Sub(w.started)
 		w.lastResponse = probeResponse{
 			server: w.target.server(), started: w.started, kind: r.Kind, checks: r.FailedChecks,
-			fast: r.Kind == Pass && took <= w.timeout()/4,
+			fast: r.Kind == Pass && took <= w.timeout()/4, ready: r.Code/100 == 2, readySince: readySince,
 		}
 	}
 	return reason
@@ -91,24 +98,46 @@ func (w *worker) sample(o probeOutcome, r Result, reason string, now time.Time) 
 	if r.Kind == Pass && w.machine.state == Ready {
 		w.machine.reason = reason
 	}
-	if r.Kind == NotReady && o.pingOK {
+	if r.Kind == NotReady && o.alive {
 		w.machine.sampleLiveness(true, "", now, w.group.siblingsOf(w))
 	}
 	w.publishAndNotify()
 }
 
 // adjustResult reclassifies a probe's result using other signals. For example, a timeout is not a
-// failure while client requests succeed.
+// failure while client requests that need etcd succeed.
 func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 	r := o.result
 	switch {
 	case w.throttled && r.Kind == Pass && (w.machine.state == Degraded || w.machine.last == Reset):
 		r.Kind = Local // a 429 shows that connections work, but not that the check has recovered
-	case (r.Kind == Timeout || r.Kind == Unresolved) && w.requestsSucceed(now):
-		r.Kind, r.Err, r.Note = Pass, nil, "probe without answer, but requests pass"
-	case r.Kind == Timeout && o.pingOK:
+	case r.Kind == Pass && !w.forbiddenSince.IsZero():
+		r.Kind, r.FailedChecks = NotReady, []string{authorizerCheck}
+		r.Err = fmt.Errorf("forbids %s, as an API server does while it starts", w.machine.config.Path)
+	case r.Kind == Timeout && inPassWindow(&w.lastEtcdSuccess, now),
+		(r.Kind == Unresolved || r.Kind == Timeout && r.Unconnected) && w.requestsSucceed(now):
+		r.Kind, r.Err, r.Note = Pass, nil, "probe without response, but requests pass"
+	case r.Kind == Timeout && o.alive:
 		r.Kind = NotReady
-		r.Err = fmt.Errorf("answers, but not to %s within %s", w.machine.config.Path, w.machine.config.Timeout)
+		r.Err = fmt.Errorf("responds, but not to %s within %s", w.machine.config.Path, w.machine.config.Timeout)
+		if w.etcd.confirmed { // /readyz alternates between hanging and failing, but the problem is the same
+			r.FailedChecks = w.machine.checks
+		}
 	}
 	return r
+}
+
+// recordForbidden tells a starting server from an address that always forbids the probe. A starting server
+// responds 403 until it has loaded its RBAC rules, but allowed the probe before its restart.
+func (w *worker) recordForbidden(r Result, now time.Time) {
+	switch {
+	case r.Code == 0, r.CredentialErr != nil:
+		w.forbiddenSince = time.Time{}
+	case r.Code != http.StatusForbidden:
+		w.showedReadiness, w.forbiddenSince = r.Host == nil && (r.Code/100 == 2 || len(r.FailedChecks) > 0), time.Time{}
+	case w.forbiddenSince.IsZero() && w.showedReadiness && (r.Reconnected || w.machine.state != Ready):
+		w.forbiddenSince = now
+	case now.Sub(w.forbiddenSince) >= startupGrace: // the permission was removed
+		w.showedReadiness, w.forbiddenSince = false, time.Time{}
+	}
 }

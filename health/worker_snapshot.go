@@ -14,8 +14,9 @@ type workerSnapshot struct {
 	lastResort     bool // see [stateMachine.lastResort]
 	responsiveness silence.Evidence
 
-	// Inputs of the outlier detector. All but overdue are described at [stateMachine].
+	// Inputs of the outlier detector. All but overdue and etcd are described at [stateMachine].
 	overdue                   overdue
+	etcd                      etcdFailure
 	connectionsHung           bool
 	failingSince, lastFailure time.Time
 }
@@ -57,7 +58,7 @@ func (w *worker) publish() {
 	}
 	w.published.Store(&workerSnapshot{
 		status: s, lastResponse: resp, lastResort: m.lastResort(), responsiveness: w.responsiveness(),
-		overdue: w.currentOverdue(), connectionsHung: m.connectionsHung(),
+		overdue: w.currentOverdue(), etcd: w.etcd, connectionsHung: m.connectionsHung(),
 		failingSince: m.failingSince, lastFailure: m.lastFailure,
 	})
 }

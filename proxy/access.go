@@ -8,13 +8,13 @@ import (
 
 // The types that say who may call a shared listener.
 type (
-	// SharedOptions are what a shared listener has besides [Options].
+	// SharedOptions are a shared listener's options in addition to [Options].
 	SharedOptions = admission.SharedOptions
 	// Access says who may call shared listeners, and what they may do.
 	Access = admission.Access
-	// Client is one client's grants and limits, or those of one person of a client.
+	// Client holds the grants and limits of a client, or of one person if the client stands for many.
 	Client = admission.Client
-	// People has the persons of a client that stands for many people.
+	// People tracks the individual users of a client that stands for many people.
 	People = admission.People
 	// PersonAs says which user each person is impersonated as.
 	PersonAs = admission.PersonAs
@@ -22,11 +22,11 @@ type (
 	Grant = admission.Grant
 	// Terms are what a grant allows, and with which credential.
 	Terms = admission.Terms
-	// GrantName is the name of a grant on request, for one client or person.
+	// GrantName is the name of a grant that needs an access request, for one client or person.
 	GrantName = admission.GrantName
-	// Granted is a grant on request that is in effect.
+	// Granted is a grant that an access request has put into effect.
 	Granted = admission.Granted
-	// Caller is who makes a request, and what was decided about it.
+	// Caller holds a request's authenticated client and the authorization decision.
 	Caller = admission.Caller
 	// Denial describes a request that admission refused. Such a request has no [Record].
 	Denial = admission.Denial

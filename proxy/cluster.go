@@ -6,7 +6,7 @@ import "github.com/kuberelay/kuberelay/internal/proxy/forward"
 type (
 	// Cluster is what the data path needs to know about one cluster.
 	Cluster = forward.Cluster
-	// Credentials provide the leases of one credential.
+	// Credentials provide the current value of one credential.
 	Credentials = forward.Credentials
 	// Groups know which API groups a cluster serves.
 	Groups = forward.Groups
@@ -23,6 +23,7 @@ type (
 // The values of [Observation].
 const (
 	ObserveNothing      = forward.ObserveNothing
+	ObserveAlive        = forward.ObserveAlive
 	ObservePass         = forward.ObservePass
 	ObserveRefused      = forward.ObserveRefused
 	ObserveReset        = forward.ObserveReset

@@ -2,7 +2,7 @@ package proxy
 
 import "github.com/kuberelay/kuberelay/internal/proxy/admission"
 
-// The paths that a shared listener answers itself.
+// The paths that a shared listener serves itself.
 const (
 	CredentialPath = admission.CredentialPath
 	GrantsPath     = admission.GrantsPath
@@ -11,23 +11,23 @@ const (
 
 // The request and response bodies of those paths, and the interfaces that serve them.
 type (
-	// MintedToken is the answer of [CredentialPath].
+	// MintedToken is the response of [CredentialPath].
 	MintedToken = admission.MintedToken
 	// GrantRequest is the body of a POST to [GrantsPath].
 	GrantRequest = admission.GrantRequest
-	// GrantState is a grant on request as its client sees it.
+	// GrantState is the client's view of a grant that needs an access request.
 	GrantState = admission.GrantState
-	// GrantList is the answer to a GET of [GrantsPath].
+	// GrantList is the response to a GET of [GrantsPath].
 	GrantList = admission.GrantList
-	// Granting decides about requests for grants.
+	// Granting handles access requests.
 	Granting = admission.Granting
-	// GrantError is why a request for a grant is refused.
+	// GrantError is why an access request is refused.
 	GrantError = admission.GrantError
 	// Approval is the body of a POST to [ApprovalsPath].
 	Approval = admission.Approval
-	// RequestState is a request for a grant as its approvers see it.
+	// RequestState is the approvers' view of an access request.
 	RequestState = admission.RequestState
-	// RequestList is the answer to a GET of [ApprovalsPath].
+	// RequestList is the response to a GET of [ApprovalsPath].
 	RequestList = admission.RequestList
 	// Approving takes approvers' decisions.
 	Approving = admission.Approving

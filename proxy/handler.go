@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/proxy/resume"
+	"github.com/kuberelay/kuberelay/internal/proxy/writeretry"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -55,6 +56,8 @@ type Options struct {
 	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
 	// negative value disables keep-alives.
 	KeepAlive time.Duration
+	// RetryWrites is the value of --retry-writes, or nil for a listener that has no such flag.
+	RetryWrites *bool
 	// Tracing creates spans for requests. It is nil if tracing is off.
 	Tracing *Tracing
 }
@@ -74,11 +77,18 @@ func NewHandler(o Options) *Handler {
 	}
 	h := &Handler{o: o}
 	h.admission = admission.Listener{
-		Listener: forward.Listener{Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil},
-		Name:     o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
+		Listener: forward.Listener{
+			Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil,
+		},
+		Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
 		Observer: observer{&h.o},
 		Current:  func() *admission.Listener { return &h.now().admission },
+	}
+	if o.RetryWrites != nil {
+		if h.admission.AfterWrite = writeretry.Suggest; *o.RetryWrites {
+			h.admission.AfterWrite = writeretry.Retry(h.admit)
+		}
 	}
 	h.streams = resume.NewListener(func() bool { return h.now().draining.Load() })
 	return h
@@ -87,9 +97,9 @@ func NewHandler(o Options) *Handler {
 // ServeHTTP is the data path of one request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var stream *resume.Stream
-	// The query is only a hint: a wrong guess costs some memory or time, and changes no answer.
+	// The query is only a hint: a wrong guess costs some memory or time, and changes no response.
 	if r.ProtoMajor == 2 && strings.Contains(r.URL.RawQuery, "watch=") {
-		stream = h.beginAside(w, r)
+		stream = h.beginOnNewGoroutine(w, r)
 	} else {
 		stream = h.begin(w, r)
 	}
@@ -101,21 +111,29 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // begin admits a request, and returns its stream if it is a watch or a followed log. Any other
 // request is over when begin returns.
 func (h *Handler) begin(w http.ResponseWriter, r *http.Request) *resume.Stream {
-	switch admitted := h.admission.Admit(w, r); {
+	switch admitted := h.admit(w, r); {
 	case admitted == nil:
 	case admitted.Kind == balancer.Watch:
-		return h.streams.Open(&admitted.Request)
+		return h.streams.Open(admitted)
 	default:
-		forward.Serve(&admitted.Request)
+		forward.Serve(admitted)
+	}
+	return nil
+}
+
+// admit runs the listener's checks. If they refuse the request, admit responds and returns nil.
+func (h *Handler) admit(w http.ResponseWriter, r *http.Request) *forward.Request {
+	if admitted := h.admission.Admit(w, r); admitted != nil {
+		return &admitted.Request
 	}
 	return nil
 }
 
 var beginningWatch = guard.At("beginning of a watch")
 
-// beginAside calls begin on another goroutine, and waits for it. In HTTP/2, the handler's goroutine
+// beginOnNewGoroutine calls begin on another goroutine, and waits for it. In HTTP/2, the handler's goroutine
 // stays as long as its watch, and would keep the large stack that begin needs. See docs/adr/0017.
-func (h *Handler) beginAside(w http.ResponseWriter, r *http.Request) (stream *resume.Stream) {
+func (h *Handler) beginOnNewGoroutine(w http.ResponseWriter, r *http.Request) (stream *resume.Stream) {
 	returned := make(chan bool, 1) // closed without a value after a panic
 	beginningWatch.Go(func() {
 		defer guard.Aborted()

@@ -27,7 +27,7 @@ type Record struct {
 	Duration          time.Duration
 	AuditID           string
 	UserAgent         string
-	Err               error // why kuberelay answered itself, or why the response was cut short
+	Err               error // why kuberelay responded itself, or why the response was cut short
 
 	Caller      *Caller            // nil on a single listener
 	CloseReason flight.CloseReason // who ended the request early; empty if nobody did

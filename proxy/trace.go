@@ -64,8 +64,8 @@ const (
 	keyCloseReason = attribute.Key("kuberelay.close_reason")
 )
 
-// eventHead is the event of an attempt whose response headers have come.
-const eventHead = "response headers"
+// eventHeaders is the span event for the arrival of an attempt's response headers.
+const eventHeaders = "response headers"
 
 // maxText is the maximum length of a client's text in a span.
 const maxText = 63
@@ -85,37 +85,37 @@ func (t *Tracing) begin(listener string, r *admission.Request) *spans {
 	if r.HTTP.TLS != nil {
 		scheme = "https"
 	}
-	about := append(make([]attribute.KeyValue, 0, 16),
+	attrs := append(make([]attribute.KeyValue, 0, 16),
 		keyMethod.String(knownMethod(r.HTTP.Method)), keyScheme.String(scheme),
 		keyProtocol.String(strings.TrimPrefix(r.HTTP.Proto, "HTTP/")),
 		keyListener.String(listener), keyCluster.String(r.Cluster.Name),
 	)
 	if len(r.AuditID) <= maxText { // a single listener's client may have chosen it
-		about = append(about, keyAuditID.String(r.AuditID))
+		attrs = append(attrs, keyAuditID.String(r.AuditID))
 	}
 	if r.Caller != nil {
-		about = append(about, keyClient.String(r.Caller.Client.Name))
+		attrs = append(attrs, keyClient.String(r.Caller.Client.Name))
 	}
-	about = aboutTarget(r, about)
+	attrs = appendTargetAttributes(r, attrs)
 	_, request := t.Tracer.Start(ctx, spanName(r), trace.WithSpanKind(trace.SpanKindServer),
-		trace.WithTimestamp(r.Start), trace.WithAttributes(about...))
+		trace.WithTimestamp(r.Start), trace.WithAttributes(attrs...))
 	return &spans{Tracing: t, r: r, request: request}
 }
 
-// aboutTarget adds what the request asks of the Kubernetes API.
-func aboutTarget(r *admission.Request, about []attribute.KeyValue) []attribute.KeyValue {
+// appendTargetAttributes appends the request's verb, group, resource, subresource and namespace.
+func appendTargetAttributes(r *admission.Request, attrs []attribute.KeyValue) []attribute.KeyValue {
 	if !r.Target.IsResource {
-		return about
+		return attrs
 	}
 	group, resource := r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
-	about = append(about, keyVerb.String(r.Target.Verb), keyGroup.String(group), keyResource.String(resource))
+	attrs = append(attrs, keyVerb.String(r.Target.Verb), keyGroup.String(group), keyResource.String(resource))
 	if name := r.Target.Subresource; plainName(name) {
-		about = append(about, keySubresource.String(name))
+		attrs = append(attrs, keySubresource.String(name))
 	}
 	if name := r.Target.Namespace; plainName(name) {
-		about = append(about, keyNamespace.String(name))
+		attrs = append(attrs, keyNamespace.String(name))
 	}
-	return about
+	return attrs
 }
 
 // spanName returns the name of a request's spans. It has only a few possible values, whatever
@@ -132,18 +132,18 @@ func spanName(r *admission.Request) string {
 	return method + " " + resource
 }
 
-// Attempt begins the span of an attempt, and makes it the parent of what the API
-// server does.
+// Attempt begins the span of an attempt, and makes it the parent of the API server's spans.
 func (s *spans) Attempt(u *upstream.Upstream, h http.Header) http.Header {
 	r := s.r
 	ctx := trace.ContextWithSpan(r.HTTP.Context(), s.request)
-	about := aboutUpstream(u, append(make([]attribute.KeyValue, 0, 12),
+	attrs := appendUpstreamAttributes(u, append(make([]attribute.KeyValue, 0, 12),
 		keyMethod.String(knownMethod(r.HTTP.Method)), keyScheme.String(u.URL.Scheme), keyCluster.String(r.Cluster.Name),
 	))
 	if r.Result.Attempts > 1 {
-		about = append(about, keyResend.Int(r.Result.Attempts-1))
+		attrs = append(attrs, keyResend.Int(r.Result.Attempts-1))
 	}
-	ctx, s.attempt = s.Tracer.Start(ctx, spanName(r), trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(about...))
+	ctx, s.attempt = s.Tracer.Start(ctx, spanName(r),
+		trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attrs...))
 	if s.Propagator == nil {
 		return h
 	}
@@ -156,13 +156,13 @@ func (s *spans) Attempt(u *upstream.Upstream, h http.Header) http.Header {
 	return header
 }
 
-// aboutUpstream adds where an attempt was sent.
-func aboutUpstream(u *upstream.Upstream, about []attribute.KeyValue) []attribute.KeyValue {
-	about = append(about, keyServerAddress.String(u.URL.Hostname()), keyUpstream.String(u.ID))
+// appendUpstreamAttributes appends the upstream's address, ID and port.
+func appendUpstreamAttributes(u *upstream.Upstream, attrs []attribute.KeyValue) []attribute.KeyValue {
+	attrs = append(attrs, keyServerAddress.String(u.URL.Hostname()), keyUpstream.String(u.ID))
 	if port, err := strconv.Atoi(u.URL.Port()); err == nil {
-		about = append(about, keyServerPort.Int(port))
+		attrs = append(attrs, keyServerPort.Int(port))
 	}
-	return about
+	return attrs
 }
 
 // Outcome notes how an attempt went.
@@ -171,9 +171,9 @@ func (s *spans) Outcome(u *upstream.Upstream, outcome string, failed bool, resp 
 	if !span.IsRecording() {
 		return
 	}
-	span.SetAttributes(append(aboutUpstream(u, nil), keyOutcome.String(outcome))...)
+	span.SetAttributes(append(appendUpstreamAttributes(u, nil), keyOutcome.String(outcome))...)
 	if resp != nil {
-		span.AddEvent(eventHead)
+		span.AddEvent(eventHeaders)
 		span.SetAttributes(keyStatus.Int(resp.StatusCode), keyProtocol.String(strings.TrimPrefix(resp.Proto, "HTTP/")))
 	}
 	switch {
@@ -195,12 +195,12 @@ func (s *spans) Left() {
 // end ends the span of the request.
 func (s *spans) end() {
 	if s.request.IsRecording() {
-		aboutEnd(s.request, &s.r.Result, s.r.ClosedBy)
+		recordResult(s.request, &s.r.Result, s.r.ClosedBy)
 	}
 	s.request.End()
 }
 
-func aboutEnd(span trace.Span, r *forward.Result, reason flight.CloseReason) {
+func recordResult(span trace.Span, r *forward.Result, reason flight.CloseReason) {
 	span.SetAttributes(keyAttempts.Int(r.Attempts), keyBytes.Int64(r.Bytes))
 	if r.Upstream != "" {
 		span.SetAttributes(keyUpstream.String(r.Upstream))
@@ -259,7 +259,8 @@ const otherMethod = "_OTHER"
 
 func knownMethod(method string) string {
 	switch method {
-	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions:
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut,
+		http.MethodPatch, http.MethodDelete, http.MethodOptions:
 		return method
 	}
 	return otherMethod

@@ -1,4 +1,4 @@
-# Everything that has to hold before a merge: .ci/run, as anyone can run it.
+# Everything that has to hold before a merge: the steps of .ci/run, in parallel jobs.
 name: CI
 
 on:
@@ -17,16 +17,29 @@ concurrency:
 
 jobs:
   ci:
+    name: ${{ matrix.job }} (Go ${{ matrix.go }})
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+        - {job: static, go: '1.27', steps: lint apidiff workflows units rules packages}
+        - {job: unit, go: '1.26', steps: test root sim oracle}
+        - {job: unit, go: '1.27', steps: test root sim oracle}
+        - {job: race, go: '1.26', steps: race storm}
+        - {job: race, go: '1.27', steps: race storm}
+        - {job: e2e, go: '1.27', steps: e2e e2e-faults}
+        - {job: other, go: '1.27', steps: clients modules node stacked page}
     steps:
     - uses: actions/checkout@v6
       with:
         fetch-depth: 0 # tests build earlier releases
         persist-credentials: false
     - uses: actions/setup-go@v6
+      id: go
       with:
-        go-version: '1.26'
+        go-version: ${{ matrix.go }}
         check-latest: true
         cache: false # of the main module alone; the next step's has all of them
     - uses: mamba-org/setup-micromamba@v2 # for older versions of Kubernetes, and actionlint
@@ -38,10 +51,10 @@ jobs:
           ~/.cache/go-build
           ~/.cache/golangci-lint
           ~/.cache/kuberelay-lab
-        key: ci-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('go.mod', '**/go.sum') }}
-        restore-keys: ci-${{ runner.os }}-${{ runner.arch }}-
+        key: ${{ matrix.job }}-${{ runner.arch }}-go${{ steps.go.outputs.go-version }}-${{ hashFiles('go.mod', '**/go.sum') }}
+        restore-keys: ${{ matrix.job }}-${{ runner.arch }}-go${{ steps.go.outputs.go-version }}-
     # Root, because some tests need namespaces, users and packages.
-    - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run
+    - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run ${{ matrix.steps }}
     - name: Let the cache be saved
       if: always()
       run: sudo chown -R "$(id -u):$(id -g)" ~/go ~/.cache

@@ -1,4 +1,4 @@
-# All that CI leaves out: each part of make nightly on a machine of its own, and govulncheck.
+# All that CI leaves out: each part of make nightly on a machine of its own.
 name: Nightly
 
 on:
@@ -30,7 +30,9 @@ jobs:
     needs: list
     name: ${{ matrix.part }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60 # 30 for the part, and as much for empty caches
+    timeout-minutes: 75
+    env:
+      PART: ${{ matrix.part }}
     strategy:
       fail-fast: false
       matrix:
@@ -41,12 +43,13 @@ jobs:
         fetch-depth: 0 # tests build earlier releases
         persist-credentials: false
     - uses: actions/setup-go@v6
+      id: go
       with:
-        go-version: '1.26'
+        go-version: '1.27'
         check-latest: true
         cache: false
     - uses: mamba-org/setup-micromamba@v2
-    # What ci.yml has saved. The paths must be the same as there.
+    # What the job e2e of ci.yml has saved. The paths must be the same as there.
     - uses: actions/cache/restore@v5
       with:
         path: |
@@ -54,28 +57,19 @@ jobs:
           ~/.cache/go-build
           ~/.cache/golangci-lint
           ~/.cache/kuberelay-lab
-        key: ci-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('go.mod', '**/go.sum') }}
-        restore-keys: ci-${{ runner.os }}-${{ runner.arch }}-
+        key: e2e-${{ runner.arch }}-go${{ steps.go.outputs.go-version }}-${{ hashFiles('go.mod', '**/go.sum') }}
+        restore-keys: e2e-${{ runner.arch }}-go${{ steps.go.outputs.go-version }}-
     # Root, because some tests need namespaces, users and packages.
-    - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
-      env:
-        PART: ${{ matrix.part }}
+    - id: part
+      run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
+      timeout-minutes: 60 # 30 for the part, and as much for empty caches
+      continue-on-error: ${{ startsWith(matrix.part, 'explore-') }}
+    - name: Report what an exploratory part has found
+      if: steps.part.outcome == 'failure'
+      run: echo "::warning title=$PART::This part has found a failure, which need not be a regression. See its log."
     - name: Keep the inputs that the fuzzer has found to fail
-      if: failure() && matrix.part == 'fuzz'
+      if: steps.part.outcome == 'failure' && matrix.part == 'explore-fuzz'
       uses: actions/upload-artifact@v4
       with:
         name: fuzz
         path: '**/testdata/fuzz'
-
-  vulnerabilities:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 15
-    steps:
-    - uses: actions/checkout@v6
-      with:
-        persist-credentials: false
-    - uses: actions/setup-go@v6
-      with:
-        go-version: '1.26'
-        check-latest: true
-    - run: make vulncheck

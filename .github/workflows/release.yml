@@ -29,7 +29,7 @@ jobs:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: '1.26'
+        go-version: '1.27'
         check-latest: true # the newest patch, with its security fixes; go.mod names the oldest
         cache: false # a release is built from its source alone
     - run: hack/release-notes.sh "$GITHUB_REF_NAME" >"$RUNNER_TEMP/notes.md"

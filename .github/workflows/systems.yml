@@ -17,27 +17,35 @@ jobs:
   macos:
     runs-on: macos-15
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        go: ['1.26', '1.27']
     steps:
     - uses: actions/checkout@v6
       with:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: '1.26'
+        go-version: ${{ matrix.go }}
         check-latest: true
     - run: make install PREFIX="$RUNNER_TEMP" && "$RUNNER_TEMP/bin/kuberelay" version
-    - run: make test
+    - run: make test ARGS=-count=1
 
   windows:
     runs-on: windows-2025
     timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        go: ['1.26', '1.27']
     steps:
     - uses: actions/checkout@v6
       with:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: '1.26'
+        go-version: ${{ matrix.go }}
         check-latest: true
     - run: go build -pgo=off -o bin/kuberelay.exe ./cmd/kuberelay
     - run: go test -count=1 -v ./test/windows

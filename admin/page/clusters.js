@@ -86,7 +86,7 @@ function cluster(c, routesOf, alone, now) {
   d.why.hidden = c.ready && !c.failover;
   d.table.table.classList.toggle('alone', alone);
   d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
-    words.number(u.inFlight), words.number(u.streams), latency(u.latency), reached(routesOf(c, u)), u.lastError || '–']));
+    words.number(u.inFlight), words.number(u.streams), latency(u.latency), reached(routesOf(c, u)), lastError(u, now)]));
   return d.section;
 }
 
@@ -106,8 +106,13 @@ function server(u) {
 
 function health(u, now) {
   return [state(u.state), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
-    u.unlisted ? label('warn', '‖', 'no longer in DNS') : '',
+    u.unlisted ? label('warn', '‖', u.name ? 'no longer in DNS' : 'no longer listed') : '',
     u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '', small(u.reason)];
+}
+
+function lastError(u, now) {
+  if (!u.lastError) return '–';
+  return u.lastErrorAt ? [ago(u.lastErrorAt, now, ' ago'), ': ', u.lastError] : u.lastError;
 }
 
 function latency(values) {

@@ -36,7 +36,7 @@ async function look() {
 }
 
 function lost(error) {
-  const why = error.name === 'TimeoutError' ? `no answer within ${span(patience / 1000)}` : error.name === 'TypeError' ? 'kuberelay does not answer' : error.message;
+  const why = error.name === 'TimeoutError' ? `no response within ${span(patience / 1000)}` : error.name === 'TypeError' ? 'kuberelay does not respond' : error.message;
   document.body.classList.add('stale');
   $('lost').hidden = false;
   // The text stays the same until the connection is back, so that screen readers

@@ -41,9 +41,9 @@ function graphs(t) {
   if (!t) return;
   const period = words.span(t.requests.length * t.intervalSeconds);
   fill($('h-traffic'), 'This host ', small(`last ${period}`));
-  fill($('graphs'), ...[[t.requests, 'request', ''], [t.errors, 'error', 'bad'], [t.failovers, 'failover', 'warn']].map(([counts, noun, cls]) => {
+  fill($('graphs'), ...[[t.requests, 'request', ''], [t.errors, 'error', 'bad'], [t.failovers, 'failover attempt', 'warn']].map(([counts, noun, cls]) => {
     const sum = words.plural(counts.reduce((a, b) => a + b, 0), noun), most = Math.max(...counts, 0);
-    const peak = most > 0 ? `at most ${words.number(most)} in ${t.intervalSeconds} s` : '';
+    const peak = most > 0 ? `peak: ${words.number(most)} in ${t.intervalSeconds} s` : '';
     return { tag: 'p', cls, parts: [{ tag: 'b', text: sum }, ' ', small(peak), { spark: counts, bars: true, label: `${sum} in the last ${period}` }] };
   }));
 }

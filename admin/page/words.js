@@ -128,10 +128,18 @@ export function warnings(s, now = Date.now()) {
     const left = Date.parse(c.expiresAt) - now;
     if (left < 30 * 24 * 3600 * 1000) w.push(`Certificate ${[c.kind, c.name].join(' ').trim()} ${left > 0 ? 'expires' : 'expired'} ${expiry(c.expiresAt, now)}.`);
   }
+  if (s.expiring?.length) {
+    const [first, ...rest] = s.expiring;
+    const others = rest.length ? ` Others that are due for renewal: ${rest.length}.` : '';
+    w.push(`A credential of client ${first.client} expires ${expiry(first.expiresAt, now)}.${others}`);
+  }
+  if (s.decisions && 5 * s.decisions.active >= 4 * s.decisions.limit) {
+    w.push(`${s.decisions.active} of at most ${s.decisions.limit} revocations and other decisions are in effect.`);
+  }
   if (s.stateLost) w.push(`Revocations may be lost: ${s.stateLost}`);
   for (const p of s.peers) {
     if (p.drained && !p.self && p.state === 'alive') w.push(`Peer ${p.name} is drained.`);
-    if (p.state === 'dead' && !s.absentPeers) w.push(`Peer ${p.name} does not answer.`);
+    if (p.state === 'dead' && !s.absentPeers) w.push(`Peer ${p.name} does not respond.`);
     else if (p.state === 'alive' && p.configHash && s.config?.hash && (p.configHash !== s.config.hash || p.configDiffersIn)) {
       w.push(`Peer ${p.name} has a different configuration${p.configDiffersIn ? ` in ${p.configDiffersIn.join(', ')}` : ''}.`);
     }
@@ -139,7 +147,7 @@ export function warnings(s, now = Date.now()) {
     if (p.state === 'removed') w.push(`Host ${p.name} was removed from the installation, but still runs: stop it.`);
     if (p.clockOffsetSeconds) w.push(`The clock of peer ${p.name} is ${Math.abs(p.clockOffsetSeconds)} s ${p.clockOffsetSeconds > 0 ? 'ahead of' : 'behind'} this host's: synchronise both with NTP.`);
     if (p.nameConflict) w.push(`Two instances are named ${p.name}, at ${p.address} and ${p.nameConflict}: change gossip.nodeName on one of them.`);
-    if (p.udp === 'blocked') w.push(`UDP to peer ${p.name} is blocked: it answers over TCP only. Allow UDP on its gossip port, in both directions.`);
+    if (p.udp === 'blocked') w.push(`UDP to peer ${p.name} is blocked: it responds over TCP only. Allow UDP on its gossip port, in both directions.`);
   }
   return w;
 }

@@ -1,6 +1,6 @@
 package header
 
-// User is a user to impersonate. The other fields need the name.
+// User is a user to impersonate. The name is required if any other field is set.
 type User struct {
 	User   string // the name
 	UID    string
@@ -8,8 +8,7 @@ type User struct {
 	Extra  map[string][]string
 }
 
-// As is the user as whom a request is made: a complete and immutable set of
-// Impersonate-* headers.
+// As is an impersonated user: a complete and immutable set of Impersonate-* headers.
 type As struct {
 	headers impersonation
 	user    string
@@ -28,7 +27,7 @@ func NewAs(u User) (*As, error) {
 	return &As{headers: headers, user: u.User, uid: u.UID, groups: u.Groups, extra: u.Extra}, nil
 }
 
-// User is the user's name; "" on nil.
+// User returns the user's name, or "" if a is nil.
 func (a *As) User() string {
 	if a == nil {
 		return ""
@@ -60,7 +59,7 @@ func (a *As) Extra() map[string][]string {
 	return a.extra
 }
 
-// Equal reports whether requests are made as the same user.
+// Equal reports whether a and b impersonate the same user.
 func (a *As) Equal(b *As) bool {
 	if a == nil || b == nil {
 		return a == b

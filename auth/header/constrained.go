@@ -14,9 +14,10 @@ import (
 // the user, whatever the roles allow; "" if it does not. Such a user needs the verb impersonate.
 // The rules are those of k8s.io/apiserver, pkg/endpoints/filters/impersonation/mode.go.
 func (u User) Unconstrainable() string {
-	special := strings.HasPrefix(u.User, "system:serviceaccount:") && strings.Count(u.User, ":") > 2 || strings.HasPrefix(u.User, "system:node:")
+	serviceAccount := strings.HasPrefix(u.User, "system:serviceaccount:") && strings.Count(u.User, ":") > 2
+	node := strings.HasPrefix(u.User, "system:node:")
 	switch {
-	case special && (u.UID != "" || len(u.Groups)+len(u.Extra) > 0):
+	case (serviceAccount || node) && (u.UID != "" || len(u.Groups)+len(u.Extra) > 0):
 		return "a service account or a node with groups, a UID or extras"
 	case slices.Contains(u.Groups, "system:masters"):
 		return "the group system:masters"
@@ -26,7 +27,7 @@ func (u User) Unconstrainable() string {
 	for _, key := range slices.Sorted(maps.Keys(u.Extra)) {
 		switch values := u.Extra[key]; {
 		case len(values) == 0: // no header is sent
-		case len(validation.IsDomainPrefixedPath(field.NewPath("extra"), strings.ToLower(key))) > 0: // a header's name has no case
+		case len(validation.IsDomainPrefixedPath(field.NewPath("extra"), strings.ToLower(key))) > 0: // header names ignore case
 			return fmt.Sprintf("the extra %q, whose key is not of the form example.org/name", key)
 		case slices.Contains(values, ""):
 			return fmt.Sprintf("an empty value of the extra %q", key)

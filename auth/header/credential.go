@@ -24,7 +24,7 @@ type Parts struct {
 	PlainHTTP bool
 	// Certificate says that connections present a client certificate.
 	Certificate bool
-	// As is the user as whom requests are made; nil: the credential's own.
+	// As is the user to impersonate, or nil for the credential's own user.
 	As *As
 }
 

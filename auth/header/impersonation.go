@@ -110,5 +110,7 @@ func extraKey(name string) string {
 }
 
 func (set impersonation) equal(other impersonation) bool {
-	return slices.EqualFunc(set, other, func(a, b impersonationHeader) bool { return a.name == b.name && slices.Equal(a.values, b.values) })
+	return slices.EqualFunc(set, other, func(a, b impersonationHeader) bool {
+		return a.name == b.name && slices.Equal(a.values, b.values)
+	})
 }

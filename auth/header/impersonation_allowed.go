@@ -18,16 +18,16 @@ func (e *ImpersonationError) Error() string { return e.why }
 // Allowed lists the users and groups that a client may ask for with --as and --as-group. A client
 // may always ask for its own user with fewer of its groups.
 type Allowed struct {
-	// Users are those that the client may ask to be. As one of them it has the groups
-	// that it asks for, and no others.
+	// Users are the users that the client may impersonate. Such a request has only the groups that the
+	// client asks for.
 	Users []string
-	// Groups are those that it may ask for as one of Users.
+	// Groups are the groups that the client may ask for when it impersonates one of Users.
 	Groups []string
 	// Anyone allows every user with any groups.
 	Anyone bool
 }
 
-// Resolve returns the user to impersonate for a request with the headers in. own is the user that
+// Resolve returns the user to impersonate for a request whose headers are "in". own is the user that
 // the client's grant impersonates, or nil if there is none. Without Impersonate-* headers, the
 // result is own. A client may ask for its own user with fewer groups, and then keeps the grant's
 // UID and extras, because these may restrict it. It may also ask for an allowed user with allowed
@@ -35,7 +35,7 @@ type Allowed struct {
 // [*ImpersonationError], including a UID, extras, and headers that the API server would not
 // understand. Header names with "_" are ignored, because [RebuildShared] drops them.
 func (allowed *Allowed) Resolve(own *As, in http.Header) (*As, error) {
-	var asked askedFor
+	var asked impersonationRequest
 	for name, values := range in {
 		if name != "" && name[0]|0x20 == 'i' {
 			asked.take(classify(name), name, values)
@@ -46,7 +46,9 @@ func (allowed *Allowed) Resolve(own *As, in http.Header) (*As, error) {
 	}
 	switch {
 	case asked.other != "":
-		return nil, &ImpersonationError{fmt.Sprintf("the header %s is not accepted: only a user and groups can be impersonated", asked.other)}
+		return nil, &ImpersonationError{
+			fmt.Sprintf("the header %s is not accepted: only a user and groups can be impersonated", asked.other),
+		}
 	case len(asked.users) == 0:
 		return nil, &ImpersonationError{"the header Impersonate-Group needs an Impersonate-User"}
 	case len(asked.users) > 1:
@@ -85,7 +87,9 @@ func (allowed *Allowed) check(own *As, user string, groups []string) error {
 		return &ImpersonationError{fmt.Sprintf("the client may not impersonate the user %q", message.Cut(user, maxQuoted))}
 	}
 	for _, group := range groups {
-		if (!named || !slices.Contains(allowed.Groups, group)) && (!self || !slices.Contains(own.groups, group)) {
+		listed := named && slices.Contains(allowed.Groups, group)
+		ownGroup := self && slices.Contains(own.groups, group)
+		if !listed && !ownGroup {
 			return &ImpersonationError{fmt.Sprintf("the client may not impersonate the group %q", message.Cut(group, maxQuoted))}
 		}
 	}
@@ -114,14 +118,14 @@ func (allowed *Allowed) Covers(own *As, resource, namespace, name string) bool {
 	return false
 }
 
-// askedFor gathers a client's Impersonate-* headers.
-type askedFor struct {
+// impersonationRequest gathers a client's Impersonate-* headers.
+type impersonationRequest struct {
 	any           bool
 	users, groups []string
 	other         string // a header that is not accepted
 }
 
-func (a *askedFor) take(kind headerKind, name string, values []string) {
+func (a *impersonationRequest) take(kind headerKind, name string, values []string) {
 	if !kind.impersonates() {
 		return
 	}
@@ -136,8 +140,8 @@ func (a *askedFor) take(kind headerKind, name string, values []string) {
 	}
 }
 
-// kept returns the UID and the extras that a client keeps when it asks for a user. They are those
-// of a if a is that user, and otherwise empty.
+// kept returns the UID and the extras that a client keeps when it asks for a user: the receiver's if the
+// receiver is that user, and otherwise none.
 func (a *As) kept(user string) (uid string, extra map[string][]string) {
 	if a == nil || a.user != user {
 		return "", nil

@@ -10,12 +10,12 @@ import (
 
 // Options are what [Rebuild] adds besides the credential.
 type Options struct {
-	// PeerIP is appended to X-Forwarded-For; "" (unix socket): nothing is.
+	// PeerIP is appended to X-Forwarded-For. It is empty for a Unix socket, and nothing is appended.
 	PeerIP string
 	// Upgrade passes the client's Upgrade on, with a new Connection header. The caller
 	// has decided that this upgrade may pass.
 	Upgrade bool
-	// DefaultUserAgent is set if the client sent none; "": none is.
+	// DefaultUserAgent is used if the client sent no User-Agent. It may be empty.
 	DefaultUserAgent string
 	// SchemeHTTP says that the upstream is http://. As in kubectl, a kubeconfig's credential is
 	// then not sent, but the impersonation headers are.
@@ -28,9 +28,9 @@ var (
 	teTrailers        = []string{"trailers"}
 )
 
-// Rebuild fills dst with the upstream headers for a request to a single listener, whose client has
-// sent the headers in. It reports whether the request uses the credential c. If so, an upstream's
-// 401 is about c, and otherwise about the client's own credential.
+// Rebuild fills dst with the upstream headers for a request to a single listener. "in" has the client's
+// headers. Rebuild reports whether the request uses the credential c. If so, an upstream's 401 is about
+// c, and otherwise about the client's own credential.
 //
 // dst is emptied first, and in is not changed. dst shares its slices of values with in and c, so
 // none of them may be changed in place afterwards. The steps are:
@@ -38,7 +38,7 @@ var (
 //  1. Everything is copied except hop-by-hop headers (RFC 9110 §7.6.1:
 //     Connection and what it names, Keep-Alive, Proxy-*, TE but for "trailers",
 //     Trailer, Transfer-Encoding, Upgrade), what the transport writes itself
-//     (Host, Content-Length), Expect (answered by our own server), X-Remote-*
+//     (Host, Content-Length), Expect (handled by our own server), X-Remote-*
 //     (the front proxy's identity headers), and invalid names.
 //     Connection cannot name Authorization or Impersonate-*: leaving those out
 //     would make the request somebody else's (CVE-2021-31999).
@@ -49,7 +49,7 @@ var (
 //     Impersonate-Group to the configured groups. With nothing configured, the
 //     client's headers pass, and the API server checks them against our credential.
 //  4. The credential's Authorization is set, unless the client sent one that is not
-//     blank: that one passes, alone.
+//     blank: then only the client's is sent.
 //
 // Names are matched in any case. A spelling with "_" of any header named here
 // is dropped, because some servers read it as "-" (CVE-2025-64484).
@@ -90,8 +90,8 @@ func Rebuild(dst, in http.Header, c *Credential, o Options) (injected bool) {
 type clientHeaders struct {
 	authorization, user, upgrade choice
 
-	connection   bool // it has a Connection header that names something
-	impersonates bool // it has some Impersonate-* besides the user
+	connection   bool // a Connection header names other headers
+	impersonates bool // there is an Impersonate-* header other than Impersonate-User
 }
 
 // choice selects one value for a header that may have only one.
@@ -227,7 +227,9 @@ func namesHeaders(values []string) bool {
 	for _, v := range values {
 		for token := range strings.SplitSeq(v, ",") {
 			token = strings.TrimSpace(token)
-			if token != "" && !strings.EqualFold(token, "keep-alive") && !strings.EqualFold(token, "close") && !strings.EqualFold(token, "upgrade") {
+			droppedAnyway := strings.EqualFold(token, "keep-alive") || strings.EqualFold(token, "close") ||
+				strings.EqualFold(token, "upgrade")
+			if token != "" && !droppedAnyway {
 				return true
 			}
 		}

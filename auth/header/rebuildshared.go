@@ -8,14 +8,14 @@ import (
 
 // SharedOptions are what [RebuildShared] adds besides the credential.
 type SharedOptions struct {
-	// As is the user as whom the request is made; nil: as the credential says.
+	// As is the user to impersonate. If it is nil, the credential's own impersonation applies, if any.
 	As *As
-	// PeerIP is the only value of X-Forwarded-For, which the API server's audit log
-	// shows as the request's source; "" (Unix socket): none.
+	// PeerIP is the only value of X-Forwarded-For, which the API server's audit log shows as the
+	// request's source. It is empty for a Unix socket, and the header is then omitted.
 	PeerIP string
-	// Upgrade is the protocol of an upgrade that may pass; "": none.
+	// Upgrade is the protocol of an allowed upgrade, or empty.
 	Upgrade string
-	// DefaultUserAgent is set if the client sent none; "": none is.
+	// DefaultUserAgent is used if the client sent no User-Agent. It may be empty.
 	DefaultUserAgent string
 	// SchemeHTTP says that the upstream is http://. The credential is then not sent, but the
 	// impersonation headers are.

@@ -17,8 +17,8 @@ import (
 const PersonMark = "{person}"
 
 const (
-	// systemPrefix begins the names of Kubernetes' own users and groups. No person gets such a name
-	// from their evidence.
+	// systemPrefix begins the names of Kubernetes' own users and groups. No person gets such a name from
+	// their credential.
 	systemPrefix = "system:"
 	// maxGroups is how many groups a person may have.
 	maxGroups = 500
@@ -30,7 +30,7 @@ type Template struct {
 	User User
 	// GroupPrefix goes before the name of each group of the person.
 	GroupPrefix string
-	// AllowGroups are the groups that the person may bring, without GroupPrefix; *
+	// AllowGroups are the groups of the person that are passed on, without GroupPrefix; *
 	// stands for any characters. Others are left out.
 	AllowGroups []string
 }
@@ -63,9 +63,11 @@ func (t *Template) Check() error {
 		return fmt.Errorf("user: %q: only %s stands for something", t.User.User, PersonMark)
 	}
 	if strings.HasPrefix(t.User.User, systemPrefix) {
-		return fmt.Errorf("user: %q: names that begin with %q are reserved for Kubernetes, and no person gets one", t.User.User, systemPrefix)
+		return fmt.Errorf("user: %q: names that begin with %q are reserved for Kubernetes, and no person gets one",
+			t.User.User, systemPrefix)
 	}
-	for _, value := range slices.Concat([]string{t.User.UID}, t.User.Groups, slices.Concat(slices.Collect(maps.Values(t.User.Extra))...)) {
+	extras := slices.Concat(slices.Collect(maps.Values(t.User.Extra))...)
+	for _, value := range slices.Concat([]string{t.User.UID}, t.User.Groups, extras) {
 		if strings.Contains(value, PersonMark) {
 			return fmt.Errorf("%q: %s is only for the user", value, PersonMark)
 		}
@@ -78,7 +80,8 @@ func (t *Template) Check() error {
 		case pattern == "":
 			return errors.New("groupsFrom.allow: a pattern is empty")
 		case strings.HasPrefix(t.GroupPrefix+pattern, systemPrefix):
-			return fmt.Errorf("groupsFrom.allow: %q: groups that begin with %q are never passed on; list them in groups", pattern, systemPrefix)
+			return fmt.Errorf("groupsFrom.allow: %q: groups that begin with %q are never passed on; list them in groups",
+				pattern, systemPrefix)
 		}
 	}
 	return nil
@@ -100,10 +103,15 @@ func Writable(name string) bool {
 
 // invisible are characters that count as printable and show nothing, so that one name could
 // look like another.
-var invisible = []*unicode.RangeTable{unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector, {R16: []unicode.Range16{{Lo: blankBraille, Hi: blankBraille, Stride: 1}}}}
+var invisible = []*unicode.RangeTable{
+	unicode.Other_Default_Ignorable_Code_Point,
+	unicode.Variation_Selector,
+	{R16: []unicode.Range16{{Lo: blankBraille, Hi: blankBraille, Stride: 1}}},
+}
 
 const blankBraille = 0x2800
 
 func (t *Template) allows(group string) bool {
-	return group != "" && slices.ContainsFunc(t.AllowGroups, func(pattern string) bool { return wildcard.Match(pattern, group) })
+	return group != "" &&
+		slices.ContainsFunc(t.AllowGroups, func(pattern string) bool { return wildcard.Match(pattern, group) })
 }

@@ -11,18 +11,18 @@ import (
 
 const bearerScheme = "bearer"
 
-// carriers are the values of the headers of a request that may contain a token, in
-// every spelling of their names.
-type carriers struct {
+// tokenHeaders holds the values of the request headers that are needed to find a token, whatever the case of
+// their names.
+type tokenHeaders struct {
 	authorization []string
 	subprotocols  []string // values of Sec-WebSocket-Protocol
 	upgrade       []string
 	connection    []string
 }
 
-// read collects the headers. net/http spells names in one way, but other code that fills
-// an http.Header may not, and no credential must be overlooked.
-func (h *carriers) read(from http.Header) {
+// read collects the headers. net/http canonicalizes header names, but other code that fills an
+// http.Header may not, and no credential must be overlooked.
+func (h *tokenHeaders) read(from http.Header) {
 	for name, values := range from {
 		switch len(name) {
 		case len("Authorization"):
@@ -47,9 +47,9 @@ func gather(into *[]string, name, want string, values []string) {
 	}
 }
 
-// TokenOf returns the bearer token that a request was identified by; "" if it has none.
+// TokenOf returns the bearer token that authenticated a request, or "" if it has none.
 func TokenOf(from http.Header) string {
-	var h carriers
+	var h tokenHeaders
 	h.read(from)
 	if token, refusal := h.bearer(); refusal == nil && token != "" {
 		return token
@@ -60,14 +60,15 @@ func TokenOf(from http.Header) string {
 
 // asksForWebsocket reports whether the request may become a websocket connection
 // (RFC 6455 §4.1).
-func (h *carriers) asksForWebsocket() bool {
-	return httpguts.HeaderValuesContainsToken(h.upgrade, "websocket") && httpguts.HeaderValuesContainsToken(h.connection, "upgrade")
+func (h *tokenHeaders) asksForWebsocket() bool {
+	return httpguts.HeaderValuesContainsToken(h.upgrade, "websocket") &&
+		httpguts.HeaderValuesContainsToken(h.connection, "upgrade")
 }
 
 // bearer returns the token of the Authorization header, "" if there is no such header.
 // Any other content is refused: a request with a credential that is not understood must
 // not be treated as one without a credential.
-func (h *carriers) bearer() (string, *Refusal) {
+func (h *tokenHeaders) bearer() (string, *Refusal) {
 	switch len(h.authorization) {
 	case 0:
 		return "", nil
@@ -88,7 +89,7 @@ func (h *carriers) bearer() (string, *Refusal) {
 // subprotocolBearer returns the token among the websocket subprotocols, "" if there is
 // none or the request is not for a websocket. As with the API server there may be only
 // one, and there must be another subprotocol for the connection to use.
-func (h *carriers) subprotocolBearer() (string, *Refusal) {
+func (h *tokenHeaders) subprotocolBearer() (string, *Refusal) {
 	if len(h.subprotocols) == 0 || !h.asksForWebsocket() {
 		return "", nil
 	}

@@ -22,22 +22,21 @@ const (
 
 // builder puts clients into a Directory and collects their problems.
 type builder struct {
-	d          *Directory
-	clients    []Client
-	issuers    []IssuerConfig
-	unusable   map[string]bool // the issuers with a problem, by name
-	lookupUser func(string) (uint32, error)
-	owners     map[key]owner
-	namers     map[string]string // the issuer that names each client's people
-	problems   []error
+	d             *Directory
+	clients       []Client
+	issuers       []IssuerConfig
+	unusable      map[string]bool // the issuers with a problem, by name
+	lookupUser    func(string) (uint32, error)
+	owners        map[key]owner
+	peopleIssuers map[string]string // by client, the issuer whose tokens name the client's people
+	problems      []error
 }
 
-// owner identifies the match to which a piece of evidence belongs, by the indexes of the client and
-// the match.
+// owner identifies the match to which a credential belongs, by the indexes of the client and the match.
 type owner struct{ client, match int }
 
-// key is configured evidence, which only one client can have.
-type key interface{ what() string }
+// key identifies a configured credential. It can belong to only one client.
+type key interface{ describe() string }
 
 type (
 	uidKey          uint32
@@ -47,14 +46,14 @@ type (
 	claimKey        struct{ issuer, audience, conditions string }
 )
 
-func (k uidKey) what() string        { return fmt.Sprintf("uid %d", uint32(k)) }
-func (d digest) what() string        { return "token " + d.fingerprint() + "…" }
-func (k commonNameKey) what() string { return fmt.Sprintf("the certificate name %q", string(k)) }
-func (k unixGroupKey) what() string  { return fmt.Sprintf("the group %q", string(k)) }
-func (k organizationKey) what() string {
+func (k uidKey) describe() string        { return fmt.Sprintf("uid %d", uint32(k)) }
+func (d digest) describe() string        { return "token " + d.fingerprint() + "…" }
+func (k commonNameKey) describe() string { return fmt.Sprintf("the certificate name %q", string(k)) }
+func (k unixGroupKey) describe() string  { return fmt.Sprintf("the group %q", string(k)) }
+func (k organizationKey) describe() string {
 	return fmt.Sprintf("the certificate organization %q", string(k))
 }
-func (k claimKey) what() string {
+func (k claimKey) describe() string {
 	return fmt.Sprintf("%s of issuer %s for audience %q", k.conditions, k.issuer, k.audience)
 }
 
@@ -95,22 +94,27 @@ func (b *builder) add(n int) {
 
 func (b *builder) people(at owner, c *Client) {
 	p := c.People
-	if len(c.Name) > maxManyName {
-		b.problem(at, "people", "cannot be used with a client's name of more than %d characters: shorten it", maxManyName)
+	if len(c.Name) > maxPeopleClientName {
+		b.problem(at, "people", "cannot be used with a client's name of more than %d characters: shorten it", maxPeopleClientName)
 	}
 	if isList(p.Claim) {
 		b.problem(at, "people.claim", "%q is a list, and cannot name one person: enter a claim such as email or sub", p.Claim)
 	} else if err := CheckClaim(p.claim()); err != nil {
 		b.problem(at, "people.claim", "%w", err)
 	}
-	if p.Prefix != "" && (!header.Writable(p.Prefix+"x") || len(p.Prefix) > maxPerson/2 || strings.HasPrefix(p.Prefix, systemPrefix)) {
-		b.problem(at, "people.prefix", "%.40q cannot begin a name: enter a short text such as corp:, which does not begin with %s", p.Prefix, systemPrefix)
+	wellFormed := header.Writable(p.Prefix+"x") && len(p.Prefix) <= maxPerson/2
+	if p.Prefix != "" && (!wellFormed || strings.HasPrefix(p.Prefix, systemPrefix)) {
+		b.problem(at, "people.prefix", "%.40q cannot begin a name: enter a short text such as corp:, which does not begin with %s",
+			p.Prefix, systemPrefix)
 	}
 }
 
 func (b *builder) match(at owner, client string, m *Match) {
 	kinds := 0
-	for _, set := range []bool{m.UID != nil, m.UnixUser != "", m.UnixGroup != "", m.TokenSHA256 != "", m.Certificate != nil, m.OIDC != nil} {
+	fieldsSet := []bool{
+		m.UID != nil, m.UnixUser != "", m.UnixGroup != "", m.TokenSHA256 != "", m.Certificate != nil, m.OIDC != nil,
+	}
+	for _, set := range fieldsSet {
 		if set {
 			kinds++
 		}
@@ -143,10 +147,10 @@ func (b *builder) match(at owner, client string, m *Match) {
 	}
 }
 
-// claim makes the match the owner of the evidence, and returns false if the evidence already has an
-// owner. It records a problem if that owner is another client, or if it is the same client and
-// twice is false.
-func (b *builder) claim(at owner, field string, k key, twice bool) bool {
+// claim makes the match the owner of the credential, and returns false if the credential already has an
+// owner. It records a problem if that owner is another client, or if it is the same client and mayRepeat
+// is false.
+func (b *builder) claim(at owner, field string, k key, mayRepeat bool) bool {
 	first, taken := b.owners[k]
 	switch {
 	case !taken:
@@ -154,9 +158,9 @@ func (b *builder) claim(at owner, field string, k key, twice bool) bool {
 		return true
 	case first.client != at.client:
 		b.problem(at, field, "%s identifies client %q and client %q (clients[%d].match[%d]): it must identify only one",
-			k.what(), b.clients[at.client].Name, b.clients[first.client].Name, first.client, first.match)
-	case !twice:
-		b.problem(at, field, "%s is also in match[%d] of the same client: remove one of them", k.what(), first.match)
+			k.describe(), b.clients[at.client].Name, b.clients[first.client].Name, first.client, first.match)
+	case !mayRepeat:
+		b.problem(at, field, "%s is also in match[%d] of the same client: remove one of them", k.describe(), first.match)
 	}
 	return false
 }
@@ -176,7 +180,7 @@ func (b *builder) unixUser(at owner, client, name string) {
 	uid, err := b.lookupUser(name)
 	b.d.users = append(b.d.users, userMatch{client, name, uid, err})
 	switch {
-	case err != nil: // it may appear later
+	case err != nil: // the user may be created later
 	case uid == 0, uid == overflowUID:
 		// The kernel also reports these two for users that it does not know.
 		b.problem(at, "unixUser", "user %q has uid %d, which must be configured by number: use uid: %d if you mean it", name, uid, uid)

@@ -18,7 +18,7 @@ type certificate struct {
 	notBefore time.Time
 	notAfter  time.Time
 
-	chains      [][]*x509.Certificate // all that were verified
+	chains      [][]*x509.Certificate // the verified chains
 	revocations *atomic.Pointer[crl.Lists]
 }
 
@@ -35,7 +35,10 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 		if len(chain) == 0 {
 			continue
 		}
-		c := &certificate{leaf: chain[0], issuer: chain[min(1, len(chain)-1)], notBefore: chain[0].NotBefore, notAfter: chain[0].NotAfter}
+		c := &certificate{
+			leaf: chain[0], issuer: chain[min(1, len(chain)-1)],
+			notBefore: chain[0].NotBefore, notAfter: chain[0].NotAfter,
+		}
 		for _, issuer := range chain[1:] {
 			if issuer.NotBefore.After(c.notBefore) {
 				c.notBefore = issuer.NotBefore
@@ -55,9 +58,9 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 	return best, nil
 }
 
-// withdrawn returns why the certificate may not be used now, according to the revocation
+// checkRevocation returns why the certificate may not be used now, according to the revocation
 // lists in force.
-func (c *certificate) withdrawn(now time.Time) *Refusal {
+func (c *certificate) checkRevocation(now time.Time) *Refusal {
 	if c.revocations == nil {
 		return nil
 	}
@@ -75,13 +78,13 @@ func (c *certificate) withdrawn(now time.Time) *Refusal {
 	}
 }
 
-// Withdrawn returns a [*Refusal] if the Identity's client certificate may not be used for new
-// requests. Either its authority has revoked it ([ReasonRevoked]), or there is no recent revocation
-// list to tell ([ReasonUnknownStatus]).
+// Withdrawn returns a [*Refusal] if the Identity's client certificate may not be used for new requests.
+// Either its CA has revoked it ([ReasonRevoked]), or there is no recent revocation list to tell
+// ([ReasonUnknownStatus]).
 func (i *Identity) Withdrawn(now time.Time) error {
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		if c, is := e.(*certificate); is {
-			if refusal := c.withdrawn(now); refusal != nil {
+			if refusal := c.checkRevocation(now); refusal != nil {
 				return refusal
 			}
 		}
@@ -92,13 +95,13 @@ func (i *Identity) Withdrawn(now time.Time) error {
 func (*certificate) method() Method { return Certificate }
 
 func (c *certificate) id() string {
-	// A serial number is unique only within one authority. The authority is identified by its key,
-	// because several authorities may have the same name, and one may have several certificates.
-	return c.serial() + "@" + short(c.issuer.RawSubjectPublicKeyInfo, 4)
+	// A serial number is unique only within one CA. The CA is identified by its key, because several CAs
+	// may have the same name, and one may have several certificates.
+	return c.serial() + "@" + shortHash(c.issuer.RawSubjectPublicKeyInfo, 4)
 }
 
-// serial returns the certificate's name without its authority. An operator may use this short name,
-// and earlier versions used it.
+// serial returns the certificate's name without its CA. An operator may use this short name, and
+// earlier versions used it.
 func (c *certificate) serial() string {
 	serial := "none"
 	if c.leaf.SerialNumber != nil {
@@ -117,16 +120,16 @@ func (c *certificate) resolve(d *Directory, now time.Time, purpose string) (subj
 	}
 	name := c.leaf.Subject.CommonName
 	all, _ := c.clients(d)
-	client, one := d.first(all, purpose)
-	if !one {
+	client, unique := d.first(all, purpose)
+	if !unique {
 		return subject{}, time.Time{}, refuse(ReasonConflict, "the certificate's subject matches two clients; ask an administrator to correct the matches")
 	}
 	if client == "" {
 		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "no client is configured for the certificate's common name "+`"`+printable(name, 128)+`"`+
 			"; ask an administrator to add a client with a match for it")
 	}
-	whose, refusal := d.subjectOf(client, name, "the certificate's common name")
-	return whose, c.notAfter, refusal
+	who, refusal := d.subjectOf(client, name, "the certificate's common name")
+	return who, c.notAfter, refusal
 }
 
 func (c *certificate) groups(*Directory, string) ([]string, *Refusal) {

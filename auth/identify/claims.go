@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// claim is one claim of a token. The zero value is one that is absent or null.
+// claim is one claim of a token. The zero value stands for an absent or null claim.
 type claim struct {
 	kind   claimKind
 	values []string
@@ -24,14 +24,14 @@ type claim struct {
 type claimKind string
 
 const (
-	absent      claimKind = ""
-	aString     claimKind = "a string"
-	aList       claimKind = "a list" // of strings
-	aBoolean    claimKind = "a boolean"
-	aNumber     claimKind = "a number"
-	anObject    claimKind = "an object"
-	aMixedList  claimKind = "a list of more than strings"
-	twoMeanings claimKind = "the name of two nested claims"
+	absent     claimKind = ""
+	aString    claimKind = "a string"
+	aList      claimKind = "a list" // of strings
+	aBoolean   claimKind = "a boolean"
+	aNumber    claimKind = "a number"
+	anObject   claimKind = "an object"
+	aMixedList claimKind = "a list of more than strings"
+	ambiguous  claimKind = "the name of two nested claims"
 )
 
 // maxNestedName bounds the name of a nested claim, in which its parents' names are repeated.
@@ -53,7 +53,7 @@ func parseClaims(payload []byte) (map[string]claim, error) {
 		addNested(all, name, value)
 	}
 	for name, value := range top {
-		if list, is := value.([]any); is { // kube-apiserver tolerates null there, but not further down
+		if list, is := value.([]any); is { // kube-apiserver tolerates null in top-level lists only
 			value = slices.DeleteFunc(list, func(element any) bool { return element == nil })
 		}
 		all[name] = claimOf(value)
@@ -70,7 +70,7 @@ func addNested(all map[string]claim, parent string, value any) {
 		}
 		name := parent + "." + key
 		if _, taken := all[name]; taken {
-			all[name] = claim{kind: twoMeanings}
+			all[name] = claim{kind: ambiguous}
 		} else {
 			all[name] = claimOf(inner)
 		}
@@ -124,8 +124,8 @@ func (c claim) time() (time.Time, bool) {
 	return time.Unix(int64(max(-farthest, min(seconds, farthest))), 0), true
 }
 
-// shown formats a claim for the log.
-func (c claim) shown(name string) string {
+// format formats a claim for the log.
+func (c claim) format(name string) string {
 	values := make([]string, len(c.values))
 	for n, value := range c.values {
 		values[n] = quoted(value)
@@ -151,8 +151,10 @@ func isList(name string) bool {
 
 // CheckClaim returns an error unless name is a valid name of a claim.
 func CheckClaim(name string) error {
-	malformed := slices.Contains(strings.Split(name, "."), "") || strings.HasPrefix(name, "$.") || strings.HasPrefix(name, "/") || strings.ContainsAny(name, `[]*"\`)
-	// Auth0 and others name claims by URLs, which may have any of that.
+	emptySegment := slices.Contains(strings.Split(name, "."), "")
+	pathSyntax := strings.HasPrefix(name, "$.") || strings.HasPrefix(name, "/") || strings.ContainsAny(name, `[]*"\`)
+	malformed := emptySegment || pathSyntax
+	// Auth0 and others name claims by URLs, which may contain any of these characters.
 	if malformed && !strings.Contains(name, "://") || strings.TrimSpace(name) != name {
 		return fmt.Errorf("%.80q is not a claim's name: join the names of nested claims by single dots, without brackets or quotes, as in realm_access.roles", name)
 	}

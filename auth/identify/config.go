@@ -2,13 +2,13 @@ package identify
 
 import "time"
 
-// Method is a kind of evidence that a listener accepts.
+// Method is an authentication method that a listener accepts.
 type Method string
 
 // The methods.
 const (
-	// UID is the user ID of the peer's process: on a Unix socket SO_PEERCRED's,
-	// on a loopback TCP connection that of the socket at the other end.
+	// UID is the user ID of the peer's process. On a Unix socket it comes from SO_PEERCRED. On a
+	// loopback TCP connection it is the owner of the socket at the other end.
 	UID Method = "uid"
 	// Bearer is a token: a configured one, or one that this process has minted.
 	Bearer Method = "bearer"
@@ -21,11 +21,12 @@ const (
 // Methods are all methods, in the order of their documentation.
 func Methods() []Method { return []Method{UID, Bearer, Certificate, OIDC} }
 
-// Client is a client's name, and the matches by any one of which it is recognised.
+// Client is a client's name and its matches. Any one of the matches authenticates the client.
 type Client struct {
 	Name  string
 	Match []Match
-	// People names the people of a client that is many; nil: it is one person or program.
+	// People says how each person is named if the client has many people. It is nil if the client is one
+	// person or program.
 	People *People
 	// FallThrough limits the client to its Purposes: see [Directory.For].
 	FallThrough bool
@@ -63,8 +64,8 @@ type Match struct {
 
 	// UnixGroup matches local processes whose user is in this group. The name is resolved like
 	// UnixUser, and compared by group ID. A user's groups are looked up with id(1) on the first
-	// request and every 30 s. If lookups fail, the last result is used for five minutes. Root never
-	// matches.
+	// request and every 30 s. If lookups fail, the last result is used for five minutes. A group that
+	// is removed from /etc/group stops matching at the next lookup. Root never matches.
 	UnixGroup string `yaml:"unixGroup"`
 
 	// TokenSHA256 matches a bearer token by its SHA-256 hash in lowercase hex, as printed by

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Directory knows the clients of one configuration by their evidence. It is
-// immutable, and safe for concurrent use; no request scans the clients.
+// Directory maps credentials to the clients of one configuration. It is immutable, and safe for
+// concurrent use; no request scans the clients.
 type Directory struct {
-	names         map[string]int      // the client's index
-	people        map[string]*People  // of the clients that are many people
-	namings       map[string][]naming // likewise
-	purposes      map[string][]string // of the clients that fall through
+	names         map[string]int      // each client's index in the configuration
+	people        map[string]*People  // by client, for clients with many people
+	namings       map[string][]naming // by client, for clients with many people
+	purposes      map[string][]string // by client, for clients that fall through
 	uids          map[uint32]*uidEntry
-	numbers       map[uint32]string // uids that are written as such, to the client's name
-	disputed      map[uint32]bool   // uids that belong to two clients since a user got another one
+	numbers       map[uint32]string // the client's name for each uid that is configured by number
+	disputed      map[uint32]bool   // uids that match two clients because a user's uid has changed
 	users         []userMatch
 	unixGroups    map[string]string // the client's name by group, as the configuration spells it
 	unresolved    unixNames         // the names that had no ID when this directory was made
@@ -44,7 +44,7 @@ type Options struct {
 	// Directory. Nil: no minted token is valid.
 	Minter *Minter
 
-	// Issuers are those that matches can name.
+	// Issuers are the issuers that matches can refer to by name.
 	Issuers []IssuerConfig
 
 	// OIDC holds the issuers' keys. It outlives the Directory, so that they are not
@@ -99,11 +99,11 @@ func (e *MatchError) Path() string {
 	return path
 }
 
-// NewDirectory returns the Directory of the clients. Its error joins a [*MatchError] for each
-// problem: a missing or duplicate client name, a match that is malformed or does not have exactly
-// one kind of evidence, a CA file that cannot be read, and evidence that two clients share. An
-// error about [Options.Issuers] begins with the field, as in "issuers[0].url: ". No issuer is
-// contacted yet. A user that the system does not know is not an error: see [Directory.Absent].
+// NewDirectory returns the Directory of the clients. Its error joins a [*MatchError] for each problem:
+// a missing or duplicate client name, a match that is malformed or does not have exactly one kind of
+// credential, a CA file that cannot be read, and a credential that two clients share. An error about
+// [Options.Issuers] begins with the field, as in "issuers[0].url: ". No issuer is contacted yet. A user
+// that the system does not know is not an error: see [Directory.Absent].
 func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	if o.Users == nil {
 		o.Users = NewUsers()
@@ -121,7 +121,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	}
 	b := builder{
 		clients: clients, issuers: o.Issuers, unusable: make(map[string]bool), lookupUser: o.LookupUser,
-		owners: make(map[key]owner, len(clients)), namers: make(map[string]string),
+		owners: make(map[key]owner, len(clients)), peopleIssuers: make(map[string]string),
 		d: &Directory{
 			names:         make(map[string]int, len(clients)),
 			people:        make(map[string]*People),

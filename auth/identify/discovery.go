@@ -15,8 +15,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
 
-// fetch gets the issuer's configuration (OpenID Connect Discovery 1.0 §4) and its keys (RFC
-// 7517). Its errors quote no answer's body.
+// fetch gets the issuer's configuration (OpenID Connect Discovery 1.0 §4) and its JWKS (RFC 7517). Its
+// errors never quote a response body.
 func (i *Issuer) fetch(ctx context.Context) (*keySet, error) {
 	roots, err := readCAs(i.caFile) // again, since it may have changed
 	if err != nil {
@@ -43,17 +43,18 @@ func (i *Issuer) fetch(ctx context.Context) (*keySet, error) {
 	return keys, nil
 }
 
-// keysURL returns where the issuer's configuration says that its keys are.
+// keysURL returns the JWKS URL from the issuer's discovery document.
 func (i *Issuer) keysURL(document []byte) (string, error) {
 	var metadata struct {
 		Issuer  string `json:"issuer"`
 		KeysURL string `json:"jwks_uri"`
 	}
 	if json.Unmarshal(document, &metadata) != nil || metadata.Issuer == "" {
-		return "", oidcclient.WrongURL(errors.New("the answer is not an issuer's configuration in JSON"))
+		return "", oidcclient.WrongURL(errors.New("the response is not an issuer's configuration in JSON"))
 	}
 	if metadata.Issuer != i.url {
-		err := fmt.Errorf("the issuer calls itself %s, and its URL must be configured exactly so, to the last slash", quoted(metadata.Issuer))
+		err := fmt.Errorf("the issuer calls itself %s, and its URL must be configured exactly so, to the last slash",
+			quoted(metadata.Issuer))
 		return "", oidcclient.WrongURL(err)
 	}
 	if u, err := url.Parse(metadata.KeysURL); err != nil || u.Scheme != "https" || u.Host == "" {
@@ -84,18 +85,18 @@ func get(ctx context.Context, client *http.Client, url string) ([]byte, http.Hea
 		return nil, nil, err
 	}
 	r.Header.Set("Accept", "application/json, application/jwk-set+json")
-	answer, err := client.Do(r)
-	if err != nil { // which may quote the answer's first line, or a certificate's names
+	resp, err := client.Do(r)
+	if err != nil { // the error may quote the status line, or a certificate's names
 		return nil, nil, errors.New(printableText(err.Error(), 400))
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		err := fmt.Errorf("%s answered %s", printableText(url, 200), printableText(answer.Status, 100))
-		if answer.StatusCode == http.StatusNotFound {
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		err := fmt.Errorf("%s returned %s", printableText(url, 200), printableText(resp.Status, 100))
+		if resp.StatusCode == http.StatusNotFound {
 			err = oidcclient.WrongURL(err)
 		}
 		return nil, nil, err
 	}
-	body, err := io.ReadAll(answer.Body)
-	return body, answer.Header, err
+	body, err := io.ReadAll(resp.Body)
+	return body, resp.Header, err
 }

@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Approving is the purpose of deciding about others' requests for grants. No cluster has this name.
+// Approving is the purpose of a request to approve or deny access requests. No cluster has this name.
 const Approving = "(approving)"
 
-// For returns the identity that applies to a purpose, which is a cluster's name or [Approving]. i
-// is a result of [Directory.Identify]. The client stays the same, unless it falls through and lacks
-// the purpose. In that case, the result is the first client that matches all the evidence and is
-// not skipped in the same way. If there is none, the client stays the same.
+// For returns the identity that applies to a purpose, which is a cluster's name or [Approving]. i is a
+// result of [Directory.Identify]. The client stays the same, unless it falls through and lacks the
+// purpose. In that case, the result is the first client that matches all the credentials and is not
+// skipped in the same way. If there is none, the client stays the same.
 //
 // It waits for the system's user database if a user's groups are needed, no longer than ctx allows.
 func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identity {
 	i.purpose = purpose
 	if d.skips(i.Client, purpose) && d.awaitGroups(ctx, &i) {
-		if whose := d.next(&i, d.now()); whose != (subject{}) {
-			i.Client, i.Person = whose.client, whose.person
+		if who := d.next(&i, d.now()); who != (subject{}) {
+			i.Client, i.Person = who.client, who.person
 		}
 	}
 	if purpose != "" && d.needsGroupNames(i.Client) {
@@ -28,15 +28,15 @@ func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identit
 	return i
 }
 
-// needsGroupNames reports whether a client's people have the names of their Unix groups.
+// needsGroupNames reports whether the Unix group names of a client's people have to be looked up.
 func (d *Directory) needsGroupNames(client string) bool {
 	passes, set := d.passesGroups[client]
 	return passes || !set && d.people[client] != nil
 }
 
 func (d *Directory) lookUpGroupNames(ctx context.Context, i *Identity) {
-	for _, e := range i.evidence {
-		if uid, is := userIn(e); is {
+	for _, e := range i.credentials {
+		if uid, is := uidIn(e); is {
 			_, _ = d.system.named.of(ctx, uid) // [Identity.Groups] reports a failure
 		}
 	}
@@ -45,8 +45,8 @@ func (d *Directory) lookUpGroupNames(ctx context.Context, i *Identity) {
 // awaitGroups looks up the groups of an identity's Unix user, if it has one, and reports whether
 // they can be matched.
 func (d *Directory) awaitGroups(ctx context.Context, i *Identity) bool {
-	for _, e := range i.evidence {
-		if uid, is := userIn(e); is && len(d.unixGroups) > 0 {
+	for _, e := range i.credentials {
+		if uid, is := uidIn(e); is && len(d.unixGroups) > 0 {
 			m, err := d.system.members.of(ctx, uid)
 			return err == nil && d.awaitNames(ctx, uid, m) == nil
 		}
@@ -54,30 +54,31 @@ func (d *Directory) awaitGroups(ctx context.Context, i *Identity) bool {
 	return true
 }
 
-// skips reports whether a client does not count for a purpose.
+// skips reports whether a client is skipped for a purpose, because it falls through and lacks that
+// purpose.
 func (d *Directory) skips(client, purpose string) bool {
-	has, fallsThrough := d.purposes[client]
-	return fallsThrough && purpose != "" && !slices.Contains(has, purpose)
+	purposes, fallsThrough := d.purposes[client]
+	return fallsThrough && purpose != "" && !slices.Contains(purposes, purpose)
 }
 
-// next returns the subject that all the evidence identifies, among the clients that count for the
-// identity's purpose. It returns the zero value if there is none.
+// next returns the subject that all the credentials identify, among the clients that are not skipped for
+// the identity's purpose. It returns the zero value if there is none.
 func (d *Directory) next(i *Identity, now time.Time) (agreed subject) {
-	for n, e := range i.evidence {
+	for n, e := range i.credentials {
 		if e == nil {
 			break
 		}
-		whose, _, refusal := e.resolve(d, now, i.purpose)
-		if refusal != nil || n > 0 && whose != agreed {
+		who, _, refusal := e.resolve(d, now, i.purpose)
+		if refusal != nil || n > 0 && who != agreed {
 			return subject{}
 		}
-		agreed = whose
+		agreed = who
 	}
 	return agreed
 }
 
-// userIn returns the user ID of evidence that attests one.
-func userIn(e evidence) (uid uint32, ok bool) {
+// uidIn returns the Unix user ID of a credential, if it has one.
+func uidIn(e credential) (uid uint32, ok bool) {
 	switch e := e.(type) {
 	case *uidEntry:
 		return e.uid, true
@@ -87,8 +88,8 @@ func userIn(e evidence) (uid uint32, ok bool) {
 	return 0, false
 }
 
-// MayOverlap reports whether one piece of evidence can satisfy both matches, for example because a
-// person is in two groups.
+// MayOverlap reports whether one credential can satisfy both matches, for example because a person is
+// in two groups.
 func (m *Match) MayOverlap(other *Match, issuers []IssuerConfig) bool {
 	local := func(m *Match) bool { return m.UID != nil || m.UnixUser != "" || m.UnixGroup != "" }
 	switch {

@@ -144,5 +144,7 @@ func inGroups(name string, groups ...string) member {
 func fakeMembers(u *Users, look func(context.Context, uint32) (member, error)) {
 	u.members.look = func(ctx context.Context, uid uint32, _ member) (member, error) { return look(ctx, uid) }
 	u.named.look = func(ctx context.Context, uid uint32, _ member) (member, error) { return u.members.of(ctx, uid) }
-	u.groups.find = func(_ context.Context, name string) (account, error) { return account{gidOf(name), name}, nil }
+	u.groups.find = func(_ context.Context, name string) (account, error) {
+		return account{id: gidOf(name), name: name}, nil
+	}
 }

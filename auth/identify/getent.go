@@ -15,16 +15,17 @@ import (
 )
 
 // This file queries the system's user database. Without cgo, package user reads only /etc/passwd
-// and /etc/group. The other sources of the name service switch, such as SSSD and LDAP, take
+// and /etc/group. The other sources of the name service switch, such as SSSD and LDAP, require
 // getent(1) and id(1).
 
 // account is a user or a group. name is spelled as the system prints it.
 type account struct {
-	id   uint32
-	name string
+	id    uint32
+	name  string
+	local bool // it is a group in [groupFile]
 }
 
-var errLookupTimeout = errors.New("no answer in time")
+var errLookupTimeout = errors.New("no response in time")
 
 // isNotFound reports whether a lookup has completed without finding the name. An unreachable
 // directory can have that result too: getent's exit status is the same.
@@ -41,6 +42,9 @@ func findUser(ctx context.Context, name string) (account, error) {
 
 // findGroup also accepts a group's ID, even if the group has no name.
 func findGroup(ctx context.Context, name string) (account, error) {
+	if local := localGroups(func(g account) bool { return g.name == name }); len(local) > 0 {
+		return local[0], nil
+	}
 	if g, err := user.LookupGroup(name); err == nil {
 		return parseAccount(g.Gid, g.Name)
 	}
@@ -50,7 +54,7 @@ func findGroup(ctx context.Context, name string) (account, error) {
 	return getent(ctx, "group", name, user.UnknownGroupError(name))
 }
 
-// userName returns the name of the user who has an ID; "" if nobody has, or if the lookup fails.
+// userName returns the name for a uid, or "" if there is no such user or the lookup fails.
 func userName(ctx context.Context, uid uint32) string {
 	id := strconv.FormatUint(uint64(uid), 10)
 	if u, err := user.LookupId(id); err == nil {
@@ -78,14 +82,19 @@ func userMember(ctx context.Context, uid uint32, last member) (m member, err err
 	if m.gids, err = groupIDs(ctx, m.name); err != nil {
 		return member{}, err
 	}
-	// While the directory is down, id succeeds for a local user, and omits the directory's groups.
-	// So the user has left a group only if that group still exists.
+	m.local = localGroups(func(g account) bool { return slices.Contains(m.gids, g.id) })
+	// While the directory service is down, id(1) succeeds for a local user, and omits that service's
+	// groups. So the user has left such a group only if the group can still be looked up.
 	for _, gid := range last.gids {
+		if last.inLocalGroup(gid) {
+			continue
+		}
 		since, retained := last.retained[gid]
 		if !retained {
 			since = time.Now()
 		}
-		if m.name == last.name && !slices.Contains(m.gids, gid) && time.Since(since) < userKept && groupName(ctx, gid) == "" {
+		dropped := m.name == last.name && !slices.Contains(m.gids, gid)
+		if dropped && time.Since(since) < staleLookupTTL && groupName(ctx, gid) == "" {
 			if m.retained == nil {
 				m.retained = make(map[uint32]time.Time)
 			}
@@ -97,7 +106,7 @@ func userMember(ctx context.Context, uid uint32, last member) (m member, err err
 	return m, nil
 }
 
-// groupIDs returns the IDs of a user's groups, which takes one query of a directory.
+// groupIDs returns the IDs of a user's groups, which takes one query of a directory service.
 func groupIDs(ctx context.Context, name string) (gids []uint32, err error) {
 	out, err := output(ctx, "id", "-G", "--", name)
 	ids := strings.Fields(out)
@@ -127,7 +136,8 @@ const namesReuse = 10
 // withGroupNames returns m with the names of its groups, which takes one query for each group. last
 // is the previous result, if any.
 func withGroupNames(ctx context.Context, m, last member) (member, error) {
-	start, same := time.Now(), m.name == last.name && slices.Equal(m.gids, last.gids)
+	start := time.Now()
+	same := m.name == last.name && slices.Equal(m.gids, last.gids) && slices.Equal(m.local, last.local)
 	if same && (len(m.retained) > 0 || start.Before(last.reuseUntil)) {
 		return last, nil
 	}
@@ -137,7 +147,7 @@ func withGroupNames(ctx context.Context, m, last member) (member, error) {
 		return last, nil
 	case out != "": // id also fails if just one group has no name, and prints its ID
 		m.groups = strings.Split(strings.TrimSuffix(out, "\x00"), "\x00")
-	default: // there is no id, or it lacks -z
+	default: // id(1) is not installed, or lacks -z
 		for _, gid := range m.gids {
 			if name := groupName(ctx, gid); name != "" {
 				m.groups = append(m.groups, name)
@@ -157,7 +167,7 @@ func parseAccount(id, name string) (account, error) {
 	if err != nil {
 		return account{}, fmt.Errorf("the ID %q is not a number", id)
 	}
-	return account{uint32(n), name}, nil
+	return account{id: uint32(n), name: name}, nil
 }
 
 // getent looks up a name or an ID in the database passwd or group. It returns notFound if there is

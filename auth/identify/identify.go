@@ -17,8 +17,8 @@ import (
 //
 // All credentials count: an invalid token is refused even with a valid certificate, and so are
 // credentials of two different clients. The peer's uid is an exception, because the client does not
-// choose to present it. A uid that belongs to no client is ignored. A uid that belongs to a client
-// with many people is ignored if there is other evidence.
+// choose to present it. A uid that belongs to no client is ignored. A uid that belongs to a client with
+// many people is ignored if there is another credential.
 //
 // Identify waits only while an issuer's keys are being fetched, or while the system's user database
 // is asked for the peer's name or groups. It waits no longer than ctx allows.
@@ -26,32 +26,32 @@ func (d *Directory) Identify(ctx context.Context, r *http.Request, p *Peer, acce
 	if p == nil {
 		p = &Peer{Loopback: true}
 	}
-	g := gathering{d: d, now: d.now()}
-	if refusal := g.gather(ctx, r, p, accepted); refusal != nil {
+	a := authentication{d: d, now: d.now()}
+	if refusal := a.gather(ctx, r, p, accepted); refusal != nil {
 		return Identity{}, refusal
 	}
-	if g.count == 0 {
-		return Identity{}, nobody(p, accepted)
+	if a.count == 0 {
+		return Identity{}, noCredential(p, accepted)
 	}
-	if _, set := d.passesGroups[g.identity.Client]; !set && g.identity.Person != "" {
-		d.lookUpGroupNames(ctx, &g.identity)
+	if _, set := d.passesGroups[a.identity.Client]; !set && a.identity.Person != "" {
+		d.lookUpGroupNames(ctx, &a.identity)
 	}
-	return g.identity, nil
+	return a.identity, nil
 }
 
-// gathering collects the evidence of one request.
-type gathering struct {
+// authentication collects and verifies the credentials of one request.
+type authentication struct {
 	d        *Directory
 	now      time.Time
 	identity Identity
 	count    int
 }
 
-func (g *gathering) gather(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) *Refusal {
+func (a *authentication) gather(ctx context.Context, r *http.Request, p *Peer, accepted Accepted) *Refusal {
 	if p.Stale {
 		return refuse(ReasonInvalidCertificate, "the client certificate was verified with a CA that has been replaced; connect again, with a certificate from the new CA")
 	}
-	var h carriers
+	var h tokenHeaders
 	h.read(r.Header)
 	authorization, refusal := h.bearer()
 	if refusal != nil {
@@ -70,42 +70,43 @@ func (g *gathering) gather(ctx context.Context, r *http.Request, p *Peer, accept
 		}
 	}
 
-	if entry := g.d.uids[p.UID]; p.UIDKnown && accepted.Has(UID) && entry != nil && g.d.people[entry.client] == nil {
-		if refusal := g.add(entry); refusal != nil {
+	uidUsable := p.UIDKnown && accepted.Has(UID)
+	if entry := a.d.uids[p.UID]; uidUsable && entry != nil && a.d.people[entry.client] == nil {
+		if refusal := a.add(entry); refusal != nil {
 			return refusal
 		}
 	}
 	if authorization != "" {
-		if refusal := g.token(ctx, authorization, p, accepted); refusal != nil {
+		if refusal := a.token(ctx, authorization, p, accepted); refusal != nil {
 			return refusal
 		}
 	}
 	if subprotocol != "" && subprotocol != authorization {
-		if refusal := g.token(ctx, subprotocol, p, accepted); refusal != nil {
+		if refusal := a.token(ctx, subprotocol, p, accepted); refusal != nil {
 			return refusal
 		}
 	}
-	if refusal := g.certificate(r, p, accepted); refusal != nil || g.count > 0 || !p.UIDKnown || !accepted.Has(UID) {
+	if refusal := a.certificate(r, p, accepted); refusal != nil || a.count > 0 || !uidUsable {
 		return refusal
 	}
-	return g.process(ctx, p.UID)
+	return a.peerUID(ctx, p.UID)
 }
 
-// process adds the peer's uid if it belongs to a client with many people. It is called only if
-// there is no token or certificate, because the uid may need a lookup, and may give the person a
-// different name than they do.
-func (g *gathering) process(ctx context.Context, uid uint32) *Refusal {
-	entry, err := g.d.process(ctx, uid)
+// peerUID adds the peer's uid if it belongs to a client with many people. It is called only if there is
+// no token or certificate, because the uid may need a lookup, and may name the person differently than
+// those credentials do.
+func (a *authentication) peerUID(ctx context.Context, uid uint32) *Refusal {
+	entry, err := a.d.uidCredential(ctx, uid)
 	switch {
 	case err != nil:
 		return unknownUser(uid, err)
 	case entry == nil:
 		return nil
 	}
-	return g.add(entry)
+	return a.add(entry)
 }
 
-func (g *gathering) certificate(r *http.Request, p *Peer, accepted Accepted) *Refusal {
+func (a *authentication) certificate(r *http.Request, p *Peer, accepted Accepted) *Refusal {
 	c, refusal := presentedCertificate(r.TLS, p)
 	switch {
 	case refusal != nil:
@@ -115,108 +116,108 @@ func (g *gathering) certificate(r *http.Request, p *Peer, accepted Accepted) *Re
 	case !accepted.Has(Certificate):
 		return notAccepted("a client certificate", accepted)
 	}
-	return g.add(c)
+	return a.add(c)
 }
 
-// token adds the token as evidence. Minted tokens are recognised by their prefix, configured
+// token verifies a bearer token and adds it. Minted tokens are recognised by their prefix, configured
 // ones by their digest; others are ID tokens if they are JWTs of a configured issuer.
-func (g *gathering) token(ctx context.Context, token string, p *Peer, accepted Accepted) *Refusal {
+func (a *authentication) token(ctx context.Context, token string, p *Peer, accepted Accepted) *Refusal {
 	if len(token) > maxToken {
 		return refuse(ReasonInvalidToken, "the bearer token is longer than "+strconv.Itoa(maxToken>>10)+" KiB; if it is an ID token with a long list of groups, "+
-			"ask the issuer's administrator to list only the groups that are assigned to this application").logged("long token")
+			"ask the issuer's administrator to list only the groups that are assigned to this application").withLogLine("long token")
 	}
 	if strings.HasPrefix(token, mintedPrefix) {
-		return g.mintedToken(ctx, token, p, accepted)
+		return a.mintedToken(ctx, token, p, accepted)
 	}
 	var buffer [1 << 10]byte // Most tokens fit, and need no copy on the heap.
 	sum := digest(sha256.Sum256(append(buffer[:0], token...)))
-	if entry := g.d.tokens[sum]; entry != nil && subtle.ConstantTimeCompare(entry.sum[:], sum[:]) == 1 {
+	if entry := a.d.tokens[sum]; entry != nil && subtle.ConstantTimeCompare(entry.sum[:], sum[:]) == 1 {
 		if !accepted.Has(Bearer) {
 			return notAccepted("a configured token", accepted)
 		}
-		return g.add(entry)
+		return a.add(entry)
 	}
-	verified, refusal := g.d.idToken(ctx, token, sum, accepted)
+	verified, refusal := a.d.idToken(ctx, token, sum, accepted)
 	if refusal != nil {
 		return refusal
 	}
-	return g.add(verified)
+	return a.add(verified)
 }
 
-func (g *gathering) mintedToken(ctx context.Context, token string, p *Peer, accepted Accepted) *Refusal {
+func (a *authentication) mintedToken(ctx context.Context, token string, p *Peer, accepted Accepted) *Refusal {
 	if !accepted.Has(Bearer) {
 		return notAccepted("a token of kuberelay credential", accepted)
 	}
 	var m *minted
-	if g.d.minter != nil {
-		m = g.d.minter.verify(token)
+	if a.d.minter != nil {
+		m = a.d.minter.verify(token)
 	}
 	if m == nil {
 		return refuse(ReasonInvalidToken, "the token was not issued by this host, or its signing key has changed; kuberelay credential gets a new one")
 	}
-	if refusal := m.from(p); refusal != nil {
+	if refusal := m.checkPeer(p); refusal != nil {
 		return refusal
 	}
-	if refusal := m.holds(g.now); refusal != nil {
+	if refusal := m.checkExpiry(a.now); refusal != nil {
 		return refusal
 	}
-	if _, err := g.d.process(ctx, m.uid); err != nil { // the token can outlast the lookup, and the process
+	if _, err := a.d.uidCredential(ctx, m.uid); err != nil { // the token can outlive the cached lookup, and this process
 		return unknownUser(m.uid, err)
 	}
-	return g.add(m)
+	return a.add(m)
 }
 
-// add adds the evidence, unless it belongs to another client than the evidence before it.
-func (g *gathering) add(e evidence) *Refusal {
-	whose, expires, refusal := e.resolve(g.d, g.now, "")
+// add adds a credential, unless it belongs to a different client than the earlier ones.
+func (a *authentication) add(e credential) *Refusal {
+	who, expires, refusal := e.resolve(a.d, a.now, "")
 	if refusal != nil {
 		return refusal
 	}
-	if g.count > 0 && whose != g.identity.subject() {
-		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+g.identity.ID()+" and "+e.id()+"); send only one client's")
+	if a.count > 0 && who != a.identity.subject() {
+		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+a.identity.ID()+" and "+e.id()+"); send only one client's")
 	}
-	g.identity.Client, g.identity.Person = whose.client, whose.person
-	g.identity.evidence[g.count] = e
-	g.count++
-	if !expires.IsZero() && (g.identity.Expires.IsZero() || expires.Before(g.identity.Expires)) {
-		g.identity.Expires = expires
+	a.identity.Client, a.identity.Person = who.client, who.person
+	a.identity.credentials[a.count] = e
+	a.count++
+	if !expires.IsZero() && (a.identity.Expires.IsZero() || expires.Before(a.identity.Expires)) {
+		a.identity.Expires = expires
 	}
 	return nil
 }
 
-// Review checks that the Identity's evidence still identifies the same client at the time now. d
-// may belong to a later configuration than the one that recognised the client. Expired evidence is
-// refused, except for minted tokens, whose expiry matters only to [Directory.Identify]. The error
-// is a [*Refusal]. No issuer is contacted.
+// Review checks that the Identity's credentials still identify the same client at the time now. d may
+// belong to a later configuration than the one that authenticated the client. Expired credentials are
+// refused, except for minted tokens, whose expiry matters only to [Directory.Identify]. The error is a
+// [*Refusal]. No issuer is contacted.
 func (d *Directory) Review(i *Identity, now time.Time) error {
-	if i.evidence[0] == nil {
+	if i.credentials[0] == nil {
 		return refuse(ReasonNothingPresented, "there is no client")
 	}
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		if e == nil {
 			break
 		}
-		whose, _, refusal := e.resolve(d, now, "")
+		who, _, refusal := e.resolve(d, now, "")
 		if refusal != nil {
 			return refusal
 		}
-		if d.skips(whose.client, i.purpose) {
-			whose = cmp.Or(d.next(i, now), whose)
+		if d.skips(who.client, i.purpose) {
+			who = cmp.Or(d.next(i, now), who)
 		}
-		if whose != i.subject() {
+		if who != i.subject() {
 			return refuse(ReasonUnknownClient, "the credential of the client ("+i.ID()+") now belongs to another client")
 		}
 	}
 	return nil
 }
 
-// nobody returns the refusal for a request without evidence.
-func nobody(p *Peer, accepted Accepted) *Refusal {
+// noCredential returns the refusal for a request without credentials.
+func noCredential(p *Peer, accepted Accepted) *Refusal {
 	switch {
 	case accepted.Has(UID) && p.UIDKnown:
 		return unknownUID(p.UID)
 	case accepted.Has(UID) && (p.local() || accepted == NewAccepted([]Method{UID})):
-		return uidUnknown(p, "the user ID of the connecting process is unknown, so no client can be identified; connect from a process of this machine, on a new connection"+
+		return uidUnknown(p, "the user ID of the connecting process is unknown, so no client can be authenticated; connect from a process of this machine, on a new connection"+
 			orPresent(accepted))
 	}
 	return refuse(ReasonNothingPresented, "no credential was presented; this listener accepts "+accepted.String())

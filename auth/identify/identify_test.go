@@ -298,7 +298,7 @@ func TestMessagesSayWhatToDo(t *testing.T) {
 		lines    []string
 		want     []string
 	}{
-		{local(4711), everything(), nil, []string{"4711", "uid: 4711"}},
+		{local(4711), everything(), nil, []string{"4711", "kuberelay users add"}},
 		{remote(), accept(Bearer, OIDC), nil, []string{"bearer, oidc"}},
 		{local(1001), accept(UID), []string{bearer(aliceToken)}, []string{"accepts only uid"}},
 		{local(1002), everything(), []string{bearer(aliceToken)}, []string{"uid:1002", "token:" + sha(aliceToken)[:8]}},

@@ -7,57 +7,54 @@ import (
 	"time"
 )
 
-// maxEvidence is how many pieces of evidence one request can present: the
-// peer's uid, a certificate, a token in Authorization and one among the
-// websocket subprotocols.
-const maxEvidence = 4
+// maxCredentials is how many credentials one request can present: the peer's uid, a certificate, a token
+// in Authorization and one among the websocket subprotocols.
+const maxCredentials = 4
 
-// Identity is a recognised client with the evidence for it. It is small, immutable, and may
-// be copied. The zero value is nobody. It contains no token.
+// Identity is an authenticated client and the credentials that it presented. It is small, immutable,
+// and may be copied. The zero value is nobody. It contains no token.
 type Identity struct {
 	// Client is the client's name in the configuration.
 	Client string
 
-	// Person is the person's name, with its prefix, if the client is many people;
-	// else "".
+	// Person is the person's name, with its prefix, if the client has many people. Otherwise it is
+	// empty.
 	Person string
 
-	// Expires is when the first piece of evidence expires for new requests. Zero:
-	// never.
+	// Expires is when the first credential expires for new requests. Zero means never.
 	Expires time.Time
 
-	purpose  string                // see [Directory.For]
-	evidence [maxEvidence]evidence // the unused entries at the end are nil
+	purpose     string                     // see [Directory.For]
+	credentials [maxCredentials]credential // the unused entries at the end are nil
 }
 
-// evidence is one piece of evidence for a client. It is immutable.
-type evidence interface {
+// credential is one verified client credential. It is immutable.
+type credential interface {
 	method() Method
 
 	// id returns an identifier for logs and audit events that is bounded, printable, and no
 	// secret.
 	id() string
 
-	// resolve returns to whom the evidence belongs according to d, and until when it is valid. It
-	// does not repeat checks whose result cannot change, such as that of a signature. It skips
-	// clients that fall through for the purpose. An empty purpose skips none.
-	resolve(d *Directory, now time.Time, purpose string) (whose subject, expires time.Time, refusal *Refusal)
+	// resolve returns to whom the credential belongs according to d, and until when it is valid. It does
+	// not repeat checks whose result cannot change, such as that of a signature. It skips clients that
+	// fall through for the purpose. An empty purpose skips none.
+	resolve(d *Directory, now time.Time, purpose string) (who subject, expires time.Time, refusal *Refusal)
 
-	// groups returns the groups that the evidence shows. For an ID token, they come from the named
-	// claim.
+	// groups returns the credential's groups. For an ID token, they come from the named claim.
 	groups(d *Directory, claim string) ([]string, *Refusal)
 
-	// clients returns every client that the evidence matches. For a client with many people, name
-	// returns the person's name, or "" if the evidence has none.
+	// clients returns every client that the credential matches. For a client with many people, name
+	// returns the person's name, or "" if the credential has none.
 	clients(d *Directory) (all []string, name func(*People) string)
 }
 
-// Method names the methods of the evidence, in the order of [Methods], joined
-// by "+": "uid", "bearer", "uid+certificate".
+// Method names the authentication methods used, in the order of [Methods], joined by "+": "uid",
+// "bearer", "uid+certificate".
 func (i *Identity) Method() string {
-	methods, n := [maxEvidence]string{}, 0
+	methods, n := [maxCredentials]string{}, 0
 	for _, m := range Methods() {
-		for _, e := range i.evidence {
+		for _, e := range i.credentials {
 			if e == nil {
 				break
 			}
@@ -74,16 +71,21 @@ func (i *Identity) Method() string {
 	return strings.Join(methods[:n], "+")
 }
 
-// ID identifies the evidence in logs and audit events, without a secret: "uid:1001";
-// "token:3fa9c1d2", the first 8 hex digits of the token's SHA-256;
-// "minted:uid:1001"; "certificate:", the serial number in hex, "@", and the first 8 hex
-// digits of the SHA-256 of its authority's public key; "oidc:", the issuer, "#" and
-// the subject, or the beginning of a long one, "~", and the first 16 hex digits of
-// its SHA-256. Several are joined by "+". It is printable ASCII of at most about
-// 1 KiB; other characters are percent-encoded.
+// ID identifies the credentials in logs and audit events, without a secret. The forms are:
+//
+//   - "uid:1001";
+//   - "token:3fa9c1d2", with the first 8 hex digits of the token's SHA-256;
+//   - "minted:uid:1001";
+//   - "certificate:SERIAL@CA", with the serial number in hex, and the first 8 hex digits of the
+//     SHA-256 of the CA's public key;
+//   - "oidc:ISSUER#SUBJECT". A long subject is cut, and followed by "~" and the first 16 hex digits
+//     of its SHA-256.
+//
+// Several credentials are joined by "+". The result is printable ASCII of at most about 1 KiB; other
+// characters are percent-encoded.
 func (i *Identity) ID() string {
-	ids := make([]string, 0, maxEvidence)
-	for _, e := range i.evidence {
+	ids := make([]string, 0, maxCredentials)
+	for _, e := range i.credentials {
 		if e != nil {
 			ids = append(ids, e.id())
 		}
@@ -91,10 +93,10 @@ func (i *Identity) ID() string {
 	return strings.Join(ids, "+")
 }
 
-// UID returns the peer's user ID if the client was recognised by it. A token may be minted for that
+// UID returns the peer's user ID if the client was authenticated by it. A token may be minted for that
 // user.
 func (i *Identity) UID() (uid uint32, ok bool) {
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		if u, is := e.(*uidEntry); is {
 			return u.uid, true
 		}
@@ -102,10 +104,24 @@ func (i *Identity) UID() (uid uint32, ok bool) {
 	return 0, false
 }
 
-// AcceptedBy reports whether the listener accepts the methods of all the evidence. It is
-// checked again for open streams when a listener's methods have changed.
+// Validity returns when the client's certificate (for [Certificate]) or configured token (for [Bearer])
+// is valid, if it has presented one. A zero start is unknown, and a zero end means never.
+func (i *Identity) Validity(m Method) (start, end time.Time, presented bool) {
+	for _, e := range i.credentials {
+		if c, is := e.(*certificate); is && m == Certificate {
+			return c.leaf.NotBefore, c.notAfter, true // the leaf's start, because the CA may have been reissued
+		}
+		if t, is := e.(*tokenEntry); is && m == Bearer {
+			return time.Time{}, t.expires, true
+		}
+	}
+	return time.Time{}, time.Time{}, false
+}
+
+// AcceptedBy reports whether the listener accepts the methods of all the credentials. It is checked
+// again for open streams when a listener's methods have changed.
 func (i *Identity) AcceptedBy(a Accepted) bool {
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		if e == nil {
 			break
 		}
@@ -113,7 +129,7 @@ func (i *Identity) AcceptedBy(a Accepted) bool {
 			return false
 		}
 	}
-	return i.evidence[0] != nil
+	return i.credentials[0] != nil
 }
 
 // Name returns the client's name, or CLIENT/PERSON if the client has many people.

@@ -10,11 +10,11 @@ type idToken struct {
 	issuer  *Issuer
 	keys    *keySet // the keys that verified the token
 	subject string  // see subjectIn
-	// notID says why the token is of another type than an ID token; "" if it is not.
-	notID   string
-	expires time.Time
-	claims  map[string]claim
-	size    int // the bytes of the token and of its claims' names
+	// whyNotIDToken says why the token is not an ID token. It is empty for an ID token.
+	whyNotIDToken string
+	expires       time.Time
+	claims        map[string]claim
+	size          int // the bytes of the token and of its claims' names
 }
 
 // bytes is how much memory the token takes, roughly: its claims and their strings.
@@ -24,22 +24,22 @@ func (*idToken) method() Method { return OIDC }
 
 func (t *idToken) id() string {
 	issuer, subject := "oidc:"+printable(t.issuer.url, 256)+"#", printable(t.subject, 3*len(t.subject))
-	if room := min(maxEvidenceName-len(issuer), 256); len(subject) > room {
-		digest := "~" + short([]byte(t.subject), 8)
+	if room := min(maxCredentialName-len(issuer), 256); len(subject) > room {
+		digest := "~" + shortHash([]byte(t.subject), 8)
 		subject = printable(t.subject, room-len(digest)) + digest
 	}
 	return issuer + subject
 }
 
 func (t *idToken) resolve(d *Directory, now time.Time, purpose string) (subject, time.Time, *Refusal) {
-	whose, refusal := t.whose(d, now, purpose)
+	who, refusal := t.resolveSubject(d, now, purpose)
 	if refusal != nil {
-		return subject{}, time.Time{}, t.logged(refusal)
+		return subject{}, time.Time{}, t.withLogLine(refusal)
 	}
-	return whose, t.expires, nil
+	return who, t.expires, nil
 }
 
-func (t *idToken) whose(d *Directory, now time.Time, purpose string) (subject, *Refusal) {
+func (t *idToken) resolveSubject(d *Directory, now time.Time, purpose string) (subject, *Refusal) {
 	if !now.Before(t.expires) {
 		return subject{}, expired(t.expires)
 	}
@@ -64,15 +64,15 @@ func (t *idToken) whose(d *Directory, now time.Time, purpose string) (subject, *
 	return d.subjectOf(client, name, "the ID token")
 }
 
-// logged adds a line for the log to a refusal. The line names the token's issuer and subject.
-func (t *idToken) logged(r *Refusal) *Refusal {
-	return r.logged(t.id())
+// withLogLine adds a line for the log to a refusal. The line names the token's issuer and subject.
+func (t *idToken) withLogLine(r *Refusal) *Refusal {
+	return r.withLogLine(t.id())
 }
 
-// addClaim is the advice for a claim that a token lacks. An issuer may keep the claims of scopes
+// addClaimAdvice is the advice for a claim that a token lacks. An issuer may keep the claims of scopes
 // out of ID tokens (OpenID Connect Core 1.0 §5.4). Its userinfo endpoint needs an access token,
 // which clients do not send.
-const addClaim = "if the issuer gives that claim only at its userinfo endpoint, ask an administrator to have it added to ID tokens " +
+const addClaimAdvice = "if the issuer gives that claim only at its userinfo endpoint, ask an administrator to have it added to ID tokens " +
 	"(in oidc-provider: conformIdTokenClaims: false), and log in again"
 
 // name returns the value of the claim that names the person.
@@ -82,7 +82,7 @@ func (t *idToken) name(p *People, managedEmail bool) (string, *Refusal) {
 	case c.kind != aString && c.kind != absent:
 		return "", refuse(ReasonUnknownClient, "the ID token's claim "+name+", which names the person, is "+string(c.kind)+", not a string; ask an administrator to choose another as people.claim")
 	case c.text() == "":
-		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person; "+addClaim+"; otherwise log in with the scope that adds it")
+		return "", refuse(ReasonUnknownClient, "the ID token has no claim "+name+", which names the person; "+addClaimAdvice+"; otherwise log in with the scope that adds it")
 	case name == "email":
 		if refusal := t.checkEmail(managedEmail); refusal != nil {
 			return "", refusal
@@ -117,9 +117,11 @@ func (t *idToken) groups(_ *Directory, name string) ([]string, *Refusal) {
 	}
 }
 
-// leftOut reports whether the issuer keeps the claim elsewhere (OpenID Connect Core 1.0 §5.6.2).
+// leftOut reports whether the claim is a distributed or aggregated claim, which the issuer has left out
+// of the token (OpenID Connect Core 1.0 §5.6.2).
 func (t *idToken) leftOut(name string) bool {
-	return t.claims["_claim_names"].kind != absent && t.claims[name].kind == absent && t.claims["_claim_names."+name].kind != absent
+	return t.claims["_claim_names"].kind != absent &&
+		t.claims[name].kind == absent && t.claims["_claim_names."+name].kind != absent
 }
 
 // leftOutWithoutSources reports whether the claim is absent from a token that has _claim_names

@@ -39,7 +39,7 @@ func (d *Directory) idToken(ctx context.Context, token string, sum digest, accep
 	}
 	keys, err := known.issuer.current(ctx)
 	if keys == nil {
-		return nil, known.issuer.logged(unavailable(err))
+		return nil, known.issuer.withLogLine(unavailable(err))
 	}
 	if seen != nil && seen.issuer == known.issuer && seen.keys == keys {
 		return seen, nil
@@ -78,14 +78,14 @@ func unverifiedIssuer(token string) string {
 	return name
 }
 
-// errUnknownIssuer does not name the issuer: anyone can invent such tokens, and their lines
-// would displace the other causes in the log.
-var errUnknownIssuer = errors.New("an ID token is of an issuer that is not configured; the answer and its audit event name the issuer")
+// errUnknownIssuer does not name the issuer: anyone can forge such tokens, and a separate log line for
+// each issuer would displace the other causes in the log.
+var errUnknownIssuer = errors.New("an ID token is from an issuer that is not configured; the response and its audit event name the issuer")
 
 func (d *Directory) unknownIssuer(name string) *Refusal {
 	if d.issuers[name+"/"] != nil || d.issuers[strings.TrimSuffix(name, "/")] != nil {
 		return refuse(ReasonInvalidToken, "the ID token's issuer is "+quoted(name)+", and the configured one differs in its last slash; "+
-			"ask an administrator to correct the issuer's URL").logged("unknown issuer")
+			"ask an administrator to correct the issuer's URL").withLogLine("unknown issuer")
 	}
 	return &Refusal{
 		Reason: ReasonInvalidToken, Err: errUnknownIssuer,
@@ -93,8 +93,8 @@ func (d *Directory) unknownIssuer(name string) *Refusal {
 	}
 }
 
-// logged adds a line for the log to the refusal of a token that could not be verified.
-func (i *Issuer) logged(r *Refusal) *Refusal { return r.logged("issuer " + i.url) }
+// withLogLine adds a line for the log to the refusal of a token that could not be verified.
+func (i *Issuer) withLogLine(r *Refusal) *Refusal { return r.withLogLine("issuer " + i.url) }
 
 // verify verifies signature, issuer and times, with the given keys or newer ones.
 func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idToken, *Refusal) {
@@ -115,20 +115,20 @@ func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idTok
 	}
 	switch {
 	case signature.refusal != nil:
-		return nil, i.logged(signature.refusal)
+		return nil, i.withLogLine(signature.refusal)
 	case signature.payload == nil:
-		return nil, i.logged(refuse(ReasonInvalidToken, "the ID token is malformed, or is not signed with RSA, ECDSA or Ed25519; check that it is whole, and which algorithm the issuer uses"))
+		return nil, i.withLogLine(refuse(ReasonInvalidToken, "the ID token is malformed, or is not signed with RSA, ECDSA or Ed25519; check that it is whole, and which algorithm the issuer uses"))
 	case err != nil:
-		return nil, i.logged(malformed(printableText(err.Error(), 200)))
+		return nil, i.withLogLine(malformed(printableText(err.Error(), 200)))
 	}
 	if t.subject = subjectIn(t.claims, token); t.claims["sub"].text() == "" {
-		t.notID = "it has no sub"
+		t.whyNotIDToken = "it has no sub"
 	}
 	if signature.typ != "" { // such as at+jwt, an access token (RFC 9068), and logout+jwt
-		t.notID = "its typ is " + quoted(signature.typ)
+		t.whyNotIDToken = "its typ is " + quoted(signature.typ)
 	}
 	if refusal := t.check(i.all.now()); refusal != nil {
-		return nil, t.logged(refusal)
+		return nil, t.withLogLine(refusal)
 	}
 	return t, nil
 }
@@ -139,15 +139,16 @@ func subjectIn(claims map[string]claim, token string) string {
 	if subject := claims["sub"].text(); subject != "" {
 		return subject
 	}
-	return "~" + short([]byte(token), 8)
+	return "~" + shortHash([]byte(token), 8)
 }
 
 // check checks the times. Like kube-apiserver, it does not look at iat.
 func (t *idToken) check(now time.Time) *Refusal {
 	for name := range t.claims {
 		t.size += len(name)
-		// kube-apiserver would take Exp for exp, and might judge the token otherwise.
-		if slices.ContainsFunc([]string{"aud", "exp", "nbf"}, func(own string) bool { return name != own && strings.EqualFold(name, own) }) {
+		// kube-apiserver would read "Exp" as "exp", and might reach a different decision.
+		differsInCase := func(standard string) bool { return name != standard && strings.EqualFold(name, standard) }
+		if slices.ContainsFunc([]string{"aud", "exp", "nbf"}, differsInCase) {
 			return malformed("the claim " + quoted(name) + " differs from a standard one only in case")
 		}
 	}
@@ -190,7 +191,8 @@ func (c *signatureCheck) VerifySignature(ctx context.Context, token string) ([]b
 	}
 	header := signed.Signatures[0].Protected
 	// RFC 7515 §4.1.9: JWT is short for application/jwt.
-	if typ, has := header.ExtraHeaders[jose.HeaderType]; has && strings.TrimPrefix(strings.ToLower(fmt.Sprint(typ)), "application/") != "jwt" {
+	typ, has := header.ExtraHeaders[jose.HeaderType]
+	if has && strings.TrimPrefix(strings.ToLower(fmt.Sprint(typ)), "application/") != "jwt" {
 		c.typ = fmt.Sprint(typ)
 	}
 	var ok bool

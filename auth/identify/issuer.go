@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// watchInterval is how often [Issuer.Watch] fetches the keys of an issuer that answers.
+	// watchInterval is how often [Issuer.Watch] fetches the JWKS of a reachable issuer.
 	watchInterval = time.Minute
 	// refreshAfter is the age at which keys in use are fetched again, in the background:
 	// without Watch, a key that the issuer has withdrawn may be used for that long.
@@ -23,7 +23,7 @@ const (
 	// key IDs do not cause load on the issuer.
 	fetchInterval = 10 * time.Second
 	// fetchTimeout bounds each request to the issuer, its body included. A
-	// fetch takes two.
+	// fetch makes two requests.
 	fetchTimeout = 5 * time.Second
 )
 
@@ -42,7 +42,7 @@ type Issuer struct {
 	running   *fetch    // guarded by mu: nil while there is none
 }
 
-// fetch is one fetch of the keys. Many may wait for it.
+// fetch is one fetch of the keys. Several goroutines may wait for it.
 type fetch struct{ done chan struct{} }
 
 // current returns keys that may be used now. Keys that are old but still usable are returned
@@ -138,7 +138,7 @@ func (i *Issuer) finish(f *fetch, now time.Time, keys *keySet, err error) {
 
 // IssuerState is what is known of an issuer.
 type IssuerState struct {
-	// URL is the issuer's, as configured.
+	// URL is the issuer's URL, as configured.
 	URL string
 	// Keys is how many keys tokens can be verified with now. With none, all are refused.
 	Keys int

@@ -12,9 +12,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// maxVerified bounds the bytes of the verified ID tokens that are remembered: enough for tens of
-// thousands of people, each of whom has a new token every hour or so.
-const maxVerified = 64 << 20
+// maxTokenCacheBytes bounds the cache of verified ID tokens, in bytes: enough for tens of thousands of people,
+// each of whom has a new token every hour or so.
+const maxTokenCacheBytes = 64 << 20
 
 // Issuers holds the keys of OpenID Connect issuers and the ID tokens that were verified with
 // them. It outlives configurations. Nothing is fetched before a token or [Issuer.Watch] asks for
@@ -35,13 +35,12 @@ type Issuers struct {
 
 type issuerKey struct{ url, caFile string }
 
-// NewIssuers returns Issuers that know no issuer yet. The clock may be nil:
-// time.Now.
+// NewIssuers returns an empty Issuers. If now is nil, it uses time.Now.
 func NewIssuers(now func() time.Time) *Issuers {
 	if now == nil {
 		now = time.Now
 	}
-	s := &Issuers{now: now, verified: newTokenCache(maxVerified), known: make(map[issuerKey]*Issuer)}
+	s := &Issuers{now: now, verified: newTokenCache(maxTokenCacheBytes), known: make(map[issuerKey]*Issuer)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

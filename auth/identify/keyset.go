@@ -43,7 +43,7 @@ func (k *keySet) usable(now time.Time) bool {
 	return k != nil && now.Sub(k.fetched) < maxKeyAge
 }
 
-// has reports whether a key has the ID, which is not empty.
+// has reports whether one of the keys has the given ID.
 func (k *keySet) has(id string) bool {
 	return slices.ContainsFunc(k.keys, func(key jose.JSONWebKey) bool { return key.KeyID == id })
 }
@@ -52,7 +52,9 @@ func (k *keySet) has(id string) bool {
 // that the token names, or any if it names none.
 func (k *keySet) verify(token *jose.JSONWebSignature, id, algorithm string) (payload []byte, ok bool) {
 	for _, key := range k.keys {
-		if id != "" && key.KeyID != id || key.Algorithm != "" && key.Algorithm != algorithm {
+		otherID := id != "" && key.KeyID != id
+		otherAlgorithm := key.Algorithm != "" && key.Algorithm != algorithm
+		if otherID || otherAlgorithm {
 			continue
 		}
 		if payload, err := token.Verify(key.Key); err == nil {

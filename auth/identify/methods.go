@@ -2,8 +2,8 @@ package identify
 
 import "strings"
 
-// Accepted is the set of methods that a listener accepts as evidence. The zero
-// value is the empty set: nobody is recognised. Values are compared with ==.
+// Accepted is the set of authentication methods that a listener accepts. The zero value is the empty
+// set, which authenticates nobody. Values are compared with ==.
 type Accepted struct{ bits uint8 }
 
 // NewAccepted returns the set of the methods. Methods that are not in [Methods] are

@@ -14,30 +14,29 @@ import (
 )
 
 const (
-	// mintedPrefix begins every minted token; the number is the format's.
+	// mintedPrefix begins every minted token; the number is the format's version.
 	mintedPrefix = "kuberelay-m1."
-	// maxMinted bounds the bytes of a minted token that is looked at.
-	maxMinted = 4 << 10
-	// mintedHeader is the payload before the client's name: issued-at and expiry in Unix
-	// seconds, the uid, a nonce. Issued-at and nonce only make all tokens different.
-	mintedHeader = 8 + 8 + 4 + mintedNonce
-	mintedNonce  = 8
+	// maxMintedSize is the size in bytes above which a minted token is refused without parsing.
+	maxMintedSize = 4 << 10
+	// mintedHeaderSize is the size of the payload before the client's name: issued-at and expiry in Unix
+	// seconds, the uid, a nonce. Issued-at and nonce only make each token unique.
+	mintedHeaderSize = 8 + 8 + 4 + mintedNonceSize
+	mintedNonceSize  = 8
 )
 
-// strict64 decodes only one spelling of each value.
+// strict64 accepts only the canonical encoding of each value.
 var strict64 = base64.RawURLEncoding.Strict()
 
-// Minter makes and verifies the tokens of kuberelay credential, which are valid for a short
-// time and one user. A token contains everything that is known about it. It is safe
-// for concurrent use.
+// Minter issues and verifies the tokens of "kuberelay credential", which are short-lived and bound to
+// one user. Tokens are self-contained, so a Minter stores nothing about them. It is safe for concurrent
+// use.
 type Minter struct {
 	// mac is a func, so that fmt cannot find the key in a struct with a Minter.
 	mac func(signed string) [sha256.Size]byte
 	now func() time.Time
 }
 
-// NewMinter returns a Minter with a key of its own. The clock may be nil:
-// time.Now.
+// NewMinter returns a Minter with a random key. If now is nil, it uses time.Now.
 func NewMinter(now func() time.Time) *Minter {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // It never fails: crypto/rand says so.
@@ -65,11 +64,11 @@ func NewMinterWithKey(key [32]byte, now func() time.Time) *Minter {
 func (m *Minter) Mint(client string, uid uint32, ttl time.Duration) (token string, expires time.Time) {
 	issued := m.now()
 	expires = issued.Add(ttl).Truncate(time.Second)
-	payload := make([]byte, mintedHeader, mintedHeader+len(client))
+	payload := make([]byte, mintedHeaderSize, mintedHeaderSize+len(client))
 	binary.BigEndian.PutUint64(payload[0:], uint64(issued.Unix()))
 	binary.BigEndian.PutUint64(payload[8:], uint64(expires.Unix()))
 	binary.BigEndian.PutUint32(payload[16:], uid)
-	_, _ = rand.Read(payload[20:mintedHeader]) // It never fails: crypto/rand says so.
+	_, _ = rand.Read(payload[20:mintedHeaderSize]) // It never fails: crypto/rand says so.
 	payload = append(payload, client...)
 
 	signed := mintedPrefix + base64.RawURLEncoding.EncodeToString(payload)
@@ -86,7 +85,7 @@ func (m *Minter) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, m.String
 // verify returns the content of a token that this Minter has made; nil for others. It does not
 // check the expiry.
 func (m *Minter) verify(token string) *minted {
-	if len(token) > maxMinted || !strings.HasPrefix(token, mintedPrefix) {
+	if len(token) > maxMintedSize || !strings.HasPrefix(token, mintedPrefix) {
 		return nil
 	}
 	dot := strings.LastIndexByte(token, '.')
@@ -107,13 +106,13 @@ func (m *Minter) verify(token string) *minted {
 		return nil
 	}
 	payload, err := strict64.DecodeString(signed[len(mintedPrefix):])
-	if err != nil || len(payload) <= mintedHeader {
+	if err != nil || len(payload) <= mintedHeaderSize {
 		return nil
 	}
 	return &minted{
 		expires: time.Unix(int64(binary.BigEndian.Uint64(payload[8:])), 0),
 		uid:     binary.BigEndian.Uint32(payload[16:]),
-		client:  string(payload[mintedHeader:]),
+		client:  string(payload[mintedHeaderSize:]),
 	}
 }
 
@@ -129,18 +128,18 @@ func (*minted) method() Method { return Bearer }
 func (m *minted) id() string { return "minted:uid:" + strconv.FormatUint(uint64(m.uid), 10) }
 
 // resolve checks that the token's user still belongs to the token's client. It does not check the
-// expiry, which is left to holds, so that a stream outlives the token that opened it. The token
+// expiry, which is left to checkExpiry, so that a stream outlives the token that opened it. The token
 // only repeats a uid that the kernel reported, and kubectl has no way to send a new token on an
 // open stream.
 func (m *minted) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
-	whose, refusal := d.subjectOfUID(m.uid, "")
-	if refusal != nil || whose.name() != m.client {
+	who, refusal := d.subjectOfUID(m.uid, "")
+	if refusal != nil || who.name() != m.client {
 		return subject{}, time.Time{}, refuse(ReasonUnknownClient, "the token's client is no longer configured, or not for the token's user; ask an administrator to configure it")
 	}
-	if d.skips(whose.client, purpose) {
-		whose, refusal = d.subjectOfUID(m.uid, purpose)
+	if d.skips(who.client, purpose) {
+		who, refusal = d.subjectOfUID(m.uid, purpose)
 	}
-	return whose, m.expires, refusal
+	return who, m.expires, refusal
 }
 
 func (m *minted) groups(d *Directory, claim string) ([]string, *Refusal) {
@@ -151,18 +150,18 @@ func (m *minted) clients(d *Directory) ([]string, func(*People) string) {
 	return (&uidEntry{uid: m.uid}).clients(d)
 }
 
-// holds refuses a token that has expired: it cannot be used for new requests.
-func (m *minted) holds(now time.Time) *Refusal {
+// checkExpiry refuses a token that has expired: it cannot be used for new requests.
+func (m *minted) checkExpiry(now time.Time) *Refusal {
 	if now.Before(m.expires) {
 		return nil
 	}
 	return refuse(ReasonExpired, "the token has expired; kuberelay credential gets a new one")
 }
 
-// from refuses a peer that may not use the token. A process on this machine must belong to the user
+// checkPeer refuses a peer that may not use the token. A process on this machine must belong to the user
 // that the token was made for. A peer on another machine is accepted, because its user cannot be
 // known.
-func (m *minted) from(p *Peer) *Refusal {
+func (m *minted) checkPeer(p *Peer) *Refusal {
 	switch {
 	case !p.local():
 		return nil

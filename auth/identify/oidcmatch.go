@@ -43,17 +43,19 @@ func (m *OIDCMatch) conditions() (all []condition) {
 		all = append(all, condition{claim: cmp.Or(m.Claim, "sub"), value: m.Value, field: "oidc.value"})
 	}
 	for _, name := range claims {
-		all = append(all, condition{claim: name, value: (*m.Claims)[name], field: "oidc.claims" + step(name)})
+		all = append(all, condition{claim: name, value: (*m.Claims)[name], field: "oidc.claims" + pathSegment(name)})
 	}
 	for _, name := range patterns {
 		value := (*m.Patterns)[name]
-		all = append(all, condition{claim: name, value: value, pattern: strings.Contains(value, "*"), field: "oidc.patterns" + step(name)})
+		all = append(all, condition{
+			claim: name, value: value, pattern: strings.Contains(value, "*"), field: "oidc.patterns" + pathSegment(name),
+		})
 	}
 	return all
 }
 
-// step formats a map key as a part of a field's path.
-func step(key string) string {
+// pathSegment formats a map key as a part of a field's path.
+func pathSegment(key string) string {
 	if key == "" || strings.Trim(strings.ToLower(key), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
 		return fmt.Sprintf("[%q]", key)
 	}
@@ -74,8 +76,10 @@ func (b *builder) issuer(n int) {
 	problem("url", checkIssuer(i.URL))
 	_, err := readCAs(i.CAFile)
 	problem("caFile", err)
-	if first := slices.IndexFunc(b.issuers, func(other IssuerConfig) bool { return other.URL == i.URL }); b.issuers[first].CAFile != i.CAFile {
-		problem("caFile", fmt.Errorf("is %q here and %q for the same URL in issuers[%d]: an issuer has only one", i.CAFile, b.issuers[first].CAFile, first))
+	first := slices.IndexFunc(b.issuers, func(other IssuerConfig) bool { return other.URL == i.URL })
+	if b.issuers[first].CAFile != i.CAFile {
+		problem("caFile", fmt.Errorf("is %q here and %q for the same URL in issuers[%d]: an issuer has only one",
+			i.CAFile, b.issuers[first].CAFile, first))
 	}
 	if i.Audience == "" {
 		problem("audience", errors.New(enterAudience))
@@ -94,10 +98,10 @@ func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
 	issuer, caFile := r.settings.URL, r.settings.CAFile
 	b.issuerOf(at, m, &r.settings)
 	b.conditions(at, m, r.conditions)
-	if other := b.namers[client]; b.d.people[client] != nil && other != "" && issuer != "" && other != issuer {
+	if other := b.peopleIssuers[client]; b.d.people[client] != nil && other != "" && issuer != "" && other != issuer {
 		b.problem(at, "oidc.issuer", "is another issuer than in the client's other matches, and both may know a person of one name: add a client with another prefix for %s", m.Issuer)
 	}
-	b.namers[client] = issuer
+	b.peopleIssuers[client] = issuer
 	if len(b.problems) == before && m.strict() {
 		for _, o := range r.objections(b.d.people[client]) {
 			b.problem(at, o.field, "%s", o.text)
@@ -117,7 +121,8 @@ func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
 		b.d.issuers[issuer] = known
 	}
 	if known.issuer.caFile != caFile {
-		b.problem(at, "oidc.caFile", "is %q here and %q for the same issuer in %s: an issuer has only one", caFile, known.issuer.caFile, known.first)
+		b.problem(at, "oidc.caFile", "is %q here and %q for the same issuer in %s: an issuer has only one",
+			caFile, known.issuer.caFile, known.first)
 		return
 	}
 	b.claim(at, r.conditions[0].field, claimKey{issuer, r.settings.Audience, allOf(r.conditions)}, true)
@@ -139,13 +144,14 @@ func (b *builder) issuerOf(at owner, m *OIDCMatch, settings *IssuerConfig) {
 		for n := range b.issuers {
 			names[n] = b.issuers[n].Name
 		}
-		b.problem(at, "oidc.issuer", "there is no issuer %.80q: name one of issuers (%s), add it there, or enter a URL that begins with https://", m.Issuer, cmp.Or(message.List(names), "there are none"))
+		b.problem(at, "oidc.issuer", "there is no issuer %.80q: name one of issuers (%s), add it there, or enter a URL that begins with https://",
+			m.Issuer, cmp.Or(message.List(names), "there are none"))
 	case m.CAFile != "":
 		b.problem(at, "oidc.caFile", "is only for an issuer that is given by its URL: move it to issuer %q", m.Issuer)
 	}
 }
 
-// conditions checks what a match asks of claims.
+// conditions checks a match's conditions on claims.
 func (b *builder) conditions(at owner, m *OIDCMatch, all []condition) {
 	for _, c := range all {
 		switch err := CheckClaim(c.claim); {
@@ -158,7 +164,8 @@ func (b *builder) conditions(at owner, m *OIDCMatch, all []condition) {
 		case c.value == "":
 			b.problem(at, c.field, "is empty: enter the value that the claim %s must have", c.claim)
 		case c.field == "oidc.value" && strings.HasPrefix(c.value, systemPrefix):
-			b.problem(at, c.field, "%q: names that begin with %q are reserved for Kubernetes; if the claim has such a value, use claims: {%s: %[1]q}", c.value, systemPrefix, c.claim)
+			b.problem(at, c.field, "%q: names that begin with %q are reserved for Kubernetes; if the claim has such a value, use claims: {%s: %[1]q}",
+				c.value, systemPrefix, c.claim)
 		case strings.HasPrefix(c.field, "oidc.patterns") && wildcard.Check(c.value) != nil:
 			b.problem(at, c.field, "%.80q %w; add a match for each alternative", c.value, wildcard.Check(c.value))
 		}

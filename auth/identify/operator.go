@@ -15,41 +15,45 @@ type Operator struct {
 	// client.
 	Known []string
 
-	calls []string // every client or person as which the user's processes can be identified
+	calls []string // every client or person that the user's processes can authenticate as
 }
 
 // Operator returns the user who has an ID. It waits for the system's user database, no longer
 // than ctx allows.
 func (d *Directory) Operator(ctx context.Context, uid uint32) (Operator, error) {
 	m, err := d.system.members.of(ctx, uid)
-	if err == nil && !d.nobodys(uid) {
+	if err == nil && !d.excludedFromGroups(uid) {
 		err = d.awaitNames(ctx, uid, m) // the user may be revoked under an unresolved name
 	}
 	if err != nil {
 		return Operator{}, fmt.Errorf("cannot look up the user who has the ID %d: %w", uid, err)
 	}
-	i := Identity{evidence: [maxEvidence]evidence{&uidEntry{uid: uid}}}
+	i := Identity{credentials: [maxCredentials]credential{&uidEntry{uid: uid}}}
 	return Operator{Name: m.name, calls: i.Names(d)}, nil
 }
 
 // MayBe reports whether an operator may be the same as the named client or person (CLIENT/PERSON),
-// whatever evidence that client presents. In doubt, it returns true: see [SamePerson].
+// whatever credential that client presents. In doubt, it returns true: see [SamePerson].
 func (d *Directory) MayBe(o Operator, name string) bool {
 	client, person, many := strings.Cut(name, "/")
-	short := client
+	bare := client
 	if many {
-		short = person
+		bare = person
 		if people := d.people[client]; people != nil {
-			short = strings.TrimPrefix(person, people.Prefix)
+			bare = strings.TrimPrefix(person, people.Prefix)
 		}
 	}
-	return slices.ContainsFunc(o.calls, func(is string) bool {
-		_, as, _ := strings.Cut(is, "/")
-		return is == name || many && as == person
-	}) || SamePerson(short, o.Name) || many && slices.ContainsFunc(o.Known, func(as string) bool { return SamePerson(as, person) })
+	authenticatesAs := slices.ContainsFunc(o.calls, func(own string) bool {
+		_, ownPerson, _ := strings.Cut(own, "/")
+		return own == name || many && ownPerson == person
+	})
+	if authenticatesAs || SamePerson(bare, o.Name) {
+		return true
+	}
+	return many && slices.ContainsFunc(o.Known, func(known string) bool { return SamePerson(known, person) })
 }
 
-// SamePerson reports whether two names may be those of one person: they differ at most in
+// SamePerson reports whether two names may belong to one person: they differ at most in
 // their domains, and in upper and lower case.
 func SamePerson(a, b string) bool { return strings.EqualFold(Unqualified(a), Unqualified(b)) }
 

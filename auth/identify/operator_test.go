@@ -18,7 +18,7 @@ func TestOperatorsWhoMayBeTheRequester(t *testing.T) {
 		case 1002:
 			return inGroups("ben@corp.example.org"), nil
 		}
-		return member{}, errors.New("no answer in time")
+		return member{}, errors.New("no response in time")
 	})
 	users.users.find = func(context.Context, string) (account, error) { return account{id: 1002}, nil }
 	d, err := NewDirectory([]Client{
@@ -75,7 +75,7 @@ func TestOperatorsWhoMayBeTheRequester(t *testing.T) {
 			t.Errorf("whom the configuration knows may be %s: %v, want %v", name, got, want)
 		}
 	}
-	if _, err := d.Operator(t.Context(), 1003); err == nil || !strings.Contains(err.Error(), "the user who has the ID 1003: no answer in time") {
+	if _, err := d.Operator(t.Context(), 1003); err == nil || !strings.Contains(err.Error(), "the user who has the ID 1003: no response in time") {
 		t.Errorf("a user who cannot be looked up: %v", err)
 	}
 }

@@ -39,17 +39,17 @@ func TestPanicInALookupOfAUserIdentifiesNobody(t *testing.T) {
 // Lookups that panic take no slot from the others.
 func TestPanicsInLookupsLeaveRoomForOthers(t *testing.T) {
 	m := newMemberships(func(_ context.Context, uid uint32, _ member) (member, error) {
-		if uid < usersAtOnce {
+		if uid < maxParallelLookups {
 			panic("planted")
 		}
 		return member{name: "ann"}, nil
-	}, userTime)
-	for uid := range uint32(usersAtOnce) {
+	}, lookupTimeout)
+	for uid := range uint32(maxParallelLookups) {
 		if got, err := m.of(t.Context(), uid); !errors.Is(err, guard.ErrPanicked) {
 			t.Errorf("uid %d: %v, %v, want %v", uid, got, err, guard.ErrPanicked)
 		}
 	}
-	if got, err := m.of(t.Context(), usersAtOnce); got.name != "ann" || err != nil {
+	if got, err := m.of(t.Context(), maxParallelLookups); got.name != "ann" || err != nil {
 		t.Errorf("the next lookup: %v, %v, want ann", got, err)
 	}
 }

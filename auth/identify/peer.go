@@ -26,8 +26,8 @@ type Peer struct {
 	// Loopback is true for TCP connections from this machine.
 	Loopback bool
 
-	// Stale is true if the client certificate of the connection was verified with an
-	// authority that has been replaced since.
+	// Stale is true if the client certificate of the connection was verified with a CA that has been
+	// replaced since.
 	Stale bool
 
 	// Revocations points to the current revocation lists for client certificates. If it is nil or

@@ -149,7 +149,7 @@ func TestPeopleOfTheSystem(t *testing.T) {
 			lookups.Add(1)
 			all := *system.Load()
 			if all == nil {
-				return member{}, errors.New("no answer in time")
+				return member{}, errors.New("no response in time")
 			}
 			m, known := all[uid]
 			if !known {
@@ -308,14 +308,14 @@ func TestWhoCallsBesideManyPeople(t *testing.T) {
 			most.Store(max(most.Load(), running.Add(1)))
 			defer running.Add(-1)
 			<-ctx.Done()
-			return member{}, errors.New("no answer in time")
+			return member{}, errors.New("no response in time")
 		})
 		d := newDirectory(t, []Client{
 			{Name: "bot", Match: []Match{{TokenSHA256: sha(bobToken)}}},
 			{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}},
 		}, Options{Users: u})
 		var refused atomic.Int32
-		for uid := range uint32(maxStrangers + 10) {
+		for uid := range uint32(maxUnknownUsers + 10) {
 			go func() {
 				if _, err := d.Identify(t.Context(), request(t), local(100_000+uid), everything()); err != nil {
 					refused.Add(1)
@@ -323,8 +323,8 @@ func TestWhoCallsBesideManyPeople(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if n := most.Load(); n != usersAtOnce {
-			t.Errorf("%d lookups at once, want %d", n, usersAtOnce)
+		if n := most.Load(); n != maxParallelLookups {
+			t.Errorf("%d lookups at once, want %d", n, maxParallelLookups)
 		}
 		if n := refused.Load(); n != 10 {
 			t.Errorf("%d were refused at once, want those beyond the limit", n)
@@ -361,7 +361,7 @@ func TestAMintedTokenOutlastsAPause(t *testing.T) {
 func TestADisputedUIDIsNobody(t *testing.T) {
 	ids := map[string]uint32{"alice": 1001, "bob": 1002}
 	u := NewUsers()
-	u.users.find = func(_ context.Context, name string) (account, error) { return account{ids[name], name}, nil }
+	u.users.find = func(_ context.Context, name string) (account, error) { return account{id: ids[name], name: name}, nil }
 	fakeMembers(u, func(context.Context, uint32) (member, error) { return inGroups("alice", "dev"), nil })
 	u.Refresh(t.Context(), []string{"alice", "bob"})
 	d := newDirectory(t, []Client{

@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 )
 
-// subject is the owner of evidence: a client, or one person of a client with many people.
+// subject is the owner of a credential: a client, or one person of a client with many people.
 type subject struct{ client, person string }
 
 func (s subject) name() string {
@@ -28,13 +28,13 @@ func (p *People) claim() string { return cmp.Or(p.Claim, "sub") }
 const (
 	// maxPerson bounds the bytes of a person's name. A sub claim has up to 255.
 	maxPerson = 256
-	// maxManyName bounds the bytes of the name of a client with many people. Both names together
+	// maxPeopleClientName bounds the bytes of the name of a client with many people. Both names together
 	// must fit into a message between peers.
-	maxManyName = 63
+	maxPeopleClientName = 63
 )
 
 // subjectOf returns the named person if the client has many people, and otherwise the client
-// itself. from tells the person, in a refusal, where the name came from.
+// itself. from says where the name came from, for use in a refusal.
 func (d *Directory) subjectOf(client, name, from string) (subject, *Refusal) {
 	people := d.people[client]
 	if people == nil {
@@ -53,9 +53,9 @@ func (d *Directory) subjectOf(client, name, from string) (subject, *Refusal) {
 	return subject{client, name}, nil
 }
 
-// prefer chooses between two clients that match the same evidence. A client that is a single person
-// or program wins over one with many people. Of two with many people, the first in the
-// configuration wins. ok is false if both are single.
+// prefer chooses between two clients that match the same credential. A client that is a single person
+// or program wins over one with many people. Of two with many people, the first in the configuration
+// wins. ok is false if both are single.
 func (d *Directory) prefer(a, b string) (client string, ok bool) {
 	switch manyA, manyB := d.people[a] != nil, d.people[b] != nil; {
 	case a == b, a == "":
@@ -64,14 +64,14 @@ func (d *Directory) prefer(a, b string) (client string, ok bool) {
 		return a, true
 	case !manyA && !manyB:
 		return "", false
-	case manyA != manyB && manyB, manyA && manyB && d.names[a] < d.names[b]:
+	case !manyA && manyB, manyA && manyB && d.names[a] < d.names[b]:
 		return a, true
 	}
 	return b, true
 }
 
-// first applies [Directory.prefer] to the clients that count for a purpose, and returns "" if there
-// is none. ok is false if two of them are single.
+// first applies [Directory.prefer] to the clients that are not skipped for a purpose, and returns "" if
+// there is none. ok is false if two of them are a single person or program.
 func (d *Directory) first(clients []string, purpose string) (client string, ok bool) {
 	for _, next := range clients {
 		if d.skips(next, purpose) {
@@ -93,32 +93,32 @@ func (d *Directory) CheckPerson(client, name string) error {
 	case name == "":
 		return errors.New("the person's name is missing after the slash")
 	case !strings.HasPrefix(name, people.Prefix):
-		return fmt.Errorf("the names of client %s begin with %q: did you mean %s/%s%s?", client, people.Prefix, client, people.Prefix, name)
+		return fmt.Errorf("the names of client %s begin with %q: did you mean %s/%s%s?",
+			client, people.Prefix, client, people.Prefix, name)
 	case len(name) > maxPerson, !header.Writable(name):
 		return errors.New("the person's name is too long, or has characters that a name cannot have")
 	}
 	return nil
 }
 
-// Names returns every name that the evidence stands for: the identity's own, and those that it
-// would have if the clients were in another order. A revocation of any of them applies to the
-// person. For a client with many people, only CLIENT/PERSON is listed, and not the client's own
-// name.
+// Names returns every name that the credentials map to: the identity's own, and those that it would
+// have if the clients were in another order. A revocation of any of them applies to the person. For a
+// client with many people, only CLIENT/PERSON is listed, and not the client's own name.
 func (i *Identity) Names(d *Directory) (all []string) {
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		if e == nil {
 			break
 		}
 		clients, name := e.clients(d)
 		for _, client := range clients {
-			of := subject{client: client}
+			s := subject{client: client}
 			if people := d.people[client]; people != nil {
-				if of.person = name(people); of.person == "" {
+				if s.person = name(people); s.person == "" {
 					continue
 				}
-				of.person = people.Prefix + of.person
+				s.person = people.Prefix + s.person
 			}
-			if name := of.name(); !slices.Contains(all, name) {
+			if name := s.name(); !slices.Contains(all, name) {
 				all = append(all, name)
 			}
 		}
@@ -126,16 +126,15 @@ func (i *Identity) Names(d *Directory) (all []string) {
 	return all
 }
 
-// Groups returns the groups that the evidence shows: the values of an ID token's claim, the
-// organizations of a certificate's subject, and the groups of a process's user (see
-// [Client.PassesGroups]). The error is a
-// [*Refusal], for example if an issuer has left out a list that was too long.
+// Groups returns the groups from the credentials: the values of an ID token's claim, the organizations
+// of a certificate's subject, and the groups of a process's user (see [Client.PassesGroups]). The error
+// is a [*Refusal], for example if an issuer has left out a list that was too long.
 func (i *Identity) Groups(d *Directory, claim string) (all []string, err error) {
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		if e == nil {
 			break
 		}
-		if _, local := userIn(e); local && !d.needsGroupNames(i.Client) {
+		if _, local := uidIn(e); local && !d.needsGroupNames(i.Client) {
 			continue
 		}
 		groups, refusal := e.groups(d, claim)

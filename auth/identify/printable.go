@@ -39,5 +39,5 @@ func isPlain(c byte) bool {
 	return c > ' ' && c < 0x7f && !strings.ContainsRune(`+%"\\`, rune(c))
 }
 
-// quoted returns somebody else's text for a message: printable, bounded, and in quotes.
+// quoted formats untrusted text for a message: printable, bounded, and in quotes.
 func quoted(s string) string { return `"` + printableText(s, 200) + `"` }

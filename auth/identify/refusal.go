@@ -17,28 +17,28 @@ const (
 	ReasonUIDMismatch = "uid_mismatch"
 	// ReasonMalformed: the credential does not have the form of a bearer token.
 	ReasonMalformed = "malformed_credential"
-	// ReasonMethodNotAccepted: the listener does not accept this kind of evidence.
+	// ReasonMethodNotAccepted: the listener does not accept this kind of credential.
 	ReasonMethodNotAccepted = "method_not_accepted"
 	// ReasonInvalidToken: the token is unknown, or its signature or claims are invalid.
 	ReasonInvalidToken = "invalid_token"
 	// ReasonInvalidCertificate: the client certificate was not verified.
 	ReasonInvalidCertificate = "invalid_certificate"
-	// ReasonRevoked: the client certificate was revoked by its authority.
+	// ReasonRevoked: the client certificate was revoked by its CA.
 	ReasonRevoked = "revoked_certificate"
 	// ReasonUnknownStatus: it is not known whether the client certificate was revoked.
 	ReasonUnknownStatus = "unknown_certificate_status"
 	// ReasonExpired: the token or certificate has expired, or is not valid yet.
 	ReasonExpired = "expired"
-	// ReasonUnknownClient: the evidence is valid but belongs to no client.
+	// ReasonUnknownClient: the credential is valid but belongs to no client.
 	ReasonUnknownClient = "unknown_client"
-	// ReasonConflict: the evidence belongs to more than one client.
+	// ReasonConflict: the credential belongs to more than one client.
 	ReasonConflict = "conflict"
 	// ReasonIssuerUnavailable: the keys of a token's issuer cannot be fetched.
 	ReasonIssuerUnavailable = "issuer_unavailable"
 )
 
-// Refusal is returned if no client was recognised. It is answered with 401 for every reason:
-// the API server also does that if it cannot reach an issuer.
+// Refusal is returned if authentication fails. The response is 401 whatever the reason: the API server
+// also responds 401 if it cannot reach an issuer.
 type Refusal struct {
 	// Reason is one of the Reason constants.
 	Reason string
@@ -60,9 +60,9 @@ func (r *Refusal) Unwrap() error { return r.Err }
 
 func refuse(reason, message string) *Refusal { return &Refusal{Reason: reason, Message: message} }
 
-// logged sets Err to a line for the log. The line says what was refused, followed by the cause, or
+// withLogLine sets Err to a line for the log. The line says what was refused, followed by the cause, or
 // by the message if there is no cause.
-func (r *Refusal) logged(what string) *Refusal {
+func (r *Refusal) withLogLine(what string) *Refusal {
 	r.Err = fmt.Errorf("%s: %w", what, cmp.Or(r.Err, errors.New(r.Message)))
 	return r
 }

@@ -13,11 +13,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// NameOfToken returns the name under which a token is revoked. It returns any other text unchanged,
-// but text that follows "Bearer " always counts as a token. A configured token has a name of its
-// own. A token of kuberelay credential is named by its user ID, and an ID token by its subject,
-// because whoever has stolen one of these may be able to get the next. No signature is verified,
-// since the name gives no rights.
+// NameOfToken returns the name under which a token is revoked. It returns any other text unchanged, but
+// text that follows "Bearer " always counts as a token. A configured token has a name of its own. A
+// minted token is named by its user ID, and an ID token by its subject, because whoever has stolen such
+// a token may be able to get a new one. No signature is verified, since the name grants no permissions.
 func (d *Directory) NameOfToken(text string) string {
 	if _, client := d.names[text]; client {
 		return text
@@ -36,7 +35,7 @@ func (d *Directory) NameOfToken(text string) string {
 	return entry.id()
 }
 
-// nameOfIssued returns the name of the user or subject for whom kuberelay credential or a
+// nameOfIssued returns the name of the user or subject for whom "kuberelay credential" or a
 // configured issuer has made a token. It returns "" for any other token.
 func (d *Directory) nameOfIssued(token string) string {
 	parts := strings.Split(token, ".")
@@ -47,7 +46,7 @@ func (d *Directory) nameOfIssued(token string) string {
 	if err != nil {
 		return ""
 	}
-	if strings.HasPrefix(token, mintedPrefix) && len(payload) > mintedHeader {
+	if strings.HasPrefix(token, mintedPrefix) && len(payload) > mintedHeaderSize {
 		return (&uidEntry{uid: binary.BigEndian.Uint32(payload[16:])}).id()
 	}
 	issuer := unverifiedIssuer(token)
@@ -77,26 +76,27 @@ func (d *Directory) Scrub(text string) string {
 	return secret.Scrub(text)
 }
 
-// CheckPresentable returns an error if evidence with the given name cannot identify any client.
+// CheckPresentable returns an error if the credential with the given name cannot identify any client.
 // name must have passed [CheckEvidence].
 func (d *Directory) CheckPresentable(name string) error {
 	switch kind, _, _ := strings.Cut(name, ":"); kind {
 	case "token":
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(d.tokens)), func(sum digest) bool { return "token:"+sum.fingerprint() == name }) {
+		hasName := func(sum digest) bool { return "token:"+sum.fingerprint() == name }
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(d.tokens)), hasName) {
 			return errors.New("no client has this token, and no configured issuer has made it")
 		}
 	case "uid":
-		if uid, ok := UIDOf(name); !ok || d.uids[uid] == nil && (len(d.unixGroups) == 0 || d.nobodys(uid)) {
+		if uid, ok := UIDOf(name); !ok || d.uids[uid] == nil && (len(d.unixGroups) == 0 || d.excludedFromGroups(uid)) {
 			return errors.New("no client has this user ID")
 		}
 	case "certificate":
 		if len(d.commonNames)+len(d.organizations) == 0 {
-			return errors.New("no client is identified by a certificate")
+			return errors.New("no client authenticates with a certificate")
 		}
 	case "oidc":
 		issuers := slices.Sorted(maps.Keys(d.issuers))
 		if len(issuers) == 0 {
-			return errors.New("no client is identified by an ID token")
+			return errors.New("no client authenticates with an ID token")
 		}
 		if !slices.ContainsFunc(issuers, func(url string) bool { return strings.HasPrefix(name, NameOfSubject(url, "")) }) {
 			return fmt.Errorf("no client has this issuer, only %s", strings.Join(issuers, ", "))
@@ -112,14 +112,14 @@ func UIDOf(name string) (uid uint32, ok bool) {
 	return uint32(parsed), is && err == nil
 }
 
-// NamesOfUser returns every client and person as which a user's processes can be identified, as far
+// NamesOfUser returns every client and person that a user's processes can authenticate as, as far
 // as that is known without another lookup.
 func (d *Directory) NamesOfUser(uid uint32) []string {
-	return (&Identity{evidence: [maxEvidence]evidence{&uidEntry{uid: uid}}}).Names(d)
+	return (&Identity{credentials: [maxCredentials]credential{&uidEntry{uid: uid}}}).Names(d)
 }
 
-// Unprefixed returns a person's name without the client and its prefix: ann of
-// engineering/corp:ann. Any other name is returned as it is.
+// Unprefixed returns a person's name without the client and its prefix: "ann" for
+// "engineering/corp:ann". Any other name is returned unchanged.
 func (d *Directory) Unprefixed(name string) string {
 	if client, person, _ := strings.Cut(name, "/"); d.people[client] != nil && person != "" {
 		return strings.TrimPrefix(person, d.people[client].Prefix)
@@ -132,5 +132,5 @@ func (d *Directory) OperatorOf(i *Identity) Operator {
 	return Operator{Name: d.Unprefixed(i.Name()), calls: i.Names(d)}
 }
 
-// Calls returns every client and person that the operator's evidence can identify.
+// Calls returns every client and person that the operator's credentials can identify.
 func (o Operator) Calls() []string { return o.calls }

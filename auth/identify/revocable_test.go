@@ -47,9 +47,9 @@ func TestEvidenceThatNobodyCanPresent(t *testing.T) {
 		{single, "token:" + sha(bobToken)[:8], ""}, {single, "token:00000000", "no client has this token"},
 		{single, "uid:1002", ""}, {single, "uid:1003", "no client has this user ID"},
 		{many, "uid:1003", ""}, {many, "uid:0", "no client has this user ID"}, {many, "uid:9999999999", "no client has this user ID"},
-		{single, "certificate:1f", ""}, {none, "certificate:1f", "no client is identified by a certificate"},
+		{single, "certificate:1f", ""}, {none, "certificate:1f", "no client authenticates with a certificate"},
 		{many, NameOfSubject(s.match("", "").OIDC.Issuer, "ann"), ""}, {many, "oidc:https://other.example#ann", "no client has this issuer"},
-		{single, "oidc:https://other.example#ann", "no client is identified by an ID token"},
+		{single, "oidc:https://other.example#ann", "no client authenticates with an ID token"},
 	} {
 		if err := c.d.CheckPresentable(c.name); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)

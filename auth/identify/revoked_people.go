@@ -16,14 +16,14 @@ const (
 // naming is one way in which a client names its people.
 type naming struct{ source, claim, prefix string }
 
-// personKey identifies a person by their evidence, independently of the client that they match.
+// personKey identifies a person by their credential, independently of the client that they match.
 type personKey struct{ source, claim, name string }
 
 // usualClaims are the claims that name people at most issuers. If a revocation's client is no
 // longer configured, the revoked name may have come from any of them.
 var usualClaims = []string{"sub", "email", "preferred_username"}
 
-// namingsOf returns the ways in which a client that is many people names them.
+// namingsOf returns the ways in which a client with many people names them.
 func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
 	for _, m := range c.Match {
 		n := naming{source: fromUsers, prefix: c.People.Prefix}
@@ -51,13 +51,16 @@ type RevokedPeople struct {
 
 // RevokedPeople indexes revoked names.
 //
-// A revocation of CLIENT/PERSON applies to everybody whom any client would name PERSON, unless
-// their token comes from a different issuer than CLIENT's. If CLIENT has been removed or changed,
-// the origin of the name is unknown, so the revocation applies to everybody whose evidence has that
-// name. The same holds for the revocation of a whole client that has been removed, because a client
-// usually has its user's name.
+// A revocation of CLIENT/PERSON applies to everybody whom any client would name PERSON, unless their
+// token comes from a different issuer than CLIENT's. If CLIENT has been removed or changed, the origin
+// of the name is unknown, so the revocation applies to everybody whose credential has that name. The
+// same holds for the revocation of a whole client that has been removed, because a client usually has
+// its user's name.
 func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
-	r := &RevokedPeople{d: d, claims: slices.Clone(usualClaims), byKey: make(map[personKey][]string), byUID: make(map[uint32][]string)}
+	r := &RevokedPeople{
+		d: d, claims: slices.Clone(usualClaims),
+		byKey: make(map[personKey][]string), byUID: make(map[uint32][]string),
+	}
 	namings := make(map[naming]bool)
 	for _, all := range d.namings {
 		for _, n := range all {
@@ -67,17 +70,17 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 		}
 	}
 	for name := range revoked {
-		client, person, one := strings.Cut(name, "/")
+		client, person, isPerson := strings.Cut(name, "/")
 		_, configured := d.names[client]
 		switch {
-		case IsEvidence(name), configured && !one:
-		case !one:
+		case IsEvidence(name), configured && !isPerson:
+		case !isPerson:
 			r.addEverywhere(client, name)
 		default:
 			r.addPerson(client, person, name, namings)
 		}
 	}
-	for _, u := range d.users { // a request of these users causes no lookup of their names
+	for _, u := range d.users { // index these users by uid, because their requests cause no name lookup
 		if u.absent == nil {
 			for _, name := range slices.Compact([]string{u.name, d.system.users.get(u.name).name}) {
 				r.byUID[u.uid] = append(r.byUID[u.uid], r.byKey[personKey{source: fromUsers, name: name}]...)
@@ -96,7 +99,8 @@ func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[na
 	}
 	prefixed := false
 	for n := range namings {
-		if name, fits := strings.CutPrefix(person, n.prefix); fits && (n.claim == "" || issuer == "" || n.source == issuer) {
+		issuerFits := n.claim == "" || issuer == "" || n.source == issuer
+		if name, hasPrefix := strings.CutPrefix(person, n.prefix); hasPrefix && issuerFits {
 			claims := []string{n.claim, "email"} // the client may have had that claim earlier
 			if gone && n.claim != "" {
 				claims = r.claims
@@ -115,7 +119,7 @@ func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[na
 	}
 }
 
-// addEverywhere adds a revocation of whoever has a name, in any evidence.
+// addEverywhere revokes a person's name in every kind of credential.
 func (r *RevokedPeople) addEverywhere(name, revoked string) {
 	r.add(personKey{source: fromCertificates, name: name}, revoked)
 	r.add(personKey{source: fromUsers, name: name}, revoked)
@@ -138,7 +142,7 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 	if r == nil || len(r.byKey) == 0 {
 		return nil
 	}
-	for _, e := range i.evidence {
+	for _, e := range i.credentials {
 		switch e := e.(type) {
 		case *idToken:
 			for _, claim := range r.claims {
@@ -147,7 +151,7 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 		case *certificate:
 			revoked = append(revoked, r.byKey[personKey{source: fromCertificates, name: e.leaf.Subject.CommonName}]...)
 		}
-		if uid, is := userIn(e); is {
+		if uid, is := uidIn(e); is {
 			m, _ := r.d.system.members.last(uid)
 			revoked = slices.Concat(revoked, r.byUID[uid], r.byKey[personKey{source: fromUsers, name: m.name}])
 		}
@@ -155,7 +159,7 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 	return revoked
 }
 
-// OfName returns the revoked names that concern CLIENT/PERSON, as far as that name shows it.
+// OfName returns the revoked names that apply to CLIENT/PERSON, judging by the name alone.
 func (r *RevokedPeople) OfName(name string) (revoked []string) {
 	client, person, _ := strings.Cut(name, "/")
 	if r == nil {

@@ -17,15 +17,15 @@ func TestWhomARevokedNameConcerns(t *testing.T) {
 	if _, err := d.system.members.of(t.Context(), 2001); err != nil {
 		t.Fatal(err)
 	}
-	token := func(s *issuerServer) evidence {
+	token := func(s *issuerServer) credential {
 		return &idToken{issuer: &Issuer{url: s.match("sub", "x").OIDC.Issuer}, claims: map[string]claim{
 			"sub": {kind: aString, values: []string{"7f3a"}}, "email": {kind: aString, values: []string{"ann@example.org"}},
 		}}
 	}
-	named := func(name string) evidence { return &certificate{leaf: leaf(name, corp.clock.now())} }
+	named := func(name string) credential { return &certificate{leaf: leaf(name, corp.clock.now())} }
 	for name, c := range map[string]struct {
 		revoked string
-		who     evidence
+		who     credential
 		want    bool
 	}{
 		"whatever her groups":               {"dev/corp:ann@example.org", token(corp), true},
@@ -46,7 +46,7 @@ func TestWhomARevokedNameConcerns(t *testing.T) {
 		"evidence":                          {"oidc:https://x/7f3a", token(corp), false},
 	} {
 		r := d.RevokedPeople(slices.Values([]string{c.revoked}))
-		if got := slices.Contains(r.Of(&Identity{evidence: [maxEvidence]evidence{c.who}}), c.revoked); got != c.want {
+		if got := slices.Contains(r.Of(&Identity{credentials: [maxCredentials]credential{c.who}}), c.revoked); got != c.want {
 			t.Errorf("%s: %s concerns %s: %t", name, c.revoked, c.who.method(), got)
 		}
 	}

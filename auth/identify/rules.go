@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
 
-// condition is what a match asks of one claim.
+// condition is a match's requirement for one claim.
 type condition struct {
 	claim, value string
 	pattern      bool
@@ -45,7 +45,8 @@ type rule struct {
 // covers reports whether every token that meets the other rule's conditions meets r's.
 func (r *rule) covers(other *rule) bool {
 	for _, wide := range r.conditions {
-		if !slices.ContainsFunc(other.conditions, func(c condition) bool { return c.claim == wide.claim && wide.allows(c.value) }) {
+		impliesWide := func(c condition) bool { return c.claim == wide.claim && wide.allows(c.value) }
+		if !slices.ContainsFunc(other.conditions, impliesWide) {
 			return false
 		}
 	}
@@ -62,7 +63,7 @@ type rules struct {
 
 	all      []*rule
 	byValue  map[string]map[string][]*rule // by the claim and the value of one condition
-	patterns []*rule                       // those that are not in byValue
+	patterns []*rule                       // the rules that have only patterns, and so are not in byValue
 
 	claims    []string        // all claims that a condition reads
 	lists     map[string]bool // the claims that may be lists in every rule
@@ -70,7 +71,10 @@ type rules struct {
 }
 
 func newRules(issuer *Issuer, first string) *rules {
-	return &rules{issuer: issuer, first: first, byValue: make(map[string]map[string][]*rule), lists: make(map[string]bool), audiences: make(map[string]bool)}
+	return &rules{
+		issuer: issuer, first: first,
+		byValue: make(map[string]map[string][]*rule), lists: make(map[string]bool), audiences: make(map[string]bool),
+	}
 }
 
 // add indexes the rule under its rarest value, because other values, such as a Git ref, are common
@@ -125,14 +129,15 @@ func (s *rules) candidates(t *idToken, yield func(*rule)) {
 	try(s.patterns)
 }
 
-// obstacle returns why a rule does not apply to the token although its conditions hold, or nil if
+// checkRule returns why a rule does not apply to the token although its conditions hold, or nil if
 // it applies.
-func (s *rules) obstacle(r *rule, t *idToken) *Refusal {
-	if t.notID != "" && !r.settings.AnyTokenType {
-		return refuse(ReasonInvalidToken, "the token is not an ID token ("+t.notID+"); present the ID token, or ask an administrator to set the issuer's anyTokenType")
+func (s *rules) checkRule(r *rule, t *idToken) *Refusal {
+	if t.whyNotIDToken != "" && !r.settings.AnyTokenType {
+		return refuse(ReasonInvalidToken, "the token is not an ID token ("+t.whyNotIDToken+"); present the ID token, or ask an administrator to set the issuer's anyTokenType")
 	}
-	if party := t.claims["azp"].text(); party != "" && party != r.settings.Audience &&
-		!slices.ContainsFunc(r.settings.AuthorizedParties, func(pattern string) bool { return wildcard.Match(pattern, party) }) {
+	party := t.claims["azp"].text()
+	matchesParty := func(pattern string) bool { return wildcard.Match(pattern, party) }
+	if party != "" && party != r.settings.Audience && !slices.ContainsFunc(r.settings.AuthorizedParties, matchesParty) {
 		return refuse(ReasonInvalidToken, "the ID token was issued to another application (its azp is "+quoted(party)+"); "+
 			"log in with the client ID that is configured here, or ask an administrator to add that application to the issuer's authorizedParties")
 	}
@@ -160,7 +165,7 @@ type matches []match
 
 func (s *rules) matches(t *idToken) (all matches) {
 	s.candidates(t, func(r *rule) {
-		if s.obstacle(r, t) != nil {
+		if s.checkRule(r, t) != nil {
 			return
 		}
 		m := match{rule: r}
@@ -195,16 +200,19 @@ func (all matches) client(d *Directory) (client string, refusal *Refusal) {
 		if m.doubt != nil || all.narrowed(d, m) {
 			continue
 		}
-		first, one := d.prefer(client, m.client)
-		if !one {
+		first, unique := d.prefer(client, m.client)
+		if !unique {
 			refusal = refuse(ReasonConflict, "the ID token's claims match two clients; ask an administrator to correct the matches")
-			refusal.Err = fmt.Errorf("the ID token matches both client %q and client %q: change one of their matches", client, m.client)
+			refusal.Err = fmt.Errorf("the ID token matches both client %q and client %q: change one of their matches",
+				client, m.client)
 			return "", refusal
 		}
 		client = first
 	}
 	for _, m := range all {
-		if first, one := d.prefer(client, m.client); m.doubt != nil && (client == "" || one && first != client) {
+		first, unique := d.prefer(client, m.client)
+		changesClient := client == "" || unique && first != client
+		if m.doubt != nil && changesClient {
 			return "", m.doubt
 		}
 	}
@@ -214,21 +222,22 @@ func (all matches) client(d *Directory) (client string, refusal *Refusal) {
 // unmatched returns why the token matches no rule.
 func (s *rules) unmatched(t *idToken) (refusal *Refusal) {
 	if audience := t.claims["aud"]; !slices.ContainsFunc(audience.values, func(a string) bool { return s.audiences[a] }) {
-		refusal = refuse(ReasonInvalidToken, "the ID token was issued for another audience (it has "+audience.shown("aud")+"); log in with the client ID that is configured here")
-		refusal.Err = fmt.Errorf("the ID token has %s, and no match has that audience; the first has %q", audience.shown("aud"), s.all[0].settings.Audience)
+		refusal = refuse(ReasonInvalidToken, "the ID token was issued for another audience (it has "+audience.format("aud")+"); log in with the client ID that is configured here")
+		refusal.Err = fmt.Errorf("the ID token has %s, and no match has that audience; the first has %q",
+			audience.format("aud"), s.all[0].settings.Audience)
 		return refusal
 	}
-	s.candidates(t, func(r *rule) { refusal = cmp.Or(refusal, s.obstacle(r, t)) })
+	s.candidates(t, func(r *rule) { refusal = cmp.Or(refusal, s.checkRule(r, t)) })
 	if refusal != nil {
 		return refusal
 	}
 	has := make([]string, len(s.claims))
 	for n, name := range s.claims {
-		has[n] = t.claims[name].shown(name)
+		has[n] = t.claims[name].format(name)
 	}
 	text := "no client is configured for the ID token's claims; ask an administrator to add a client with a match for them"
 	if lacks := s.lacking(t); lacks != "" {
-		text = "no client is configured for the ID token, which lacks " + lacks + "; " + addClaim + "; otherwise ask an administrator to add a match for you"
+		text = "no client is configured for the ID token, which lacks " + lacks + "; " + addClaimAdvice + "; otherwise ask an administrator to add a match for you"
 	}
 	return &Refusal{
 		Reason:  ReasonUnknownClient,
@@ -254,7 +263,7 @@ func (s *rules) lacking(t *idToken) string {
 	return "a claim that is needed here"
 }
 
-// maxCompared bounds the rules among which the nearest is sought.
+// maxCompared bounds the number of rules that [rules.nearest] examines.
 const maxCompared = 1000
 
 // nearest finds the rule with the most conditions that the token meets, and describes the

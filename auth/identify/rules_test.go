@@ -222,7 +222,7 @@ func FuzzClaims(f *testing.F) {
 		claims, _ := parseClaims(payload)
 		for name, c := range claims {
 			_, _ = c.time()
-			if shown := c.shown(""); strings.ContainsFunc(shown, func(r rune) bool { return r < ' ' || r > '~' }) || len(shown) > 1200 {
+			if shown := c.format(""); strings.ContainsFunc(shown, func(r rune) bool { return r < ' ' || r > '~' }) || len(shown) > 1200 {
 				t.Errorf("claim %q is shown as %q", name, shown)
 			}
 		}

@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector needs a minute for these tests. hack/test.sh runs them without it.
+// The race detector needs a minute for these tests.
 
 package identify
 
@@ -77,7 +77,7 @@ func TestTenThousandPeopleOfTheSystem(t *testing.T) {
 			case <-time.After(20 * time.Millisecond):
 				return inGroups(fmt.Sprint("user-", uid), "dev"), nil
 			case <-ctx.Done():
-				return member{}, errors.New("no answer in time")
+				return member{}, errors.New("no response in time")
 			}
 		})
 		d := newDirectory(t, []Client{{Name: "dev", People: &People{}, Match: []Match{{UnixGroup: "dev"}}}}, Options{Users: u})

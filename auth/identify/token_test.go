@@ -58,7 +58,7 @@ func TestChangedMintedTokenIsNotValid(t *testing.T) {
 			t.Fatalf("valid when cut to %d bytes", n)
 		}
 	}
-	if long, _ := m.Mint(strings.Repeat("a", maxMinted), 1001, time.Hour); m.verify(long) != nil {
+	if long, _ := m.Mint(strings.Repeat("a", maxMintedSize), 1001, time.Hour); m.verify(long) != nil {
 		t.Error("a token of more than 4 KiB is looked at")
 	}
 	for _, added := range []string{"\n", "=", "A", "."} {
@@ -71,7 +71,7 @@ func TestChangedMintedTokenIsNotValid(t *testing.T) {
 func FuzzMintedToken(f *testing.F) {
 	m := NewMinterWithKey([32]byte{1}, nil)
 	// The workers of a fuzz run must have the same one.
-	signed := mintedPrefix + base64.RawURLEncoding.EncodeToString(append(make([]byte, mintedHeader), "alice"...))
+	signed := mintedPrefix + base64.RawURLEncoding.EncodeToString(append(make([]byte, mintedHeaderSize), "alice"...))
 	mac := m.mac(signed)
 	good := signed + "." + base64.RawURLEncoding.EncodeToString(mac[:])
 	if m.verify(good) == nil {
@@ -94,7 +94,7 @@ func FuzzBearer(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
-		h := carriers{authorization: []string{value}}
+		h := tokenHeaders{authorization: []string{value}}
 		token, refusal := h.bearer()
 		if refusal != nil {
 			return
@@ -115,7 +115,7 @@ func FuzzSubprotocol(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
-		h := carriers{subprotocols: []string{value}, upgrade: []string{"websocket"}, connection: []string{"upgrade"}}
+		h := tokenHeaders{subprotocols: []string{value}, upgrade: []string{"websocket"}, connection: []string{"upgrade"}}
 		token, refusal := h.subprotocolBearer()
 		has := strings.Contains(value, subprotocolPrefix)
 		switch {

@@ -8,10 +8,10 @@ import (
 // tokenCache remembers the most recently used ID tokens that were verified, by their SHA-256. It is
 // safe for concurrent use.
 type tokenCache struct {
-	limit int // of bytes
+	limit int // in bytes
 
 	mu     sync.Mutex
-	bytes  int                      // guarded by mu: of all tokens, see [idToken.bytes]
+	bytes  int                      // guarded by mu: the size of all tokens, see [idToken.bytes]
 	tokens map[digest]*list.Element // guarded by mu
 	used   *list.List               // guarded by mu: holds cachedToken values, the most recently used first
 }
@@ -37,7 +37,7 @@ func (c *tokenCache) get(sum digest) *idToken {
 	return e.Value.(cachedToken).token
 }
 
-// put remembers the token, in the place of the one with the same digest.
+// put caches the token, replacing any with the same digest.
 func (c *tokenCache) put(sum digest, token *idToken) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

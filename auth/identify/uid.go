@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// uidEntry is a user ID and its client: the peer's uid as evidence.
+// uidEntry is the credential of a peer that is authenticated by its user ID.
 type uidEntry struct {
 	client string // empty if the client depends on the user's groups
 	uid    uint32
@@ -18,8 +18,8 @@ func (*uidEntry) method() Method { return UID }
 func (u *uidEntry) id() string { return "uid:" + strconv.FormatUint(uint64(u.uid), 10) }
 
 func (u *uidEntry) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
-	whose, refusal := d.subjectOfUID(u.uid, purpose)
-	return whose, time.Time{}, refusal
+	who, refusal := d.subjectOfUID(u.uid, purpose)
+	return who, time.Time{}, refusal
 }
 
 func (u *uidEntry) groups(d *Directory, _ string) ([]string, *Refusal) {
@@ -40,10 +40,11 @@ func (u *uidEntry) clients(d *Directory) (all []string, name func(*People) strin
 
 func unknownUID(uid uint32) *Refusal {
 	return refuse(ReasonUnknownClient, "no client is configured for the user ID "+strconv.FormatUint(uint64(uid), 10)+
-		", which this connection comes from; ask an administrator to add a client with uid: "+strconv.FormatUint(uint64(uid), 10)+", or to add you to a group that has access")
+		", which this connection comes from; ask an administrator to add you with kuberelay users add, "+
+		"or to a group that has access")
 }
 
-// uidUnknown is the refusal of a peer whose user ID would have to be known.
+// uidUnknown returns the refusal for a peer whose user ID is required but unknown.
 func uidUnknown(p *Peer, message string) *Refusal {
 	r := refuse(ReasonUIDUnknown, message)
 	if p.Why != "" {
@@ -52,14 +53,14 @@ func uidUnknown(p *Peer, message string) *Refusal {
 	return r
 }
 
-// process returns the peer's user ID as evidence, or nil if that ID belongs to no client. It
+// uidCredential returns the peer's user ID as a credential, or nil if that ID belongs to no client. It
 // returns an error if the lookup has failed.
-func (d *Directory) process(ctx context.Context, uid uint32) (*uidEntry, error) {
+func (d *Directory) uidCredential(ctx context.Context, uid uint32) (*uidEntry, error) {
 	entry := d.uids[uid]
 	switch {
 	case entry != nil && d.people[entry.client] == nil:
 		return entry, nil
-	case entry == nil && (len(d.unixGroups)+len(d.unresolved.users) == 0 || d.nobodys(uid)):
+	case entry == nil && (len(d.unixGroups)+len(d.unresolved.users) == 0 || d.excludedFromGroups(uid)):
 		return nil, nil
 	}
 	m, err := d.system.members.of(ctx, uid)
@@ -79,9 +80,9 @@ func (d *Directory) process(ctx context.Context, uid uint32) (*uidEntry, error) 
 	return &uidEntry{uid: uid}, nil
 }
 
-// nobodys reports whether a user ID must not be matched by its groups. That is true of root, of the
+// excludedFromGroups reports whether a user ID must not be matched by its groups. That is true of root, of the
 // overflow ID, and of an ID that belongs to two clients.
-func (d *Directory) nobodys(uid uint32) bool {
+func (d *Directory) excludedFromGroups(uid uint32) bool {
 	return uid == 0 || uid == overflowUID || d.disputed[uid]
 }
 
@@ -100,8 +101,8 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 		return subject{}, unknownUID(uid)
 	}
 	if client == "" {
-		var one bool
-		if client, one = d.first(d.clientsOfGroups(uid, m), purpose); !one {
+		var unique bool
+		if client, unique = d.first(d.clientsOfGroups(uid, m), purpose); !unique {
 			return subject{}, refuse(ReasonConflict, "the groups of the user match two clients; ask an administrator to correct the matches")
 		}
 	}
@@ -116,7 +117,7 @@ func (d *Directory) subjectOfUID(uid uint32, purpose string) (subject, *Refusal)
 
 // clientsOfGroups returns the clients that a user's groups match.
 func (d *Directory) clientsOfGroups(uid uint32, m member) (all []string) {
-	if len(d.unixGroups) == 0 || d.nobodys(uid) {
+	if len(d.unixGroups) == 0 || d.excludedFromGroups(uid) {
 		return nil
 	}
 	for _, group := range d.system.groups.namesOf(m.gids...) {
@@ -127,7 +128,7 @@ func (d *Directory) clientsOfGroups(uid uint32, m member) (all []string) {
 	return all
 }
 
-// unknownUser is the refusal of a peer whose user the system's database cannot name now.
+// unknownUser returns the refusal for a peer whose lookup in the system's user database has failed.
 func unknownUser(uid uint32, err error) *Refusal {
 	return &Refusal{
 		Reason: ReasonUIDUnknown, Err: err,

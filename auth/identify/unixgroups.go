@@ -15,7 +15,8 @@ import (
 type member struct {
 	name     string
 	gids     []uint32             // sorted
-	retained map[uint32]time.Time // those of gids that the system no longer knows, and since when
+	local    []account            // the user's groups that are in [groupFile]
+	retained map[uint32]time.Time // the gids that the system no longer knows, and since when
 	since    time.Time            // when the user was first found with this name and these groups
 
 	// These are set only by [withGroupNames].
@@ -23,17 +24,17 @@ type member struct {
 	reuseUntil time.Time
 }
 
-// memberships are the users whose processes have called lately. They are safe for concurrent
-// use.
+// memberships caches the names and groups of the users who have called recently. It is safe for
+// concurrent use.
 type memberships struct {
 	look    func(ctx context.Context, uid uint32, last member) (member, error)
 	timeout time.Duration // of one lookup
-	slots   chan struct{} // each lookup runs programs
+	slots   chan struct{} // limits concurrent lookups, each of which runs programs
 
 	mu      sync.Mutex
 	known   map[uint32]*membership // guarded by mu
 	changes uint64                 // how often a known user's name or groups have changed; guarded by mu
-	room    int                    // the size of known at which count runs again; guarded by mu
+	room    int                    // the size of known at which prune runs again; guarded by mu
 }
 
 // membership is the result of the last lookups of a user. memberships.mu guards all fields except
@@ -48,12 +49,12 @@ type membership struct {
 }
 
 const (
-	// retryLookup is how long a user who could not be found is not looked up again.
-	retryLookup = 2 * time.Second
-	// maxStrangers limits the entries for users that no lookup has found, because one process can
+	// failedLookupTTL is how long a user who could not be found is not looked up again.
+	failedLookupTTL = 2 * time.Second
+	// maxUnknownUsers limits the entries for users that no lookup has found, because one process can
 	// have tens of thousands of uids in a user namespace. Users that were found are real accounts,
 	// and need no limit.
-	maxStrangers = 5000
+	maxUnknownUsers = 5000
 )
 
 var errManyUsers = errors.New("too many users have called within a short time")
@@ -70,7 +71,9 @@ func (k *membership) failed() bool {
 }
 
 func newMemberships(look func(context.Context, uint32, member) (member, error), timeout time.Duration) *memberships {
-	return &memberships{look: look, timeout: timeout, slots: make(chan struct{}, usersAtOnce), known: make(map[uint32]*membership)}
+	return &memberships{
+		look: look, timeout: timeout, slots: make(chan struct{}, maxParallelLookups), known: make(map[uint32]*membership),
+	}
 }
 
 // of returns a user, and looks the user up unless there is a recent result.
@@ -97,9 +100,9 @@ func (m *memberships) find(uid uint32) (*membership, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	k := m.known[uid]
-	if k == nil || k.failed() && time.Since(k.asked) > retryLookup {
+	if k == nil || k.failed() && time.Since(k.asked) > failedLookupTTL {
 		if len(m.known) >= m.room {
-			m.count()
+			m.prune()
 		}
 		if len(m.known) >= m.room {
 			return nil, errManyUsers
@@ -112,9 +115,9 @@ func (m *memberships) find(uid uint32) (*membership, error) {
 	return k, nil
 }
 
-// count forgets the users that could not be found, and computes room again. The caller holds m.mu.
-func (m *memberships) count() {
-	m.room = maxStrangers
+// prune forgets the users that could not be found, and computes room again. The caller holds m.mu.
+func (m *memberships) prune() {
+	m.room = maxUnknownUsers
 	maps.DeleteFunc(m.known, func(_ uint32, k *membership) bool {
 		if !k.seen.IsZero() {
 			m.room++
@@ -155,7 +158,7 @@ func (m *memberships) hasStaleGroup(gid uint32) bool {
 	return false
 }
 
-// version changes when a known user has another name or other groups.
+// version changes when a known user's name or groups change.
 func (m *memberships) version() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -185,7 +188,7 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	switch k.err = err; {
 	case err == nil:
 		k.member, k.seen = now, time.Now()
-	case time.Since(k.seen) > userKept:
+	case time.Since(k.seen) > staleLookupTTL:
 		k.member, k.seen = member{}, time.Time{}
 	}
 	if before.name == k.name && slices.Equal(before.gids, k.gids) && slices.Equal(before.groups, k.groups) {
@@ -204,7 +207,7 @@ func (m *memberships) refresh(ctx context.Context) {
 	defer cancel()
 	m.mu.Lock()
 	maps.DeleteFunc(m.known, func(_ uint32, k *membership) bool {
-		return k.failed() || !k.seen.IsZero() && time.Since(k.used) > userKept
+		return k.failed() || !k.seen.IsZero() && time.Since(k.used) > staleLookupTTL
 	})
 	all := maps.Clone(m.known)
 	seen := make(map[uint32]time.Time, len(all))
@@ -218,7 +221,7 @@ func (m *memberships) refresh(ctx context.Context) {
 	}
 	close(queue)
 	var work sync.WaitGroup
-	for range usersAtOnce { // a few at a time, so that a new caller's lookup need not wait for all of them
+	for range maxParallelLookups { // a few at a time, so that a new caller's lookup need not wait for all of them
 		lookingUp.Join(&work, func() {
 			for uid := range queue {
 				m.renew(ctx, uid, all[uid])

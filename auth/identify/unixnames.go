@@ -13,14 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// nameCache resolves the configured names of users, or those of groups, to IDs. It is safe for
+// nameCache resolves the configured names of users or groups to IDs. It is safe for
 // concurrent use.
 type nameCache struct {
 	kind   string // uid or gid
 	find   func(ctx context.Context, name string) (account, error)
 	nameOf func(ctx context.Context, id uint32) string // "" if unknown
-	// inUse reports whether a caller with the ID is still served from an earlier lookup. The name must
-	// not expire before that caller does, who would otherwise match a later client.
+	// inUse reports whether a caller with the ID is still served from a stale lookup. The name must not
+	// expire before that lookup does, or the caller would match a later client in the configuration.
 	inUse func(id uint32) bool
 
 	mu      sync.Mutex
@@ -33,14 +33,14 @@ type nameCache struct {
 type resolution struct {
 	account
 	asked    time.Time // when the last lookup began
-	notFound time.Time // when the last lookup began that completed without finding the name
+	notFound time.Time // when the last lookup with the result "not found" began
 	seen     time.Time // the last time that the system knew the name; zero if the name is unresolved
 	err      error     // why the name is unresolved
 }
 
 var errNotLookedUp = errors.New("not looked up yet")
 
-// get starts no lookup.
+// get returns the cached resolution of a name. It starts no lookup.
 func (c *nameCache) get(name string) resolution {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,11 +74,11 @@ func (c *nameCache) version() uint64 {
 	return c.changes
 }
 
-// refresh looks up the names, for at most userTime.
+// refresh looks up the names, for at most lookupTimeout.
 func (c *nameCache) refresh(ctx context.Context, names []string) {
-	ctx, cancel := context.WithTimeout(ctx, userTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	slots := make(chan struct{}, usersAtOnce)
+	slots := make(chan struct{}, maxParallelLookups)
 	found, asked := make([]resolution, len(names)), time.Now()
 	var work sync.WaitGroup
 	for i, name := range names {
@@ -110,8 +110,8 @@ func (c *nameCache) refresh(ctx context.Context, names []string) {
 	}
 }
 
-// look looks up one name. If that fails, the name keeps its ID for userKept, unless the ID now
-// belongs to another name.
+// look looks up one name. If that fails, the name keeps its ID for staleLookupTTL, unless the ID now
+// belongs to another name, or the name was a local group's.
 func (c *nameCache) look(ctx context.Context, name string) resolution {
 	start := time.Now()
 	a, err := c.find(ctx, name)
@@ -122,7 +122,7 @@ func (c *nameCache) look(ctx context.Context, name string) resolution {
 	if isNotFound(err) {
 		last.notFound = start
 	}
-	if last.err == nil && (time.Since(last.seen) <= userKept || c.inUse(last.id)) {
+	if last.err == nil && !last.local && (time.Since(last.seen) <= staleLookupTTL || c.inUse(last.id)) {
 		other := c.nameOf(ctx, last.id)
 		if other == "" || strings.EqualFold(other, last.name) {
 			return last
@@ -132,12 +132,12 @@ func (c *nameCache) look(ctx context.Context, name string) resolution {
 	return resolution{notFound: last.notFound, err: err}
 }
 
-// forget forgets names that are not among the given ones. A name that was looked up
-// lately stays: it may be in a configuration that is about to be in force.
+// forget drops the cached names that are not among the given ones. A name that was looked up recently
+// stays: it may be in a configuration that is about to take effect.
 func (c *nameCache) forget(names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.known, func(name string, r resolution) bool {
-		return time.Since(r.asked) > userKept && !slices.Contains(names, name)
+		return time.Since(r.asked) > staleLookupTTL && !slices.Contains(names, name)
 	})
 }

@@ -127,7 +127,7 @@ func TestNobodyMatchesALaterClientAroundAnOutage(t *testing.T) {
 		onBastion(t, func(_ *testing.T, b *bastion) {
 			b.start("down")
 			b.want(uid, "")
-			time.Sleep(retryLookup)
+			time.Sleep(failedLookupTTL)
 			b.set("up")
 			b.want(uid, own, "") // Carl needs the renewed directory
 			b.want(uid, own)
@@ -148,8 +148,8 @@ func TestNobodyMatchesALaterClientAroundAnOutage(t *testing.T) {
 				t.Fatal(err)
 			}
 			b.set("down")
-			for start := time.Now(); time.Since(start) < userKept+2*userInterval; time.Sleep(10 * time.Second) {
-				if d.NamesOfUser(uid); time.Since(start) < userKept-userInterval {
+			for start := time.Now(); time.Since(start) < staleLookupTTL+2*userInterval; time.Sleep(10 * time.Second) {
+				if d.NamesOfUser(uid); time.Since(start) < staleLookupTTL-userInterval {
 					b.want(uid, own)
 				} else {
 					b.want(uid, own, "")
@@ -208,7 +208,7 @@ func TestRetriesOfUnresolvedNamesAreBoundedAndFailClosed(t *testing.T) {
 }
 
 func TestOnlyThoseWaitForTheNamesOfGroupsWhoseGrantPassesThem(t *testing.T) {
-	for took, want := range map[time.Duration]string{13 * time.Second: lou, groupNamesTime + time.Second: ""} {
+	for took, want := range map[time.Duration]string{13 * time.Second: lou, groupNamesTimeout + time.Second: ""} {
 		onBastion(t, func(t *testing.T, b *bastion) {
 			look := b.users.named.look
 			b.users.named.look = func(ctx context.Context, uid uint32, last member) (member, error) {
@@ -240,4 +240,29 @@ func TestAnOpenStreamKeepsTheNamesOfItsGroups(t *testing.T) {
 			t.Errorf("groups %q, %v", groups, err)
 		}
 	})
+}
+
+func TestALocalGroupStopsMatchingAtTheNextRefresh(t *testing.T) {
+	for name, c := range map[string]struct {
+		who, before, after, state string
+	}{
+		"deleted":                {"outside/lou", "mistyped:x:3001:lou\n", "", "down"},
+		"deleted, matched by ID": {lou, "local:x:3001:lou\n", "", "down"},
+		"a primary group":        {"outside/lou", "mistyped:x:3000:\n", "", "left"},
+		"renamed":                {"outside/lou", "mistyped:x:3000:\n", "other:x:3000:\n", "left"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer func(old string) { groupFile = old }(groupFile)
+			groupFile = filepath.Join(t.TempDir(), "group")
+			onBastion(t, func(_ *testing.T, b *bastion) {
+				os.WriteFile(groupFile, []byte(c.before), 0o600)
+				b.start("up")
+				b.want(2003, c.who)
+				os.WriteFile(groupFile, []byte(c.after), 0o600)
+				b.set(c.state)
+				time.Sleep(userInterval)
+				b.want(2003, "")
+			})
+		})
+	}
 }

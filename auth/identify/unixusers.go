@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// userInterval is the time between two lookups of all users. userTime limits one lookup,
+	// userInterval is the time between two lookups of all users. lookupTimeout limits one lookup,
 	// because the database may be a directory on another host.
-	userInterval = 30 * time.Second
-	userTime     = 10 * time.Second
-	// groupNamesTime limits the lookup of the names of all of a user's groups.
-	groupNamesTime = 25 * time.Second
-	// userKept is how long a name keeps its last ID while the system does not know it:
+	userInterval  = 30 * time.Second
+	lookupTimeout = 10 * time.Second
+	// groupNamesTimeout limits the lookup of the names of all of a user's groups.
+	groupNamesTimeout = 25 * time.Second
+	// staleLookupTTL is how long a name keeps its last ID while the system does not know it:
 	// SSSD knows nobody after a restart until it reaches its directory.
-	userKept = 5 * time.Minute
-	// usersAtOnce bounds the parallel lookups, each of which may run a program.
-	usersAtOnce = 8
+	staleLookupTTL = 5 * time.Minute
+	// maxParallelLookups bounds the parallel lookups, each of which may run a program.
+	maxParallelLookups = 8
 )
 
 var lookingUp = guard.At("lookup of users")
@@ -33,11 +33,13 @@ var lookingUp = guard.At("lookup of users")
 type Users struct {
 	users, groups nameCache
 	members       *memberships // recent callers, with the IDs of their groups
-	named         *memberships // those whose groups are passed to a cluster, with the groups' names
+	named         *memberships // callers whose groups are passed to a cluster, with the groups' names
 
 	mu        sync.Mutex
-	refreshed func()        // see [Users.Follow]; guarded by mu
-	nextRetry chan struct{} // closed after the retry that has not begun yet; guarded by mu
+	refreshed func() // see [Users.Follow]; guarded by mu
+
+	// A retry looks up unresolved names again for a waiting request: see [Users.retry].
+	nextRetry chan struct{} // closed after the queued retry; nil if none is queued; guarded by mu
 	lastRetry chan struct{} // closed after the latest retry; guarded by mu
 	retried   time.Time     // when the latest retry began; guarded by mu
 }
@@ -47,7 +49,7 @@ func NewUsers() *Users {
 	u := &Users{
 		users:   nameCache{kind: "uid", find: findUser, nameOf: userName, known: make(map[string]resolution)},
 		groups:  nameCache{kind: "gid", find: findGroup, nameOf: groupName, known: make(map[string]resolution)},
-		members: newMemberships(userMember, userTime),
+		members: newMemberships(userMember, lookupTimeout),
 	}
 	u.users.inUse, u.groups.inUse = u.members.hasStaleUser, u.members.hasStaleGroup
 	u.named = newMemberships(func(ctx context.Context, uid uint32, last member) (member, error) {
@@ -56,7 +58,7 @@ func NewUsers() *Users {
 			return member{}, err
 		}
 		return withGroupNames(ctx, m, last)
-	}, groupNamesTime)
+	}, groupNamesTimeout)
 	return u
 }
 
@@ -82,12 +84,12 @@ func (u *Users) refresh(ctx context.Context, names unixNames) {
 	work.Wait()
 }
 
-// version changes when a group has another ID, or a recent caller another name or other groups.
+// version changes when a group's ID changes, or a recent caller's name or groups.
 func (u *Users) version() uint64 { return u.groups.version() + u.members.version() + u.named.version() }
 
-// Follow looks up the users and groups of the current Directory every half minute, and then those
-// who have called lately, until ctx ends. It calls refreshed whenever [Directory.Renewed] may have
-// changes. A request that has waited for a name calls it too, so the calls can overlap.
+// Follow looks up the users and groups of the current Directory every 30 seconds, and then the recent
+// callers, until ctx ends. It calls refreshed whenever [Directory.Renewed] may have changes. A request that forces
+// a lookup also calls refreshed, which must therefore be safe for concurrent use.
 func (u *Users) Follow(ctx context.Context, current func() *Directory, refreshed func()) {
 	u.follow(ctx, func() unixNames {
 		d := current()
@@ -116,7 +118,7 @@ func (u *Users) follow(ctx context.Context, configured func() unixNames, refresh
 		u.users.forget(names.users)
 		u.groups.forget(names.groups)
 		u.refresh(ctx, names)
-		if ctx.Err() != nil { // the lookups failed because of that
+		if ctx.Err() != nil { // the lookups were canceled
 			return
 		}
 		refreshed()
@@ -130,9 +132,9 @@ func (u *Users) follow(ctx context.Context, configured func() unixNames, refresh
 	}
 }
 
-// Spellings returns the names of the user whom the system finds under a name, such as CORP\Ann:
-// first the name that the system prints, and then those that unixUser matches have for that user. It
-// returns none if the system does not know the name, and an error if the lookup fails.
+// Spellings looks up a user name, such as CORP\Ann, and returns all names of that user: first the name
+// that the system prints, and then the names in unixUser matches. It returns none if the system does not
+// know the name, and an error if the lookup fails.
 func (d *Directory) Spellings(ctx context.Context, name string) ([]string, error) {
 	a, err := d.system.users.find(ctx, name)
 	switch {
@@ -140,7 +142,7 @@ func (d *Directory) Spellings(ctx context.Context, name string) ([]string, error
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case a.name != name && strings.Trim(name, "+0123456789") == "": // getent has taken it for an ID
+	case a.name != name && strings.Trim(name, "+0123456789") == "": // getent has read the name as a numeric ID
 		return nil, nil
 	}
 	return append([]string{cmp.Or(d.system.users.nameOf(ctx, a.id), a.name)}, d.system.users.namesOf(a.id)...), nil

@@ -158,7 +158,7 @@ func TestUsersOfTheNextConfigurationAreNotForgotten(t *testing.T) {
 		if next, changes := next.Renewed(users); clientsOf(t, next, 20001) != "alice" {
 			t.Errorf("alice is not recognised any more: %q", changes)
 		}
-		time.Sleep(2 * userKept)
+		time.Sleep(2 * staleLookupTTL)
 		if uid, err := users.Lookup("ldap-alice"); err == nil {
 			t.Errorf("a name that no configuration has is still known, as uid %d", uid)
 		}

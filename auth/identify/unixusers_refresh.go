@@ -60,12 +60,14 @@ func (d *Directory) UnixUsers() []string {
 func (d *Directory) Absent() (all []string) {
 	for _, u := range d.users {
 		if u.absent != nil {
-			all = append(all, fmt.Sprintf("client %q cannot be identified by unixUser %q until this system knows the user: %v", u.client, u.name, u.absent))
+			all = append(all, fmt.Sprintf("client %q cannot be authenticated by unixUser %q until this system knows the user: %v",
+				u.client, u.name, u.absent))
 		}
 	}
 	for _, name := range d.unresolved.groups {
 		if err := d.system.groups.get(name).err; err != nil {
-			all = append(all, fmt.Sprintf("client %q cannot be identified by unixGroup %q until this system knows the group: %v", d.unixGroups[name], name, err))
+			all = append(all, fmt.Sprintf("client %q cannot be authenticated by unixGroup %q until this system knows the group: %v",
+				d.unixGroups[name], name, err))
 		}
 	}
 	return all
@@ -110,7 +112,8 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 		other := renewed.uids[u.uid]
 		if other != nil && other.client != u.client {
 			disputed[u.uid] = true
-			changes = append(changes, fmt.Sprintf("uid %d belongs to client %s and to client %s: it identifies neither", u.uid, other.client, u.client))
+			changes = append(changes, fmt.Sprintf("uid %d belongs to client %s and to client %s: it identifies neither",
+				u.uid, other.client, u.client))
 		}
 		renewed.uids[u.uid] = &uidEntry{client: u.client, uid: u.uid}
 	}

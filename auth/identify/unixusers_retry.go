@@ -10,19 +10,19 @@ import (
 // retryInterval is the least time between two retries of the unresolved names.
 const retryInterval = 250 * time.Millisecond
 
-// errOutdated means that only a renewed Directory has the caller's client.
+// errOutdated means that the caller's client is known only after [Directory.Renewed].
 var errOutdated = errors.New("the user's name has only just been resolved")
 
 // awaitNames returns an error unless a caller can be matched safely.
 //
-// A name may be unresolved because the directory was down. If the caller has been found since, the
-// name may be the caller's or that of one of their groups, and skipping it would give the caller a
-// later client's permissions. So it is looked up again first.
+// A configured name may be unresolved because the directory service was down. If the caller has been
+// found since, the name may refer to the caller or to one of the caller's groups. Skipping it would give
+// the caller a later client's permissions, so the name is looked up again first.
 func (d *Directory) awaitNames(ctx context.Context, uid uint32, m member) error {
 	if d.checkNames(uid, m) == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, userTime+time.Second, errLookupTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, lookupTimeout+time.Second, errLookupTimeout)
 	defer cancel()
 	select {
 	case <-d.system.retry(d.unresolved):
@@ -51,8 +51,8 @@ func (d *Directory) checkNames(uid uint32, m member) error {
 	return nil
 }
 
-// retry returns a channel that is closed after a lookup of the names that has not begun yet. One
-// retry runs at a time, and all callers who arrive meanwhile share the next.
+// retry schedules a new lookup of the names, and returns a channel that is closed when it has finished.
+// One retry runs at a time, and all callers who arrive meanwhile share the next.
 func (u *Users) retry(names unixNames) <-chan struct{} {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -30,11 +30,13 @@ var publicIssuers = map[string]publicIssuer{
 	"https://token.actions.githubusercontent.com": {map[string]*regexp.Regexp{
 		"sub":        regexp.MustCompile(`^(repo|repository):[^*/:]+/|^repo:[^*/:@]+@|^(repository_id|repository_owner|repository_owner_id|enterprise|enterprise_id):[^*:]+(:|$)`),
 		"repository": ownerPath, "workflow_ref": ownerPath,
-		"repository_id": exact, "repository_owner": exact, "repository_owner_id": exact, "enterprise": exact, "enterprise_id": exact,
+		"repository_id": exact, "repository_owner": exact, "repository_owner_id": exact,
+		"enterprise": exact, "enterprise_id": exact,
 	}, "repository_id or repository_owner_id"},
 	"https://gitlab.com": {map[string]*regexp.Regexp{
 		"sub":          regexp.MustCompile(`^project_path:[^*/:]+/|^project_id:\d+(:|$)|^\d+$`),
-		"project_path": ownerPath, "namespace_path": ownerPath, "job_project_path": ownerPath, "job_namespace_path": ownerPath, "groups_direct": ownerPath,
+		"project_path": ownerPath, "namespace_path": ownerPath, "job_project_path": ownerPath,
+		"job_namespace_path": ownerPath, "groups_direct": ownerPath,
 		"project_id": exact, "namespace_id": exact, "job_project_id": exact, "job_namespace_id": exact, "email": exact,
 	}, "project_id or namespace_id"},
 	// A pattern for a company's email addresses does not restrict the owner: a private Google
@@ -44,9 +46,9 @@ var publicIssuers = map[string]publicIssuer{
 	}, "hd, which is your Workspace domain, or sub"},
 }
 
-// chosenClaims are the claims that people can set for themselves at many issuers, and that need
+// userEditableClaims are the claims that people can set for themselves at many issuers, and that need
 // not be unique (OpenID Connect Core 1.0 §5.7).
-var chosenClaims = []string{"preferred_username", "name", "nickname", "given_name", "middle_name", "family_name", "unique_name"}
+var userEditableClaims = []string{"preferred_username", "name", "nickname", "given_name", "middle_name", "family_name", "unique_name"}
 
 // objection is a reason why a valid match probably does not admit the callers that its author
 // intended. field names the configuration field that causes it.
@@ -63,7 +65,7 @@ func (r *rule) objections(people *People) (all []objection) {
 		all = append(all, objection{field, fmt.Sprintf(format, args...)})
 	}
 	chosen := func(claim string) bool {
-		return slices.Contains(chosenClaims, claim) && !slices.Contains(r.settings.ManagedClaims, claim)
+		return slices.Contains(userEditableClaims, claim) && !slices.Contains(r.settings.ManagedClaims, claim)
 	}
 	const manage = "or, if only the issuer's administrators can set it, add it to managedClaims under issuers"
 	for _, c := range r.conditions {
@@ -77,9 +79,11 @@ func (r *rule) objections(people *People) (all []objection) {
 		object("oidc", "admits strangers: anyone can get a token of %s, and %s does not say whose it is: add %s to this match's claims, which must all hold; of several matches, one is enough",
 			r.settings.URL, allOf(r.conditions), public.advice)
 	case people != nil && chosen(people.claim()):
-		object("oidc", "people.claim is %s, which people can often choose themselves, and so take another's name and rights: use sub or email %s", people.Claim, manage)
+		object("oidc", "people.claim is %s, which people can often choose themselves, and so take another's name and permissions: use sub or email %s",
+			people.Claim, manage)
 	case people == nil && !slices.ContainsFunc(r.conditions, func(c condition) bool { return !chosen(c.claim) }):
-		object(r.conditions[0].field, "people can often choose their own %s, and so become this client: use sub or email %s", r.conditions[0].claim, manage)
+		object(r.conditions[0].field, "people can often choose their own %s, and so become this client: use sub or email %s",
+			r.conditions[0].claim, manage)
 	}
 	return all
 }

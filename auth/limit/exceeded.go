@@ -2,7 +2,7 @@ package limit
 
 import "fmt"
 
-// Exceeded says which limit a request would have exceeded. It is answered with 429 and
+// Exceeded says which limit a request would have exceeded. The response is 429 with
 // Retry-After.
 type Exceeded struct {
 	// Limit is the limit's name in the configuration.
@@ -18,8 +18,8 @@ const requestsPerSecond = "requestsPerSecond"
 // maxRetryAfter is the longest time, in seconds, that a client is asked to wait.
 const maxRetryAfter = 60
 
-// concurrency has the names of the limits on concurrent requests. A short request ends soon;
-// when a stream ends is unknown.
+// concurrency has the name, wording and Retry-After of each limit on concurrent requests. Streams get a
+// longer Retry-After: a short request ends soon, but a stream may not.
 var concurrency = [kinds]struct {
 	name, one, many string
 	retryAfter      int
@@ -39,5 +39,6 @@ func (e *Exceeded) Error() string {
 	if e.Allowed == 1 {
 		text = one
 	}
-	return fmt.Sprintf("client over its limit of %g %s; try again in %d s, or ask for a higher %s in the client's limits or in defaultLimits", e.Allowed, text, e.RetryAfter, e.Limit)
+	return fmt.Sprintf("client over its limit of %g %s; try again in %d s, or ask for a higher %s in the client's limits or in defaultLimits",
+		e.Allowed, text, e.RetryAfter, e.Limit)
 }

@@ -11,7 +11,7 @@ import (
 type Kind uint8
 
 const (
-	Short   Kind = iota // a request with an answer that ends by itself
+	Short   Kind = iota // a request that is not long-running
 	Watch               // a watch or a followed log
 	Upgrade             // exec, attach, port-forward and the like
 	kinds
@@ -20,13 +20,13 @@ const (
 // Limiter counts the requests that one client has in flight, and their rate. It is safe for
 // concurrent use. [New] makes it.
 type Limiter struct {
-	now  [kinds]atomic.Int64
-	most [kinds]atomic.Int64          // 0: any number
-	rate atomic.Pointer[rate.Limiter] // nil: any rate
+	inFlight [kinds]atomic.Int64
+	limits   [kinds]atomic.Int64          // 0 means no limit
+	rate     atomic.Pointer[rate.Limiter] // nil means no limit
 
 	probes *rate.Limiter // see [Limiter.Probe]; nil in the zero value, which has no rate
 
-	shared atomic.Pointer[share] // nil: other hosts do not count
+	shared atomic.Pointer[share] // nil unless the limits are shared with other hosts
 }
 
 // New returns a limiter. c must have passed [Config.Validate].
@@ -40,8 +40,8 @@ func New(c Config) *Limiter {
 // than allowed now; and a changed rate does not begin with a new burst. Of two concurrent calls
 // either may win.
 func (l *Limiter) Set(c Config) {
-	for kind, most := range [kinds]int{Short: c.MaxInFlight, Watch: c.MaxWatches, Upgrade: c.MaxUpgrades} {
-		l.most[kind].Store(int64(most))
+	for kind, allowed := range [kinds]int{Short: c.MaxInFlight, Watch: c.MaxWatches, Upgrade: c.MaxUpgrades} {
+		l.limits[kind].Store(int64(allowed))
 	}
 	perSecond := rate.Limit(c.RequestsPerSecond)
 	switch current := l.rate.Load(); {
@@ -73,9 +73,9 @@ func (l *Limiter) Ask() error {
 	return nil
 }
 
-// A client's probes are free up to the rate of a hundred idle instances of kuberelay proxy. The
-// burst leaves room for one more request about each stream that a host ends, with which a proxy
-// asks for the reason.
+// A client's probes do not count towards its rate limit, up to the rate of a hundred idle instances of
+// kuberelay proxy. The burst allows for one more request per stream that a host ends, because the proxy
+// then asks the host for the reason.
 const freeProbes, freeProbeBurst = 50, 500
 
 // Probe is [Limiter.Ask] for a health check of kuberelay proxy. Probes count towards the rate only
@@ -90,23 +90,23 @@ func (l *Limiter) Probe() error {
 // Admit counts a request as in flight until [Limiter.Done] is called, or returns *Exceeded and
 // counts nothing. It does not affect the rate.
 func (l *Limiter) Admit(k Kind) error {
-	most := l.most[k].Load()
+	allowed := l.limits[k].Load()
 	var s *share
-	room := most
+	room := allowed
 	if k != Short {
 		if s = l.shared.Load(); s != nil {
 			room -= s.elsewhere[k].Load()
 		}
 	}
 	for {
-		now := l.now[k].Load()
-		if most > 0 && now >= room {
+		count := l.inFlight[k].Load()
+		if allowed > 0 && count >= room {
 			if s != nil && k == Watch {
 				s.refused.Store(true)
 			}
-			return s.explain(&Exceeded{Limit: concurrency[k].name, Allowed: float64(most), RetryAfter: concurrency[k].retryAfter})
+			return s.explain(&Exceeded{Limit: concurrency[k].name, Allowed: float64(allowed), RetryAfter: concurrency[k].retryAfter})
 		}
-		if l.now[k].CompareAndSwap(now, now+1) {
+		if l.inFlight[k].CompareAndSwap(count, count+1) {
 			return nil
 		}
 	}
@@ -117,8 +117,8 @@ func wait(tokens, perSecond float64) int {
 	return int(math.Ceil(min(max((1-tokens)/perSecond, 1), maxRetryAfter)))
 }
 
-// Done ends what Admit has counted.
-func (l *Limiter) Done(k Kind) { l.now[k].Add(-1) }
+// Done releases a request that Admit has counted.
+func (l *Limiter) Done(k Kind) { l.inFlight[k].Add(-1) }
 
 // Usage is the number of requests that a client has in flight.
 type Usage struct{ InFlight, Watches, Upgrades int }
@@ -126,8 +126,8 @@ type Usage struct{ InFlight, Watches, Upgrades int }
 // Usage returns the current numbers.
 func (l *Limiter) Usage() Usage {
 	return Usage{
-		InFlight: int(l.now[Short].Load()),
-		Watches:  int(l.now[Watch].Load()),
-		Upgrades: int(l.now[Upgrade].Load()),
+		InFlight: int(l.inFlight[Short].Load()),
+		Watches:  int(l.inFlight[Watch].Load()),
+		Upgrades: int(l.inFlight[Upgrade].Load()),
 	}
 }

@@ -75,7 +75,9 @@ type Report struct {
 // are shared.
 func (l *Limiter) Report() Report {
 	report := Report{Usage: l.Usage(), Limits: Config{
-		MaxInFlight: int(l.most[Short].Load()), MaxWatches: int(l.most[Watch].Load()), MaxUpgrades: int(l.most[Upgrade].Load()),
+		MaxInFlight: int(l.limits[Short].Load()),
+		MaxWatches:  int(l.limits[Watch].Load()),
+		MaxUpgrades: int(l.limits[Upgrade].Load()),
 	}}
 	if r := l.rate.Load(); r != nil {
 		report.Limits.RequestsPerSecond, report.Limits.Burst = float64(r.Limit()), r.Burst()

@@ -16,8 +16,7 @@ func (e *FieldError) Error() string { return fmt.Sprintf("%s: %v", e.Field, e.Er
 
 func (e *FieldError) Unwrap() error { return e.Err }
 
-// Validate checks the limits. The error joins a *FieldError for each problem
-// there is.
+// Validate checks the limits. The error joins a *FieldError for each problem.
 func (c Config) Validate() error {
 	var problems []error
 	refuse := func(field, format string, args ...any) {

@@ -10,7 +10,7 @@ import (
 )
 
 // PathError is returned for a request that cannot be decided on, because its path (or its method
-// or query) can be read in more than one way. It is answered with 400.
+// or query) can be read in more than one way. The response is 400.
 type PathError struct {
 	// Path is the escaped path, as it would have been sent.
 	Path string
@@ -18,7 +18,7 @@ type PathError struct {
 	Reason string
 }
 
-// maxQuoted bounds what a message repeats of a request.
+// maxQuoted limits how much of a request an error message quotes.
 const maxQuoted = 200
 
 func (e *PathError) Error() string { return "path " + quote(e.Path) + ": " + e.Reason }
@@ -27,19 +27,19 @@ func (e *PathError) Error() string { return "path " + quote(e.Path) + ": " + e.R
 func quote(s string) string { return fmt.Sprintf("%q", message.Cut(s, maxQuoted)) }
 
 // Canonical checks that a path, escaped as it is written upstream, can be read
-// in one way only. It returns a *PathError for one that cannot:
+// in one way only. It returns a *PathError for a path that:
 //
-//   - one that does not begin with exactly one slash;
-//   - one with an empty segment, except that one slash may end it;
-//   - one with a segment "." or "..", in any spelling;
-//   - one with an encoded slash, a backslash, an encoded percent sign (which
+//   - does not begin with exactly one slash;
+//   - has an empty segment, except that one slash may end it;
+//   - has a segment "." or "..", in any spelling;
+//   - has an encoded slash, a backslash, an encoded percent sign (which
 //     a server that decodes twice would misread) or a control character;
-//   - one that is not UTF-8 when it is decoded, or has bytes that
-//     RFC 3986, section 3.3, wants encoded.
+//   - is not UTF-8 when it is decoded, or has bytes that
+//     RFC 3986, section 3.3, requires to be encoded.
 //
-// The part after …/proxy/ of pods, services and nodes is for the server behind them. It may
-// contain all of that except control characters and dot segments that lead out of it, which a
-// proxy in front of the API server could resolve.
+// The part after …/proxy/ of pods, services and nodes is meant for the server behind them. It may
+// contain all of the above, except control characters and dot segments that lead out of that part. A
+// proxy in front of the API server could resolve such segments.
 func Canonical(escapedPath string) error {
 	_, err := decode(escapedPath)
 	return err
@@ -149,7 +149,7 @@ type segment struct {
 	len    int
 	points int  // how many dots were seen
 	other  bool // something else was seen
-	semi   bool // a semicolon was seen: parameters follow, which some servers take off
+	semi   bool // a semicolon was seen: parameters follow, which some servers strip
 }
 
 func (s *segment) add(c byte) {

@@ -25,8 +25,8 @@ func (e *RuleError) Error() string {
 
 func (e *RuleError) Unwrap() error { return e.Err }
 
-// Compile makes a policy ready to decide. The error joins a *RuleError for
-// each problem there is.
+// Compile validates a policy and prepares it for [Policy.Decide]. The error joins a *RuleError for each
+// problem.
 func Compile(c Config) (*Policy, error) {
 	p := &Policy{name: c.Name, source: c.Rules, flag: c.Flag, createsNamespaces: c.CreatesNamespaces}
 	k := &compiler{rule: -1}
@@ -142,14 +142,17 @@ func (k *compiler) resources(r *Rule, compiled *rule) {
 		k.refuse("resourceNames", "is empty: list some, or omit it to allow all")
 	}
 	for i, name := range r.ResourceNames {
-		if domain, path, _ := strings.Cut(name, "/"); slices.Contains(r.Resources, "signers") && path != "" && len(content.IsDNS1123Subdomain(domain)) == 0 {
+		domain, path, _ := strings.Cut(name, "/")
+		if slices.Contains(r.Resources, "signers") && path != "" && len(content.IsDNS1123Subdomain(domain)) == 0 {
 			continue // example.com/signer, or example.com/* for all of a domain
 		}
 		if strings.Contains(name, every) || name == "" || len(content.IsPathSegmentName(name)) > 0 {
 			k.refuse(at("resourceNames", i), "%s is not a name: use full names, or omit resourceNames to allow all", quote(name))
 		}
 	}
-	compiled.groups, compiled.namespaces, compiled.names = wordsOf(r.APIGroups), namespacesOf(r.Namespaces), wordsOf(r.ResourceNames)
+	compiled.groups = wordsOf(r.APIGroups)
+	compiled.namespaces = namespacesOf(r.Namespaces)
+	compiled.names = wordsOf(r.ResourceNames)
 }
 
 func groupProblem(group string) error {
@@ -172,10 +175,12 @@ func resourceOf(text string) (resourcePattern, error) {
 		return resourcePattern{every, every}, nil
 	}
 	name, sub, found := strings.Cut(text, "/")
+	badName := name != every && invalidWord(name)
+	badSub := found && sub != every && invalidWord(sub)
 	switch {
 	case found && name == every && sub == every:
 		return resourcePattern{}, errors.New(`"*/*" is not supported: "*" includes subresources`)
-	case !found && name != every && wordProblem(name), found && (name != every && wordProblem(name) || sub != every && wordProblem(sub)):
+	case badName, badSub:
 		if lower := strings.ToLower(text); lower != text {
 			return resourcePattern{}, fmt.Errorf("%s is not a resource: resources are plural and in lower case, such as pods or pods/log", quote(text))
 		}
@@ -187,8 +192,8 @@ func resourceOf(text string) (resourcePattern, error) {
 	return resourcePattern{name, sub}, nil
 }
 
-// wordProblem reports whether a word cannot be that of a resource.
-func wordProblem(word string) bool { return len(content.IsDNS1123Label(word)) > 0 }
+// invalidWord reports whether a word is not a valid name of a resource or subresource.
+func invalidWord(word string) bool { return len(content.IsDNS1123Label(word)) > 0 }
 
 func urlOf(text string) (urlPattern, error) {
 	path, prefix := strings.CutSuffix(text, every)

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// Decision is what a policy says of a request.
+// Decision is the result of checking a request against a policy.
 type Decision struct {
-	// Allowed says whether a rule allows it. The zero Decision denies.
+	// Allowed says whether a rule allows the request. The zero Decision denies.
 	Allowed bool
 	// Rule is the index of the rule that allows the request. It is [OwnRights] or [OwnNamespaces]
 	// for a request that needs no rule, and -1 for a denied one.
@@ -23,7 +23,7 @@ type Decision struct {
 	request *Request
 }
 
-// Reason says in a sentence why, for an answer to the client or the audit log:
+// Reason explains the decision in a sentence, for the response to the client or the audit log:
 //
 //	get pods/exec "web" in namespace "a" needs the verb create, and no rule of policy "read-only" allows it
 //
@@ -44,19 +44,21 @@ func (d Decision) Reason() string {
 		return fmt.Sprintf("no policy can allow the method of the request for %s", subject)
 	case d.policy.flag != "":
 		return fmt.Sprintf("%s refuses %s on %s", d.policy.flag, d.Verb, subject) + d.namespaceHint() + d.dryRunHint()
-	case d.excepting() >= 0:
-		return fmt.Sprintf("rules[%d] of policy %q excludes %s on %s, and no other rule allows it", d.excepting(), d.policy.name, d.Verb, subject)
+	case d.exceptingRule() >= 0:
+		return fmt.Sprintf("rules[%d] of policy %q excludes %s on %s, and no other rule allows it",
+			d.exceptingRule(), d.policy.name, d.Verb, subject)
 	case verb == "":
 		return fmt.Sprintf("%s needs the verb %s, and no rule of policy %q allows it", subject, d.Verb, d.policy.name)
 	case d.Verb != verb:
-		return fmt.Sprintf("%s %s needs the verb %s, and no rule of policy %q allows it", plain(verb), subject, d.Verb, d.policy.name)
+		return fmt.Sprintf("%s %s needs the verb %s, and no rule of policy %q allows it",
+			plain(verb), subject, d.Verb, d.policy.name)
 	}
 	return fmt.Sprintf("no rule of policy %q allows %s on %s", d.policy.name, d.Verb, subject) + d.namespaceHint()
 }
 
-// excepting returns the first rule that would allow the missing verb if it had no exceptions, or -1
+// exceptingRule returns the first rule that would allow the missing verb if it had no exceptions, or -1
 // if there is none.
-func (d Decision) excepting() int {
+func (d Decision) exceptingRule() int {
 	info, bit := d.request.Info, verbBit(d.Verb)
 	return slices.IndexFunc(d.policy.rules, func(r rule) bool {
 		return r.verbs&bit == bit && r.matchesResource(info) && r.excepts(info, d.Verb)

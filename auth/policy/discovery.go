@@ -2,8 +2,8 @@ package policy
 
 import "net/http"
 
-// DiscoveryRule is the rule, in YAML, for the paths that kubectl and Helm read before they do what
-// they were asked.
+// DiscoveryRule is the rule, in YAML, for the discovery paths that kubectl and Helm read before they run
+// a command.
 const DiscoveryRule = "{verbs: [get], nonResourceURLs: [/version, /api, /api/*, /apis, /apis/*, /openapi/*]}"
 
 // AllowsPath reports whether the policy allows a GET of a path.

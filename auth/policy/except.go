@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 )
 
-// excepts reports whether an exception of the rule matches a request. If the request is a question
-// with a "*", it is enough that the exception matches a part of it.
+// excepts reports whether an exception of the rule matches a request. If the request comes from a
+// [Question] with a "*", it is enough that the exception matches a part of it.
 func (r *rule) excepts(info *request.RequestInfo, verb string) bool {
 	if len(r.except) == 0 {
 		return false
@@ -30,17 +30,17 @@ func (r *rule) excepts(info *request.RequestInfo, verb string) bool {
 func excepted(exceptions []Exception, verb, group, resource string) (some, all bool) {
 	for i := range exceptions {
 		e := &exceptions[i]
-		someVerbs, allVerbs := among(e.Verbs, verb, same)
-		someGroups, allGroups := among(e.APIGroups, group, same)
-		someResources, allResources := among(e.Resources, resource, overlap)
+		someVerbs, allVerbs := compareField(e.Verbs, verb, same)
+		someGroups, allGroups := compareField(e.APIGroups, group, same)
+		someResources, allResources := compareField(e.Resources, resource, overlap)
 		some = some || someVerbs && someGroups && someResources
 		all = all || allVerbs && allGroups && allResources
 	}
 	return some, all
 }
 
-// among compares a word of a rule with a field of an exception.
-func among(field []string, word string, compare func(excepted, word string) (some, all bool)) (some, all bool) {
+// compareField compares a word of a rule with a field of an exception.
+func compareField(field []string, word string, compare func(excepted, word string) (some, all bool)) (some, all bool) {
 	for _, excepted := range field {
 		s, a := compare(excepted, word)
 		some, all = some || s, all || a
@@ -48,7 +48,7 @@ func among(field []string, word string, compare func(excepted, word string) (som
 	return some || len(field) == 0, all || len(field) == 0
 }
 
-// same compares a word of an exception with a word of a rule. Its results are those of [excepted].
+// same compares a word of an exception with a word of a rule. For the results, see [excepted].
 func same(excepted, word string) (some, all bool) {
 	all = excepted == every || excepted == word
 	return all || word == every, all
@@ -70,11 +70,11 @@ func overlap(excepted, resource string) (some, all bool) {
 	return some && someSubs, all && allSubs
 }
 
-// withoutExceptions rewrites the rule as rules that have no exceptions. That cannot be done exactly
-// if an exception removes a part of a "*", and exact is then false. If less is false, the "*"
-// stays, so the result allows too much. If less is true, Kubernetes' own resources replace the "*",
-// so the result may allow too little.
-func (r Rule) withoutExceptions(less bool) (parts []Rule, exact bool) {
+// withoutExceptions rewrites the rule as rules that have no exceptions. That cannot be done exactly if
+// an exception removes a part of a "*", and exact is then false. With narrower, Kubernetes' built-in
+// resources replace the "*", so the result may allow too little. Without it, the "*" stays, so the
+// result allows too much.
+func (r Rule) withoutExceptions(narrower bool) (parts []Rule, exact bool) {
 	exceptions := r.Except
 	if r.Except = nil; len(exceptions) == 0 {
 		return []Rule{r}, true
@@ -91,13 +91,13 @@ func (r Rule) withoutExceptions(less bool) (parts []Rule, exact bool) {
 		for _, verb := range asked {
 			some, all := excepted(exceptions, verb, group, resource)
 			partly = partly || some && !all
-			if !some || !all && !less {
+			if !some || !all && !narrower {
 				verbs = append(verbs, verb)
 			}
 		}
 		exact = exact && !partly
-		if partly && less {
-			for _, usual := range usualOf(group, resource) {
+		if partly && narrower {
+			for _, usual := range expandBuiltin(group, resource) {
 				add(usual[0], usual[1])
 			}
 		}
@@ -120,9 +120,9 @@ func (r Rule) withoutExceptions(less bool) (parts []Rule, exact bool) {
 	return parts, exact
 }
 
-// usualOf expands one "*" into pairs of a group and a resource that a plain Kubernetes has. If the
+// expandBuiltin expands one "*" into the pairs of group and resource that are built into Kubernetes. If the
 // group is "*", it expands the group. Otherwise it expands a resource "*".
-func usualOf(group, resource string) (all [][2]string) {
+func expandBuiltin(group, resource string) (all [][2]string) {
 	name, _, _ := strings.Cut(resource, "/")
 	switch {
 	case group == every:
@@ -156,7 +156,9 @@ func (k *compiler) exceptions(r *Rule) {
 	for i := range r.Except {
 		k.exception(r, &r.Except[i], at("except", i))
 	}
-	if left, _ := r.withoutExceptions(false); len(left) == 0 && len(k.problems) == before && len(r.Verbs)*len(r.APIGroups) > 0 {
+	left, _ := r.withoutExceptions(false)
+	otherwiseValid := len(k.problems) == before && len(r.Verbs) > 0 && len(r.APIGroups) > 0
+	if len(left) == 0 && otherwiseValid {
 		k.refuse("except", "removes all that the rule allows: make it narrower, or delete the rule")
 	}
 }
@@ -173,7 +175,8 @@ func (k *compiler) exception(r *Rule, e *Exception, field string) {
 			if err := problem(word); err != nil {
 				k.refuse(at(field+"."+name, i), "%w", err)
 			} else if !slices.ContainsFunc(allowed, func(mine string) bool { some, _ := compare(word, mine); return some }) {
-				k.refuse(at(field+"."+name, i), "%s removes nothing, as the rule's %s do not include it: correct it, or delete it", quote(word), name)
+				k.refuse(at(field+"."+name, i),
+					"%s removes nothing, as the rule's %s do not include it: correct it, or delete it", quote(word), name)
 			}
 		}
 	}
@@ -183,26 +186,27 @@ func (k *compiler) exception(r *Rule, e *Exception, field string) {
 		if _, err := resourceOf(resource); err != nil {
 			return err
 		}
-		return misplaced(intersectWords(r.APIGroups, or(e.APIGroups, every)), resource)
+		return checkResourceInGroups(intersectWords(r.APIGroups, orDefault(e.APIGroups, every)), resource)
 	})
 }
 
-// misplaced returns an error for a resource that none of the groups has, if Kubernetes has its
+// checkResourceInGroups returns an error for a resource that none of the groups has, if Kubernetes has its
 // plural, or has it in another group. Other unknown names are accepted, because they may be custom
 // resources.
-func misplaced(groups []string, resource string) error {
+func checkResourceInGroups(groups []string, resource string) error {
 	name, _, _ := strings.Cut(resource, "/")
 	home := func(name string) (string, bool) {
-		usual := usualOf(every, name)
+		usual := expandBuiltin(every, name)
 		if len(usual) == 0 {
 			return "", false
 		}
 		return usual[0][0], true
 	}
-	if name == every || len(groups) == 0 || slices.ContainsFunc(groups, func(group string) bool {
+	mayHaveResource := func(group string) bool {
 		has, known := apigroups.Usual(group, name)
 		return has || !known && group != every
-	}) {
+	}
+	if name == every || len(groups) == 0 || slices.ContainsFunc(groups, mayHaveResource) {
 		return nil
 	}
 	if group, found := home(name); found {

@@ -19,7 +19,8 @@ func (p *Policy) Narrow(cluster []Rule, namespace string) (left []Rule, whole bo
 	}
 	listed := make(map[string]bool)
 	add := func(r Rule) {
-		key := strings.Join(slices.Concat(r.Verbs, []string{"\n"}, r.APIGroups, []string{"\n"}, r.Resources, []string{"\n"}, r.ResourceNames, []string{"\n"}, r.NonResourceURLs), " ")
+		key := strings.Join(slices.Concat(r.Verbs, []string{"\n"}, r.APIGroups, []string{"\n"}, r.Resources,
+			[]string{"\n"}, r.ResourceNames, []string{"\n"}, r.NonResourceURLs), " ")
 		if !listed[key] {
 			listed[key] = true
 			left = append(left, r)
@@ -80,8 +81,10 @@ func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 			whole = whole && (sub != every || subresources[name] != nil)
 		}
 		creates := func(resource string) bool {
-			return p.Holds(namespace, Rule{Verbs: []string{create}, APIGroups: r.APIGroups, Resources: []string{resource}, ResourceNames: r.ResourceNames}) ||
-				r.hasVerb(create)
+			needed := Rule{
+				Verbs: []string{create}, APIGroups: r.APIGroups, Resources: []string{resource}, ResourceNames: r.ResourceNames,
+			}
+			return p.Holds(namespace, needed) || r.hasVerb(create)
 		}
 		for _, seen := range r.rbac(creates) {
 			if slices.Contains(r.Verbs, every) {
@@ -89,7 +92,8 @@ func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 			}
 			if len(r.Namespaces) > 0 && slices.Contains(seen.Resources, "namespaces") {
 				// Of all namespace objects, only this namespace itself counts as being inside it.
-				seen.Resources = slices.DeleteFunc(slices.Clone(seen.Resources), func(resource string) bool { return resource == "namespaces" })
+				seen.Resources = slices.DeleteFunc(slices.Clone(seen.Resources),
+					func(resource string) bool { return resource == "namespaces" })
 				itself := seen
 				itself.Resources, itself.ResourceNames = []string{"namespaces"}, []string{namespace}
 				itself.Verbs = intersectWords(seen.Verbs, []string{"get", "update", "patch", "delete"})

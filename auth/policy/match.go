@@ -12,7 +12,7 @@ func (p *Policy) find(info *request.RequestInfo, verb string) int {
 	bit := verbBit(verb)
 	if info.IsResourceRequest && info.Verb == "proxy" {
 		// The deprecated /api/v1/proxy/… connects to what it names, as …/proxy does; the
-		// right to create a pod, for example, must not allow that.
+		// permission to create a pod, for example, must not allow that.
 		legacy := *info
 		legacy.Subresource = "proxy"
 		info = &legacy
@@ -22,20 +22,22 @@ func (p *Policy) find(info *request.RequestInfo, verb string) int {
 		if r.verbs&bit != bit || verb == create && p.source[i].coversOnlyByPattern(info) {
 			continue
 		}
-		if info.IsResourceRequest && r.matchesResource(info) && !r.excepts(info, verb) || !info.IsResourceRequest && r.matchesURL(info.Path) {
+		matchesResource := info.IsResourceRequest && r.matchesResource(info) && !r.excepts(info, verb)
+		matchesURL := !info.IsResourceRequest && r.matchesURL(info.Path)
+		if matchesResource || matchesURL {
 			return i
 		}
 	}
 	return -1
 }
 
-// maxHeld bounds the number of rights in the rules that Holds is asked about.
+// maxHeld bounds the number of permissions in the rules that Holds is asked about.
 const maxHeld = 100_000
 
-// Holds reports whether the policy has every right that the rules give, as RBAC reads them. A "*"
-// is held only by a rule that also has "*", and verbs are compared literally. An empty namespace
-// stands for the whole cluster. The rules' own Namespaces and Except are ignored. Holds returns
-// false for rules with more than 100,000 rights.
+// Holds reports whether the policy has every permission that the rules give, as RBAC reads them. A "*"
+// is held only by a rule that also has "*", and verbs are compared literally. An empty namespace stands
+// for the whole cluster. The rules' own Namespaces and Except are ignored. Holds returns false for
+// rules with more than 100,000 permissions.
 func (p *Policy) Holds(namespace string, rules ...Rule) bool {
 	if slices.ContainsFunc(p.within, func(outer *Policy) bool { return !outer.Holds(namespace, rules...) }) {
 		return false
@@ -55,7 +57,7 @@ func (p *Policy) Holds(namespace string, rules ...Rule) bool {
 			for _, resource := range r.Resources {
 				info := request.RequestInfo{IsResourceRequest: true, APIGroup: group, Namespace: namespace}
 				info.Resource, info.Subresource, _ = strings.Cut(resource, "/")
-				for _, info.Name = range or(r.ResourceNames, "") {
+				for _, info.Name = range orDefault(r.ResourceNames, "") {
 					if !holds(r.Verbs, &info) {
 						return false
 					}
@@ -66,8 +68,8 @@ func (p *Policy) Holds(namespace string, rules ...Rule) bool {
 	return true
 }
 
-// or returns a list, or one word in the place of an empty list.
-func or(list []string, word string) []string {
+// orDefault returns list, or a list of just word if list is empty.
+func orDefault(list []string, word string) []string {
 	if len(list) == 0 {
 		return []string{word}
 	}

@@ -42,7 +42,8 @@ func (p *Policy) namespaceCreator() int {
 		return -1
 	}
 	for _, name := range p.fullNames() {
-		if i := p.find(&request.RequestInfo{IsResourceRequest: true, Resource: "namespaces", Namespace: name, Name: name}, create); i >= 0 {
+		info := request.RequestInfo{IsResourceRequest: true, Resource: "namespaces", Namespace: name, Name: name}
+		if i := p.find(&info, create); i >= 0 {
 			return i
 		}
 	}
@@ -73,12 +74,13 @@ func namespacesOf(list []string) words {
 	return w
 }
 
-// fewest sorts names and patterns, and removes those that another one covers.
-func fewest(list []string) []string {
+// minimalPatterns sorts names and patterns, and removes those that another one covers.
+func minimalPatterns(list []string) []string {
 	list = slices.Compact(slices.Sorted(slices.Values(list)))
 	patterns := namespacesOf(list).patterns
 	return slices.DeleteFunc(list, func(namespace string) bool {
-		return slices.ContainsFunc(patterns, func(pattern string) bool { return pattern != namespace && wildcard.Match(pattern, namespace) })
+		coversIt := func(pattern string) bool { return pattern != namespace && wildcard.Match(pattern, namespace) }
+		return slices.ContainsFunc(patterns, coversIt)
 	})
 }
 
@@ -87,7 +89,7 @@ func (c Config) Namespaces() (all []string) {
 	for _, r := range c.Rules {
 		all = append(all, r.Namespaces...)
 	}
-	return fewest(all)
+	return minimalPatterns(all)
 }
 
 // Namespaces is [Config.Namespaces].
@@ -129,11 +131,14 @@ func (r *Request) listsAllNamespaces() bool {
 // ownNamespaces reports whether the decision about a request is [OwnNamespaces]. If the policy
 // names no namespace at all, a rule that allows the whole list takes precedence.
 func (p *Policy) ownNamespaces(r *Request) bool {
-	return p.listsNamespaces && r.ListsNamespaces() &&
-		(slices.ContainsFunc(p.source, func(r Rule) bool { return len(r.Namespaces) > 0 }) || p.find(r.Info, r.Info.Verb) < 0)
+	if !p.listsNamespaces || !r.ListsNamespaces() {
+		return false
+	}
+	namesNamespaces := slices.ContainsFunc(p.source, func(r Rule) bool { return len(r.Namespaces) > 0 })
+	return namesNamespaces || p.find(r.Info, r.Info.Verb) < 0
 }
 
-// clusterScoped are the resources of Kubernetes that are in no namespace and can be listed.
+// clusterScoped are Kubernetes' built-in cluster-scoped resources that can be listed.
 var clusterScoped = strings.Fields(`apiservices certificatesigningrequests clusterrolebindings clusterroles
 	clustertrustbundles componentstatuses csidrivers csinodes customresourcedefinitions deviceclasses devicetaintrules flowschemas
 	ingressclasses ipaddresses mutatingadmissionpolicies mutatingadmissionpolicybindings mutatingwebhookconfigurations
@@ -141,8 +146,8 @@ var clusterScoped = strings.Fields(`apiservices certificatesigningrequests clust
 	servicecidrs storageclasses storageversionmigrations storageversions validatingadmissionpolicies validatingadmissionpolicybindings
 	validatingwebhookconfigurations volumeattachments volumeattributesclasses`)
 
-// usuallyClusterWide reports whether a resource of a plain Kubernetes is in no namespace.
-func usuallyClusterWide(group, resource string) bool {
+// builtinClusterScoped reports whether a resource is built into Kubernetes and cluster-scoped.
+func builtinClusterScoped(group, resource string) bool {
 	builtin, _ := apigroups.Usual(group, resource)
 	return builtin && slices.Contains(clusterScoped, resource)
 }
@@ -156,7 +161,8 @@ func (d Decision) AdvisesNamespace() bool {
 // namespaces in which the request would be allowed. It returns "" for other requests, and if there
 // is no such namespace.
 func (d Decision) namespaceHint() string {
-	if !d.request.listsAllNamespaces() || d.request.ClusterWide || usuallyClusterWide(d.request.Info.APIGroup, d.request.Info.Resource) {
+	if !d.request.listsAllNamespaces() || d.request.ClusterWide ||
+		builtinClusterScoped(d.request.Info.APIGroup, d.request.Info.Resource) {
 		return ""
 	}
 	var allowed []string
@@ -171,7 +177,7 @@ func (d Decision) namespaceHint() string {
 	if len(allowed) == 0 {
 		return ""
 	}
-	return " in all namespaces; try one of these with --namespace: " + message.ListFirst(MaxNamed, fewest(allowed))
+	return " in all namespaces; try one of these with --namespace: " + message.ListFirst(MaxNamed, minimalPatterns(allowed))
 }
 
 // MaxNamed is how many namespaces a refusal names.

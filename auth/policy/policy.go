@@ -7,7 +7,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// Policy is a policy that is ready to decide. It is immutable and safe for concurrent use.
+// Policy is a compiled policy. It is immutable and safe for concurrent use.
 type Policy struct {
 	name   string
 	rules  []rule
@@ -21,7 +21,7 @@ type Policy struct {
 	listsNamespaces bool // see [Policy.WithNamespaceList]
 }
 
-// rule is a Rule that is ready to match.
+// rule is a compiled Rule.
 type rule struct {
 	verbs verbSet
 
@@ -55,7 +55,7 @@ type words struct {
 	patterns []string // the words that contain a "*"; only namespaces have them
 }
 
-// maxCompared is the number of words up to which comparing them one by one is faster.
+// maxCompared is the number of words up to which comparing them one by one is faster than a map.
 const maxCompared = 8
 
 func wordsOf(list []string) words {
@@ -99,7 +99,7 @@ const OwnRights = -2
 func (r *Request) AsksOwnRights() bool { return asksOwnRights(r.Info, r.Verb()) }
 
 func asksOwnRights(info *request.RequestInfo, verb string) bool {
-	// An upgrade and a path below /proxy/ need create too, but are no questions.
+	// An upgrade and a path below /proxy/ need create too, but are not reviews.
 	if !info.IsResourceRequest || verb != create || info.Verb != create || info.Subresource != "" {
 		return false
 	}
@@ -148,8 +148,8 @@ func (p *Policy) Decide(r *Request) Decision {
 		return d
 	}
 	// RBAC asks for the verb of the method, and for "*" if the method has none.
-	if natural := cmp.Or(r.natural(), every); natural != d.Verb && !r.opensSession() && p.find(r.Info, natural) < 0 {
-		d.Rule, d.Verb = -1, natural
+	if serverVerb := cmp.Or(r.serverVerb(), every); serverVerb != d.Verb && !r.opensSession() && p.find(r.Info, serverVerb) < 0 {
+		d.Rule, d.Verb = -1, serverVerb
 		return d
 	}
 	d.Allowed = true

@@ -53,17 +53,17 @@ func tailProblem(tail string) string {
 			plain = false
 		}
 	}
-	if !plain && climbs(tail) {
+	if !plain && escapesTail(tail) {
 		return badClimb
 	}
 	return ""
 }
 
-// climbs reports whether a server that resolves dot segments could end up outside the tail. Such a
+// escapesTail reports whether a server that resolves dot segments could end up outside the tail. Such a
 // server may first decode the tail, once or twice, or not at all; it may treat backslashes as
 // slashes, or not; and it may merge slashes, or not. So every ".." that any of them would see counts
 // as a step up, and in between only segments that all of them would see count as steps down.
-func climbs(tail string) bool {
+func escapesTail(tail string) bool {
 	depth := 0
 	for raw := range strings.SplitSeq(tail, "/") {
 		counted := false // a step down was counted since the last ".."; some servers see these segments as one

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// Question asks for a decision about a request that nobody has made.
+// Question describes a hypothetical request, as in kubectl auth can-i.
 type Question struct {
 	Verb string
 	// Resource is "RESOURCE", "RESOURCE.GROUP", or the path of a non-resource URL.
@@ -26,15 +26,15 @@ func (q Question) Request() (*Request, error) {
 		verbs := verbsOf(!path)
 		return nil, fmt.Errorf("unknown verb %s: the verbs are %s", quote(q.Verb), strings.Join(verbs[:len(verbs)-1], ", "))
 	}
-	if path { // which may be that of a resource
+	if path { // the path may be a resource's
 		r, err := Parse(strings.ToUpper(q.Verb), q.Resource, "", false)
-		return &Request{Info: r.Info}, err // no body could meet a condition
+		return &Request{Info: r.Info}, err // only Info: a question has no body that could make it a dry run or name a namespace
 	}
 	resource, group, _ := strings.Cut(q.Resource, ".")
 	switch {
 	case resource == "namespaces" && group == "":
 		q.Namespace = q.Name // as in the path of the request
-	case usuallyClusterWide(group, resource) && !SecondVerb(q.Verb): // bind is asked in a binding's namespace
+	case builtinClusterScoped(group, resource) && !SecondVerb(q.Verb): // bind is checked in a binding's namespace
 		q.Namespace = "" // kubectl auth can-i sends its context's namespace with every question
 	}
 	return &Request{Info: &request.RequestInfo{

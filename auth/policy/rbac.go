@@ -13,7 +13,9 @@ var (
 // subresources lists the subresources of those built-in resources that have more than status and
 // scale. The list is needed because RBAC cannot express pods/*.
 var subresources = map[string][]string{
-	"pods":                       {"attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize", "status"},
+	"pods": {
+		"attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize", "status",
+	},
 	"services":                   {"proxy", "status"},
 	"nodes":                      {"proxy", "status"},
 	"namespaces":                 {"finalize", "status"},
@@ -24,7 +26,10 @@ var subresources = map[string][]string{
 // OwnRightsRules are rules for what every policy allows, see [OwnRights].
 func OwnRightsRules() []Rule {
 	return []Rule{
-		{Verbs: []string{create}, APIGroups: []string{"authorization.k8s.io"}, Resources: []string{"selfsubjectaccessreviews", "selfsubjectrulesreviews"}},
+		{
+			Verbs: []string{create}, APIGroups: []string{"authorization.k8s.io"},
+			Resources: []string{"selfsubjectaccessreviews", "selfsubjectrulesreviews"},
+		},
 		{Verbs: []string{create}, APIGroups: []string{"authentication.k8s.io"}, Resources: []string{"selfsubjectreviews"}},
 	}
 }
@@ -45,8 +50,9 @@ func (r Rule) RBAC() (all []Rule) {
 // allows create on a resource. Where it does not, verbs that also need create are left out.
 func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 	if len(r.NonResourceURLs) > 0 {
-		// No request for such a path has the verb create: it allows an upgrade.
-		if r.Verbs = slices.DeleteFunc(spelled(r.Verbs, urlVerbs), func(verb string) bool { return verb == create }); len(r.Verbs) == 0 {
+		// For a non-resource URL, create only allows an upgrade. The API server never sees that verb.
+		r.Verbs = slices.DeleteFunc(expandVerbs(r.Verbs, urlVerbs), func(verb string) bool { return verb == create })
+		if len(r.Verbs) == 0 {
 			return nil
 		}
 		return []Rule{r}
@@ -63,7 +69,7 @@ func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 			all[i].Resources = append(all[i].Resources, resource)
 		}
 	}
-	verbs := spelled(r.Verbs, resourceVerbs)
+	verbs := expandVerbs(r.Verbs, resourceVerbs)
 	for _, resource := range r.Resources {
 		name, sub, found := strings.Cut(resource, "/")
 		covered := []string{resource}
@@ -78,7 +84,7 @@ func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 			}
 		}
 		for _, resource := range covered {
-			add(resource, seen(resource, verbs, creates(resource)))
+			add(resource, serverVerbs(resource, verbs, creates(resource)))
 		}
 		if resource == every && slices.Contains(verbs, create) && !slices.Contains(verbs, "get") {
 			for _, sub := range sessions {
@@ -89,9 +95,9 @@ func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 	return all
 }
 
-// seen returns the verbs that an API server sees in the requests for a resource that the given
-// verbs allow. creates says whether the policy allows create on the resource. See [Request.Verb].
-func seen(resource string, verbs []string, creates bool) []string {
+// serverVerbs translates a policy's verbs on a resource into the verbs that the API server sees in the allowed
+// requests. creates says whether the policy allows create on the resource. See [Request.Verb].
+func serverVerbs(resource string, verbs []string, creates bool) []string {
 	_, sub, _ := strings.Cut(resource, "/")
 	switch session := slices.Contains(sessions, sub); {
 	case session && slices.Contains(verbs, create):
@@ -106,8 +112,8 @@ func seen(resource string, verbs []string, creates bool) []string {
 	return verbs
 }
 
-// spelled replaces "*" with the verbs that it stands for.
-func spelled(verbs, all []string) []string {
+// expandVerbs replaces "*" with the verbs that it stands for.
+func expandVerbs(verbs, all []string) []string {
 	if slices.Contains(verbs, every) {
 		return slices.Clone(all)
 	}

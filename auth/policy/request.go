@@ -33,14 +33,13 @@ var factory = request.RequestInfoFactory{
 	GrouplessAPIPrefixes: sets.NewString("api"),
 }
 
-// maxParameters is how many parameters a query may have. From 10,000 on,
-// net/url reads none of them, and older versions of it read all.
+// maxParameters is how many parameters a query may have. From 10,000 on, net/url parses none of them,
+// whereas its older versions parse all.
 const maxParameters = 1000
 
-// Parse reads a request from the method, the escaped path and the raw query exactly as they are
-// sent upstream. The error is a
-// *PathError: for a path that is not [Canonical], a method or a query that
-// cannot stand in a request line, or a path that ends before its resource.
+// Parse reads a request from the method, the escaped path and the raw query exactly as they are sent
+// upstream. It returns a *PathError for a path that is not [Canonical], a method or a query that is not
+// valid in a request line, or a path that ends before its resource.
 func Parse(method, escapedPath, rawQuery string, upgrade bool) (Request, error) {
 	path, err := decode(escapedPath)
 	if err != nil {
@@ -67,7 +66,7 @@ func Parse(method, escapedPath, rawQuery string, upgrade bool) (Request, error) 
 
 // validMethod reports whether a method is a token (RFC 9110, section 5.6.2).
 func validMethod(method string) bool {
-	switch method { // the common ones at once
+	switch method { // fast path for the common methods
 	case http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodHead:
 		return true
 	}

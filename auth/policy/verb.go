@@ -10,9 +10,9 @@ import "slices"
 // accepts a GET for each of them. Reading the ephemeralcontainers of a pod or the token of a
 // service account also needs create, and so does every upgrade other than a watch or a pod's log.
 func (r *Request) Verb() string {
-	verb := r.natural()
+	verb := r.serverVerb()
 	switch {
-	case r.reachesInside():
+	case r.reachesWorkload():
 		return create
 	case verb != "" && r.needsCreate(verb):
 		return create
@@ -23,9 +23,13 @@ func (r *Request) Verb() string {
 // create is the verb of requests that change something, whatever their method is.
 const create = "create"
 
-// natural returns the API server's verb, or "" if no policy can allow it.
-func (r *Request) natural() string {
-	if info := r.Info; info != nil && (requestVerb(info.Verb, info.IsResourceRequest) || info.IsResourceRequest && SecondVerb(info.Verb)) {
+// serverVerb returns the API server's verb, or "" if no policy can allow it.
+func (r *Request) serverVerb() string {
+	info := r.Info
+	if info == nil {
+		return ""
+	}
+	if requestVerb(info.Verb, info.IsResourceRequest) || info.IsResourceRequest && SecondVerb(info.Verb) {
 		return info.Verb
 	}
 	return ""
@@ -36,19 +40,19 @@ func (r *Request) natural() string {
 func (r *Request) needsCreate(verb string) bool {
 	info := r.Info
 	core := info.IsResourceRequest && info.APIGroup == ""
-	of := func(resource, subresource string) bool {
+	isCore := func(resource, subresource string) bool {
 		return core && info.Resource == resource && info.Subresource == subresource
 	}
 	watch := info.IsResourceRequest && verb == "watch"
-	if r.Upgrade && !watch && !of("pods", "log") {
+	if r.Upgrade && !watch && !isCore("pods", "log") {
 		return true
 	}
-	return reads(verb) && (of("pods", "ephemeralcontainers") || of("serviceaccounts", "token"))
+	return reads(verb) && (isCore("pods", "ephemeralcontainers") || isCore("serviceaccounts", "token"))
 }
 
-// reachesInside reports whether the request runs something in a pod or connects to something
+// reachesWorkload reports whether the request runs something in a pod or connects to something
 // behind the API server, in any group: KubeVirt and others use the same names.
-func (r *Request) reachesInside() bool {
+func (r *Request) reachesWorkload() bool {
 	if r.Info == nil || !r.Info.IsResourceRequest {
 		return false
 	}

@@ -10,12 +10,13 @@ import (
 // verbSet is a set of verbs, a bit for each.
 type verbSet uint32
 
-// The verbs of requests for resources come first, then those that only
-// requests for other paths have, then the second verbs.
+// verbNames lists the verbs for resources first, then the verbs that only non-resource URLs have, and
+// last the verbs of [SecondVerb].
 var verbNames = [...]string{
 	"get", "list", "watch", create, "update", "patch", "delete", "deletecollection",
 	"head", "post", "put", "options",
-	"escalate", "bind", "approve", "sign", "attest", "arbitrary-node:update", "arbitrary-node:patch", "unsafe-delete-ignore-read-errors",
+	"escalate", "bind", "approve", "sign", "attest",
+	"arbitrary-node:update", "arbitrary-node:patch", "unsafe-delete-ignore-read-errors",
 }
 
 const (
@@ -60,7 +61,7 @@ func requestVerb(verb string, forResources bool) bool {
 
 // verbOf reads a verb of a rule.
 func verbOf(verb string, forResources bool) (verbSet, error) {
-	// On other paths than those of resources, create is an upgrade.
+	// For a non-resource URL, create stands for an upgrade.
 	if verb == every || verb == create || requestVerb(verb, forResources) || forResources && SecondVerb(verb) {
 		return verbBit(verb), nil
 	}
@@ -71,7 +72,7 @@ func verbOf(verb string, forResources bool) (verbSet, error) {
 	case "use":
 		return 0, errors.New("use is not a request verb: the API server checks it internally, against the cluster's RBAC")
 	case "impersonate":
-		return 0, errors.New("impersonate is not a verb of policies: the client's allowImpersonation says as whom it may act")
+		return 0, errors.New("impersonate is not a verb of policies: the client's allowImpersonation lists whom it may impersonate")
 	case "proxy":
 		return 0, errors.New("proxy is not a verb: use the verb create on the resource pods/proxy, services/proxy or nodes/proxy")
 	case "connect", "exec":
@@ -97,13 +98,15 @@ func verbsOf(forResources bool) []string {
 
 // nearest returns the verb that was probably meant by a wrong one, or "" if none is similar.
 func nearest(wrong string, forResources bool) string {
-	same := map[string]string{"read": "get", "edit": "update", "modify": "update", "remove": "delete", "all": "*", "any": "*"}
-	if forResources {
-		same["post"], same["add"], same["put"], same["head"] = create, create, "update", "get"
-	} else {
-		same["update"], same["list"], same["watch"] = "put", "get", "get"
+	synonyms := map[string]string{
+		"read": "get", "edit": "update", "modify": "update", "remove": "delete", "all": "*", "any": "*",
 	}
-	if verb, found := same[wrong]; found {
+	if forResources {
+		synonyms["post"], synonyms["add"], synonyms["put"], synonyms["head"] = create, create, "update", "get"
+	} else {
+		synonyms["update"], synonyms["list"], synonyms["watch"] = "put", "get", "get"
+	}
+	if verb, found := synonyms[wrong]; found {
 		return verb
 	}
 	best, least := "", 3

@@ -48,10 +48,10 @@ func providerSource(c *rest.Config) (*Source, error) {
 	// gives each user a different address.
 	ap, err := rest.GetAuthProvider(c.Host+"#"+hex.EncodeToString(id[:]), c.AuthProvider, c.AuthConfigPersister)
 	if err != nil {
-		return nil, fmt.Errorf("auth-provider %s: invalid settings, see the provider's documentation", c.AuthProvider.Name)
+		return nil, providerError(c.AuthProvider.Name)
 	}
 	p := &provider{name: c.AuthProvider.Name, busy: make(chan struct{}, 1)}
-	p.wrapped = ap.WrapTransport(nowhere{})
+	p.wrapped = ap.WrapTransport(echoHeaders{})
 	return &Source{
 		Kind:     "auth-provider " + p.name,
 		Identity: id,
@@ -60,10 +60,25 @@ func providerSource(c *rest.Config) (*Source, error) {
 	}, nil
 }
 
-// nowhere answers every request with the headers it came with.
-type nowhere struct{}
+// removedProviders maps the providers that Kubernetes 1.26 removed to the exec plugins that replace them.
+var removedProviders = map[string]string{
+	"gcp":   "gke-gcloud-auth-plugin, and run gcloud container clusters get-credentials again",
+	"azure": "Azure's kubelogin, and run kubelogin convert-kubeconfig",
+}
 
-func (nowhere) RoundTrip(r *http.Request) (*http.Response, error) {
+// providerError explains why a provider cannot be used. client-go's own error is not passed on,
+// because it may quote secret settings.
+func providerError(name string) error {
+	if replacement, removed := removedProviders[name]; removed {
+		return fmt.Errorf("auth-provider %s was removed in Kubernetes 1.26: install %s", name, replacement)
+	}
+	return fmt.Errorf("auth-provider %s: invalid settings, see the provider's documentation", name)
+}
+
+// echoHeaders is a transport that sends nothing, and responds with the request's headers.
+type echoHeaders struct{}
+
+func (echoHeaders) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusNoContent, Header: r.Header, Body: http.NoBody, Request: r}, nil
 }
 
@@ -71,28 +86,28 @@ func (p *provider) fetch(ctx context.Context) (*Credential, error) {
 	select {
 	case p.busy <- struct{}{}:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("no answer: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("no response: %w", context.Cause(ctx))
 	}
-	type answer struct {
+	type result struct {
 		authorization string
 		err           error
 	}
-	answered := make(chan answer, 1)
-	a := answer{err: guard.ErrPanicked}
-	asking.Go(func() { a.authorization, a.err = p.authorization(ctx) }, func() { answered <- a; <-p.busy })
+	done := make(chan result, 1)
+	a := result{err: guard.ErrPanicked}
+	asking.Go(func() { a.authorization, a.err = p.authorization(ctx) }, func() { done <- a; <-p.busy })
 	select {
-	case a := <-answered:
+	case a := <-done:
 		if a.err != nil {
 			return nil, a.err
 		}
 		return providerCredential(a.authorization)
 	case <-ctx.Done():
-		return nil, fmt.Errorf("no answer: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("no response: %w", context.Cause(ctx))
 	}
 }
 
-// authorization asks the provider. Its error text is not passed on: it quotes the issuer's
-// answer, which may contain tokens.
+// authorization gets the Authorization header from the provider. Its error text is not passed on: it
+// quotes the issuer's response, which may contain tokens.
 func (p *provider) authorization(ctx context.Context) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://kubernetes.invalid/", nil)
 	if err != nil {

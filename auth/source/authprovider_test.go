@@ -20,7 +20,7 @@ func (s *stuck) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.calls.Add(1)
 	<-s.let
 	r.Header.Set("Authorization", "Bearer late")
-	return nowhere{}.RoundTrip(r)
+	return echoHeaders{}.RoundTrip(r)
 }
 
 func TestProviderThatHangsIsAskedOnceAtATime(t *testing.T) {

@@ -44,7 +44,7 @@ func ClientCertificate(certFile, keyFile string) (*User, error) {
 	}, nil
 }
 
-// ReadCertificate reads the client certificate and key of c; nil: it has none.
+// ReadCertificate reads the client certificate and key of c. It returns nil if c has none.
 func ReadCertificate(c *rest.Config) (*tls.Certificate, error) {
 	hasCertificate := len(c.CertData) > 0 || c.CertFile != ""
 	hasKey := len(c.KeyData) > 0 || c.KeyFile != ""

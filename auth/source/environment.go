@@ -10,9 +10,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// daemonPlugin is the plugin of a daemon: it has no terminal, even if the daemon was
-// started from one, and its standard error is discarded. Each run begins with a check that
-// no other user can have replaced the program.
+// daemonPlugin returns the source for an exec plugin in a daemon. The plugin has no terminal, even if
+// the daemon was started from one, and its standard error is discarded. Each run begins with a check
+// that no other user can have replaced the program.
 func daemonPlugin(c *rest.Config) (*Source, error) {
 	p, err := newExecPlugin(c)
 	if err != nil {

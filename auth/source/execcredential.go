@@ -24,7 +24,10 @@ var execCodecs = func() serializer.CodecFactory {
 
 // execGroup returns the API version that a kubeconfig wants its plugin to use.
 func execGroup(apiVersion string) (schema.GroupVersion, error) {
-	for _, gv := range []schema.GroupVersion{clientauthenticationv1.SchemeGroupVersion, clientauthenticationv1beta1.SchemeGroupVersion} {
+	supported := []schema.GroupVersion{
+		clientauthenticationv1.SchemeGroupVersion, clientauthenticationv1beta1.SchemeGroupVersion,
+	}
+	for _, gv := range supported {
 		if apiVersion == gv.String() {
 			return gv, nil
 		}
@@ -57,18 +60,19 @@ func execInfo(c *rest.Config, group schema.GroupVersion) (map[bool]string, error
 // decodeExecCredential reads a plugin's output. Its errors do not quote the output, which
 // consists of secrets.
 func decodeExecCredential(stdout []byte, group schema.GroupVersion) (*clientauthentication.ExecCredentialStatus, error) {
-	answer := &clientauthentication.ExecCredential{}
-	_, kind, err := execCodecs.UniversalDecoder(group).Decode(stdout, nil, answer)
-	if err != nil || kind.Version == runtime.APIVersionInternal { // it names no version
+	response := &clientauthentication.ExecCredential{}
+	_, kind, err := execCodecs.UniversalDecoder(group).Decode(stdout, nil, response)
+	if err != nil || kind.Version == runtime.APIVersionInternal { // the output names no version
 		return nil, fmt.Errorf("the output (%d bytes) is not an ExecCredential of %s", len(stdout), group)
 	}
 	if kind.GroupVersion() != group {
-		return nil, fmt.Errorf("the plugin is configured to use API version %s, and returned version %s", group, kind.GroupVersion())
+		return nil, fmt.Errorf("the plugin is configured to use API version %s, and returned version %s",
+			group, kind.GroupVersion())
 	}
-	if answer.Status == nil {
+	if response.Status == nil {
 		return nil, errors.New("the plugin didn't return a status field")
 	}
-	return answer.Status, nil
+	return response.Status, nil
 }
 
 // execCredential checks what a plugin has returned at the time now. If lenient is true, it accepts
@@ -90,7 +94,7 @@ func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time,
 		}
 		c = bearer
 	}
-	hint := c.Validity.Expiry // of the token itself
+	hint := c.Validity.Expiry // the token's own exp claim
 	if hasCertificate {
 		pair, err := keyPair([]byte(s.ClientCertificateData), []byte(s.ClientKeyData))
 		if err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// trustConnection refuses the files that a kubeconfig refers to if others can change them, or can
+// checkFilePermissions refuses the files that a kubeconfig refers to if others can change them, or can
 // read a secret one. It applies only to kubeconfigs in the daemon's configuration. The kubeconfig
 // of kuberelay proxy is the user's own, and is used as kubectl uses it.
-func trustConnection(c *rest.Config) error {
+func checkFilePermissions(c *rest.Config) error {
 	var problems []error
 	for _, path := range []string{c.CAFile, c.CertFile} {
 		if path != "" {
@@ -26,14 +26,14 @@ func trustConnection(c *rest.Config) error {
 		}
 	}
 	if c.ExecProvider != nil {
-		problems = append(problems, trustProgram(c.ExecProvider.Command))
+		problems = append(problems, checkProgram(c.ExecProvider.Command))
 	}
 	return errors.Join(problems...)
 }
 
-// trustProgram refuses a plugin that others could replace. A missing one is an error only
+// checkProgram refuses a plugin that others could replace. A missing one is an error only
 // when it is run: it may be installed later.
-func trustProgram(command string) error {
+func checkProgram(command string) error {
 	if path, err := exec.LookPath(command); err == nil {
 		return fileperm.Program(path)
 	}

@@ -17,10 +17,10 @@ import (
 func TestTheDirectoryOfAMissingPluginCounts(t *testing.T) {
 	dir := t.TempDir()
 	plugin := filepath.Join(dir, "plugin")
-	if err := errors.Join(trustProgram(plugin), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
+	if err := errors.Join(checkProgram(plugin), os.Chmod(dir, 0o777), os.Chmod(filepath.Dir(dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if err := trustProgram(plugin); !errors.As(err, new(*fileperm.Error)) {
+	if err := checkProgram(plugin); !errors.As(err, new(*fileperm.Error)) {
 		t.Errorf("%v, want it refused", err)
 	}
 }

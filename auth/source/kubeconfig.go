@@ -18,9 +18,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// elsewhere is a placeholder for the server of a credential. A credential has no server of its own,
+// placeholderServer is a placeholder for the server of a credential. A credential has no server of its own,
 // because requests go to the cluster that a grant names.
-const elsewhere = "https://cluster.invalid"
+const placeholderServer = "https://cluster.invalid"
 
 // errProxyURL replaces clientcmd's error, which quotes the URL and with it the password.
 var errProxyURL = errors.New("the cluster's proxy-url is not valid: want an http, https or socks5 URL")
@@ -62,7 +62,7 @@ func (c Kubeconfig) userConfig() (*rest.Config, error) {
 	}
 	if user.Exec == nil || !user.Exec.ProvideClusterInfo {
 		k.context.Cluster = "elsewhere"
-		k.file.Clusters[k.context.Cluster] = &clientcmdapi.Cluster{Server: elsewhere}
+		k.file.Clusters[k.context.Cluster] = &clientcmdapi.Cluster{Server: placeholderServer}
 	}
 	return k.restConfig()
 }
@@ -92,7 +92,7 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	k := &kubeconfigContext{path: c.Path, name: c.Context, rules: &clientcmd.ClientConfigLoadingRules{ExplicitPath: c.Path}}
 	var err error
 	k.file, err = k.rules.Load()
-	if err != nil { // which may quote what is in the file
+	if err != nil { // not wrapped, because it may quote the file
 		return nil, fmt.Errorf("%s is not a valid kubeconfig: check it with kubectl config view --kubeconfig=%[1]s", c.Path)
 	}
 	if k.name == "" {
@@ -128,12 +128,12 @@ func (c Kubeconfig) readable() error {
 func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
 	config, err := clientcmd.NewNonInteractiveClientConfig(*k.file, k.name, &clientcmd.ConfigOverrides{}, k.rules).ClientConfig()
 	if err == nil {
-		err = trustConnection(config)
+		err = checkFilePermissions(config)
 	}
 	if err == nil {
 		return config, nil
 	}
-	if clientcmd.IsEmptyConfig(err) { // whose text advises a variable that has no effect here
+	if clientcmd.IsEmptyConfig(err) { // that error recommends an environment variable that has no effect here
 		err = fmt.Errorf("the cluster %q does not exist, or has no server: correct the context", k.context.Cluster)
 	}
 	if strings.Contains(err.Error(), "proxy-url") {
@@ -161,21 +161,21 @@ func pathError(err error) *fs.PathError {
 	return nil
 }
 
-// User reads the context's user. The cluster of the context matters only to a plugin that
-// wants to know it.
+// User reads the context's user. The context's cluster matters only to a plugin with provideClusterInfo.
 func (c Kubeconfig) User() (*User, error) {
 	config, err := c.userConfig()
 	if err != nil {
 		return nil, err
 	}
 	if config.AuthProvider != nil {
-		return nil, fmt.Errorf("kubeconfig %s: auth-provider %q is not supported in a daemon: client-go shares its tokens between users (kubernetes/kubernetes#78509); use exec instead", c.Path, config.AuthProvider.Name)
+		return nil, fmt.Errorf("kubeconfig %s: auth-provider %q is not supported in a daemon: client-go shares its tokens between users (kubernetes/kubernetes#78509); use exec instead",
+			c.Path, config.AuthProvider.Name)
 	}
 	u := &User{Files: Files(config)}
 	if u.Certificate, err = ReadCertificate(config); err != nil {
 		return nil, err
 	}
-	server, err := url.Parse(elsewhere)
+	server, err := url.Parse(placeholderServer)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,8 @@ func (c Kubeconfig) SecretFiles() []string {
 
 // Files returns the files that c names.
 func Files(c *rest.Config) []string {
-	return slices.DeleteFunc([]string{c.CAFile, c.CertFile, c.KeyFile, c.BearerTokenFile}, func(path string) bool { return path == "" })
+	paths := []string{c.CAFile, c.CertFile, c.KeyFile, c.BearerTokenFile}
+	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
 }
 
 // Impersonated returns the user whom c impersonates; nil: none.

@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// execTimeout bounds one run of a plugin, interactiveTimeout one that may ask the
-	// user something.
+	// execTimeout bounds one run of a plugin. interactiveTimeout applies instead if the plugin may
+	// prompt the user.
 	execTimeout        = 60 * time.Second
 	interactiveTimeout = 5 * time.Minute
 	// DaemonTimeout bounds one run in a daemon, unless another time is configured.
@@ -51,8 +51,8 @@ type execPlugin struct {
 	tty    terminal
 	// lenient is for a person's own plugin: see execCredential.
 	lenient bool
-	// environment returns what the plugin gets besides the configured variables; nil:
-	// all of this process's own.
+	// environment returns the plugin's environment, besides the configured variables. If it is nil, the
+	// plugin inherits this process's whole environment.
 	environment func() []string
 	// trust returns an error if the program must not be run now. It is nil for a plugin from the
 	// user's own kubeconfig.
@@ -76,7 +76,7 @@ func processTerminal() terminal {
 	}
 }
 
-// interactivePlugin is the plugin of a process that a person runs.
+// interactivePlugin returns the source for an exec plugin in a process that a person runs.
 func interactivePlugin(c *rest.Config) (*Source, error) {
 	p, err := newExecPlugin(c)
 	if err != nil {
@@ -104,7 +104,8 @@ func newExecPlugin(c *rest.Config) (*execPlugin, error) {
 		return nil, fmt.Errorf("invalid plugin policy: %w", err)
 	}
 	switch config.InteractiveMode {
-	case clientcmdapi.NeverExecInteractiveMode, clientcmdapi.IfAvailableExecInteractiveMode, clientcmdapi.AlwaysExecInteractiveMode:
+	case clientcmdapi.NeverExecInteractiveMode, clientcmdapi.IfAvailableExecInteractiveMode,
+		clientcmdapi.AlwaysExecInteractiveMode:
 	default:
 		return nil, fmt.Errorf("exec plugin %s: unknown interactiveMode: %q", config.Command, config.InteractiveMode)
 	}
@@ -122,7 +123,8 @@ func (p *execPlugin) source(timeout time.Duration) *Source {
 // identity covers everything that decides what the plugin returns, so that a change in another part
 // of the kubeconfig does not run the plugin again.
 func (p *execPlugin) identity() Identity {
-	parts := append([]string{"exec", p.config.Command, p.group.String(), p.info[false], string(p.config.InteractiveMode), "args"}, p.config.Args...)
+	parts := []string{"exec", p.config.Command, p.group.String(), p.info[false], string(p.config.InteractiveMode), "args"}
+	parts = append(parts, p.config.Args...)
 	parts = append(parts, "env")
 	for _, e := range p.config.Env {
 		parts = append(parts, e.Name, e.Value)
@@ -142,7 +144,7 @@ func (p *execPlugin) interactive() (bool, error) {
 			return false, errors.New("the plugin needs a terminal (interactiveMode: Always), and standard input is not one: log in with it by hand first, or use another user of the kubeconfig")
 		}
 		if subprocess.TerminalTaken() {
-			return false, loginError{errors.New("it needs the terminal (interactiveMode: Always), which the shell under kuberelay run has: leave that shell, and start it again")}
+			return false, loginError{errors.New("it needs the terminal (interactiveMode: Always), which the shell under kuberelay run is using: leave that shell, and start it again")}
 		}
 		if p.config.StdinUnavailable {
 			return false, errors.New("the plugin needs standard input (interactiveMode: Always), which is in use")
@@ -155,7 +157,7 @@ func (p *execPlugin) interactive() (bool, error) {
 	}
 }
 
-// fetch runs the plugin once. Its errors hold nothing of the plugin's output.
+// fetch runs the plugin once. Its errors quote nothing of the plugin's output.
 func (p *execPlugin) fetch(ctx context.Context) (*Credential, error) {
 	interactive, err := p.interactive()
 	if err != nil {
@@ -186,13 +188,14 @@ func (p *execPlugin) run(ctx context.Context, interactive bool) ([]byte, error) 
 	cmd.Stdout = stdout
 	cmd.WaitDelay = execWaitDelay
 	if p.tty.stderrTTY {
-		// Prompts and the plugin's own explanations are for the user. Without a
-		// terminal, standard error may be a log; a plugin's may contain a token, so it
-		// is discarded.
+		// Prompts and the plugin's own explanations are for the user. Without a terminal, standard error
+		// may be a log. The plugin's messages are then discarded, because they may contain a token.
 		cmd.Stderr = p.tty.stderr
 	}
 	if interactive {
 		cmd.Stdin = p.tty.stdin
+		endPrompt := subprocess.BeginPrompt()
+		defer endPrompt()
 	}
 	if !p.tty.attended() || subprocess.TerminalTaken() { // In its own process group it could not read from the terminal.
 		subprocess.OwnGroup(cmd)
@@ -239,7 +242,7 @@ type exitError int
 
 func (e exitError) Error() string { return e.Brief() + ": run the plugin by hand to see why" }
 
-// Brief returns the text for a caller that can name the command to run.
+// Brief returns the error without its advice, for a caller that adds the command to run.
 func (e exitError) Brief() string { return "exit code " + strconv.Itoa(int(e)) }
 
 // loginError is a failure whose text says how to log in.
@@ -247,7 +250,7 @@ type loginError struct{ error }
 
 func (e loginError) Unwrap() error { return e.error }
 
-// NamesCommand keeps package auth from adding another command.
+// NamesCommand tells package auth that the error already names a command to run, so it adds none.
 func (loginError) NamesCommand() {}
 
 // notInstalled is the error of a missing plugin, with the kubeconfig's hint on one line.
@@ -270,7 +273,7 @@ type Plugin struct {
 
 // User checks the plugin's settings as if they were in a kubeconfig. It does not run the plugin.
 func (p Plugin) User() (*User, error) {
-	if err := trustProgram(p.Command); err != nil {
+	if err := checkProgram(p.Command); err != nil {
 		return nil, err
 	}
 	config := &clientcmdapi.ExecConfig{
@@ -282,7 +285,7 @@ func (p Plugin) User() (*User, error) {
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		config.Env = append(config.Env, clientcmdapi.ExecEnvVar{Name: name, Value: p.Env[name]})
 	}
-	s, err := daemonPlugin(&rest.Config{Host: elsewhere, ExecProvider: config})
+	s, err := daemonPlugin(&rest.Config{Host: placeholderServer, ExecProvider: config})
 	if err == nil && p.Timeout > 0 {
 		s.Timeout = p.Timeout
 	}

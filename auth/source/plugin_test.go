@@ -228,8 +228,8 @@ func TestHangingPluginIsKilledWithItsChildren(t *testing.T) {
 	if _, err := lines.ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	cancel(errors.New("no answer within 1m0s"))
-	if err := <-failed; err == nil || !strings.Contains(err.Error(), "stopped: no answer within 1m0s") {
+	cancel(errors.New("no response within 1m0s"))
+	if err := <-failed; err == nil || !strings.Contains(err.Error(), "stopped: no response within 1m0s") {
 		t.Errorf("error = %v", err)
 	}
 	if _, err := lines.ReadString('\n'); err != io.EOF { // which comes once nobody can write

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -20,12 +21,12 @@ import (
 // User is a user of the cluster, as it was read.
 type User struct {
 	*Source
-	// Certificate is the client certificate of the user's connections; nil: none, or a
-	// plugin returns it.
+	// Certificate is the client certificate of the user's connections. It is nil if there is none, or if
+	// a plugin returns it.
 	Certificate *tls.Certificate
 	// As is the user to impersonate; nil: none.
 	As *header.As
-	// Files are those that were read.
+	// Files are the paths of the files that were read.
 	Files []string
 }
 
@@ -34,13 +35,13 @@ type User struct {
 type Source struct {
 	// Kind names the source in messages: "exec plugin aws", "token file /run/token".
 	Kind string
-	// Identity covers everything that decides which credential it is.
+	// Identity is a digest of all settings that determine the credential.
 	Identity Identity
-	// Fixed is the credential; nil: it must be fetched.
+	// Fixed is the credential, or nil if it must be fetched.
 	Fixed *Credential
 	// TokenFile is the token file that Fixed was read from, or "" if it did not come from one.
 	TokenFile string
-	// Fetch obtains a credential; nil: there is only Fixed. It returns when ctx ends.
+	// Fetch obtains a credential, and returns when ctx ends. It is nil if Fixed is set.
 	Fetch func(ctx context.Context) (*Credential, error)
 	// Timeout bounds one fetch.
 	Timeout time.Duration
@@ -76,7 +77,9 @@ func Interactive(c *rest.Config, server *url.URL, certificate *tls.Certificate) 
 // before a client certificate, which comes before an exec plugin. An auth provider can be combined
 // with a certificate. The user info of the URL comes last. No plugin is run for an http:// server,
 // because its credential would not be sent.
-func choose(c *rest.Config, server *url.URL, certificate *tls.Certificate, plugin func(*rest.Config) (*Source, error)) (*Source, error) {
+func choose(
+	c *rest.Config, server *url.URL, certificate *tls.Certificate, plugin func(*rest.Config) (*Source, error),
+) (*Source, error) {
 	hasToken := c.BearerToken != "" || c.BearerTokenFile != ""
 	plugins := server.Scheme == "https"
 	switch {
@@ -140,6 +143,6 @@ func bearerCredential(token string) (*Credential, error) {
 	}
 	return &Credential{
 		Authorization: secret.New("Bearer " + token),
-		Validity:      Validity{Expiry: jwtExpiry(token)},
+		Validity:      Validity{Expiry: expiry.OfToken(token)},
 	}, nil
 }

@@ -71,7 +71,7 @@ func TestInteractivePicksTheCredentialAsClientGoDoes(t *testing.T) {
 		"a certificate before a plugin":  {rest.Config{ExecProvider: plugin, TLSClientConfig: withCertificate}, "https://a", "client certificate", ""},
 		"a provider with a certificate":  {rest.Config{AuthProvider: oidc, TLSClientConfig: withCertificate}, "https://a", "auth-provider oidc", ""},
 		"a plugin and a provider":        {rest.Config{AuthProvider: oidc, ExecProvider: plugin}, "https://a", "both exec and auth-provider", ""},
-		"an unknown provider":            {rest.Config{AuthProvider: &clientcmdapi.AuthProviderConfig{Name: "gcp"}}, "https://a", "auth-provider gcp: invalid settings", ""},
+		"a removed provider":             {rest.Config{AuthProvider: &clientcmdapi.AuthProviderConfig{Name: "gcp"}}, "https://a", "install gke-gcloud-auth-plugin", ""},
 		"user info of the server":        {rest.Config{}, "http://u:p@a", "user info of the server URL", "Basic dTpw"},
 		"a token that a header can't be": {rest.Config{BearerToken: canary + " x"}, "https://a", ErrInvalidToken.Error(), ""},
 	} {
@@ -245,7 +245,7 @@ func TestServiceAccountTokens(t *testing.T) {
 		t.Errorf("%+v, %v", c, err)
 	}
 	for status, want := range map[int]string{
-		401: "does not accept credential", 403: "may not request it", 404: "does not exist", 422: "check ttl and audiences", 503: "the cluster answered 503",
+		401: "does not accept credential", 403: "may not request it", 404: "does not exist", 422: "check ttl and audiences", 503: "the cluster returned HTTP 503",
 	} {
 		answer.Status = status
 		if _, err := u.Fetch(t.Context()); err == nil || !strings.Contains(err.Error(), want) {

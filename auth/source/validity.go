@@ -44,8 +44,8 @@ func ValidFor(now, expiry time.Time) Validity {
 	}
 }
 
-// atLeastBriefly gives a credential that was just obtained a few seconds of validity, if v is over
-// or about to be. This machine's clock may be ahead of the API server's.
+// atLeastBriefly gives a credential that was just obtained a few seconds of validity, if v has expired
+// or is about to. This machine's clock may be ahead of the API server's.
 func (v Validity) atLeastBriefly(now time.Time) Validity {
 	if now = now.Round(0); v.Usable(now.Add(briefRenew)) {
 		return v

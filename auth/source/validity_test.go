@@ -1,7 +1,6 @@
 package source
 
 import (
-	"encoding/base64"
 	"testing"
 	"time"
 )
@@ -24,25 +23,6 @@ func TestValidity(t *testing.T) {
 	}
 	if v := ValidFor(now, time.Time{}); v != (Validity{}) || !v.Usable(now) || v.Due(now) {
 		t.Errorf("without expiry: %+v", v)
-	}
-}
-
-func TestJWTExpiry(t *testing.T) {
-	exp := time.Unix(2000000000, 0)
-	for token, want := range map[string]time.Time{
-		"e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"exp":2000000000}`)) + ".sig": exp,
-		"opaque":               {},
-		"a.b":                  {},
-		"a.b.c.d":              {},
-		"a.!!.c":               {},
-		"a.e30.c":              {},
-		"a.eyJleHAiOiJ4In0.":   {},
-		"a.eyJleHAiOjFlMzB9.c": {},
-		"a.eyJleHAiOi01fQ.c":   {},
-	} {
-		if got := jwtExpiry(token); !got.Equal(want) {
-			t.Errorf("%s: %v, want %v", token, got, want)
-		}
 	}
 }
 

@@ -10,7 +10,7 @@
 # at scrape intervals of up to a minute.
 #
 # kuberelay.rules_test.yml shows for each when it fires and when it does not;
-# make suite NAME=rules runs that, and all expressions against a real Prometheus.
+# make suite NAME=rules runs that, and NAME=prometheus all expressions against a real Prometheus.
 groups:
 - name: kuberelay.recordings
   rules:
@@ -63,7 +63,7 @@ groups:
     for: 2m
     labels: {severity: warning}
     annotations:
-      summary: kuberelay on {{ $labels.instance }} does not answer.
+      summary: kuberelay on {{ $labels.instance }} does not respond.
       description: The metrics of {{ $labels.instance }} could not be scraped for 2 minutes. Its clients are cut off, unless they use another host.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown
   - alert: KuberelayRestarting
@@ -172,7 +172,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} is DOWN, as seen from {{ $labels.instance }}.
-      description: It has not answered for 5 minutes. Its requests go to other servers, if any are left.
+      description: It has not responded for 5 minutes. Its requests go to other servers, if any are left.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown
   - alert: KuberelayUpstreamMisconfigured
     expr: last_over_time(kuberelay_upstream_state{state="MISCONFIGURED"}[2m]) == 1
@@ -188,7 +188,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} has not been ready for 15 minutes, as seen from {{ $labels.instance }}.
-      description: Its /readyz fails, or no API server of the cluster answers in time. It gets requests only if no server is in a better state.
+      description: Its /readyz fails, or no API server of the cluster responds in time. It gets requests only if no server is in a better state.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdegraded
   - alert: KuberelayUpstreamFlapping
     expr: changes(kuberelay_upstream_state{state="READY"}[15m]) > 6
@@ -278,7 +278,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "Client {{ $labels.client }} is over its limits on {{ $labels.instance }}."
-      description: "Its requests have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
+      description: "Its requests have been rejected with 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit
 
 - name: kuberelay.credentials
@@ -324,6 +324,14 @@ groups:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
       description: It comes from a file that has not been renewed.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon
+  # The series exists only while a renewal is due. The alert above covers stored credentials.
+  - alert: KuberelayClientCredentialExpiresSoon
+    expr: min by (job, client, kind) (kuberelay_client_credential_expiry_timestamp_seconds{kind!="stored"}) - time()
+    labels: {severity: warning}
+    annotations:
+      summary: A {{ $labels.kind }} of client {{ $labels.client }} expires in {{ $value | humanizeDuration }}.
+      description: It is in use, and has not been replaced.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclientcredentialexpiressoon
   - alert: KuberelayCertificateExpired
     expr: count by (job, kind) (kuberelay_certificate_expiry_timestamp_seconds{kind=~"listener|client-ca"} - time() < 60)
     labels: {severity: critical}

@@ -36,7 +36,7 @@ tests:
     exp_alerts:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", severity: "warning"}
       exp_annotations:
-        summary: "kuberelay on bastion-1:9801 does not answer."
+        summary: "kuberelay on bastion-1:9801 does not respond."
         description: "The metrics of bastion-1:9801 could not be scraped for 2 minutes. Its clients are cut off, unless they use another host."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaydown"
 - name: an instance answers after one scrape that failed
@@ -230,7 +230,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.12:6443", state: "DOWN", severity: "warning"}
       exp_annotations:
         summary: "API server 10.0.0.12:6443 of cluster prod is DOWN, as seen from bastion-1:9801."
-        description: "It has not answered for 5 minutes. Its requests go to other servers, if any are left."
+        description: "It has not responded for 5 minutes. Its requests go to other servers, if any are left."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown"
   - {eval_time: 18m, alertname: KuberelayClusterUnavailable, exp_alerts: []}
 - name: a cluster has one API server only
@@ -280,7 +280,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.11:6443", state: "DEGRADED", severity: "warning"}
       exp_annotations:
         summary: "API server 10.0.0.11:6443 of cluster prod has not been ready for 15 minutes, as seen from bastion-1:9801."
-        description: "Its /readyz fails, or no API server of the cluster answers in time. It gets requests only if no server is in a better state."
+        description: "Its /readyz fails, or no API server of the cluster responds in time. It gets requests only if no server is in a better state."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdegraded"
 - name: an API server comes and goes
   interval: 1m
@@ -438,7 +438,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", client: "script", severity: "warning"}
       exp_annotations:
         summary: "Client script is over its limits on bastion-1:9801."
-        description: "Its requests have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
+        description: "Its requests have been rejected with 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit"
   - {eval_time: 22m, alertname: KuberelayCredentialUnavailable, exp_alerts: []}
 - name: a person mistypes a path now and then
@@ -1035,7 +1035,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", client: "script", severity: "warning"}
       exp_annotations:
         summary: "Client script is over its limits on bastion-1:9801."
-        description: "Its requests have been answered 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
+        description: "Its requests have been rejected with 429 for 15 minutes. Clients retry them later, so they are slow but seldom see an error."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaylimitshit"
   - {eval_time: 42m, alertname: KuberelayLimitsHit, exp_alerts: []}
 - name: a token file expires within a minute
@@ -1113,7 +1113,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.12:6443", state: "DOWN", severity: "warning"}
       exp_annotations:
         summary: "API server 10.0.0.12:6443 of cluster prod is DOWN, as seen from bastion-1:9801."
-        description: "It has not answered for 5 minutes. Its requests go to other servers, if any are left."
+        description: "It has not responded for 5 minutes. Its requests go to other servers, if any are left."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamdown"
   - eval_time: 6m
     alertname: KuberelayConfigReloadFailed
@@ -1419,6 +1419,22 @@ tests:
         summary: "bastion-1:9801 has been drained for 30 minutes."
         description: "Clients and load balancers avoid it until kuberelay hosts undrain."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayhostdrained"
+- name: a user's certificate is due on two hosts, and is replaced
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_client_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", client="ann", kind="certificate"}', values: '3660x5 stale'}
+  - {series: 'kuberelay_client_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-2:9801", client="ann", kind="certificate"}', values: '3660x5 stale'}
+  - {series: 'kuberelay_client_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", client="ann", kind="stored"}', values: '3660x15'}
+  alert_rule_test:
+  - eval_time: 1m
+    alertname: KuberelayClientCredentialExpiresSoon
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", client: "ann", kind: "certificate", severity: "warning"}
+      exp_annotations:
+        summary: "A certificate of client ann expires in 1h 0m 0s."
+        description: "It is in use, and has not been replaced."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclientcredentialexpiressoon"
+  - {eval_time: 8m, alertname: KuberelayClientCredentialExpiresSoon, exp_alerts: []}
 - name: the state file cannot be written
   interval: 1m
   input_series:

@@ -56,7 +56,7 @@ type Meter interface {
 	CountLookupError()
 }
 
-// Options are what a [Search] needs. All are required but Pulse.
+// Options configure a [Search]. All fields except Pulse are required.
 type Options struct {
 	// Interval is the time, ± 10 %, between two rounds.
 	Interval time.Duration
@@ -66,7 +66,7 @@ type Options struct {
 	Reachable func(address netip.AddrPort) bool
 	Log       *zap.Logger
 	Meter     Meter
-	// Pulse receives signs of life from the search, so that a stall is noticed.
+	// Pulse receives the search's heartbeats, so that a stall is noticed.
 	Pulse stall.Subject
 }
 
@@ -124,7 +124,8 @@ func (s *Search) Failures() Failures {
 // Run searches until ctx ends.
 func (s *Search) Run(ctx context.Context, mesh Mesh) {
 	r := &rounds{
-		Search: s, mesh: mesh, names: map[string]*name{}, joining: map[netip.AddrPort]bool{}, answered: map[netip.AddrPort]answer{},
+		Search: s, mesh: mesh, names: map[string]*name{},
+		joining: map[netip.AddrPort]bool{}, succeeded: map[netip.AddrPort]success{},
 		sought: map[string]bool{}, errs: map[string]error{},
 		lookups: make(chan lookup), joins: make(chan joined), slots: make(chan struct{}, maxJoins),
 	}
@@ -141,7 +142,7 @@ func (s *Search) Run(ctx context.Context, mesh Mesh) {
 		case <-ctx.Done():
 			return
 		case <-s.kick:
-			clear(r.answered) // Other networks may be allowed now.
+			clear(r.succeeded) // Other networks may be allowed now.
 			r.round(ctx)
 		case <-timer.C:
 			r.round(ctx)
@@ -156,20 +157,19 @@ func (s *Search) Run(ctx context.Context, mesh Mesh) {
 	}
 }
 
-// rounds is what a running search knows. Only its loop uses it; look-ups and joins
-// run concurrently, so that a slow one delays no other.
+// rounds is the state of a running search. Only the loop in Run accesses it. Lookups and joins run
+// concurrently, so that a slow one does not delay the others.
 type rounds struct {
 	*Search
 	mesh    Mesh
 	names   map[string]*name // by the text of the seed
 	joining map[netip.AddrPort]bool
-	// answered has the addresses at which the last join succeeded. A peer may advertise a different
-	// address from the one at which it was found. So these addresses do not count as missing until
-	// another peer is lost.
-	answered map[netip.AddrPort]answer
-	sought   map[string]bool  // the addresses at which a peer is missing
-	errs     map[string]error // of the last join at such an address
-	settled  bool
+	// succeeded has the addresses at which the last join succeeded. A peer may advertise a different address from
+	// the one at which it was found. So these addresses do not count as missing until another peer is lost.
+	succeeded map[netip.AddrPort]success
+	sought    map[string]bool  // the addresses at which a peer is missing
+	errs      map[string]error // the last join error for each address in sought
+	settled   bool
 
 	lookups chan lookup
 	joins   chan joined
@@ -190,20 +190,20 @@ func (r *rounds) report() {
 	r.missing.Store(new(slices.Sorted(maps.Keys(r.sought))))
 }
 
-// answer is a join that succeeded.
-type answer struct {
+// success records a successful join.
+type success struct {
 	lost int // how many peers had been lost before the join
 	at   time.Time
 }
 
-// found reports whether the node that answered a join can still be assumed to be in the mesh. That
-// node may have been about to leave, and would then be gone without counting as lost. So an answer
-// is trusted only for a limited time, and only while some peer is alive.
-func (r *rounds) found(a answer, peers Peers) bool {
+// found reports whether the node that accepted a join can still be assumed to be in the mesh. That node may have
+// been about to leave, and would then be gone without counting as lost. So a successful join is trusted only for a
+// limited time, and only while some peer is alive.
+func (r *rounds) found(a success, peers Peers) bool {
 	return a.lost == peers.Lost && len(peers.Alive) > 0 && time.Since(a.at) < lookupRounds*r.Interval
 }
 
-// name is what is known about a seed that is not an address.
+// name is the lookup state of a seed that is not an IP address.
 type name struct {
 	busy   bool
 	at     time.Time // when the last look-up began
@@ -241,13 +241,17 @@ func (r *rounds) round(ctx context.Context) {
 		known = append(known, n.found...)
 	}
 	r.names = names
-	maps.DeleteFunc(r.answered, func(_ netip.AddrPort, a answer) bool { return !r.found(a, peers) })
+	maps.DeleteFunc(r.succeeded, func(_ netip.AddrPort, a success) bool { return !r.found(a, peers) })
 	clear(r.sought)
 	missing := r.join(ctx, known, peers)
 	now := time.Now()
 	for _, seed := range seeds {
 		n := names[seed.text]
-		if n == nil || n.busy || !missing && !n.failed && len(peers.Alive) > 0 && now.Sub(n.at) < lookupRounds*r.Interval {
+		if n == nil || n.busy {
+			continue
+		}
+		fresh := !n.failed && now.Sub(n.at) < lookupRounds*r.Interval
+		if fresh && !missing && len(peers.Alive) > 0 {
 			continue
 		}
 		n.busy, n.at = true, now
@@ -288,8 +292,8 @@ func (r *rounds) join(ctx context.Context, addresses []netip.AddrPort, peers Pee
 		seen[address] = true
 	}
 	for _, address := range addresses {
-		before, answered := r.answered[address]
-		if seen[address] || answered && r.found(before, peers) || !r.Reachable(address) {
+		before, succeeded := r.succeeded[address]
+		if seen[address] || succeeded && r.found(before, peers) || !r.Reachable(address) {
 			continue
 		}
 		seen[address], r.sought[address.String()], missing = true, true, true
@@ -320,12 +324,12 @@ func (r *rounds) join(ctx context.Context, addresses []netip.AddrPort, peers Pee
 // peer may be away for days.
 func (r *rounds) joined(j joined) {
 	delete(r.joining, j.address)
-	delete(r.answered, j.address)
+	delete(r.succeeded, j.address)
 	r.Meter.CountJoin(j.err)
 	r.errs[j.address.String()] = j.err
 	if j.err == nil {
 		delete(r.sought, j.address.String())
-		r.answered[j.address] = answer{j.lost, time.Now()}
+		r.succeeded[j.address] = success{j.lost, time.Now()}
 	}
 }
 

@@ -48,10 +48,10 @@ func compareDecisions(a, b *wire.Decision) int {
 	)
 }
 
-// step ranks decisions that have the same counter. All decisions about one request for a grant do:
-// an ended grant outranks a granted one, which outranks a pending one, whatever each node had heard
-// when it decided. A pending request ranks by its number of approvals. A revocation or a drain
-// outranks a withdrawal.
+// step ranks decisions that have the same counter, as all decisions about one access request do. An ended
+// grant outranks an active grant, which outranks a pending request, whatever each node knew when it
+// decided. A pending request ranks by its number of approvals. A revocation or a drain outranks a
+// withdrawal.
 func step(d *wire.Decision) int {
 	v, err := d.Verdict()
 	switch grant := d.GetKind() == wire.Decision_GRANT; {

@@ -10,7 +10,11 @@ import (
 const (
 	// KeepWithdrawn is how long a withdrawn decision is remembered, so that a
 	// node that was away for less than that does not bring it back.
+	// Revocations and removals of hosts are remembered for 400 days instead.
 	KeepWithdrawn = 7 * 24 * time.Hour
+	// keepLifted is how long a withdrawn revocation or host removal is remembered. It exceeds a year, so
+	// that restoring a yearly backup does not bring the decision back and lock somebody out.
+	keepLifted = 400 * 24 * time.Hour
 	// keepEnded is how long a decision is remembered after its end. Without this margin, nodes
 	// whose clocks differ would keep sending the decision to each other.
 	keepEnded = 24 * time.Hour
@@ -22,12 +26,16 @@ const (
 // The result depends on the times in d, not on when d arrived. Otherwise each node that restarts or
 // joins would start counting again, and the nodes would pass d to each other forever. So wrong
 // clocks matter. If the withdrawing node's clock is wrong, all nodes remember d for that much
-// longer or shorter; if it is a week behind, the withdrawal has no effect on other nodes. If
-// another node's clock is wrong, that node forgets d earlier or later than its peers, which do not
-// bring d back.
+// longer or shorter; if it is behind by the whole period, the withdrawal has no effect on
+// other nodes. If another node's clock is wrong, that node forgets d earlier or later than its
+// peers, which do not bring d back.
 func Over(d *wire.Decision, now time.Time) bool {
 	v, err := d.Verdict()
-	return err != nil || ended(v, now.Add(-keepEnded)) || !v.GetOn() && now.Sub(wire.Time(v.GetAtMs())) >= KeepWithdrawn
+	keep := KeepWithdrawn
+	if kind := d.GetKind(); kind == wire.Decision_REVOKE || kind == wire.Decision_REMOVE {
+		keep = keepLifted
+	}
+	return err != nil || ended(v, now.Add(-keepEnded)) || !v.GetOn() && now.Sub(wire.Time(v.GetAtMs())) >= keep
 }
 
 func ended(v *wire.Verdict, now time.Time) bool {
@@ -44,7 +52,7 @@ func (r *Replica) Expire(now time.Time, ttl time.Duration, presence func(node st
 		if alive {
 			continue
 		}
-		maps.DeleteFunc(known.facts, func(_ Subject, h held) bool {
+		maps.DeleteFunc(known.facts, func(_ Subject, h storedFact) bool {
 			return now.Sub(h.heard) >= ttl && now.Sub(gone) >= ttl
 		})
 		if len(known.facts) == 0 {

@@ -2,6 +2,8 @@ package replica
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,5 +89,32 @@ func TestEndedDecisionsMakeRoomForNewOnes(t *testing.T) {
 	}
 	if got := r.Counter(); got != wire.MaxDecisions {
 		t.Errorf("the counter is %d, want %d", got, wire.MaxDecisions)
+	}
+}
+
+func TestWhatWouldLockSomebodyOutStaysUndoneFor400Days(t *testing.T) {
+	const day = 24 * time.Hour
+	start := time.Now()
+	at := wire.Milliseconds(start)
+	for kind, long := range map[wire.Decision_Kind]bool{
+		wire.Decision_REVOKE: true, wire.Decision_REMOVE: true, wire.Decision_DRAIN: false, wire.Decision_GRANT: false,
+	} {
+		v := &wire.Verdict{AtMs: at}
+		old, undone := decision("12345678", 1, "a", &wire.Verdict{On: true}), decision("12345678", 2, "a", v)
+		old.Kind, undone.Kind = kind, kind
+		r, now := New(), start.Add(400*day-time.Second)
+		r.Decide(undone, start)
+		r.Expire(now, time.Minute, nobody)
+		if got := r.Decide(old, now); (got == Older) != long || !Over(undone, start.Add(400*day)) {
+			t.Errorf("%v, %v: the returning decision is %v, or is never forgotten", kind, v, got)
+		}
+	}
+}
+
+func TestRetainedRevocationsFitIntoOneMessage(t *testing.T) {
+	lifted := &wire.Verdict{Name: strings.Repeat("x", wire.MaxPerson), AtMs: wire.Milliseconds(time.Now())}
+	d := decision("12345678", wire.MaxSequence-1, strings.Repeat("b", wire.MaxName), lifted)
+	if size := wire.Size(&wire.Message{Decisions: slices.Repeat([]*wire.Decision{d}, wire.MaxDecisions)}); size > wire.MaxState {
+		t.Errorf("%d bytes", size)
 	}
 }

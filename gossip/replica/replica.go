@@ -33,17 +33,17 @@ func SubjectOf(f *wire.Fact) Subject { return Subject{f.GetKind(), string(f.GetU
 type Replica struct {
 	runs      map[string]*run // by the node's name
 	decisions map[Target]*wire.Decision
-	counter   uint64 // the greatest of all decisions that were seen
+	counter   uint64 // the highest counter of any decision seen
 }
 
-// run is what a node has said since it started.
+// run holds the facts that a node has published since it started.
 type run struct {
 	epoch uint64
-	facts map[Subject]held
+	facts map[Subject]storedFact
 }
 
-// held is a fact, and when this version of it first came here.
-type held struct {
+// storedFact is a fact, and the time at which this version of it first arrived.
+type storedFact struct {
 	fact  *wire.Fact
 	heard time.Time
 }
@@ -53,7 +53,7 @@ func New() *Replica {
 	return &Replica{runs: map[string]*run{}, decisions: map[Target]*wire.Decision{}}
 }
 
-// Result is what became of a fact or a decision.
+// Result is the outcome of merging a fact or a decision.
 type Result int
 
 // The results of merging.
@@ -66,7 +66,7 @@ const (
 
 // Begin starts a new run of node, without facts. A node calls it only for itself.
 func (r *Replica) Begin(node string, epoch uint64) {
-	r.runs[node] = &run{epoch, map[Subject]held{}}
+	r.runs[node] = &run{epoch, map[Subject]storedFact{}}
 }
 
 // Merge takes a fact that node published in the run with that epoch.
@@ -76,7 +76,7 @@ func (r *Replica) Merge(node string, epoch uint64, f *wire.Fact, now time.Time) 
 	case known == nil && len(r.runs) >= MaxNodes:
 		return Full
 	case known == nil, known.epoch < epoch:
-		known = &run{epoch, map[Subject]held{}}
+		known = &run{epoch, map[Subject]storedFact{}}
 		r.runs[node] = known
 	case known.epoch > epoch:
 		return Older
@@ -93,7 +93,7 @@ func (r *Replica) Merge(node string, epoch uint64, f *wire.Fact, now time.Time) 
 			return Known
 		}
 	}
-	known.facts[subject] = held{f, now}
+	known.facts[subject] = storedFact{f, now}
 	return Changed
 }
 

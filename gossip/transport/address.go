@@ -29,7 +29,8 @@ var errNoAddress = errors.New("this host has no address that another host could 
 // name cannot be resolved, an address is not assigned yet, or a port is in use. It is false for an
 // invalid or ambiguous configuration.
 func MayPass(err error) bool {
-	if _, ok := errors.AsType[*net.DNSError](err); ok || errors.Is(err, errNoAddress) || errors.Is(err, context.DeadlineExceeded) {
+	_, isDNS := errors.AsType[*net.DNSError](err)
+	if isDNS || errors.Is(err, errNoAddress) || errors.Is(err, context.DeadlineExceeded) {
 		return true
 	}
 	_, ok := errors.AsType[*net.OpError](err)
@@ -41,7 +42,9 @@ func MayPass(err error) bool {
 // to [HostCandidates]. An ambiguous configuration is an error that lists the choices, because after
 // a wrong guess the peers would hear of the node but could not reach it (alertmanager#1434,
 // consul#1959).
-func Resolve(ctx context.Context, bind, advertise string, resolver Resolver, host func() ([]Candidate, error)) (Addresses, error) {
+func Resolve(
+	ctx context.Context, bind, advertise string, resolver Resolver, host func() ([]Candidate, error),
+) (Addresses, error) {
 	if host == nil {
 		host = HostCandidates
 	}
@@ -54,7 +57,7 @@ func Resolve(ctx context.Context, bind, advertise string, resolver Resolver, hos
 	}
 	if bind == "" {
 		if !a.Advertise.IsValid() {
-			ip, err := only(host)
+			ip, err := defaultAddress(host)
 			if err != nil {
 				return a, fmt.Errorf("bindAddress: %w", err)
 			}
@@ -82,7 +85,7 @@ func Resolve(ctx context.Context, bind, advertise string, resolver Resolver, hos
 	}
 	a.Bind = netip.AddrPortFrom(everything, port)
 	if !a.Advertise.IsValid() {
-		ip, err := only(host)
+		ip, err := defaultAddress(host)
 		if err != nil {
 			return a, fmt.Errorf("advertiseAddress: bindAddress %s means all addresses, and %w", bind, err)
 		}

@@ -36,7 +36,8 @@ func (a *AllowList) Check(advertise netip.AddrPort) error {
 	if a.Allows(advertise.Addr()) {
 		return nil
 	}
-	return fmt.Errorf("allowedCIDRs: this node's own address, %v, is not in any of them: peers with the same list would refuse it", advertise.Addr())
+	return fmt.Errorf("allowedCIDRs: this node's own address, %v, is not in any of them: peers with the same list would refuse it",
+		advertise.Addr())
 }
 
 // ParseCIDR reads a network such as 10.1.0.0/24.

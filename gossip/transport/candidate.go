@@ -15,15 +15,16 @@ type Candidate struct {
 	IP        netip.Addr
 	Interface string
 	Private   bool
-	Container bool // of a bridge or a virtual interface, as container runtimes make them
+	Container bool // on a bridge or virtual interface of a container runtime
 }
 
 // String returns the address and its interface.
 func (c Candidate) String() string { return fmt.Sprintf("%v (%s)", c.IP, c.Interface) }
 
-// only returns the host's one private address, not counting bridges. A pod's address may be of any
-// network, or it may have one of each family: other pods reach the first one of eth0.
-func only(host func() ([]Candidate, error)) (netip.Addr, error) {
+// defaultAddress returns the host's private address if it has exactly one, not counting bridges. In a pod,
+// whose address may be public or dual-stack, it falls back to the first address of eth0, which other pods
+// can reach.
+func defaultAddress(host func() ([]Candidate, error)) (netip.Addr, error) {
 	all, err := host()
 	if err != nil {
 		return netip.Addr{}, err
@@ -47,12 +48,15 @@ func only(host func() ([]Candidate, error)) (netip.Addr, error) {
 	for i, c := range all {
 		names[i] = c.String()
 	}
-	return netip.Addr{}, fmt.Errorf("it is not clear which address peers should use: specify one of %s", strings.Join(names, ", "))
+	return netip.Addr{}, fmt.Errorf("it is not clear which address peers should use: specify one of %s",
+		strings.Join(names, ", "))
 }
 
 // containerInterfaces are the prefixes of interfaces that container runtimes and
 // hypervisors create. Other hosts cannot reach their addresses.
-var containerInterfaces = []string{"docker", "br-", "virbr", "cni", "flannel", "cali", "veth", "podman", "lxc", "lxd", "cilium", "kube-", "weave"}
+var containerInterfaces = []string{
+	"docker", "br-", "virbr", "cni", "flannel", "cali", "veth", "podman", "lxc", "lxd", "cilium", "kube-", "weave",
+}
 
 // HostCandidates lists the addresses of the interfaces that are up, without
 // loopback and link-local ones.

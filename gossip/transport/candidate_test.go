@@ -11,7 +11,7 @@ func TestAPodGossipsAtItsAddressInAnyNetwork(t *testing.T) {
 	}
 	for pod, want := range map[string]string{"10.96.0.1": "100.96.0.7", "": "invalid IP"} {
 		t.Setenv("KUBERNETES_SERVICE_HOST", pod)
-		if got, err := only(addresses); got.String() != want || (err == nil) != got.IsValid() {
+		if got, err := defaultAddress(addresses); got.String() != want || (err == nil) != got.IsValid() {
 			t.Errorf("with the service at %q: %v, %v, want %s", pod, got, err, want)
 		}
 	}

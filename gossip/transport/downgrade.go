@@ -24,8 +24,8 @@ func downgradedPacket(p []byte) bool {
 	return len(rest) > 0 && len(rest) < len(p) && rest[0] == 0
 }
 
-// downgradedStream reports whether the beginning of a stream claims version 0. An answer has no
-// label. Each direction carries only one message, so the rest needs no check.
+// downgradedStream reports whether the beginning of a stream claims version 0. A response has no label. Each
+// direction carries only one message, so the rest needs no check.
 func downgradedStream(p []byte) bool {
 	rest := afterLabel(p)
 	return len(rest) > 5 && rest[0] == encryptedMark && rest[5] == 0

@@ -24,7 +24,7 @@ type stream struct {
 
 // ErrSilent is returned for a connection that ends before its first byte, such as one from
 // kuberelay doctor, a port check, or a peer that has given up. Given io.EOF, memberlist would
-// report the missing label as that of another mesh.
+// report a connection from a mesh with a different label.
 var ErrSilent = errors.New("closed before a byte came")
 
 // Read implements [net.Conn].

@@ -18,7 +18,7 @@ import (
 const (
 	maxPacket         = 1500
 	maxStream         = 4 << 20 // bytes read from one connection
-	maxStreams        = 128     // connections from others at a time
+	maxStreams        = 128     // concurrent inbound connections
 	maxStreamsPerHost = 8
 )
 
@@ -41,17 +41,15 @@ const (
 
 // Meter counts the traffic of a transport.
 type Meter interface {
-	// CountBytes gets what was "sent" or "received", by UDP or TCP.
+	// CountBytes counts traffic. direction is "sent" or "received", and protocol is UDP or TCP.
 	CountBytes(direction, protocol string, bytes int)
-	// Refuse gets what was not accepted.
+	// Refuse counts a packet or connection that was refused.
 	Refuse(reason Refusal)
 }
 
-// Transport carries memberlist's packets and connections. It differs from
-// memberlist's own in two ways: packets and connections from networks that are
-// not allowed are dropped before they are read (memberlist applies its list only
-// to messages that say that a node is alive), and what one host can make this one
-// read is bounded.
+// Transport carries memberlist's packets and connections. It differs from memberlist's own transport in two
+// ways. It drops traffic from networks that are not allowed before parsing it, whereas memberlist applies
+// its allow list only to alive messages. And it limits how much data a remote host can make this node read.
 type Transport struct {
 	tcp       *net.TCPListener
 	udp       *net.UDPConn
@@ -67,8 +65,8 @@ type Transport struct {
 	wg      sync.WaitGroup
 
 	mu    sync.Mutex
-	open  int                // guarded by mu: connections from others
-	hosts map[netip.Addr]int // guarded by mu: the same for each host
+	open  int                // guarded by mu: number of inbound connections
+	hosts map[netip.Addr]int // guarded by mu: number of inbound connections, by remote host
 }
 
 var _ memberlist.NodeAwareTransport = (*Transport)(nil)
@@ -196,7 +194,7 @@ func (t *Transport) receive() {
 		n, from, err := t.udp.ReadFromUDPAddrPort(buffer)
 		if err != nil {
 			if t.pause() {
-				continue // An ICMP answer to an earlier packet, for example.
+				continue // An ICMP response to an earlier packet, for example.
 			}
 			return
 		}
@@ -213,7 +211,9 @@ func (t *Transport) receive() {
 			t.meter.Refuse(RefusedOversize)
 			continue
 		}
-		packet := &memberlist.Packet{Buf: append([]byte(nil), buffer[:n]...), From: net.UDPAddrFromAddrPort(from), Timestamp: at}
+		packet := &memberlist.Packet{
+			Buf: append([]byte(nil), buffer[:n]...), From: net.UDPAddrFromAddrPort(from), Timestamp: at,
+		}
 		select {
 		case t.packets <- packet:
 		case <-t.ctx.Done():

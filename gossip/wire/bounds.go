@@ -14,12 +14,12 @@ import (
 // sent.
 const (
 	MaxLabel   = 32
-	MaxMessage = 1366 - 2 - MaxLabel // bytes of a message with one fact or decision
+	MaxMessage = 1366 - 2 - MaxLabel // bytes of a message with a node's full state
 	MaxState   = 2 << 20             // bytes of a message with all that a node knows
 	MaxName    = 128
 	MaxReason  = 256
 	MaxPerson  = 320 // a client's name, a slash, and a person's
-	MaxRequest = 16  // the ID of a request for a grant
+	MaxRequest = 16  // the ID of an access request
 	MaxVersion = 64
 	MaxHash    = 64
 	MaxAddress = 256
@@ -38,11 +38,11 @@ const (
 	MaxServices  = 128  // of one node
 	MaxDecisions = 4096
 
-	// MaxUsages fit into one packet, if no count exceeds MaxCount.
+	// MaxUsages is how many usages fit into one packet, if no count exceeds MaxCount.
 	MaxUsages = 48
 	MaxCount  = 1<<21 - 1
 
-	// MaxMoves fit into one packet, if no attempt exceeds MaxCount.
+	// MaxMoves is how many moves fit into one packet, if no attempt exceeds MaxCount.
 	MaxMoves = 64
 	// MaxSections is the most sections that a configuration may have.
 	MaxSections = 32
@@ -54,8 +54,8 @@ const (
 	IDBytes = 8
 )
 
-// elements has the most elements that each repeated field may have.
-var elements = map[protoreflect.FullName]int{
+// maxElements is the maximum length of each repeated field.
+var maxElements = map[protoreflect.FullName]int{
 	"kuberelay.gossip.Message.records":        MaxRecords,
 	"kuberelay.gossip.Message.decisions":      MaxDecisions,
 	"kuberelay.gossip.Message.moves":          MaxMoves,
@@ -67,8 +67,10 @@ var elements = map[protoreflect.FullName]int{
 
 // wireTypes are the wire types of the kinds of field in facts.proto.
 var wireTypes = map[protoreflect.Kind]protowire.Type{
-	protoreflect.Uint64Kind: protowire.VarintType, protoreflect.EnumKind: protowire.VarintType, protoreflect.BoolKind: protowire.VarintType,
-	protoreflect.StringKind: protowire.BytesType, protoreflect.BytesKind: protowire.BytesType, protoreflect.MessageKind: protowire.BytesType,
+	protoreflect.Uint64Kind: protowire.VarintType, protoreflect.EnumKind: protowire.VarintType,
+	protoreflect.BoolKind:   protowire.VarintType,
+	protoreflect.StringKind: protowire.BytesType, protoreflect.BytesKind: protowire.BytesType,
+	protoreflect.MessageKind: protowire.BytesType,
 }
 
 // checkFields refuses three things that [proto.Unmarshal] would accept: too many elements in a
@@ -99,8 +101,8 @@ func checkFields(raw []byte, message protoreflect.MessageDescriptor) error {
 			if counts == nil {
 				counts = map[protowire.Number]int{}
 			}
-			if counts[number]++; counts[number] > elements[field.FullName()] {
-				return fmt.Errorf("%w: more than %d %s", ErrOversize, elements[field.FullName()], field.Name())
+			if counts[number]++; counts[number] > maxElements[field.FullName()] {
+				return fmt.Errorf("%w: more than %d %s", ErrOversize, maxElements[field.FullName()], field.Name())
 			}
 		}
 		if field.Message() != nil {

@@ -90,13 +90,14 @@ func (x *Fact) Observation() (*Observation, error) {
 // Particulars returns the body of particulars.
 func (x *Fact) Particulars() (*Particulars, error) {
 	return body(x.GetBody(), &Particulars{}, func(p *Particulars) bool {
-		return len(p.GetVersion()) <= MaxVersion && len(p.GetConfigHash()) <= MaxHash && len(p.GetAdminAddress()) <= MaxAddress &&
+		return len(p.GetVersion()) <= MaxVersion && len(p.GetConfigHash()) <= MaxHash &&
+			len(p.GetAdminAddress()) <= MaxAddress &&
 			!slices.ContainsFunc(p.GetKeyIds(), func(id string) bool { return len(id) > maxKey })
 	})
 }
 
-// Service returns the body of a service. [Decode] accepts an invalid one: older nodes pass it
-// on unread, and it must not void the other facts that they send.
+// Service decodes the body of a service fact. [Decode] accepts invalid service facts, because older nodes
+// forward them unread, and rejecting the message would lose its other facts.
 func (x *Fact) Service() (*Service, error) {
 	return body(x.GetBody(), &Service{}, func(s *Service) bool { return CheckService(s.GetListener(), s.GetUrl()) == nil })
 }
@@ -149,7 +150,7 @@ func Body(m proto.Message) []byte {
 // endMs is the year 10000, which a [time.Time] in JSON cannot have.
 const endMs = 253402300800000
 
-// Time returns the time that ms stands for; the zero time for none.
+// Time converts Unix milliseconds to a time. It returns the zero time if ms is 0 or out of range.
 func Time(ms uint64) time.Time {
 	if ms == 0 || ms >= endMs {
 		return time.Time{}

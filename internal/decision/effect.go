@@ -6,14 +6,14 @@ import "github.com/kuberelay/kuberelay/gossip"
 // set.
 type Target struct {
 	Upstream Upstream
-	Client   string // or CLIENT/PERSON, or evidence
+	Client   string // or CLIENT/PERSON, or a credential
 }
 
 // Effect is what a drain or a revocation has done on this host.
 type Effect struct {
 	Ended int  // requests and streams that were ended, or moved to another upstream
-	Open  int  // those that stay at a drained upstream until they end
-	Used  bool // the client has called lately, or the drained upstream still gets requests
+	Open  int  // requests and streams that stay at a drained upstream until they end
+	Used  bool // the client was recently active, or the drained upstream still gets requests
 
 	Similar string // a caller who is still served, and whose name differs only in letter case
 }

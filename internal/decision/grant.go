@@ -8,26 +8,28 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 )
 
-// GrantName says who may have which grant. It is compared with ==.
+// GrantName identifies a grant that a client can request. It is compared with ==.
 type GrantName struct {
 	Client  string // or CLIENT/PERSON
 	Cluster string
-	Policy  string // that of the grant
+	Policy  string // the name of the grant's policy
 }
 
-// Target is the identity of the grant among the peers.
+// Target returns the ID of the grant in gossip messages.
 func (n GrantName) Target() string { return gossip.GrantID(n.Client, n.Cluster, n.Policy) }
 
 // MaxSkew is how far this host's clock may be behind that of the host that decided.
 const MaxSkew = 5 * time.Minute
 
-// Grants returns the latest decision about each request for a grant that has not been ended,
-// oldest first. Package grant decides which of them count.
+// Grants returns the latest decision about each access request that has not been ended, oldest first.
+// Package grant determines which of them are in effect.
 func (s State) Grants() []gossip.Intent {
-	return slices.DeleteFunc(s.decided(gossip.Grant, s.latest()), func(i gossip.Intent) bool { return slices.Contains(s.Over, i.Request) })
+	return slices.DeleteFunc(s.decided(gossip.Grant, s.latest()), func(i gossip.Intent) bool {
+		return slices.Contains(s.Over, i.Request)
+	})
 }
 
-// Refuses reports whether a client, or the client that a person is of, is revoked.
+// Refuses reports whether name is revoked. For CLIENT/PERSON, a revocation of CLIENT also counts.
 func (s State) Refuses(name string, now time.Time) bool {
 	client, _, _ := strings.Cut(name, "/")
 	return slices.ContainsFunc(s.Revoked, func(r Revocation) bool {
@@ -41,7 +43,7 @@ func (s *Store) Grant(i gossip.Intent) error {
 	return s.change(true, func(next *State) { next.queue(i) })
 }
 
-// Request records a request for a grant. It is saved in the background, so that no operator waits
+// Request records an access request. It is saved in the background, so that no operator waits
 // for the disk because of clients.
 func (s *Store) Request(i gossip.Intent) { s.changeSoon(func(next *State) { next.queue(i) }) }
 
@@ -50,7 +52,8 @@ func (s *Store) EndGrant(name GrantName) error {
 	return s.change(true, func(next *State) { next.endGrant(name.Client, name.Target()) })
 }
 
-// Withdraw is [Store.EndGrant] when no operator waits. It is saved in the background.
+// Withdraw is like [Store.EndGrant], but saves in the background. Use it when no operator awaits the
+// result.
 func (s *Store) Withdraw(names ...GrantName) {
 	s.changeSoon(func(next *State) {
 		for _, name := range names {
@@ -72,7 +75,7 @@ func (s *State) endGrant(client, target string) {
 // endGrants ends all grants and requests of a client or person that is being revoked.
 func (s *State) endGrants(of string) {
 	for _, i := range s.decided(gossip.Grant, s.latest()) {
-		// People's names may have slashes, too: only a client has people.
+		// Match by prefix only if a whole client is revoked, since a person's name may contain slashes.
 		person := !strings.Contains(of, "/") && strings.HasPrefix(i.Name, of+"/")
 		if i.Name == of || person {
 			s.endGrant(i.Name, i.Target)
@@ -80,9 +83,10 @@ func (s *State) endGrants(of string) {
 	}
 }
 
-// endRevoked ends the grants and requests of all who are revoked, whatever host has made them.
-// A grant that was known before also ends if a peer has revoked its client and lifted the
-// revocation while this host was cut off.
+// endRevoked ends the grants and access requests of revoked clients and people, whichever host created
+// them. before holds the decisions from before the merge with the peers' state. A grant that is unchanged
+// since then also ends if a peer revoked its holder and lifted the revocation while this host was
+// disconnected.
 func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 	latest := s.latest()
 	missed := func(name string) bool {
@@ -98,7 +102,7 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 	}
 }
 
-// forgetOver drops the IDs of requests that are no longer remembered as granted.
+// forgetOver removes the IDs from [State.Over] whose grants have been ended or are no longer stored.
 func (s *State) forgetOver() {
 	granted := s.decided(gossip.Grant, s.latest())
 	s.Over = slices.DeleteFunc(s.Over, func(id string) bool {

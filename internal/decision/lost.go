@@ -12,8 +12,8 @@ import (
 // EmptyState is the content of a state file without decisions.
 const EmptyState = `{"version": 1}` + "\n"
 
-// lostSuffix makes the name of the note that a state file was lost. The note outlasts restarts, and an
-// operator who has seen it deletes it.
+// lostSuffix is appended to the state file's path to name a marker file, which records that the state was
+// lost. The marker survives restarts, until an operator deletes it.
 const lostSuffix = ".lost"
 
 // Missing reports whether a state file is configured and does not exist.
@@ -22,7 +22,8 @@ func Missing(path string) bool {
 	return path != "" && errors.Is(err, fs.ErrNotExist)
 }
 
-// Create creates a state file that is missing. lost says that it should exist, which [Loss] then reports.
+// Create creates an empty state file. If lost is true, the file should have existed, and [Loss] reports
+// that from now on.
 func Create(path string, lost bool) error {
 	if lost {
 		if err := fileperm.WriteSecret(path+lostSuffix, []byte(describeLoss(path).Error()+"\n")); err != nil {
@@ -32,7 +33,7 @@ func Create(path string, lost bool) error {
 	return fileperm.WriteSecret(path, []byte(EmptyState))
 }
 
-// Loss returns an error from the time that a state file was found missing until an operator has seen that.
+// Loss returns an error if the state file was lost, until an operator deletes the marker file.
 func Loss(path string) error {
 	if _, err := os.Lstat(path + lostSuffix); err == nil {
 		return describeLoss(path)

@@ -7,9 +7,9 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 )
 
-// queue keeps a decision until it is sent to the peers, with the counter of the
-// one that it replaces; each request for a grant has another one, which its steps
-// keep. One that is withdrawn before any peer knew of it is never sent.
+// queue stores a decision until it is sent to the peers. The decision takes the counter of the decision
+// that it replaces. A new access request takes the next counter, and keeps it through all its steps. A
+// decision that is withdrawn before any peer knew of it is never sent.
 func (s *State) queue(i gossip.Intent) {
 	last := s.latest()[subjectOf(i)]
 	if i.Kind != gossip.Grant && !i.On && !last.On {
@@ -30,7 +30,7 @@ func (s *State) queue(i gossip.Intent) {
 	}
 }
 
-// atPeers returns what the peers know to be decided about a subject.
+// atPeers returns the decision about a subject that the peers already know.
 func (s *State) atPeers(about subject) (i gossip.Intent, known bool) {
 	at := slices.IndexFunc(s.Mesh, func(m gossip.Intent) bool { return subjectOf(m) == about })
 	if at < 0 {
@@ -43,7 +43,10 @@ func (s *State) atPeers(about subject) (i gossip.Intent, known bool) {
 func (s *State) queueUnsent() {
 	latest := s.latest()
 	for _, r := range s.Revoked {
-		i := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(r.Client), Name: unlisted(r.Client), On: true, Until: r.Until, Reason: r.Reason}
+		i := gossip.Intent{
+			Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
+			Name: unlisted(r.Client), On: true, Until: r.Until, Reason: r.Reason,
+		}
 		if _, known := latest[subjectOf(i)]; !known {
 			s.queue(i)
 		}
@@ -56,9 +59,9 @@ func (s *State) queueUnsent() {
 	}
 }
 
-// ToSend returns which pending decisions the peers have to learn of, given what
-// they decided. A decision that gives rights back gives way to one of a peer that
-// it did not know of. Grants are all sent: gossip orders the steps of a request.
+// ToSend returns the pending decisions that must be sent, given the peers' decisions. A decision that
+// restores permissions loses to a peer's concurrent decision. Grants are always sent, because gossip orders
+// the steps of a request.
 func ToSend(pending, peers []gossip.Intent, now time.Time) (send []gossip.Intent) {
 	theirs := State{Mesh: peers}.latest()
 	for _, p := range pending {

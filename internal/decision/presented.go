@@ -2,10 +2,10 @@ package decision
 
 import "slices"
 
-// Presented is evidence with which the holder of a grant or request has called, or another name
-// that this evidence stands for. Revoking it ends the holder's grants, also after a restart.
+// Presented records one name of a credential that a client with a grant or an access request has used. It is
+// saved, so that revoking that name ends the client's grants even after a restart.
 type Presented struct {
-	Client string `json:"client"` // or CLIENT/PERSON
+	Client string `json:"client"` // CLIENT or CLIENT/PERSON
 	Name   string `json:"name"`
 }
 
@@ -28,7 +28,8 @@ func (s *Store) Remember(holders []string, presented func(client string) []strin
 		}
 		done[holder] = true
 		lately := presented(holder)
-		names := append(slices.DeleteFunc(known[holder], func(name string) bool { return slices.Contains(lately, name) }), lately...)
+		older := slices.DeleteFunc(known[holder], func(name string) bool { return slices.Contains(lately, name) })
+		names := slices.Concat(older, lately)
 		for _, name := range names[max(0, len(names)-maxPresented):] {
 			now = append(now, Presented{holder, name})
 		}

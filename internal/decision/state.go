@@ -1,6 +1,5 @@
-// Package decision keeps what operators decided: which API servers are drained,
-// which clients are revoked, and who was granted what on request. A decision may
-// come from this host or, through gossip, from another one.
+// Package decision keeps what operators decided: which API servers are drained, which clients are revoked, and
+// which access requests were granted. A decision may come from this host or, through gossip, from another one.
 // With a state file, decisions survive a restart.
 //
 // The package only stores and merges decisions. Packages grant and revocation have
@@ -23,26 +22,24 @@ type State struct {
 	Drained  []Drain      `json:"drained"`
 	Revoked  []Revocation `json:"revoked"`
 	Recorded time.Time    `json:"recorded"` // when the file was written
-	// Host is the name of the host that wrote the file. Another one does not take over
-	// what was granted.
+	// Host is the name of the host that wrote the file. Any other host ignores the grants in it.
 	Host string `json:"host,omitempty"`
 	// HostDrained is when an operator took this host out of use; zero: it is in use. Unlike the other
 	// decisions, it does not apply to the peers.
 	HostDrained time.Time `json:"hostDrained,omitzero"`
 	// Mesh holds all decisions that the peers know, in gossip's form.
 	Mesh []gossip.Intent `json:"mesh,omitempty"`
-	// Pending are decisions of this host that were not sent to the peers yet:
-	// gossip is off, or no peer has been reachable. Counter is that of the
-	// decision that each of them replaces.
+	// Pending are this host's decisions that have not been sent to the peers yet, because gossip is off or
+	// no peer has been reachable. Each has the Counter of the decision that it replaces.
 	Pending []gossip.Intent `json:"pending,omitempty"`
-	// Over are the IDs of requests whose time is over by this host's clock, granted by
-	// hosts that have not said so yet.
+	// Over are the IDs of grants that have expired by this host's clock, but that the granting host has not
+	// ended yet.
 	Over []string `json:"over,omitempty"`
-	// Presented is the evidence with which holders of grants have called this host.
+	// Presented lists the credentials with which holders of grants have authenticated at this host.
 	Presented []Presented `json:"presented,omitempty"`
-	// Peers are the other hosts of the service, including those that are away.
+	// Peers are the other hosts of the installation, including those that are down.
 	Peers []gossip.KnownPeer `json:"peers,omitempty"`
-	// Notices are those that the webhook has not accepted yet, in package webhook's form.
+	// Notices are the notifications that the webhook has not accepted yet, as package webhook encodes them.
 	Notices json.RawMessage `json:"notices,omitempty"`
 }
 
@@ -54,16 +51,16 @@ type Drain struct {
 	Key      string    `json:"key,omitempty"` // its gossip.UpstreamID when it was drained
 }
 
-// Revocation withdraws the rights of one client, or of one person of a client.
+// Revocation withdraws the permissions of one client, or of one person of a client.
 type Revocation struct {
-	Client string    `json:"client"` // or CLIENT/PERSON, or evidence
+	Client string    `json:"client"` // or CLIENT/PERSON, or a credential
 	Since  time.Time `json:"since"`
 	Until  time.Time `json:"until,omitzero"` // zero: until an operator lifts it
 	Reason string    `json:"reason,omitempty"`
 }
 
-// Known is what the configuration in force contains, by the identity that all
-// hosts have in common.
+// Known indexes the currently configured upstreams and clients by their gossip IDs, which are the same on
+// all hosts.
 type Known struct {
 	// Upstreams are by gossip.UpstreamID; several clusters may share a server.
 	Upstreams map[string][]Upstream
@@ -74,7 +71,7 @@ type Known struct {
 // Upstream is an API server of a cluster.
 type Upstream struct{ Cluster, ID string }
 
-// key is the identity of an upstream; "" if it is not configured.
+// key returns an upstream's gossip ID; "" if it is not configured.
 func (k *Known) key(u Upstream) string {
 	for key, upstreams := range k.Upstreams {
 		if slices.Contains(upstreams, u) {
@@ -97,7 +94,8 @@ func holds(i gossip.Intent, now time.Time) bool { return i.On && !i.Expired(now)
 
 // clone returns a copy that can be edited.
 func (s State) clone() State {
-	s.Drained, s.Revoked, s.Pending, s.Over = slices.Clone(s.Drained), slices.Clone(s.Revoked), slices.Clone(s.Pending), slices.Clone(s.Over)
+	s.Drained, s.Revoked = slices.Clone(s.Drained), slices.Clone(s.Revoked)
+	s.Pending, s.Over = slices.Clone(s.Pending), slices.Clone(s.Over)
 	return s
 }
 
@@ -113,8 +111,8 @@ func (s State) SameDecisions(other State) bool {
 		slices.Equal(s.Pending, other.Pending) && slices.Equal(s.Mesh, other.Mesh) && slices.Equal(s.Over, other.Over)
 }
 
-// forgetExpired drops expired revocations and grants. A pending one stays if it replaces a
-// decision that the peers know: they have to learn of its end.
+// forgetExpired drops expired revocations and grants. An expired pending decision is kept if it replaces a
+// decision that the peers know, because they must learn that it has ended.
 func (s *State) forgetExpired(now time.Time) {
 	s.Revoked = slices.DeleteFunc(s.Revoked, func(r Revocation) bool { return r.expired(now) })
 	s.Pending = slices.DeleteFunc(s.Pending, func(p gossip.Intent) bool {
@@ -133,6 +131,16 @@ func (s State) latest() map[subject]gossip.Intent {
 		all[subjectOf(i)] = i
 	}
 	return all
+}
+
+// Active returns how many decisions are in effect. Only these cannot be evicted to make room for others.
+func (s State) Active(now time.Time) (n int) {
+	for _, i := range s.latest() {
+		if holds(i, now) {
+			n++
+		}
+	}
+	return n
 }
 
 // follow updates Drained and Revoked to match the latest decisions. A decision

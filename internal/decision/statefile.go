@@ -25,8 +25,11 @@ const maxFileBytes = 64 << 20
 // are not saved. A file that cannot be read is an error: a restart must not let
 // revoked clients back in.
 func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
-	s := &Store{path: path, limit: maxFileBytes, log: log, stale: make(chan struct{}, 1), pulse: p, beat: p.Beat(""), state: State{Version: 1}}
-	s.host, _ = os.Hostname() // a host without a name trusts its files, as they have none
+	s := &Store{
+		path: path, limit: maxFileBytes, log: log, stale: make(chan struct{}, 1),
+		pulse: p, beat: p.Beat(""), state: State{Version: 1},
+	}
+	s.host, _ = os.Hostname() // on error the name is "", which matches the files that this host writes
 	if path == "" {
 		return s, nil
 	}
@@ -69,7 +72,8 @@ func ReadState(path string) (State, error) {
 		return State{}, fmt.Errorf("%s: cannot read which clients are revoked: %w: restore the file, or remove it if no client is revoked", path, err)
 	}
 	if state.Version != 1 {
-		return State{}, fmt.Errorf("%s: version %d is not supported: upgrade kuberelay, or remove the file if no client is revoked", path, state.Version)
+		return State{}, fmt.Errorf("%s: version %d is not supported: upgrade kuberelay, or remove the file if no client is revoked",
+			path, state.Version)
 	}
 	return state, nil
 }
@@ -78,7 +82,7 @@ func ReadState(path string) (State, error) {
 type stateFile struct {
 	seen     filestate.State
 	recorded time.Time
-	restored bool // it was written over another program's change, which Keep has not reported yet
+	restored bool // a write has replaced another program's change, and Keep has not reported that yet
 }
 
 // Keep makes sure that the file holds the state; call it about once a second, and before the
@@ -116,8 +120,7 @@ func (s *Store) changed() bool {
 // writeTimeout is how long a write may take before it counts as stuck.
 const writeTimeout = 20 * time.Second
 
-// Run saves the state whenever it has changed, until ctx ends. Changes that come
-// together are one write.
+// Run saves the state whenever it has changed, until ctx ends. Changes in quick succession are saved in one write.
 func (s *Store) Run(ctx context.Context) {
 	beat := s.pulse.Beat("keeping")
 	defer beat.End()
@@ -133,8 +136,8 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Flush saves the state, if it may differ from the file. Meanwhile, the state can be read and
-// be changed by what is saved later.
+// Flush saves the state, if it may differ from the file. It does not block readers, or changes that are
+// saved in the background.
 func (s *Store) Flush() error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -202,7 +205,7 @@ func (s *Store) write(state *State) error {
 	}
 	restored := s.file.restored || s.changed()
 	if err := fileperm.WriteSecret(s.path, append(raw, '\n')); err != nil {
-		return cmp.Or(fileperm.Creatable(s.path), err) // which says what to do
+		return cmp.Or(fileperm.Creatable(s.path), err) // prefer Creatable's error, which includes a remedy
 	}
 	seen := filestate.Look([]string{s.path})
 	if !seen.Exists(s.path) {

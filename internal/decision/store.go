@@ -18,7 +18,7 @@ import (
 // ErrNotSaved is the error of a decision that is in effect, but not in the state file.
 var ErrNotSaved = errors.New("applied, but not saved: it will be lost on restart")
 
-// Timeout is how long a decision may take, and wait for another one: the disk may be slow.
+// Timeout bounds both making a decision and waiting for another decision. It allows for a slow disk.
 const Timeout = 10 * time.Second
 
 // Store holds the current [State]. Its methods are safe for concurrent use.
@@ -53,25 +53,30 @@ func (s *Store) Drain(cluster, upstream string, on bool, keys ...string) error {
 			return
 		}
 		if !slices.ContainsFunc(next.Drained, is) {
-			next.Drained = append(next.Drained, Drain{cluster, upstream, time.Now().UTC(), slices.Concat(keys, []string{""})[0]})
+			next.Drained = append(next.Drained, Drain{
+				cluster, upstream, time.Now().UTC(), slices.Concat(keys, []string{""})[0],
+			})
 		}
 	})
 }
 
-// Revoke withdraws the rights of a client, CLIENT/PERSON or evidence until a time; the zero
-// time means until [Store.Unrevoke]. Its grants on request end, and do not come back.
+// Revoke withdraws the permissions of a client, CLIENT/PERSON or credential until the given time. The zero time
+// means until [Store.Unrevoke]. Its access requests end permanently.
 func (s *Store) Revoke(client string, until time.Time, reason string) error {
 	until = until.Truncate(time.Millisecond).UTC() // the precision that peers have
 	return s.change(true, func(next *State) {
 		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
 		next.Revoked = append(next.Revoked, Revocation{client, time.Now().UTC(), until, reason})
-		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: unlisted(client), On: true, Until: until, Reason: reason})
+		next.queue(gossip.Intent{
+			Kind: gossip.Revoke, Target: gossip.ClientID(client),
+			Name: unlisted(client), On: true, Until: until, Reason: reason,
+		})
 		next.endGrants(client)
 	})
 }
 
-// unlisted is the name if it is that of a person, CLIENT/PERSON, or of evidence, KIND:…: no
-// host finds those in its configuration.
+// unlisted returns the name only if it denotes a person (CLIENT/PERSON) or a credential (KIND:…). No host's
+// configuration lists such names.
 func unlisted(client string) string {
 	if strings.ContainsAny(client, "/:") {
 		return client
@@ -79,7 +84,7 @@ func unlisted(client string) string {
 	return ""
 }
 
-// Unrevoke gives a client its rights back.
+// Unrevoke restores a client's permissions.
 func (s *Store) Unrevoke(client string) error {
 	return s.change(false, func(next *State) {
 		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
@@ -91,9 +96,9 @@ func (s *Store) Unrevoke(client string) error {
 // configured.
 func (s *Store) QueueUnsent() error { return s.change(true, (*State).queueUnsent) }
 
-// change applies edit to a copy of the state. A change that restricts takes
-// effect even if it cannot be saved, and is saved later. One that permits does
-// not: after a restart, the file would withdraw it again.
+// change applies edit to a copy of the state, and saves it. A change that restricts access takes effect
+// even if it cannot be saved, and is saved later. Any other change is then discarded, because a restart
+// would undo it.
 func (s *Store) change(restricts bool, edit func(*State)) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -121,8 +126,8 @@ func (s *Store) change(restricts bool, edit func(*State)) error {
 	return fmt.Errorf("stateFile: %w", err)
 }
 
-// Settle takes over what the peers know and what is still to be sent to them.
-// It takes effect at once, and [Store.Run] saves it soon after.
+// Settle stores the decisions that the peers know, and the decisions still to be sent to them. The change
+// takes effect at once, and [Store.Run] saves it soon after.
 func (s *Store) Settle(peers, pending []gossip.Intent, k *Known) {
 	s.changeSoon(func(next *State) {
 		next.Mesh, next.Pending = peers, slices.Clone(pending)
@@ -214,7 +219,7 @@ func (s *Store) IsRevoked(client string) bool {
 	return slices.ContainsFunc(state.Revoked, func(r Revocation) bool { return r.Client == client && !r.expired(now) })
 }
 
-// Log logs what is in effect, as a reminder at start.
+// Log logs the active drains and revocations, as a reminder at startup.
 func (s *Store) Log() {
 	state := s.Snapshot()
 	if !state.HostDrained.IsZero() {
@@ -228,6 +233,7 @@ func (s *Store) Log() {
 		s.log.Warn("the client is revoked", fields...)
 	}
 	for _, d := range state.Drained {
-		s.log.Warn("the API server is drained", zap.String("cluster", d.Cluster), zap.String("upstream", d.Upstream), zap.Time("since", d.Since))
+		s.log.Warn("the API server is drained",
+			zap.String("cluster", d.Cluster), zap.String("upstream", d.Upstream), zap.Time("since", d.Since))
 	}
 }

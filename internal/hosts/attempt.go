@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// AttemptHeader has the [Attempt] of a request to a host. It does not go on to the API server.
+// AttemptHeader carries the [Attempt] of a request to a host. It is not forwarded to the API server.
 const AttemptHeader = "Kuberelay-Attempt"
 
-// Attempt is what a client that fails over between hosts says about a request. It gives the
-// client no further attempts or rights. The zero value is that of any other client.
+// Attempt is the retry information that a client sends with a request if it fails over between hosts. It
+// gives the client no further attempts or permissions. Other clients' requests have the zero value.
 type Attempt struct {
-	// FailsOver is true of all such clients.
+	// FailsOver is true whenever the request has the header.
 	FailsOver bool
 	// Again says that an earlier attempt may have reached an API server, so that the host neither
 	// retries nor hedges: the attempts of the two hops add up, and do not multiply.
@@ -25,14 +25,14 @@ type Attempt struct {
 	Stream Stream
 }
 
-// Stream identifies one attempt for a watch or a followed log. A client has one attempt at a time,
-// so the hosts end those with the same ID and a lower number.
+// Stream identifies one attempt for a watch or a followed log. A client has one attempt at a time, so the
+// hosts end any attempt with the same ID and a lower number.
 type Stream struct {
 	ID      uint64 // random, so that no other client can name the stream; 0: none
 	Attempt uint64 // counted from 0
 }
 
-// Next returns the stream's next attempt; of the zero value, the first attempt of a new stream.
+// Next returns the stream's next attempt. For the zero value, it returns the first attempt of a new stream.
 func (s Stream) Next() Stream {
 	if s.ID == 0 {
 		return Stream{ID: rand.Uint64()}
@@ -74,6 +74,6 @@ func AttemptOf(h http.Header) Attempt {
 	return a
 }
 
-// OwnAnswerHeader marks a 502 or 503 as kuberelay's own, and is removed from the answers that
-// kuberelay passes on. Such a 503 says that no API server has processed the request.
+// OwnAnswerHeader marks a 502 or 503 as kuberelay's own, and is removed from the responses that kuberelay
+// passes on. Such a 503 says that no API server has processed the request.
 const OwnAnswerHeader = "Kuberelay-Own-Answer"

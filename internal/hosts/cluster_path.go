@@ -12,12 +12,13 @@ func NamesCluster(serverPath string) bool {
 	return found && name != "" && !strings.Contains(name, "/")
 }
 
-// NeedsServerPath reports whether a request's path must follow that of the server's URL, although
-// kubectl proxy would leave the latter out: a host would serve the request from its default cluster.
-// It goes by the paths alone, because a server gets requests before it is known to be a host.
+// NeedsServerPath reports whether the server URL's path must be prepended to a request's path. kubectl proxy
+// would omit it, but a host would then serve the request from its default cluster. Only the paths are
+// compared, because a server gets requests before it is known to be a host.
 //
-// A request that names a cluster itself is left alone. So is one below /services/, which no API
-// server has, but kcp, whose servers' paths have the same form.
+// A request that names a cluster itself is left unchanged. So is one below /services/: only kcp serves such
+// paths, and its server URLs also end in /clusters/NAME.
 func NeedsServerPath(serverPath, requestPath string) bool {
-	return NamesCluster(serverPath) && !strings.HasPrefix(requestPath, clustersPrefix) && !strings.HasPrefix(requestPath, "/services/")
+	return NamesCluster(serverPath) && !strings.HasPrefix(requestPath, clustersPrefix) &&
+		!strings.HasPrefix(requestPath, "/services/")
 }

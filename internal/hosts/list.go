@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// Path answers a GET of any identified client with a [List], also below /clusters/NAME.
+// Path serves a [List] to any authenticated client, also below /clusters/NAME.
 const Path = "/kuberelay/v1/hosts"
 
 const (
-	// Max is the most hosts that a client takes from one list, and follows in all.
+	// Max bounds the hosts that a client accepts from one list, and also the total that it tracks.
 	Max = 64
 	// maxURL fits the longest DNS name with scheme and port.
 	maxURL = 270
 )
 
-// List has the hosts of one service, sorted by name.
+// List has the hosts of one installation, sorted by name.
 type List struct {
 	Hosts []Host `json:"hosts"`
 }
 
-// Host is one host of a service.
+// Host is one host of an installation.
 type Host struct {
 	Name string `json:"name"` // among its peers; "" without gossip
 	URL  string `json:"url"`  // its listener's advertiseURL
@@ -75,7 +75,7 @@ func ParseURL(text string) (*url.URL, error) {
 	return &url.URL{Scheme: u.Scheme, Host: strings.ToLower(u.Host)}, nil
 }
 
-// validHost also keeps what could harm a log, a terminal or a label out of them.
+// validHost also rejects characters that are unsafe in logs, terminals and metric labels.
 func validHost(u *url.URL) bool {
 	name, allowed := strings.ToLower(u.Hostname()), "abcdefghijklmnopqrstuvwxyz0123456789-_."
 	if strings.HasPrefix(u.Host, "[") {

@@ -24,8 +24,8 @@ func (n *Notice) Probed() {
 	n.probed.Store(&now)
 }
 
-// Wait returns when every client has had the time for another probe; at once if none probes. It
-// leaves half of the time until ctx's deadline to the requests in flight.
+// Wait returns when every client has had time to probe again, or immediately if no client probes. It leaves
+// half of the time until ctx's deadline to the requests in flight.
 func (n *Notice) Wait(ctx context.Context) {
 	if last := n.probed.Load(); last == nil || time.Since(*last) > probedWithin {
 		return

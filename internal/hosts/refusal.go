@@ -9,13 +9,13 @@ import (
 // RevokedMessage is the message of the 401 for a revoked client, in all releases.
 const RevokedMessage = "an operator has revoked the client, or the credential that it presents"
 
-// IsRevocation reports whether an answer is a host's 401 for a client or a credential that an
-// operator or a certificate authority has revoked. A credential that is expired or unknown is not.
+// IsRevocation reports whether a response is a host's 401 for a client or credential that an operator or a CA
+// has revoked. It is false for an expired or unknown credential.
 func IsRevocation(code int, body []byte) bool { return isRevocation(code, body, true) }
 
-// IsRevocation is [IsRevocation] for an upstream's answer to a client's request. An admission
-// webhook can set a cause, so that counts only from a known host. A host of an earlier release is
-// known by its message alone, before which an API server would put the webhook's name.
+// IsRevocation is [IsRevocation] for an upstream's response to a client's request. An admission webhook can
+// set any cause, so the cause is trusted only from a known host. A host of an earlier release is recognized
+// by its exact message, which a webhook cannot forge: API servers prefix it with the webhook's name.
 func (u *Upstreams) IsRevocation(id string, code int, body []byte) bool {
 	return isRevocation(code, body, u.Is(id))
 }
@@ -25,19 +25,20 @@ func isRevocation(code int, body []byte, byCause bool) bool {
 		return false
 	}
 	message, causes := parseStatus(body)
-	return message == RevokedMessage || byCause && (slices.Contains(causes, cause{"revoked"}) || slices.Contains(causes, cause{"revoked_certificate"}))
+	hasCause := slices.Contains(causes, cause{"revoked"}) || slices.Contains(causes, cause{"revoked_certificate"})
+	return message == RevokedMessage || byCause && hasCause
 }
 
-// StreamHeader, in a GET of [Path], has the request target of a stream that the host has ended. If
-// the client may not open that stream now, the host answers 403 with DeniedCause and DeniedMessage.
+// StreamHeader, in a GET of [Path], has the request target of a stream that the host has ended. If the client
+// may not open that stream now, the host returns 403 with DeniedCause and DeniedMessage.
 const (
 	StreamHeader  = "Kuberelay-Stream"
 	DeniedCause   = "Stream"
 	DeniedMessage = "the client's grants no longer allow the stream"
 )
 
-// IsDenial reports whether an answer is a host's 403 with [DeniedCause]. A host of an earlier
-// release may refuse [Path] itself, with another cause.
+// IsDenial reports whether a response is a host's 403 with [DeniedCause]. A host of an earlier release may
+// refuse [Path] itself, with another cause.
 func IsDenial(code int, body []byte) bool {
 	_, causes := parseStatus(body)
 	return code == http.StatusForbidden && slices.Contains(causes, cause{DeniedCause})
@@ -47,7 +48,7 @@ func IsDenial(code int, body []byte) bool {
 // processed, because it refuses the host's credential.
 const RefusedCredentialCause = "UpstreamCredential"
 
-// IsRefusedCredential reports whether a host's own answer is that 502.
+// IsRefusedCredential reports whether a host's own response is a 502 with [RefusedCredentialCause].
 func IsRefusedCredential(code int, body []byte) bool {
 	_, causes := parseStatus(body)
 	return code == http.StatusBadGateway && slices.Contains(causes, cause{RefusedCredentialCause})

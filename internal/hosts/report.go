@@ -6,20 +6,20 @@ import (
 	"slices"
 )
 
-// Accept is the Accept field of every probe. A host answers such a GET with a [Report], whatever
-// the path and the client's policy. API servers and earlier releases answer as for */*.
+// Accept is the Accept field of every probe. A host responds to such a GET with a [Report], whatever the path
+// and the client's policy. API servers and earlier releases respond as for */*.
 const Accept = "application/vnd.kuberelay.report+json, */*"
 
-// GroupsPath answers a GET with an APIServiceList that has only what a client needs to resume the
-// watches of custom resources: which groups are aggregated.
+// GroupsPath serves an APIServiceList that has only what a client needs to resume the watches of custom
+// resources: which groups are aggregated.
 const GroupsPath = "/kuberelay/v1/apiservices"
 
-// Report is a host's answer to a probe: HTTP 200, or 503 if there is a problem.
+// Report is a host's response to a probe: HTTP 200, or 503 if there is a problem.
 type Report struct {
 	List
 	// Cluster is the host's name for the probed cluster; "" if the client has no grant for it.
 	Cluster string `json:"cluster,omitempty"`
-	// UID is that of the cluster's namespace kube-system, if the host knows it.
+	// UID is the UID of the cluster's kube-system namespace, if the host knows it.
 	UID string `json:"uid,omitempty"`
 	// UIDHidden says that the cluster does not let the host read the UID. Earlier releases do not set it.
 	UIDHidden bool    `json:"uidHidden,omitempty"`
@@ -65,7 +65,7 @@ func (p Problem) Describe() string {
 	return "the host is not ready"
 }
 
-// reportKind begins every report, so that other answers are not parsed.
+// reportKind begins every report, so that other responses are not parsed.
 const reportKind = `{"kind":"HostReport",`
 
 // MarshalJSON implements [json.Marshaler].
@@ -78,7 +78,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	return append([]byte(reportKind), bytes.TrimPrefix(body, []byte("{"))...), err
 }
 
-// ParseReport returns the report in the body of a probe's answer; nil if there is none.
+// ParseReport returns the report in the body of a probe's response; nil if there is none.
 func ParseReport(body []byte) *Report {
 	var r Report
 	if !bytes.HasPrefix(body, []byte(reportKind)) || json.Unmarshal(body, &r) != nil || !Plain(r.Cluster) || !Plain(r.UID) {
@@ -87,7 +87,7 @@ func ParseReport(body []byte) *Report {
 	return &r
 }
 
-// Plain reports whether a name can go into a log or onto a terminal.
+// Plain reports whether a name is safe to log or print.
 func Plain(name string) bool {
 	return len(name) <= 253 && !slices.ContainsFunc([]byte(name), func(c byte) bool { return c <= ' ' || c > '~' })
 }

@@ -10,33 +10,33 @@ import (
 	"time"
 )
 
-// keepAway is how long a host is remembered that does not answer and that no other host lists.
-const keepAway = 14 * 24 * time.Hour
+// keepUnresponsive is how long to remember an unresponsive host that no other host lists.
+const keepUnresponsive = 14 * 24 * time.Hour
 
 // Service is what a client knows of the hosts behind one kubeconfig server. It is not safe for
 // concurrent use.
 type Service struct {
 	seeds   []string             // URLs in the kubeconfig; dropped only if an operator removes the host
 	learned map[string]bool      // by URL: whether the host is leaving
-	away    map[string]time.Time // by URL: since when a learned host is silent and unlisted
+	away    map[string]time.Time // by URL: since when a learned host is unresponsive and unlisted
 	removed []string             // URLs that get neither requests nor probes
-	reports map[string]Report    // by upstream ID: the answer to the latest probe, if that was a report
+	reports map[string]Report    // by upstream ID: the response to the latest probe, if that was a report
 	cluster *string              // the hosts' name for the cluster; nil: not known yet
 }
 
-// memory is the form in which a [Service] is kept across restarts.
-type memory struct {
+// savedState is the form in which a [Service] is kept across restarts.
+type savedState struct {
 	Cluster *string              `json:"cluster,omitempty"`
 	URLs    []string             `json:"urls"`
 	Away    map[string]time.Time `json:"away,omitempty"`
 	Removed []string             `json:"removed,omitempty"`
 }
 
-// NewService begins with the URLs of the kubeconfig's [Extension], and with what [Service.Memory]
-// returned in an earlier process. Both are hints: each host has to prove itself.
+// NewService begins with the URLs of the kubeconfig's [Extension], and with what [Service.Memory] returned in
+// an earlier process. Both are hints: each host still has to pass the cluster identity check.
 func NewService(seeds []string, remembered []byte) *Service {
 	s := &Service{seeds: Clean(seeds), learned: map[string]bool{}, reports: map[string]Report{}}
-	var m memory
+	var m savedState
 	if json.Unmarshal(remembered, &m) == nil {
 		s.cluster, s.away, s.removed = m.Cluster, m.Away, Clean(m.Removed)
 		for _, u := range Clean(m.URLs) {
@@ -46,9 +46,10 @@ func NewService(seeds []string, remembered []byte) *Service {
 	return s
 }
 
-// Memory returns what the next process should begin with.
+// Memory returns the serialized state, for [NewService] in the next process.
 func (s *Service) Memory() []byte {
-	text, _ := json.Marshal(memory{s.cluster, slices.Sorted(maps.Keys(s.learned)), s.away, s.removed}) // strings and present times always marshal
+	saved := savedState{s.cluster, slices.Sorted(maps.Keys(s.learned)), s.away, s.removed}
+	text, _ := json.Marshal(saved) // strings and present-day times always marshal
 	return append(text, '\n')
 }
 
@@ -85,8 +86,9 @@ func idOf(valid string) string {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
 }
 
-// Cluster takes in a host's name for the cluster, and returns the name that all hosts should have:
-// that of the kubeconfig's own server, or, until that has answered, of the first host that did.
+// Cluster records a host's name for the cluster, and returns the name that all hosts should report. That
+// name comes from the kubeconfig's own server or, until that server has responded, from the first host that
+// responded.
 func (s *Service) Cluster(name string, own bool) string {
 	if own || s.cluster == nil {
 		s.cluster = &name
@@ -94,54 +96,57 @@ func (s *Service) Cluster(name string, own bool) string {
 	return *s.cluster
 }
 
-// Heard takes in the outcome of an upstream's probe; nil: there was no report that can be trusted.
+// Heard records the report from an upstream's probe. Pass nil if there was no trusted report.
 func (s *Service) Heard(id string, r *Report) {
 	if delete(s.reports, id); r != nil {
 		s.reports[id] = *r
 	}
 }
 
-// Standing is how an upstream is doing.
+// Standing is an upstream's health and load.
 type Standing struct {
 	Down bool // it was probed, and cannot be used
-	Away bool // it is down because it does not answer
+	Away bool // it is down because it does not respond
 	Busy bool // it has requests
 }
 
-// Follow brings the hosts in line with the reports, and returns whether they have changed. The
-// hosts may not all see each other, so a host that any of them lists is taken. A host that none
-// lists goes after its last request, if it is unusable or no longer advertises itself; one that is
-// only silent may be rebooting, and goes after [keepAway]. While no host can tell, as on a laptop
-// without a network, none goes. A removed host goes at once.
+// Follow updates the members from the reports, and returns whether they changed. Hosts may not all see each
+// other, so one report is enough to add a host. A host that no report lists is dropped after its last request
+// if it is unusable or no longer advertises itself. If it is only unresponsive, it may be rebooting, and is
+// kept for [keepUnresponsive]. Without any usable report, as on an offline laptop, all hosts are kept. A host that an
+// operator has removed is dropped immediately.
 func (s *Service) Follow(upstreams map[string]Standing, now time.Time) (changed bool) {
 	changed = s.followRemovals()
 	var listed []string
 	informed := false
 	for _, r := range s.reports {
 		listed = append(listed, r.URLs()...)
-		informed = informed || r.settled()
+		informed = informed || r.listIsComplete()
 	}
 	next, away := make(map[string]bool), make(map[string]time.Time)
 	for text, leaving := range s.learned {
 		id := idOf(text)
-		r, answers := s.reports[id]
-		is, withdrawn := upstreams[id], answers && r.settled()
-		gone, since := is.Down && informed, s.away[text]
-		if gone && is.Away {
+		r, responds := s.reports[id]
+		standing, withdrawn := upstreams[id], responds && r.listIsComplete()
+		gone, since := standing.Down && informed, s.away[text]
+		if gone && standing.Away {
 			since = cmp.Or(since, now.UTC())
-			gone = now.Sub(since) >= keepAway
+			gone = now.Sub(since) >= keepUnresponsive
 		}
-		if !is.Busy && (withdrawn || gone) {
+		if !standing.Busy && (withdrawn || gone) {
 			continue
 		}
-		if next[text] = leaving || withdrawn; !since.IsZero() && !answers && !slices.Contains(listed, text) {
+		next[text] = leaving || withdrawn
+		if !since.IsZero() && !responds && !slices.Contains(listed, text) {
 			away[text] = since
 		}
 	}
 	for _, text := range Clean(listed) {
 		_, known := s.learned[text]
 		if !known && len(next) >= Max && len(away) > 0 {
-			longest := slices.MinFunc(slices.Collect(maps.Keys(away)), func(a, b string) int { return away[a].Compare(away[b]) })
+			longest := slices.MinFunc(slices.Collect(maps.Keys(away)), func(a, b string) int {
+				return away[a].Compare(away[b])
+			})
 			delete(next, longest)
 			delete(away, longest)
 		}
@@ -158,8 +163,8 @@ func (s *Service) Follow(upstreams map[string]Standing, now time.Time) (changed 
 	return changed
 }
 
-// followRemovals takes in the removals that any host reports. A removal ends when no host reports
-// it, and a host that would know of it lists the URL again.
+// followRemovals records the removals that any host reports. A removal ends when no host reports it, and a
+// host that would know of it lists the URL again.
 func (s *Service) followRemovals() (changed bool) {
 	var removed, restored []string
 	for id, r := range s.reports {
@@ -167,7 +172,7 @@ func (s *Service) followRemovals() (changed bool) {
 			delete(s.reports, id)
 			continue
 		}
-		if removed = append(removed, Clean(r.Removed)...); r.Removed != nil && r.settled() {
+		if removed = append(removed, Clean(r.Removed)...); r.Removed != nil && r.listIsComplete() {
 			restored = append(restored, r.URLs()...)
 		}
 	}
@@ -186,7 +191,7 @@ func (s *Service) followRemovals() (changed bool) {
 	return changed
 }
 
-// settled reports whether the list has all hosts that its host can know of, that host included.
-func (r Report) settled() bool {
+// listIsComplete reports whether the report lists all hosts that its sender can know of, including the sender.
+func (r Report) listIsComplete() bool {
 	return r.Problem != Starting && r.Problem != Unidentified && r.Problem != Stopping
 }

@@ -13,12 +13,12 @@ func knows(s *Service, name string) bool {
 }
 
 func TestAHostThatIsAwayIsRememberedForTwoWeeks(t *testing.T) {
-	memory, now := []byte(`{"cluster":"prod","urls":["https://a","https://b"]}`), time.Now() // as v0.2.0 wrote it
+	saved, now := []byte(`{"cluster":"prod","urls":["https://a","https://b"]}`), time.Now() // as v0.2.0 wrote it
 	for i, step := range []struct {
 		after         time.Duration
 		listed, known bool
-	}{{0, false, true}, {keepAway - time.Hour, false, true}, {0, true, true}, {keepAway, false, true}, {keepAway, false, false}} {
-		s := NewService(nil, memory) // each step is another process
+	}{{0, false, true}, {keepUnresponsive - time.Hour, false, true}, {0, true, true}, {keepUnresponsive, false, true}, {keepUnresponsive, false, false}} {
+		s := NewService(nil, saved) // each step is another process
 		s.Follow(nil, now)
 		s.Heard("a:443", listing("", "a"))
 		if step.listed {
@@ -26,8 +26,8 @@ func TestAHostThatIsAwayIsRememberedForTwoWeeks(t *testing.T) {
 		}
 		now = now.Add(step.after)
 		s.Follow(map[string]Standing{"b:443": {Down: true, Away: true}}, now)
-		if memory = s.Memory(); knows(s, "b") != step.known {
-			t.Fatalf("step %d: %s, want b known: %v", i, memory, step.known)
+		if saved = s.Memory(); knows(s, "b") != step.known {
+			t.Fatalf("step %d: %s, want b known: %v", i, saved, step.known)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func TestARemovalHoldsUntilAHostThatKnowsOfRemovalsListsTheHostAgain(t *testing.
 		r.Removed = append([]string{}, removed...)
 		return r
 	}
-	memory := []byte(`{"urls":["https://a","https://b"]}`)
+	saved := []byte(`{"urls":["https://a","https://b"]}`)
 	for _, step := range []struct {
 		name    string
 		a, b    *Report
@@ -62,12 +62,12 @@ func TestARemovalHoldsUntilAHostThatKnowsOfRemovalsListsTheHostAgain(t *testing.
 		{"a host that has not met its peers lists it", with(listing(Starting, "a", "b")), nil, true},
 		{"the removal is undone", with(listing("", "a", "b")), nil, false},
 	} {
-		s := NewService(nil, memory)
+		s := NewService(nil, saved)
 		s.Heard("a:443", step.a)
 		s.Heard("b:443", step.b)
 		s.Follow(map[string]Standing{"b:443": {Busy: true}}, time.Now())
-		if memory = s.Memory(); slices.Equal(s.Removed(), []string{"b:443"}) != step.removed || knows(s, "b") == step.removed || !knows(s, "a") {
-			t.Errorf("%s: %s, want b removed: %v", step.name, memory, step.removed)
+		if saved = s.Memory(); slices.Equal(s.Removed(), []string{"b:443"}) != step.removed || knows(s, "b") == step.removed || !knows(s, "a") {
+			t.Errorf("%s: %s, want b removed: %v", step.name, saved, step.removed)
 		}
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// revokedFor is how long a revocation holds after the host that told of it has fallen silent. A
-// host that answers repeats it at every probe, at least every 10 s.
+// revokedFor is how long a revocation stays in effect after the host that reported it stops responding. A
+// running host repeats it at every probe, at least every 10 s.
 const revokedFor = 30 * time.Second
 
-// Upstreams is what a client's requests need to know about a cluster's upstreams: which of them
-// are hosts, and whether one has said that the cluster's own credential is revoked. Reading takes
-// no lock. The zero value is ready, and a nil one has no hosts.
+// Upstreams tracks which of a cluster's upstreams are kuberelay hosts, and whether any has reported the
+// cluster's credential as revoked. Reading takes no lock. The zero value is ready, and a nil *Upstreams has
+// no hosts.
 type Upstreams struct {
 	mu  sync.Mutex // serialises writers
 	now atomic.Pointer[upstreams]
@@ -22,7 +22,7 @@ type Upstreams struct {
 // upstreams is immutable. Its keys are upstreams' IDs.
 type upstreams struct {
 	hosts   map[string]bool
-	revoked map[string]time.Time // when the upstream last said so
+	revoked map[string]time.Time // when the upstream last reported the revocation
 }
 
 func (u *Upstreams) load() upstreams {
@@ -34,10 +34,10 @@ func (u *Upstreams) load() upstreams {
 	return upstreams{}
 }
 
-// Is reports whether an upstream answers probes with a [Report].
+// Is reports whether an upstream responds to probes with a [Report].
 func (u *Upstreams) Is(id string) bool { return u.load().hosts[id] }
 
-// Any reports whether some upstream does.
+// Any reports whether any upstream is a host.
 func (u *Upstreams) Any() bool { return len(u.load().hosts) > 0 }
 
 // Revoker returns an upstream that refuses the credential as revoked; "" if there is none.
@@ -62,8 +62,8 @@ func (u *Upstreams) Revoked(id string) {
 	u.now.Store(next)
 }
 
-// Accepted notes that an upstream has accepted the credential in a probe that began at a time, and
-// whether it has answered as a host. A probe that began before a revocation does not lift it.
+// Accepted records that an upstream accepted the credential in a probe that began at the given time, and
+// whether it responded as a host. A probe that began before a revocation does not lift it.
 func (u *Upstreams) Accepted(id string, began time.Time, host bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -81,17 +81,17 @@ func (u *Upstreams) Accepted(id string, began time.Time, host bool) {
 	u.now.Store(next)
 }
 
-// Forget notes that an upstream is gone. What it has said of a revocation holds on.
+// Forget removes an upstream. A revocation that it reported stays in effect.
 func (u *Upstreams) Forget(id string) { u.Accepted(id, time.Time{}, false) }
 
-// Reset forgets everything: the upstreams are those of another cluster now.
+// Reset forgets everything. Call it when the upstreams now belong to another cluster.
 func (u *Upstreams) Reset() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.now.Store(nil)
 }
 
-// copy leaves out the revocations that are over. mu is held.
+// copy returns a copy of the state without expired revocations. mu is held.
 func (u *Upstreams) copy() *upstreams {
 	now, next := u.load(), &upstreams{map[string]bool{}, map[string]time.Time{}}
 	maps.Copy(next.hosts, now.hosts)

@@ -31,7 +31,8 @@ func (m Mark) String() string { return strings.Join(m.field, "") }
 
 // In reports whether a request has the mark, which means that the request has come back.
 func (m Mark) In(h http.Header) bool {
-	return m.field != nil && slices.ContainsFunc(h[ViaHeader], func(value string) bool { return strings.Contains(value, m.field[0]) })
+	return m.field != nil &&
+		slices.ContainsFunc(h[ViaHeader], func(value string) bool { return strings.Contains(value, m.field[0]) })
 }
 
 // Add sets [ViaHeader] in out to the marks of the incoming request, followed by m. Whatever else a
@@ -55,6 +56,6 @@ func (m Mark) Add(out, in http.Header) {
 	}
 }
 
-// LoopMessage is that of the 508 for a request that has come back, and the reason why a server
-// whose probe gets a 508 is not used.
+// LoopMessage is the message of the 508 for a forwarding loop. It is also the reason shown for a server whose
+// probe gets a 508.
 const LoopMessage = "the server leads back to the kuberelay that sent the request: use a kubeconfig, context or server that leads to the API servers"

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// maxHead bounds a CONNECT with its header fields.
-	maxHead = 8 << 10
+	// maxHeaderBytes bounds a CONNECT with its header fields.
+	maxHeaderBytes = 8 << 10
 	// maxTarget is the length of the longest host name with a port.
 	maxTarget = 260
-	// headTimeout bounds the arrival of the whole head, and each write before the join.
-	headTimeout = 10 * time.Second
-	// lingerTimeout is how long a refused client gets to read the answer.
+	// headerTimeout bounds the reading of the request headers, and each write before the tunnel is established.
+	headerTimeout = 10 * time.Second
+	// lingerTimeout is how long a refused client gets to read the response.
 	lingerTimeout = time.Second
 
 	established = "HTTP/1.1 200 Connection established\r\n\r\n"
@@ -28,17 +28,17 @@ const (
 // readConnect reads a CONNECT, and returns its canonical target and the bytes that came after it.
 // Header fields mean nothing here, and are not kept: they may hold a password.
 func readConnect(c net.Conn) (target string, early []byte, refused *refusal) {
-	_ = c.SetReadDeadline(time.Now().Add(headTimeout)) // fails for a closed connection, as does the read
-	limited := &io.LimitedReader{R: c, N: maxHead}
+	_ = c.SetReadDeadline(time.Now().Add(headerTimeout)) // fails for a closed connection, as does the read
+	limited := &io.LimitedReader{R: c, N: maxHeaderBytes}
 	r := bufio.NewReader(limited)
 	for {
 		line, err := r.ReadString('\n')
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return target, nil, headLate
+			return target, nil, headersLate
 		case err != nil && limited.N == 0:
-			return target, nil, headTooLarge
-		case err != nil && limited.N == maxHead:
+			return target, nil, headersTooLarge
+		case err != nil && limited.N == maxHeaderBytes:
 			return target, nil, left
 		case err != nil:
 			return target, nil, malformed
@@ -62,38 +62,37 @@ func targetOf(requestLine string) (string, *refusal) {
 		return "", malformed
 	case words[0] != http.MethodConnect:
 		return "", notConnect
-	case len(words[1]) > maxTarget || strings.ContainsFunc(words[1], foreignToHosts) || canonical(words[1]) == "":
+	case len(words[1]) > maxTarget || strings.ContainsFunc(words[1], invalidInHost) || canonical(words[1]) == "":
 		return "", malformed
 	}
 	return canonical(words[1]), nil
 }
 
-// foreignToHosts also keeps a target from steering the terminal that shows the log.
-func foreignToHosts(r rune) bool { return r < '!' || r > '~' || r == '@' || r == '/' }
+// invalidInHost matches characters that no host name has, which keeps terminal escapes out of the log.
+func invalidInHost(r rune) bool { return r < '!' || r > '~' || r == '@' || r == '/' }
 
-// writeSoon writes with a deadline, and reports whether that worked.
-func writeSoon(c net.Conn, b []byte) bool {
+// writeWithTimeout writes with a deadline, and reports whether that worked.
+func writeWithTimeout(c net.Conn, b []byte) bool {
 	if len(b) == 0 {
 		return true
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(headTimeout)) // fails for a closed connection, as does the write
+	_ = c.SetWriteDeadline(time.Now().Add(headerTimeout)) // fails for a closed connection, as does the write
 	_, err := c.Write(b)
 	return err == nil && c.SetWriteDeadline(time.Time{}) == nil
 }
 
-// answer refuses a CONNECT. The explanation is also the reason phrase, which is all that Go's
-// clients show.
-func answer(c net.Conn, r *refusal) {
+// writeRefusal refuses a CONNECT. The explanation is also the reason phrase, which is all that Go's clients show.
+func writeRefusal(c net.Conn, r *refusal) {
 	allow := ""
 	if r.status == http.StatusMethodNotAllowed {
 		allow = "Allow: CONNECT\r\n"
 	}
 	text := "kuberelay: " + r.text
-	writeSoon(c, fmt.Appendf(nil, "HTTP/1.1 %d %s\r\n%sContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s\n",
+	writeWithTimeout(c, fmt.Appendf(nil, "HTTP/1.1 %d %s\r\n%sContent-Type: text/plain\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s\n",
 		r.status, text, allow, len(text)+1, text))
-	// Closing with unread bytes sends a reset, which may overtake the answer.
+	// Closing with unread bytes sends a reset, which may overtake the response.
 	if half, ok := c.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_ = c.SetReadDeadline(time.Now().Add(lingerTimeout))
-		_, _ = io.CopyN(io.Discard, c, 8*maxHead)
+		_, _ = io.CopyN(io.Discard, c, 8*maxHeaderBytes)
 	}
 }

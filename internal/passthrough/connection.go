@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Flight is a connection's entry among what is in flight: see [flight.Flight].
+// Flight is a connection's entry in the registry of requests in flight: see [flight.Flight].
 type Flight interface {
 	Attempt(u *upstream.Upstream, resend bool, cancel context.CancelCauseFunc)
 	Streaming(stream bool, frames *flight.Stream)
@@ -47,14 +47,15 @@ type connection struct {
 	target, upstream string // for the log; they belong to the goroutine of serve
 
 	toServer, toClient atomic.Int64 // bytes
-	unanswered         atomic.Bool  // the last bytes were the client's
+	awaitsResponse     atomic.Bool  // the last bytes were the client's
 	draining           atomic.Bool
 }
 
 func (c *connection) serve() {
 	if tcp, ok := c.client.(*net.TCPConn); ok {
 		period := c.settings.KeepAlive
-		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period >= 0, Idle: period, Interval: period}) // fails if the client has left
+		// This fails only if the client has disconnected.
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period >= 0, Idle: period, Interval: period})
 	}
 	defer serving.OnDone(c.ctx, func() { c.client.Close() })()
 	var early []byte
@@ -70,13 +71,13 @@ func (c *connection) serve() {
 	}
 	c.record(refused)
 	if c.settings.Connect && refused.status != 0 {
-		answer(c.client, refused)
+		writeRefusal(c.client, refused)
 	} else {
 		reset(c.client)
 	}
 }
 
-// cluster is the one to dial: a reload may have rebuilt it while the client sent its CONNECT.
+// cluster returns the cluster to dial. A reload may have rebuilt it while the client sent its CONNECT.
 func (c *connection) cluster() Cluster {
 	if now := c.server.settings.Load(); now != nil && now.Cluster.Route.Name == c.settings.Cluster.Route.Name {
 		return now.Cluster
@@ -84,7 +85,8 @@ func (c *connection) cluster() Cluster {
 	return c.settings.Cluster
 }
 
-// pass joins the client with a server until the end. early are bytes that were read already.
+// pass connects the client to a server, and copies bytes until the connection ends. early holds bytes
+// already read from the client.
 func (c *connection) pass(early []byte) *refusal {
 	cluster := c.cluster()
 	members := cluster.Members()
@@ -100,7 +102,8 @@ func (c *connection) pass(early []byte) *refusal {
 	defer attempt.Done()
 	defer server.Close()
 	c.upstream = attempt.ID()
-	// TLS hides the frames, so a drain is told that any moment will do, and waits for a pause.
+	// TLS hides frame boundaries, so a drain may start at any time, and then waits for a pause in the
+	// traffic.
 	frames := flight.NewStream(c.drain)
 	frames.At(true, false)
 	f.Attempt(attempt.Value(), false, c.cut)
@@ -110,14 +113,15 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	counters := c.settings.Metrics.of(c.settings.Listener)
 	counters.passed.Inc()
-	if !c.settings.Connect || writeSoon(c.client, []byte(established)) && writeSoon(server, early) {
+	if !c.settings.Connect || writeWithTimeout(c.client, []byte(established)) && writeWithTimeout(server, early) {
 		c.join(server, len(early), counters.toServer, counters.toClient)
 	}
 	c.record(nil)
 	return nil
 }
 
-// join passes bytes both ways until the end. The server has got early bytes already.
+// join copies bytes in both directions until the connection ends. early bytes were already sent to the
+// server.
 func (c *connection) join(server net.Conn, early int, toServer, toClient prometheus.Counter) {
 	sent := func(n int) {
 		c.toServer.Add(int64(n))
@@ -128,13 +132,13 @@ func (c *connection) join(server net.Conn, early int, toServer, toClient prometh
 		toClient.Add(float64(n))
 	}
 	sent(early)
-	c.unanswered.Store(true)
+	c.awaitsResponse.Store(true)
 	duplex.Join(c.ctx,
-		duplex.Side{Conn: c.client, Passed: sent, Arrived: func() { c.unanswered.Store(true) }},
-		duplex.Side{Conn: server, Passed: received, Arrived: func() { c.unanswered.Store(false) }})
+		duplex.Side{Conn: c.client, Passed: sent, Arrived: func() { c.awaitsResponse.Store(true) }},
+		duplex.Side{Conn: server, Passed: received, Arrived: func() { c.awaitsResponse.Store(false) }})
 }
 
-// cut ends the connection at once, with a reset: the client must not take a part for the whole.
+// cut resets the connection, so that the client does not mistake a truncated response for a complete one.
 func (c *connection) cut(why error) {
 	duplex.ResetOnClose(c.client)
 	c.end(why)
@@ -143,10 +147,10 @@ func (c *connection) cut(why error) {
 var errDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server"}
 
 const (
-	// pause is how long a drained connection has to be silent before it is closed.
+	// pause is how long a drained connection has to be idle before it is closed.
 	pause = time.Second
-	// answerPause replaces pause while the client may be waiting for an answer.
-	answerPause = 5 * time.Second
+	// responsePause replaces pause while the client may be waiting for a response.
+	responsePause = 5 * time.Second
 	// drainCheck is how often a drained connection is looked at.
 	drainCheck = pause / 4
 )
@@ -161,16 +165,16 @@ func (c *connection) drain(why error) {
 		defer tick.Stop()
 		ctx, cancel := context.WithTimeout(c.ctx, c.settings.DrainLimit)
 		defer cancel()
-		var silent time.Duration
-		for before := c.bytes(); silent < pause || c.unanswered.Load() && silent < answerPause; {
+		var idle time.Duration
+		for before := c.bytes(); idle < pause || c.awaitsResponse.Load() && idle < responsePause; {
 			select {
 			case <-ctx.Done():
 				return
 			case <-tick.C:
 			}
-			silent += drainCheck
+			idle += drainCheck
 			if now := c.bytes(); now != before {
-				before, silent = now, 0
+				before, idle = now, 0
 			}
 		}
 	}, func() { c.end(why) })

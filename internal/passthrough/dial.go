@@ -13,35 +13,36 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// Cluster is what connections need of a cluster.
+// Cluster is the view of a cluster that passthrough connections use.
 type Cluster struct {
 	Route *proxy.Cluster
-	// Members returns those of the pool.
+	// Members returns the members of the cluster's pool.
 	Members func() []Member
 	// Dial opens a TCP connection to a member by its route, and tells the health checks of a failure.
-	// It gives up early only if there is something better to try.
+	// It gives up early only if a better server is available.
 	Dial func(ctx context.Context, id string) (net.Conn, error)
 }
 
 // Member is a member of a pool.
 type Member struct {
 	ID string
-	// Names are the server's own, as host:port.
+	// Names are the server's own addresses, as host:port.
 	Names []string
 	// Verified is the name, as host:port, for which the probes verify the server's certificate;
 	// "" without TLS.
 	Verified string
 	// NodeCertificate says that the certificate lacks that name, and is for the server's own address.
 	NodeCertificate bool
-	// FirstHop is the host:port that is dialled: the server's or an egress proxy's; "" for a peer's.
+	// FirstHop is the host:port that is dialled: the server or an egress proxy. It is "" for a route
+	// through a peer.
 	FirstHop string
-	// Silent says that the server answers no probe, and is in use only as a last resort.
+	// Silent is true if the server responds to no probe, and is used only as a fallback.
 	Silent bool
 }
 
 type attempt = balancer.Attempt[*upstream.Upstream]
 
-// dial connects to the best server that answers. The caller ends the attempt.
+// dial connects to the best server that accepts the connection. The caller ends the attempt.
 func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn, attempt, *refusal) {
 	request := balancer.Request{Key: c.peer.String(), Kind: balancer.Upgrade}
 	for _, m := range members {
@@ -52,16 +53,16 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 	if len(members) > 0 && len(request.Tried) == len(members) {
 		return nil, attempt{}, loop
 	}
-	var silent []string // a frozen server's kernel accepts connections, so such a server comes last
+	var unresponsive []string // tried last, because a frozen server's kernel still accepts connections
 	for _, m := range members {
 		if m.Silent {
-			silent = append(silent, m.ID)
+			unresponsive = append(unresponsive, m.ID)
 		}
 	}
 	preferred := certifiedFor(members, c.target)
 	for c.ctx.Err() == nil {
 		responsive := request
-		responsive.Tried = slices.Concat(request.Tried, silent)
+		responsive.Tried = slices.Concat(request.Tried, unresponsive)
 		a, ok := pick(cluster.Route.Pool, preferred, responsive)
 		if !ok {
 			a, ok = cluster.Route.LastTry(request)
@@ -69,7 +70,7 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 		if !ok {
 			break
 		}
-		a.Report(balancer.Neutral) // a TCP handshake says little about the answers that breakers judge
+		a.Report(balancer.Neutral) // a TCP handshake is no success for the circuit breaker
 		ctx, abandon := context.WithCancelCause(c.ctx)
 		f.Attempt(a.Value(), true, abandon)
 		server, err := cluster.Dial(ctx, a.ID())

@@ -28,8 +28,8 @@ func TestHowLongADrainWaits(t *testing.T) {
 		limit, want time.Duration
 	}{
 		"for a pause after an answer":                   {2, time.Minute, pause},
-		"longer for an answer":                          {1, time.Minute, answerPause},
-		"also if the request follows an answer at once": {3, time.Minute, answerPause},
+		"longer for an answer":                          {1, time.Minute, responsePause},
+		"also if the request follows an answer at once": {3, time.Minute, responsePause},
 		"but not beyond its limit":                      {1, 3 * time.Second, 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 // maxNames bounds the names that are remembered.
 const maxNames = 4096
 
-// knownNames are the names that a cluster's servers have, or had at an earlier CONNECT: discovery
-// drops a dead server just when the clients that name it need another one.
+// knownNames holds the names that a cluster's servers have, or had at an earlier CONNECT. Old names are
+// kept because discovery drops a dead server just when the clients that name it need to fail over.
 type knownNames struct {
 	mu      sync.Mutex
 	cluster string
@@ -35,7 +35,7 @@ func (k *knownNames) has(cluster string, members []Member, target string) bool {
 	return target != "" && k.names[target]
 }
 
-// canonical returns the one spelling of a host:port; "" if it is none.
+// canonical normalizes a host:port. It returns "" for an invalid one.
 func canonical(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	number, invalid := strconv.ParseUint(port, 10, 16)

@@ -16,27 +16,27 @@ import (
 // refusal is why a connection was not passed on.
 type refusal struct {
 	result string // the metric's label
-	status int    // of the answer to a CONNECT; 0: the connection is reset
+	status int    // of the response to a CONNECT; 0: the connection is reset
 	text   string
 }
 
 const passed = "passed"
 
 var (
-	notAllowed   = &refusal{"not_allowed", 0, "the client's address is not in allowedCIDRs"}
-	addressFull  = &refusal{"address_limit", 0, "the client's address has reached maxConnectionsPerAddress"}
-	listenerFull = &refusal{"listener_limit", 0, "the listener has used its part of the file descriptors: raise their limit"}
-	left         = &refusal{"left", 0, "the client left without a request"}
-	headLate     = &refusal{"malformed", http.StatusRequestTimeout, "the CONNECT did not arrive within 10s"}
-	headTooLarge = &refusal{"malformed", http.StatusRequestHeaderFieldsTooLarge, "the CONNECT is larger than 8 KiB"}
-	malformed    = &refusal{"malformed", http.StatusBadRequest, "want CONNECT HOST:PORT HTTP/1.1, without TLS"}
-	notConnect   = &refusal{"malformed", http.StatusMethodNotAllowed, "only CONNECT is served: use this address as the proxy-url for an https server"}
-	notInPool    = &refusal{"not_in_pool", http.StatusForbidden, "the target is not an API server of this listener's cluster"}
-	noServer     = &refusal{"no_server", http.StatusServiceUnavailable, "no API server is usable"}
-	loop         = &refusal{"loop", http.StatusLoopDetected, "kuberelay's own kubeconfig or HTTPS_PROXY leads to this listener: let it lead to the API servers"}
+	notAllowed      = &refusal{"not_allowed", 0, "the client's address is not in allowedCIDRs"}
+	addressFull     = &refusal{"address_limit", 0, "the client's address has reached maxConnectionsPerAddress"}
+	listenerFull    = &refusal{"listener_limit", 0, "the listener has used its part of the file descriptors: raise their limit"}
+	left            = &refusal{"left", 0, "the client left without a request"}
+	headersLate     = &refusal{"malformed", http.StatusRequestTimeout, "the CONNECT did not arrive within 10s"}
+	headersTooLarge = &refusal{"malformed", http.StatusRequestHeaderFieldsTooLarge, "the CONNECT is larger than 8 KiB"}
+	malformed       = &refusal{"malformed", http.StatusBadRequest, "want CONNECT HOST:PORT HTTP/1.1, without TLS"}
+	notConnect      = &refusal{"malformed", http.StatusMethodNotAllowed, "only CONNECT is served: use this address as the proxy-url for an https server"}
+	notInPool       = &refusal{"not_in_pool", http.StatusForbidden, "the target is not an API server of this listener's cluster"}
+	noServer        = &refusal{"no_server", http.StatusServiceUnavailable, "no API server is usable"}
+	loop            = &refusal{"loop", http.StatusLoopDetected, "kuberelay's own kubeconfig or HTTPS_PROXY leads to this listener: let it lead to the API servers"}
 )
 
-// Metrics are those of all listeners.
+// Metrics holds the metrics of all passthrough and connect listeners.
 type Metrics struct{ connections, bytes *prometheus.CounterVec }
 
 // NewMetrics registers the metrics.
@@ -86,7 +86,8 @@ func (c *connection) record(refused *refusal) {
 	fields := []zap.Field{
 		zap.String("listener", s.Listener), zap.Stringer("peer", c.from), zap.String("cluster", s.Cluster.Route.Name),
 		zap.String("target", c.target), zap.String("upstream", c.upstream), zap.String("result", result),
-		zap.Int64("to-server", c.toServer.Load()), zap.Int64("to-client", c.toClient.Load()), zap.Duration("duration", time.Since(c.began)),
+		zap.Int64("to-server", c.toServer.Load()), zap.Int64("to-client", c.toClient.Load()),
+		zap.Duration("duration", time.Since(c.began)),
 	}
 	if why := closeReason(context.Cause(c.ctx)); why != "" {
 		fields = append(fields, zap.String("close-reason", string(why)))

@@ -23,10 +23,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Settings are what a reload replaces. They are immutable.
+// Settings is the part of a [Server] that a reload replaces. It is immutable.
 type Settings struct {
 	Listener string
-	// Connect has each connection begin with an HTTP CONNECT.
+	// Connect requires each connection to begin with an HTTP CONNECT.
 	Connect bool
 	Cluster Cluster
 	// Allowed are the networks of clients. Without any, only this machine is served.
@@ -39,7 +39,7 @@ type Settings struct {
 	DrainLimit time.Duration
 	AccessLog  bool
 	Metrics    *Metrics
-	// Track registers a connection with what is in flight, so that it ends with its server.
+	// Track registers a connection as in flight, so that it ends with its server.
 	Track Tracker
 }
 
@@ -72,11 +72,13 @@ func NewServer(log *zap.Logger, limiter *connlimit.Limiter) *Server {
 
 var (
 	errNotAllowed = &flight.EndedError{Reason: flight.ClosePolicy, Message: "allowedCIDRs no longer has the client's address"}
-	errChanged    = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener was removed, or has another mode or cluster"}
+	errChanged    = &flight.EndedError{
+		Reason: flight.CloseRemoved, Message: "the listener was removed, or has another mode or cluster",
+	}
 )
 
-// Update puts settings into force; nil if the listener has another mode now. It ends the
-// connections of clients that are no longer allowed, and drains those of another mode or cluster.
+// Update applies settings, which are nil if the listener has another mode now. It ends the connections of
+// clients that are no longer allowed, and drains those of another mode or cluster.
 func (s *Server) Update(next *Settings) {
 	s.mu.Lock()
 	s.settings.Store(next)
@@ -91,8 +93,9 @@ func (s *Server) Update(next *Settings) {
 	}
 }
 
-// Drain ends each connection at its next pause, also those that are still being accepted. The
-// listener is closed: for a stop, or else because a reload has removed it.
+// Drain ends each connection when it is next idle, including connections that are still being accepted.
+// Call it after closing the listener. stop is true for a shutdown, and false if a reload has removed the
+// listener.
 func (s *Server) Drain(stop bool) {
 	why := error(errChanged)
 	if stop {
@@ -113,7 +116,7 @@ func (s *Server) Close() {
 	}
 }
 
-// Len is how many connections are open. It waits for no lock, as status and metrics must not.
+// Len returns the number of open connections. It takes no lock, because status and metrics must not block.
 func (s *Server) Len() int { return int(s.count.Load()) }
 
 func (s *Server) connections() []*connection {
@@ -126,8 +129,8 @@ func (s *Server) connections() []*connection {
 	return all
 }
 
-// Divert returns l without the connections that arrive while the server has settings: its Accept
-// hands these to the server. So a reload can change a listener's mode and keep its socket.
+// Divert wraps l. While the server has settings, Accept hands connections to the server instead of returning
+// them. A reload can thus change a listener's mode and keep its socket.
 func (s *Server) Divert(l net.Listener) net.Listener { return &diverting{l, s} }
 
 type diverting struct {
@@ -154,7 +157,7 @@ func (s *Server) take(client net.Conn) bool {
 	}
 	from := client.RemoteAddr()
 	if proxied, ok := client.(*proxyheader.Conn); ok {
-		client = proxied.TCPConn // which package duplex copies fastest
+		client = proxied.TCPConn // package duplex copies a bare TCP connection fastest
 	}
 	c := &connection{server: s, client: client, from: from, peer: connlimit.Host(from), began: time.Now()}
 	c.ctx, c.end = context.WithCancelCause(context.Background())
@@ -179,7 +182,7 @@ func (s *Server) take(client net.Conn) bool {
 	return true
 }
 
-// admit gives a connection its settings and its place. Under one lock, so that no reload misses it.
+// admit assigns the settings to a connection and registers it, under one lock so that no reload misses it.
 func (s *Server) admit(c *connection, from net.Addr, limit int) (refused *refusal, draining bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

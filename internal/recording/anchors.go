@@ -36,9 +36,9 @@ func (n chainName) String() string {
 }
 
 type chainAnchors struct {
-	hashes   map[int64]string // by number
-	twice    int64            // the first number that has had two hashes
-	compared bool             // with some directory
+	hashes   map[int64]string // by entry number
+	twice    int64            // the first entry number that was seen with two different hashes
+	compared bool             // the chain was compared with a directory
 }
 
 // comparison is what a verifier has found out about one chain.
@@ -67,7 +67,8 @@ func readAnchors(logs []io.Reader) (anchors, error) {
 	return a, nil
 }
 
-// add keeps the first of two hashes: an index that was cut short goes on with numbers that it has had.
+// add records an entry that an audit event names. A truncated index reuses entry numbers, so a number
+// can have two hashes; add keeps the first.
 func (a anchors) add(name chainName, l link) {
 	if a[name] == nil {
 		a[name] = &chainAnchors{hashes: make(map[int64]string)}
@@ -112,8 +113,9 @@ func (v *verifier) confirm(l link, where string) (confirmed bool) {
 	return confirmed
 }
 
-// judge reports what the audit logs contradict, and returns the last entry that they name.
-func (v *verifier) judge() (last int64) {
+// checkAnchors reports where the audit logs contradict the index, and returns the highest entry number that
+// they name.
+func (v *verifier) checkAnchors() (last int64) {
 	for _, name := range v.anchors.names() {
 		chain, c := v.anchors[name], v.comparisons[name]
 		// The path alone identifies a chain, unless the chain is known to be another host's.
@@ -123,7 +125,7 @@ func (v *verifier) judge() (last int64) {
 		}
 		chain.compared = true
 		if chain.twice != 0 {
-			v.problem("the audit log has two different entries %d: the index was cut short or begun anew, or the log is also that of another host with the same name or of v0.2.0", chain.twice)
+			v.problem("the audit log has two different entries %d: the index was truncated or recreated, or the log is also that of another host with the same name or of v0.2.0", chain.twice)
 		}
 		if c.diverged != "" {
 			v.problem("%s is not the one that the audit log has: it, or one before it, was changed", c.diverged)

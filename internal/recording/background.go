@@ -11,7 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// interval leaves the disk a part of the second that a crash may lose.
+// interval is the period of the background work. A crash may lose at most one second of a recording, and
+// the rest of that second is left for the disk.
 const interval = 800 * time.Millisecond
 
 // openTimeout keeps a slow disk, or large files that a crash has left, from delaying a start.
@@ -23,8 +24,8 @@ var (
 	syncing     = guard.At("sync of recordings")
 )
 
-// Run starts the background work, which ends with ctx. Each kind has its own goroutine, so that
-// none waits for another's disk time. After the work and the last shell comes [Recorder.Close].
+// Run starts the background work, which ends with ctx. Each task has its own goroutine, so that none
+// waits for another's disk I/O. Call [Recorder.Close] after this work and the last session have ended.
 //
 // Run returns when the directory is open, or after [openTimeout].
 func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
@@ -54,13 +55,15 @@ func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
 func (r *Recorder) startWatching(ctx context.Context, work *sync.WaitGroup) {
 	checking.Loop(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check, (*Shell).flush) })
 	syncing.Loop(ctx, work, func() {
-		// The other loop's flush may come just too late for this round. Then all files are
-		// on their way, so that the waits for the disk overlap.
-		r.eachRecorded(ctx, (*Shell).flush, func(s *Shell) { s.file.startSync() }, func(s *Shell) { _ = s.fail(s.file.sync()) })
+		// Flush here too, because the other loop's flush may just miss this round. Then start the
+		// writeback of all files before syncing any, so that the waits for the disk overlap.
+		r.eachRecorded(ctx, (*Shell).flush,
+			func(s *Shell) { s.file.startSync() },
+			func(s *Shell) { _ = s.fail(s.file.sync()) })
 	})
 }
 
-// eachRecorded takes each step with all recorded shells, again and again.
+// eachRecorded periodically applies each step to all recorded sessions.
 func (r *Recorder) eachRecorded(ctx context.Context, steps ...func(*Shell)) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -79,34 +82,35 @@ func (r *Recorder) eachRecorded(ctx context.Context, steps ...func(*Shell)) {
 	}
 }
 
-// maintain looks after the directories, and reports whether there is one.
+// maintain does the periodic work on the directories, and reports whether any directory is still in use.
 func (r *Recorder) maintain() bool {
 	for _, s := range r.all() {
 		if failure := s.failure.Load(); failure != nil {
-			_ = s.fail(*failure) // which ends it, if onFailure is no longer ignore
+			_ = s.fail(*failure) // ends the session if onFailure is no longer ignore
 		}
 	}
 	s := r.settings.Load()
 	if d := s.directory; d != nil {
 		d.maintain(&s.Config, time.Now())
-		r.tell(d)
+		r.reportNotices(d)
 		switch err := d.err(); {
 		case err != nil && !r.failing:
-			r.log.Error("cannot record shells", zap.Bool("refused", s.blocks()), zap.Error(err))
+			r.log.Error("cannot record exec sessions", zap.Bool("refused", s.blocks()), zap.Error(err))
 			r.failing = true
 		case err == nil && r.failing:
-			r.log.Info("shells can be recorded again", zap.String("directory", d.path))
+			r.log.Info("exec sessions can be recorded again", zap.String("directory", d.path))
 			r.failing = false
 		}
 	}
 	return r.closeUnused() > 0
 }
 
-// tell passes a directory's notices on.
-func (r *Recorder) tell(d *directory) {
+// reportNotices writes a directory's notices to the log and the audit log.
+func (r *Recorder) reportNotices(d *directory) {
 	for _, n := range d.takeNotices() {
 		if n.Closed != nil {
-			r.log.Warn("closed a recording that an earlier process has left open", zap.String("audit-id", n.Closed.ID), zap.String("chain", n.Chain))
+			r.log.Warn("closed a recording that an earlier process has left open",
+				zap.String("audit-id", n.Closed.ID), zap.String("chain", n.Chain))
 		} else {
 			r.log.Info("old recordings removed", zap.Int("count", n.Removed), zap.String("chain", n.Chain))
 		}
@@ -114,8 +118,8 @@ func (r *Recorder) tell(d *directory) {
 	}
 }
 
-// closeUnused closes the directories that neither the settings nor a shell use, and returns the
-// number of the others.
+// closeUnused closes the directories that neither the settings nor a session use, and returns how many remain
+// open.
 func (r *Recorder) closeUnused() (left int) {
 	var unused []*directory
 	r.mu.Lock()
@@ -131,12 +135,12 @@ func (r *Recorder) closeUnused() (left int) {
 		if err := d.close(); err != nil {
 			r.log.Error("cannot write the last entries of the index of recordings", zap.Error(err))
 		}
-		r.tell(d)
+		r.reportNotices(d)
 	}
 	return left
 }
 
-// Close lets other processes have the directory.
+// Close releases the directory's lock, so that other processes can use it.
 func (r *Recorder) Close() {
 	r.Configure(Config{})
 	r.closeUnused()

@@ -18,7 +18,7 @@ import (
 // BundleHeader says what a bundle holds.
 type BundleHeader struct {
 	Recordings int   `json:"recordings"`
-	Bytes      int64 `json:"bytes"` // of the finished recordings, according to the index
+	Bytes      int64 `json:"bytes"` // the size of the finished recordings, according to the index
 	// Unindexed are the paths of recordings that are left out because no index has them.
 	Unindexed []string `json:"unindexed,omitempty"`
 }
@@ -38,7 +38,7 @@ type Stored struct {
 
 // Open returns the recording's file, and its present size.
 func (s *Stored) Open() (*os.File, int64, error) {
-	// Whoever has put a link or a pipe into the directory must not get another file handed out.
+	// Refuse symlinks and pipes: whoever planted one could otherwise obtain another file.
 	name := s.File()
 	info, err := os.Lstat(filepath.Join(s.Directory, name))
 	switch {
@@ -65,9 +65,9 @@ func NewBundle(recordings []Stored, unindexed []string) io.ReadCloser {
 }
 
 type bundle struct {
-	line bytes.Buffer // what is left of a line of JSON
+	line bytes.Buffer // the unread part of a line of JSON
 	file *os.File     // follows the line; may be nil
-	left int64        // bytes of file
+	left int64        // unread bytes of file
 	rest []Stored
 }
 

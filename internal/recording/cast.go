@@ -19,36 +19,37 @@ import (
 )
 
 const (
-	// sniffed is how far into a stream a NUL makes it binary; the rule is git's.
-	sniffed = 8000
-	// keptBinary is how much of a binary stream is recorded.
-	keptBinary = 64 << 10
+	// sniffSize is how many leading bytes of a stream are checked for a NUL, which marks it as binary. git
+	// uses the same rule.
+	sniffSize = 8000
+	// maxBinaryRecorded is how much of a binary stream is recorded.
+	maxBinaryRecorded = 64 << 10
 
-	maxSize   = 256 // of a message on the resize channel
-	maxStatus = 4 << 10
+	maxResizeMessage = 256 // the longest message on the resize channel
+	maxStatus        = 4 << 10
 )
 
-// cast turns the channels of a shell into asciicast v2.
+// cast turns the channels of an exec session into asciicast v2.
 //
 // Source: https://docs.asciinema.org/manual/asciicast/v2/.
 type cast struct {
 	tty, input bool
 	streams    [stderr + 1]stream
-	size       []byte // the beginning of a resize message
+	size       []byte // an incomplete resize message
 	status     []byte
 }
 
-// stream is how far stdin, stdout or stderr has come.
+// stream is the recording state of stdin, stdout or stderr.
 type stream struct {
 	bytes   int64
-	head    []byte    // all of it, while it may turn out to be binary
-	digest  hash.Hash // of a binary one; nil: it is text
-	partial []byte    // the beginning of a character
+	head    []byte    // all data so far, kept while the stream may still turn out to be binary
+	digest  hash.Hash // set for a binary stream, nil for text
+	partial []byte    // an incomplete UTF-8 sequence
 }
 
-// firstLine is a file's header. The size is a terminal's default: the line is written before the
-// shell begins, and the client's size is an event.
-func firstLine(s *Session) []byte {
+// headerLine returns a file's asciicast header. The header is written before the session begins, so it
+// has the default terminal size. The client's real size follows as an event.
+func headerLine(s *Session) []byte {
 	type own struct {
 		Version int `json:"version"`
 		*Session
@@ -84,13 +85,13 @@ func (c *cast) addData(e *events, p piece) {
 	s, name, data := &c.streams[p.channel], channelNames[p.channel], p.data
 	before := s.bytes
 	s.bytes += int64(len(data))
-	if !c.tty && s.digest == nil && before < sniffed {
+	if !c.tty && s.digest == nil && before < sniffSize {
 		switch {
-		case bytes.IndexByte(data[:min(int64(len(data)), sniffed-before)], 0) >= 0:
+		case bytes.IndexByte(data[:min(int64(len(data)), sniffSize-before)], 0) >= 0:
 			e.add(codeMarker, []byte(name+" is binary"))
-			data, before = append(s.head, data...), 0 // again: as text, it may have lost bytes
+			data, before = append(s.head, data...), 0 // record from the start again: the text form may have lost bytes
 			s.digest, s.head, s.partial = sha256.New(), nil, nil
-		case s.bytes < sniffed:
+		case s.bytes < sniffSize:
 			s.head = append(s.head, data...)
 		default:
 			s.head = nil
@@ -103,8 +104,8 @@ func (c *cast) addData(e *events, p piece) {
 	case p.channel == stdin && !c.input:
 	case s.digest == nil:
 		s.addText(e, codeOf(p.channel), data)
-	case before < keptBinary:
-		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(name+":"), data[:min(int64(len(data)), keptBinary-before)]))
+	case before < maxBinaryRecorded:
+		e.add(codeBinary, base64.StdEncoding.AppendEncode([]byte(name+":"), data[:min(int64(len(data)), maxBinaryRecorded-before)]))
 	}
 }
 
@@ -115,7 +116,7 @@ func codeOf(c channel) byte {
 	return codeOutput
 }
 
-// addText keeps the beginning of a character until its rest comes.
+// addText appends a text event. It holds back an incomplete UTF-8 sequence until the rest arrives.
 func (s *stream) addText(e *events, code byte, data []byte) {
 	for len(s.partial) > 0 && !utf8.FullRune(s.partial) {
 		if len(data) == 0 {
@@ -141,11 +142,12 @@ func (s *stream) addText(e *events, code byte, data []byte) {
 
 var errSize = &malformedError{"client", errors.New("a terminal size that cannot be read")}
 
-// addSizes reads a stream of JSON objects, which messages may cut anywhere.
+// addSizes appends resize events. data is part of a stream of JSON objects, which may be split at any
+// byte.
 func (c *cast) addSizes(e *events, data []byte) error {
 	for len(data) > 0 {
 		object, rest, complete := bytes.Cut(data, []byte("}"))
-		if len(c.size)+len(object) > maxSize {
+		if len(c.size)+len(object) > maxResizeMessage {
 			return errSize
 		}
 		if c.size, data = append(c.size, object...), rest; !complete {
@@ -162,7 +164,7 @@ func (c *cast) addSizes(e *events, data []byte) error {
 	return nil
 }
 
-// finish appends the last events, and tells the session about its streams and its exit code.
+// finish appends the last events, and stores the stream totals and the exit code in session.
 func (c *cast) finish(e *events, session *Session) {
 	for i := range c.streams {
 		s, name := &c.streams[i], channelNames[i]
@@ -195,7 +197,8 @@ func (c *cast) finish(e *events, session *Session) {
 	}
 }
 
-// readStatus reads the error channel: a Status from version 4 on, and a text before.
+// readStatus parses the error channel, which carries a Status from protocol version 4 on, and plain text
+// in earlier versions.
 //
 // Source: k8s.io/client-go, tools/remotecommand/v4.go.
 func readStatus(data []byte) (exitCode *int, message string) {

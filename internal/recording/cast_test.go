@@ -57,7 +57,7 @@ func TestOfABinaryStreamTheBeginningIsKept(t *testing.T) {
 		on    channel
 		input bool
 		kept  string
-	}{{stdout, false, archive[:keptBinary]}, {stdin, true, archive[:keptBinary]}, {stdin, false, ""}} {
+	}{{stdout, false, archive[:maxBinaryRecorded]}, {stdin, true, archive[:maxBinaryRecorded]}, {stdin, false, ""}} {
 		shell, name := newRig(t, Config{Input: c.input}).open(v5, withoutTerminal), channelNames[c.on]
 		shell.send(c.on, archive[:5])
 		for part := range slices.Chunk([]byte(archive[5:]), 30000) {
@@ -81,7 +81,7 @@ func TestOfABinaryStreamTheBeginningIsKept(t *testing.T) {
 
 func TestANULDoesNotEndTheRecordOfText(t *testing.T) {
 	r := newRig(t, Config{})
-	late := strings.Repeat("x", sniffed) + "\x00" + strings.Repeat("y", keptBinary)
+	late := strings.Repeat("x", sniffSize) + "\x00" + strings.Repeat("y", maxBinaryRecorded)
 	for text, c := range map[string]*connection{late: r.open(v5, withoutTerminal), "\x00" + late: r.open(v5)} {
 		c.send(stdout, text[:100])
 		c.send(stdout, text[100:])

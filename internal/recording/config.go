@@ -11,7 +11,7 @@ import (
 	"filippo.io/age"
 )
 
-// What happens to a shell that cannot be recorded.
+// The values of [Config.OnFailure], which says what happens to an exec session that cannot be recorded.
 const (
 	OnFailureBlock  = "block"
 	OnFailureIgnore = "ignore"
@@ -57,8 +57,8 @@ type Config struct {
 const (
 	defaultSessionBytes = 1 << 30
 	defaultTotalBytes   = 100 << 30
-	// leastBytes catches a limit that was meant in megabytes or gigabytes.
-	leastBytes = 4096
+	// minLimitBytes catches a limit that was meant in megabytes or gigabytes.
+	minLimitBytes = 4096
 )
 
 // Validate reports all invalid fields, as a joined error. It does not look at the directory.
@@ -71,8 +71,8 @@ func (c Config) Validate() error {
 		problem("onFailure", "%q: want %s or %s", c.OnFailure, OnFailureBlock, OnFailureIgnore)
 	}
 	size := func(field string, n int64) {
-		if n != 0 && n < leastBytes {
-			problem(field, "%d: want a number of bytes, at least %d", n, leastBytes)
+		if n != 0 && n < minLimitBytes {
+			problem(field, "%d: want a number of bytes, at least %d", n, minLimitBytes)
 		}
 	}
 	size("maxSessionBytes", c.MaxSessionBytes)
@@ -90,7 +90,8 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// parseRecipients quotes no key in its errors: a secret one may have been pasted by mistake.
+// parseRecipients parses age public keys. Its errors quote no key, because a secret key may have been
+// pasted by mistake.
 func parseRecipients(keys []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for i, key := range keys {
@@ -115,7 +116,7 @@ func parseRecipients(keys []string) ([]age.Recipient, error) {
 type settings struct {
 	Config
 	recipients []age.Recipient
-	directory  *directory // nil: there is none
+	directory  *directory // nil if none is configured
 	invalid    error      // why nothing can be recorded
 }
 
@@ -135,5 +136,5 @@ func newSettings(c Config) *settings {
 	return s
 }
 
-// blocks reports whether a shell needs its recording.
+// blocks reports whether a session that cannot be recorded is refused or ended.
 func (s *settings) blocks() bool { return s.OnFailure != OnFailureIgnore }

@@ -59,7 +59,7 @@ func ReadPod(contentType string, body []byte) (pod Pod, err error) {
 var ephemeralPath = regexp.MustCompile(`^/spec/ephemeralContainers(/(-|\d+))?$`)
 
 // readJSONPatch understands only operations that add whole containers. Any other operation could
-// change what those run.
+// change what the containers run.
 func (p *Pod) readJSONPatch(body []byte) error {
 	var operations []struct {
 		Op    string               `json:"op"`
@@ -158,14 +158,16 @@ func lastOf(values [][]byte) string {
 const (
 	// maxStarted bounds the containers that a recorder remembers.
 	maxStarted = 1024
-	// startedFor is how long it remembers them. Later, the pod's name may be another pod's.
-	startedFor = time.Hour
+	// startedTTL is how long a recorder remembers a container. Later, another pod may have the same
+	// name.
+	startedTTL = time.Hour
 )
 
-// started are the containers that clients have recently started, each as the session of an attach to it.
+// started holds the containers that clients have recently started. Each is stored as the Session that an
+// attach to it would have.
 type started struct {
 	mu       sync.Mutex
-	sessions []Session // the latest last
+	sessions []Session // oldest first
 }
 
 // Started remembers containers that the cluster has accepted, so that an attach to one of them is
@@ -189,8 +191,8 @@ func (s *started) describe(attach *Session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range slices.Backward(s.sessions) {
-		if c.Cluster == attach.Cluster && c.Namespace == attach.Namespace && c.Pod == attach.Pod && c.Container == attach.Container &&
-			time.Since(c.Started) < startedFor {
+		samePod := c.Cluster == attach.Cluster && c.Namespace == attach.Namespace && c.Pod == attach.Pod
+		if samePod && c.Container == attach.Container && time.Since(c.Started) < startedTTL {
 			attach.Image, attach.Command = c.Image, c.Command
 			return
 		}

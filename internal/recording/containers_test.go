@@ -79,7 +79,7 @@ func TestAnAttachHasTheImageAndCommandOfARecentContainer(t *testing.T) {
 		r.Started("prod", "shop", "web-0", []Container{{Name: "d", Image: "busybox", Command: []string{"sh"}, Args: []string{"-l"}}})
 		r.Started("prod", "shop", "web-1", []Container{{Name: "d", Image: "other"}})
 		equal(t, []any{attach("d"), attach("app"), len(r.started.sessions)}, []any{"busybox[sh -l]", "[]", maxStarted})
-		time.Sleep(startedFor)
+		time.Sleep(startedTTL)
 		equal(t, attach("d"), "[]")
 	})
 }

@@ -22,19 +22,19 @@ import (
 type directory struct {
 	path      string
 	counts    *counts
-	total     atomic.Int64          // bytes of all recordings, also of those that are being written
-	free      atomic.Int64          // bytes of its file system, when it was last looked at
-	protected atomic.Int64          // bytes that retention may not remove, when they were last counted
-	failure   atomic.Pointer[error] // why nothing can be recorded; nil: all is well
+	total     atomic.Int64          // bytes of all recordings, including running ones
+	free      atomic.Int64          // free bytes of the file system at the last check
+	protected atomic.Int64          // bytes that retention may not remove, at the last count
+	failure   atomic.Pointer[error] // why nothing can be recorded; nil if recording works
 
 	syncing sync.Mutex // held while the index is synced; taken before mu
 
 	mu      sync.Mutex // guards what follows, and is held while the index is read or written
-	lock    *os.File   // keeps other processes out; nil: the directory was never open
+	lock    *os.File   // keeps other processes out; nil until the directory is first opened
 	index   index
 	running map[string]int64 // the numbers of the begin entries, by ID
 	ends    ends
-	notices []Notice // that wait for their entries to be on disk
+	notices []Notice // held until their index entries are on disk
 	kept
 }
 
@@ -44,7 +44,7 @@ func newDirectory(path string, c *counts) *directory {
 	return d
 }
 
-// note remembers whether recording works.
+// note stores err as the directory's failure, or clears the failure if err is nil. It returns err.
 func (d *directory) note(err error) error {
 	if err == nil {
 		d.failure.Store(nil)
@@ -66,15 +66,15 @@ var (
 	errLocked = errors.New("another process records in the same directory")
 )
 
-// open does nothing while the directory is the one that was opened. Once it was, the directory is
-// not created again: its disk may have been unmounted.
+// open locks the directory and loads its index, unless the same directory is already open. Only the
+// first open creates the directory: if it disappears later, its disk may have been unmounted.
 func (d *directory) open() error {
 	lockPath := d.index.path("lock")
 	if d.lock == nil {
 		if err := os.MkdirAll(d.path, 0o700); err != nil {
 			return err
 		}
-	} else if same(d.lock, lockPath) {
+	} else if sameFile(d.lock, lockPath) {
 		return nil
 	}
 	switch err := os.Mkdir(filepath.Dir(lockPath), 0o700); {
@@ -102,14 +102,14 @@ func (d *directory) open() error {
 	return nil
 }
 
-func same(f *os.File, path string) bool {
+func sameFile(f *os.File, path string) bool {
 	open, err1 := f.Stat()
 	now, err2 := os.Stat(path)
 	return err1 == nil && err2 == nil && os.SameFile(open, now)
 }
 
-// load reads the index, and finishes what a crash has left. An index that was emptied goes on
-// with the chain that this process knows, so that the gap shows.
+// load reads the index, and closes the recordings that a crash has left open. If the index was emptied,
+// the chain continues from the last entry that this process knows, so that the gap is detectable.
 func (d *directory) load() error {
 	if err := d.index.flush(); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (d *directory) load() error {
 			found.add(l.Session)
 			d.ends.add(l.Session)
 		} else if l.Event == eventEnd {
-			_ = os.Remove(filepath.Join(d.path, l.Session.File())) // as a rule, retention has got that far
+			_ = os.Remove(filepath.Join(d.path, l.Session.File())) // retention has usually removed it already
 		}
 		return true
 	})
@@ -157,7 +157,8 @@ func (d *directory) load() error {
 	return nil
 }
 
-// endAfterCrash takes a file as it is.
+// endAfterCrash adds the end entry for a session that a crash has left open. It hashes the file as it
+// is.
 func (d *directory) endAfterCrash(s *Session) *Session {
 	path := filepath.Join(d.path, s.File())
 	s.Ended, s.EndedBy, s.Failure = s.Started, EndedByCrash, "kuberelay ended without closing the recording"
@@ -171,21 +172,21 @@ func (d *directory) endAfterCrash(s *Session) *Session {
 	return s
 }
 
-// Notice tells of an entry of the index that no request has caused.
+// Notice describes an index entry that no request has caused.
 type Notice struct {
 	Directory string
 	Chain     string   // the entry, as NUMBER:SHA256
-	Removed   int      // recordings, by retention
-	Closed    *Session // that a crash has left open; nil: the notice is of a removal
+	Removed   int      // how many recordings retention has removed
+	Closed    *Session // a session that a crash has left open; nil for a removal
 }
 
-// notice is about the last entry.
+// notice queues a notice about the latest index entry.
 func (d *directory) notice(n Notice) {
 	n.Directory, n.Chain = d.path, d.index.head.String()
 	d.notices = append(d.notices, n)
 }
 
-// takeNotices returns the notices whose entries the disk has.
+// takeNotices removes and returns the queued notices, if their index entries are on disk.
 func (d *directory) takeNotices() (all []Notice) {
 	defer d.sync()
 	d.mu.Lock()
@@ -196,7 +197,7 @@ func (d *directory) takeNotices() (all []Notice) {
 	return all
 }
 
-// begin enters a session before its file is created.
+// begin writes a session's begin entry. It is called before the session's file is created.
 func (d *directory) begin(s Session) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -210,10 +211,10 @@ func (d *directory) begin(s Session) error {
 	return nil
 }
 
-// end enters a session whose file is closed. If that cannot be written now, it is later, and the
-// link is zero.
+// end writes the end entry of a session whose file is closed. If the write fails, it is retried later,
+// and end returns the zero link.
 func (d *directory) end(s Session) link {
-	defer d.sync() // the audit log must not name an entry that a crash of the host can take back
+	defer d.sync() // the audit log must not name an entry that a crash of the host can lose
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.index.add(entry{Event: eventEnd, Session: &s})
@@ -228,14 +229,14 @@ func (d *directory) end(s Session) link {
 	return head
 }
 
-// cancel removes the file of a shell that has not run.
+// cancel removes the file of a session that never started.
 func (d *directory) cancel(s Session) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = os.Remove(filepath.Join(d.path, s.File())) // it may not have been created
 	d.total.Add(-s.Bytes)
 	d.index.add(entry{Event: eventCancel, Session: &Session{ID: s.ID, Started: s.Started}})
-	_ = d.flush() // noted, and tried again
+	_ = d.flush() // flush stores the error, and is retried
 	delete(d.running, s.ID)
 }
 
@@ -250,7 +251,7 @@ func (d *directory) flush() error {
 	return nil
 }
 
-// head is the last entry on disk; zero if that is not known.
+// head returns the link of the last index entry, or the zero link if some entries are not written yet.
 func (d *directory) head() link {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -260,11 +261,11 @@ func (d *directory) head() link {
 	return d.index.head
 }
 
-// maintain writes and removes what is due, and finds out whether shells can be recorded.
+// maintain performs pending writes and removals, and checks whether sessions can be recorded.
 func (d *directory) maintain(c *Config, now time.Time) {
 	d.mu.Lock()
 	err := d.open()
-	if err == nil { // first, since it may be what makes room for the index
+	if err == nil { // retention comes first, because it may make room for the index
 		err = d.retain(c, now, probeSize)
 	}
 	if err == nil {
@@ -279,7 +280,7 @@ func (d *directory) maintain(c *Config, now time.Time) {
 	_ = d.note(err)
 }
 
-// sync returns once the disk has the entries that were written. Callers that wait share the next sync.
+// sync calls fsync on the index files that were written to. Callers that wait share the next sync.
 func (d *directory) sync() {
 	d.syncing.Lock()
 	defer d.syncing.Unlock()
@@ -288,14 +289,14 @@ func (d *directory) sync() {
 	d.index.unsynced = nil
 	d.mu.Unlock()
 	for _, path := range unsynced {
-		if f, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil { // or retention has removed it
-			_ = f.Sync() // a disk that fails does so for the recordings, too
+		if f, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil { // retention may have removed the file
+			_ = f.Sync() // a failing disk also fails the recordings, which report it
 			f.Close()
 		}
 	}
 }
 
-// probeSize is about what a shell needs to begin.
+// probeSize is roughly the disk space that a new recording needs.
 const probeSize = 1 << 10
 
 func (d *directory) probePath() string { return filepath.Join(d.path, ".probe") }
@@ -307,7 +308,7 @@ func (d *directory) probe() error {
 	return err
 }
 
-// close lets other processes have the directory.
+// close flushes the index, and releases the directory's lock.
 func (d *directory) close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -6,16 +6,17 @@ import (
 )
 
 const (
-	// writers is how many shells may use the disk at once. Each needs a thread while the disk
-	// hangs, and systemd limits those.
+	// writers is how many sessions may use the disk at once. Each needs a thread while the disk hangs, and systemd
+	// limits the number of threads.
 	writers = 16
-	// diskTimeout is how long a shell waits for its turn.
+	// diskTimeout is how long a session waits for a write slot.
 	diskTimeout = 10 * time.Second
-	// maxTurnBuffer has room for any chunk of output, but not for any command line.
-	maxTurnBuffer = 256 << 10
+	// maxSlotBuffer is the largest buffer that a write slot keeps. Every chunk of output fits, but a
+	// long command line may not.
+	maxSlotBuffer = 256 << 10
 )
 
-// disk hands out turns to write. Each comes with a buffer, so that idle shells have none.
+// disk limits concurrent writes. Each write slot has a buffer, so that idle sessions need none.
 type disk chan *events
 
 func newDisk() disk {
@@ -26,14 +27,14 @@ func newDisk() disk {
 	return d
 }
 
-var errSlowDisk = errors.New("the disk for recordings does not answer")
+var errSlowDisk = errors.New("the disk for recordings does not respond")
 
-// take waits for a turn, which give ends.
+// take waits for a write slot, and returns its buffer. The caller returns the slot with give.
 func (d disk) take() (*events, error) {
 	select {
 	case e := <-d:
 		return e, nil
-	default: // which saves a timer
+	default: // the first select avoids a timer when a slot is free
 	}
 	select {
 	case e := <-d:
@@ -44,7 +45,7 @@ func (d disk) take() (*events, error) {
 }
 
 func (d disk) give(e *events) {
-	if e.lines = e.lines[:0]; cap(e.lines) > maxTurnBuffer {
+	if e.lines = e.lines[:0]; cap(e.lines) > maxSlotBuffer {
 		*e = events{}
 	}
 	d <- e

@@ -4,8 +4,8 @@ package recording
 
 import "os"
 
-// freeBytes is not known here.
+// freeBytes returns -1: the free space is unknown on this platform.
 func freeBytes(string) int64 { return -1 }
 
-// startWriting leaves it all to the sync.
+// startWriting does nothing on this platform, where the next sync writes all the data.
 func startWriting(*os.File) {}

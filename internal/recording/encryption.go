@@ -15,7 +15,7 @@ import (
 // An encrypted file is a series of age messages, each in one line of base64. One message for the
 // whole file would not survive a crash: age writes nothing until it has 64 KiB.
 
-// appendEncrypted appends the line for the parts, one after the other.
+// appendEncrypted encrypts the concatenated parts as one age message, and appends it to b as one line.
 func appendEncrypted(b []byte, recipients []age.Recipient, parts ...[]byte) ([]byte, error) {
 	line := bytes.NewBuffer(b)
 	digits := base64.NewEncoder(base64.StdEncoding, line)
@@ -24,7 +24,7 @@ func appendEncrypted(b []byte, recipients []age.Recipient, parts ...[]byte) ([]b
 		return nil, fmt.Errorf("encrypt: %w", err)
 	}
 	for _, part := range parts {
-		_, _ = w.Write(part) // a buffer takes all
+		_, _ = w.Write(part) // writes to a buffer cannot fail
 	}
 	_, _ = w.Close(), digits.Close() // likewise
 	return append(line.Bytes(), '\n'), nil
@@ -33,10 +33,11 @@ func appendEncrypted(b []byte, recipients []age.Recipient, parts ...[]byte) ([]b
 // maxLine bounds a line of a recording. The longest is a header with a command line of 1 MiB.
 const maxLine = 32 << 20
 
-// ErrTorn is a last line without its end, as a crash can leave it.
+// ErrTorn means that the last line has no newline, which can happen after a crash.
 var ErrTorn = errors.New("the last line is incomplete")
 
-// Decrypt returns the asciicast in an encrypted file. [ErrTorn] comes after all whole lines.
+// Decrypt returns a reader of the asciicast in an encrypted file. If the last line is incomplete, the
+// reader returns [ErrTorn] after all complete lines.
 func Decrypt(r io.Reader, identities ...age.Identity) io.Reader {
 	return &decrypter{lines: scanLines(r, maxLine), identities: identities}
 }
@@ -81,7 +82,8 @@ func (d *decrypter) next() error {
 	return fmt.Errorf("line %d is damaged, and cannot be decrypted", d.number) // err may quote the file
 }
 
-// scanLines leaves each line its newline, so that a torn one can be told.
+// scanLines returns a scanner that keeps each line's newline, so that an incomplete line can be
+// detected.
 func scanLines(r io.Reader, longest int) *bufio.Scanner {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, longest)

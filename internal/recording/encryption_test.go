@@ -54,7 +54,7 @@ func TestAnEncryptedRecordingIsOnDiskWithinASecond(t *testing.T) {
 
 func TestWhatWaitsForEncryptionIsKeptWhenALimitEndsTheShell(t *testing.T) {
 	key := keyOfVersion1(t).(*age.X25519Identity)
-	for name, config := range map[string]Config{"maxSessionBytes": {MaxSessionBytes: leastBytes}, "maxTotalBytes": {MaxTotalBytes: leastBytes}} {
+	for name, config := range map[string]Config{"maxSessionBytes": {MaxSessionBytes: minLimitBytes}, "maxTotalBytes": {MaxTotalBytes: minLimitBytes}} {
 		config.Input, config.Recipients = true, []string{key.Recipient().String()}
 		c := newRig(t, config).open(v5)
 		c.send(stdin, "cat key\r")

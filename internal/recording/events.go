@@ -17,19 +17,19 @@ const (
 	codeBinary = 'b'
 )
 
-// events are lines of asciicast that have one time.
+// events is a buffer of asciicast lines that share one timestamp.
 type events struct {
-	at        time.Duration // since the shell began
+	at        time.Duration // since the session began
 	lines     []byte
 	encrypted []byte // a buffer for [file.encode]
 }
 
-// add appends an event whose text is the parts, one after the other.
+// add appends an event whose text is the concatenated parts.
 func (e *events) add(code byte, parts ...[]byte) {
 	b := strconv.AppendInt(append(e.lines, '['), int64(e.at/time.Second), 10)
 	point := len(b)
 	b = strconv.AppendInt(b, (e.at%time.Second + time.Second).Microseconds(), 10)
-	b[point] = '.' // for the 1 that has kept the zeros
+	b[point] = '.' // replaces the leading 1, which was added to zero-pad the microseconds
 	b = append(b, ',', '"', code, '"', ',', '"')
 	for _, part := range parts {
 		b = appendEscaped(b, part)
@@ -65,8 +65,8 @@ func appendEscaped(b, text []byte) []byte {
 	}
 }
 
-// plainPrefix is how many bytes at the beginning of text are ASCII that needs no escape. It looks
-// at eight at a time: all output passes here.
+// plainPrefix returns how many leading bytes of text are ASCII that needs no escape. It checks eight
+// bytes at a time, because all output goes through it.
 func plainPrefix(text []byte) (n int) {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; len(text)-n >= 8; n += 8 {

@@ -15,15 +15,15 @@ import (
 )
 
 // file is a recording that is being written. It always ends with a whole line, unless the process
-// is killed. Only the syncs may be called while another method runs.
+// is killed. Only sync and startSync may be called while another method runs.
 type file struct {
 	f          *os.File
 	info       fs.FileInfo // identifies f
 	size       int64
 	digest     hash.Hash
 	unsynced   atomic.Bool
-	recipients []age.Recipient // nil: it is not encrypted
-	waiting    []byte          // lines that have passed, and are not written yet
+	recipients []age.Recipient // nil if the file is not encrypted
+	waiting    []byte          // lines whose data was forwarded, but which are not written yet
 }
 
 func createFile(path string, recipients []age.Recipient) (*file, error) {
@@ -38,21 +38,22 @@ func createFile(path string, recipients []age.Recipient) (*file, error) {
 	return &file{f: f, info: info, digest: sha256.New(), recipients: recipients}, nil
 }
 
-// maxWaiting is how much is gathered for one message of age, which costs a key exchange.
+// maxWaiting is how many bytes are batched into one age message, because each message costs a key
+// exchange.
 const maxWaiting = 32 << 10
 
-// encode returns what is to be written for the events, in their buffer. Unless now is true, they
-// may wait for more.
+// encode returns the bytes to write for the events, using e's buffers. Unless now is true, it may hold
+// the events back for a later write, and return nil.
 func (f *file) encode(e *events, now bool) (_ []byte, err error) {
 	switch size := len(f.waiting) + len(e.lines); {
 	case !now && size < maxWaiting:
-		if size > cap(f.waiting) && size > maxWaiting/8 { // in one step, which leaves less garbage
+		if size > cap(f.waiting) && size > maxWaiting/8 { // grow in one step, which leaves less garbage
 			f.waiting = append(make([]byte, 0, maxWaiting), f.waiting...)
 		}
 		f.waiting = append(f.waiting, e.lines...)
 		return nil, nil
 	case size == 0:
-		f.waiting = nil // an idle shell has no buffer
+		f.waiting = nil // an idle session has no buffer
 		return nil, nil
 	case f.recipients == nil:
 		e.lines = slices.Insert(e.lines, 0, f.waiting...)
@@ -62,7 +63,7 @@ func (f *file) encode(e *events, now bool) (_ []byte, err error) {
 	return e.encrypted, err
 }
 
-// write appends all that encode has returned, or nothing.
+// write appends the result of encode to the file. It undoes a partial write.
 func (f *file) write(b []byte) error {
 	n, err := f.f.Write(b)
 	if err == nil {
@@ -76,14 +77,14 @@ func (f *file) write(b []byte) error {
 	return err
 }
 
-// startSync does not wait for the disk.
+// startSync starts the writeback of unsynced data, without waiting for the disk.
 func (f *file) startSync() {
 	if f.unsynced.Load() {
 		startWriting(f.f)
 	}
 }
 
-// sync has the disk store what was written.
+// sync calls fsync if the file has unsynced data.
 func (f *file) sync() error {
 	if !f.unsynced.Swap(false) {
 		return nil
@@ -96,8 +97,9 @@ func (f *file) sync() error {
 
 var errRemoved = errors.New("its file was removed or replaced")
 
-// present reports a file that nobody could find: writes to it would still succeed.
-func (f *file) present() error {
+// checkPresent returns an error if the file was removed or replaced. Writes do not detect that, because they
+// still succeed.
+func (f *file) checkPresent() error {
 	now, err := os.Stat(f.f.Name())
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(now, f.info) {
 		return fmt.Errorf("%s: %w", f.f.Name(), errRemoved)
@@ -105,7 +107,7 @@ func (f *file) present() error {
 	return err
 }
 
-// close tells the session about the file.
+// close syncs and closes the file, and stores its size and hash in s.
 func (f *file) close(s *Session) error {
 	s.Bytes, s.SHA256 = f.size, hex.EncodeToString(f.digest.Sum(nil))
 	return errors.Join(f.f.Sync(), f.f.Close())

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestOneAuditLogOfHostsWithTheSamePath(t *testing.T) {
@@ -77,7 +78,7 @@ func TestABundleHasEachRecordingOrWhyNot(t *testing.T) {
 	}
 	must(t, os.Rename(r.path("id-001.cast"), r.path("stray.cast")))
 	must(t, errors.Join(os.Remove(r.path("id-002.cast")), os.Symlink("stray.cast", r.path("id-002.cast"))))
-	unindexed, err := Unindexed(r.path())
+	unindexed, err := Unindexed(r.path(), time.Time{})
 	must(t, err)
 	bundle := NewBundle(stored, unindexed)
 	defer bundle.Close()

@@ -34,9 +34,10 @@ type entry struct {
 	Previous string    `json:"previous"` // the SHA-256 of the line before, with its newline
 	Time     time.Time `json:"time"`
 	Event    string    `json:"event"`
-	Session  *Session  `json:"session,omitempty"` // of all events but remove
-	// Through is the number of the last end whose recording is removed. First is the number
-	// with which the index then begins, and Count that of the recordings that go now.
+	Session  *Session  `json:"session,omitempty"` // set for all events but remove
+	// These fields belong to a remove event. Through is the number of the last end entry whose recording
+	// is removed. First is the number at which the index then begins. Count is how many recordings the
+	// event removes.
 	Through int64 `json:"through,omitempty"`
 	First   int64 `json:"first,omitempty"`
 	Count   int   `json:"count,omitempty"`
@@ -46,11 +47,11 @@ type entry struct {
 const (
 	eventBegin  = "begin"  // before the file is created
 	eventEnd    = "end"    // the file is complete
-	eventCancel = "cancel" // the shell was refused, and has no file
+	eventCancel = "cancel" // the session was refused, and has no file
 	eventRemove = "remove" // before retention removes files
 )
 
-// link identifies an entry, and with that all entries before.
+// link identifies an entry and, through the hash chain, all earlier entries.
 type link struct {
 	number int64
 	hash   string
@@ -61,7 +62,7 @@ func linkOf(number int64, line []byte) link {
 	return link{number, hex.EncodeToString(sum[:])}
 }
 
-// String is NUMBER:HASH, and empty for no link.
+// String returns NUMBER:HASH, or "" for the zero link.
 func (l link) String() string {
 	if l.number == 0 {
 		return ""
@@ -75,13 +76,13 @@ func parseLink(text string) (link, bool) {
 	return link{number, hash}, err == nil && number > 0
 }
 
-// line is an entry where it was read.
+// line is an entry together with its position in the index.
 type line struct {
 	entry
-	file string // within the index
-	at   int    // from 1
+	file string // the name of the index file
+	at   int    // the line number, from 1
 	text []byte // valid until the next line is read
-	err  error  // why it is no entry
+	err  error  // why the line is not a valid entry
 }
 
 var (
@@ -131,6 +132,18 @@ func readIndex(dir, containing string, do func(*line) bool) error {
 }
 
 func readIndexFile(dir, name string, containing []byte, do func(*line) bool) (more bool, err error) {
+	return scanIndexFile(dir, name, func(at int, text []byte) bool {
+		if !bytes.Contains(text, containing) {
+			return true
+		}
+		l := line{file: name, at: at, text: text}
+		l.parse()
+		return do(&l)
+	})
+}
+
+// scanIndexFile calls do with the number and the text of each line, until do returns false.
+func scanIndexFile(dir, name string, do func(at int, text []byte) bool) (more bool, err error) {
 	f, err := os.Open(filepath.Join(dir, indexDirectory, name))
 	if errors.Is(err, fs.ErrNotExist) { // retention has just removed it
 		return true, nil
@@ -140,11 +153,10 @@ func readIndexFile(dir, name string, containing []byte, do func(*line) bool) (mo
 	}
 	defer f.Close()
 	lines := scanLines(f, maxEntry)
+	lines.Buffer(make([]byte, 32<<10), maxEntry)
 	for at := 1; lines.Scan(); at++ {
-		if l := (line{file: name, at: at, text: lines.Bytes()}); bytes.Contains(l.text, containing) {
-			if l.parse(); !do(&l) {
-				return false, nil
-			}
+		if !do(at, lines.Bytes()) {
+			return false, nil
 		}
 	}
 	if err := lines.Err(); err != nil {
@@ -153,24 +165,22 @@ func readIndexFile(dir, name string, containing []byte, do func(*line) bool) (mo
 	return true, nil
 }
 
-// lastRemoval returns the latest entry of retention; zero: there is none.
-func lastRemoval(dir string) (last entry, err error) {
-	err = readIndex(dir, `"event":"`+eventRemove+`"`, func(l *line) bool {
-		if l.Event == eventRemove {
-			last = l.entry
-		}
-		return true
-	})
-	return last, err
+// lastRemoval returns the latest remove entry, or the zero entry if there is none.
+func lastRemoval(dir string) (entry, error) {
+	p, err := splitIndex(dir, time.Time{})
+	if err != nil {
+		return entry{}, err
+	}
+	return p.lastRemoval()
 }
 
 // index appends entries. It is not safe for concurrent use.
 type index struct {
 	dir      string
 	head     link
-	file     string   // the latest one, also if the clock goes back
+	file     string   // the latest index file, which stays in use if the clock goes back
 	waiting  [][]byte // lines that could not be written yet
-	unsynced []string // paths
+	unsynced []string // the paths of files that need an fsync
 }
 
 // add puts an entry in the chain. It is on disk once a flush has succeeded.
@@ -181,7 +191,7 @@ func (x *index) add(e entry) {
 	x.head, x.waiting = linkOf(e.Number, text), append(x.waiting, text)
 }
 
-// write adds an entry if it can be written now.
+// write adds an entry and flushes it. If the flush fails, the entry is dropped.
 func (x *index) write(e entry) error {
 	head, waiting := x.head, x.waiting
 	x.add(e)
@@ -192,7 +202,7 @@ func (x *index) write(e entry) error {
 	return err
 }
 
-// flush writes all lines that wait, or none.
+// flush writes all pending lines, or none.
 func (x *index) flush() error {
 	if len(x.waiting) == 0 {
 		return nil
@@ -217,14 +227,14 @@ func (x *index) flush() error {
 	return nil
 }
 
-// today is the file for the next entry.
+// today returns the name of the file for the next entry.
 func (x *index) today() string {
 	return max(x.file, time.Now().UTC().Format(time.DateOnly)+indexSuffix)
 }
 
 func (x *index) path(name string) string { return filepath.Join(x.dir, indexDirectory, name) }
 
-// dropTorn removes the bytes at the end of a file that a crash has left of an entry.
+// dropTorn truncates a file to remove the incomplete entry that a crash has left at its end.
 func (x *index) dropTorn(name string, bytes int) error {
 	info, err := os.Stat(x.path(name))
 	if err != nil {

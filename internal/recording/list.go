@@ -12,20 +12,22 @@ import (
 
 // Filter selects sessions. Empty fields select all.
 type Filter struct {
-	ID                                      string // or its beginning
+	ID                                      string // an ID, or a prefix of one
 	Client, Person, Cluster, Namespace, Pod string
-	// Since and Until select the shells that ran at some time between them.
+	// Since and Until select the sessions that ran at some time between them.
 	Since, Until time.Time
-	// Limit keeps that many of the latest.
+	// Limit keeps only that many sessions, the latest ones.
 	Limit int
 }
 
-// Matches ignores the limit.
+// Matches reports whether the filter selects a session. It ignores Limit.
 func (f *Filter) Matches(s *Session) bool {
 	is := func(want, value string) bool { return want == "" || want == value }
-	return strings.HasPrefix(s.ID, f.ID) && is(f.Client, s.Client) && is(f.Person, s.Person) &&
-		is(f.Cluster, s.Cluster) && is(f.Namespace, s.Namespace) && is(f.Pod, s.Pod) &&
-		(s.Ended.IsZero() || !s.Ended.Before(f.Since)) && (f.Until.IsZero() || !s.Started.After(f.Until))
+	byCaller := is(f.Client, s.Client) && is(f.Person, s.Person)
+	inPod := is(f.Cluster, s.Cluster) && is(f.Namespace, s.Namespace) && is(f.Pod, s.Pod)
+	tooEarly := !s.Ended.IsZero() && s.Ended.Before(f.Since)
+	tooLate := !f.Until.IsZero() && s.Started.After(f.Until)
+	return strings.HasPrefix(s.ID, f.ID) && byCaller && inPod && !tooEarly && !tooLate
 }
 
 func byStart(a, b Session) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) }
@@ -39,16 +41,37 @@ func (f *Filter) latest(sessions []Session) []Session {
 	return sessions
 }
 
-// List returns the recordings that a directory's index has, the oldest first. One without an end
-// is being written, or was when its process crashed. List skips damaged entries: see [Verify].
+// List returns the recordings in a directory's index, the oldest first. A recording without an end time
+// is still running, or was running when its process crashed. List skips damaged entries: see [Verify].
 func List(dir string, f Filter) ([]Session, error) {
-	removed, err := lastRemoval(dir)
+	if f.Limit > 0 && f.ID == "" {
+		for _, days := range []int{7, 90} { // try recent days first, which usually have enough sessions
+			recent := f
+			if recent.Since = time.Now().AddDate(0, 0, -days); !recent.Since.After(f.Since) {
+				break
+			}
+			found, err := list(dir, recent)
+			enough := len(found) == f.Limit && found[0].Started.After(recent.Since)
+			if err != nil || enough {
+				return found, err
+			}
+		}
+	}
+	return list(dir, f)
+}
+
+func list(dir string, f Filter) ([]Session, error) {
+	parts, err := splitIndex(dir, f.Since)
+	if err != nil {
+		return nil, err
+	}
+	removed, err := parts.lastRemoval()
 	if err != nil {
 		return nil, err
 	}
 	var found []Session
 	open := make(map[string]*Session)
-	err = readIndex(dir, f.ID, func(l *line) bool {
+	err = parts.read(f.ID, func([]byte) {}, func(l *line) {
 		switch l.Event {
 		case eventBegin:
 			open[l.Session.ID] = l.Session
@@ -61,7 +84,6 @@ func List(dir string, f Filter) ([]Session, error) {
 				found = f.latest(found)
 			}
 		}
-		return true
 	})
 	for _, s := range open {
 		if f.Matches(s) {
@@ -72,20 +94,27 @@ func List(dir string, f Filter) ([]Session, error) {
 }
 
 // Unindexed returns the paths of the recordings in a directory that [List] cannot return, because
-// their entries in the index are missing or damaged.
-func Unindexed(dir string) (paths []string, err error) {
+// their entries in the index are missing or damaged. It may overlook damage before since.
+func Unindexed(dir string, since time.Time) (paths []string, err error) {
 	files, err := recordingFiles(dir)
 	if err != nil {
 		return nil, err
 	}
-	err = readIndex(dir, "", func(l *line) bool {
+	parts, err := splitIndex(dir, since)
+	if err != nil {
+		return nil, err
+	}
+	ended := func(id []byte) {
+		delete(files, string(id)+plainSuffix)
+		delete(files, string(id)+encryptedSuffix)
+	}
+	err = parts.read("", ended, func(l *line) {
 		if l.Event == eventBegin || l.Event == eventEnd {
 			delete(files, l.Session.File())
 		}
-		return true
 	})
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if exists(dir, name) { // or retention has removed it with its entries
+		if exists(dir, name) { // retention may have just removed the file and its entries
 			paths = append(paths, filepath.Join(dir, name))
 		}
 	}

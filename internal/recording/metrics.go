@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// What became of a shell that had to be recorded.
+// The outcomes of a session that had to be recorded.
 const (
 	complete = iota
 	refused
@@ -33,19 +33,29 @@ type counts struct {
 }
 
 var (
-	resultsMetric   = prometheus.NewDesc("kuberelay_recordings_total", "Exec sessions that required recording, by result.", []string{"result"}, nil)
-	removedMetric   = prometheus.NewDesc("kuberelay_recordings_removed_total", "Recordings that retention has removed, for their age or size.", []string{"reason"}, nil)
-	activeMetric    = prometheus.NewDesc("kuberelay_recordings_active", "Exec sessions that are being recorded.", nil, nil)
-	writableMetric  = prometheus.NewDesc("kuberelay_recording_writable", "1 while exec sessions can be recorded, else 0.", nil, nil)
-	bytesMetric     = prometheus.NewDesc("kuberelay_recording_bytes", "Size of all recordings.", nil, nil)
-	protectedMetric = prometheus.NewDesc("kuberelay_recording_protected_bytes", "Size of the recordings that are running or younger than recording.minAge.", nil, nil)
-	maxBytesMetric  = prometheus.NewDesc("kuberelay_recording_max_bytes", "The setting recording.maxTotalBytes.", nil, nil)
-	freeMetric      = prometheus.NewDesc("kuberelay_recording_free_bytes", "Free space on the file system that holds the recordings.", nil, nil)
+	resultsMetric = prometheus.NewDesc("kuberelay_recordings_total",
+		"Exec sessions that required recording, by result.", []string{"result"}, nil)
+	removedMetric = prometheus.NewDesc("kuberelay_recordings_removed_total",
+		"Recordings that retention has removed, for their age or size.", []string{"reason"}, nil)
+	activeMetric = prometheus.NewDesc("kuberelay_recordings_active",
+		"Exec sessions that are being recorded.", nil, nil)
+	writableMetric = prometheus.NewDesc("kuberelay_recording_writable",
+		"1 while exec sessions can be recorded, else 0.", nil, nil)
+	bytesMetric = prometheus.NewDesc("kuberelay_recording_bytes",
+		"Size of all recordings.", nil, nil)
+	protectedMetric = prometheus.NewDesc("kuberelay_recording_protected_bytes",
+		"Size of the recordings that are running or younger than recording.minAge.", nil, nil)
+	maxBytesMetric = prometheus.NewDesc("kuberelay_recording_max_bytes",
+		"The setting recording.maxTotalBytes.", nil, nil)
+	freeMetric = prometheus.NewDesc("kuberelay_recording_free_bytes",
+		"Free space on the file system that holds the recordings.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].
 func (r *Recorder) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{resultsMetric, removedMetric, activeMetric, writableMetric, bytesMetric, protectedMetric, maxBytesMetric, freeMetric} {
+	for _, d := range []*prometheus.Desc{
+		resultsMetric, removedMetric, activeMetric, writableMetric, bytesMetric, protectedMetric, maxBytesMetric, freeMetric,
+	} {
 		to <- d
 	}
 }

@@ -10,19 +10,20 @@ import (
 	"strings"
 )
 
-// maxPorts is how many ports of a port-forward are noted.
+// maxPorts is how many ports of a port-forward are recorded.
 const maxPorts = 128
 
-// Ports notes the ports that a port-forward connects to. It never ends the connection.
+// Ports records the ports that a port-forward connects to. It never ends the connection.
 type Ports struct {
 	ports      []uint16
 	incomplete bool
-	tunnel     *webSocketFrames // around SPDY; nil: there is none
+	tunnel     *webSocketFrames // set if SPDY is tunneled through a WebSocket
 	frames     spdyFrames
 	client     io.Reader
 }
 
-// NewPorts begins with the ports in a request's query, where old WebSocket clients name them.
+// NewPorts returns a Ports that starts with the ports in a request's query, where old WebSocket clients
+// name them.
 func NewPorts(query url.Values) *Ports {
 	p := &Ports{frames: spdyFrames{fromClient: true}}
 	for _, list := range query["ports"] {
@@ -33,7 +34,7 @@ func NewPorts(query url.Values) *Ports {
 	return p
 }
 
-// Switched reads the header of the 101, and reports whether the connection will name more ports.
+// Switched reads the headers of the 101 response, and reports whether the connection will name more ports.
 func (p *Ports) Switched(webSocket bool, h http.Header) bool {
 	if webSocket && strings.HasPrefix(h.Get(webSocketField), "SPDY/3.1+") { // KEP-4006
 		p.tunnel = &webSocketFrames{fromClient: true}
@@ -87,7 +88,7 @@ func (p *Ports) followSPDY(b []byte) (err error) {
 
 func (p *Ports) add(text string) {
 	switch port, err := strconv.ParseUint(text, 10, 16); {
-	case err != nil, slices.Contains(p.ports, uint16(port)): // kubelets refuse what is no port
+	case err != nil, slices.Contains(p.ports, uint16(port)): // kubelets refuse invalid ports
 	case len(p.ports) == maxPorts:
 		p.incomplete = true
 	default:
@@ -95,8 +96,8 @@ func (p *Ports) add(text string) {
 	}
 }
 
-// String is the ports in the order of their first use, with commas. It ends with a question mark
-// if there may have been more. It must not be called during a Read.
+// String returns the ports in the order of their first use, separated by commas. The list ends with a
+// question mark if there may have been more. String must not be called during a Read.
 func (p *Ports) String() string {
 	var all []string
 	for _, port := range p.ports {

@@ -8,8 +8,8 @@ import (
 // period is the precision with which [ends] knows the age of a recording.
 const period = 10 * time.Minute
 
-// ends has the bytes of the finished recordings by the period of their end, oldest first. It
-// tells how much minAge protects without reading the index.
+// ends holds the sizes of the finished recordings, bucketed by end time, oldest first. It shows how many
+// bytes minAge protects without a read of the index.
 type ends []periodBytes
 
 type periodBytes struct {
@@ -25,10 +25,10 @@ func (e *ends) add(s *Session) {
 	(*e)[len(*e)-1].bytes += s.Bytes
 }
 
-// countProtected notes the bytes that retention may not remove: those of running recordings, and
-// of those that are younger than minAge.
+// countProtected updates the number of bytes that retention may not remove: the size of the recordings
+// that are running or younger than minAge.
 func (d *directory) countProtected(minAge time.Duration, now time.Time) {
-	for len(d.ends) > 0 && d.ends[0].until.Before(d.oldest) { // removed
+	for len(d.ends) > 0 && d.ends[0].until.Before(d.oldest) { // these recordings were removed
 		d.ends = d.ends[1:]
 	}
 	var young int64

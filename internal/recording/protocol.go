@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 )
 
-// channel is one of the streams of a shell, by its number in a WebSocket message.
+// channel is one of the streams of an exec session, identified by its number in a WebSocket message.
 //
 // Source: k8s.io/apimachinery, pkg/util/remotecommand/constants.go.
 type channel uint8
@@ -27,28 +27,29 @@ const (
 // channelNames are also the values of SPDY's header streamtype.
 var channelNames = [channels]string{"stdin", "stdout", "stderr", "error", "resize"}
 
-// piece is some data of a channel.
+// piece is a chunk of one channel's data.
 type piece struct {
 	channel channel
 	data    []byte
 }
 
-// frameReader follows one direction of a shell's connection, wherever its bytes are cut.
+// frameReader parses one direction of a session's connection. Its input may be split at any byte.
 type frameReader interface {
 	// read appends the channels' data in p to pieces, which then refer to p. The reader of a
 	// client may change p. After an error, read must not be called again.
 	read(pieces []piece, p []byte) ([]piece, error)
 	// unfinished is how many of the bytes so far belong to a frame that is not complete.
 	unfinished() int
-	// output returns the frame in which a server would send data on stdout, in front of the frame that
-	// is being read; nil: there is no way to.
+	// output returns a server frame with data on stdout, to be inserted before the frame that is being
+	// read. It returns nil if that is not possible.
 	output(data []byte) []byte
-	// ending returns the frames with which a server would end the shell with a message on the
-	// error channel; nil: there is no way to.
+	// ending returns the frames with which a server would end the session with a message on the error channel, or
+	// nil if that is not possible.
 	ending(message []byte) []byte
 }
 
-// appendPiece refuses data that runs against the direction of its channel.
+// appendPiece appends data as a piece. It refuses data that flows in the wrong direction for its
+// channel.
 func appendPiece(pieces []piece, fromClient bool, c channel, data []byte) ([]piece, error) {
 	switch {
 	case len(data) == 0:
@@ -75,7 +76,7 @@ const (
 
 var knownProtocol = regexp.MustCompile(`^(?:(?:v([2-5])\.)?(base64\.)?channel\.k8s\.io)?$`)
 
-// parseProtocol reports false for a sub-protocol that cannot be recorded. No name means the first.
+// parseProtocol reports false for a sub-protocol that cannot be recorded. An empty name means version 1.
 func parseProtocol(webSocket bool, name string) (protocol, bool) {
 	match := knownProtocol.FindStringSubmatch(name)
 	if match == nil {
@@ -95,7 +96,7 @@ func protocolField(webSocket bool) string {
 	return spdyField
 }
 
-// offers sorts the sub-protocols in a request's header by whether they can be recorded. An empty
+// offers splits the sub-protocols in a request's header by whether they can be recorded. An empty
 // name is an offer, too: servers accept it.
 func offers(webSocket bool, h http.Header) (known, unknown []string) {
 	for _, value := range h[protocolField(webSocket)] {
@@ -113,7 +114,7 @@ func offers(webSocket bool, h http.Header) (known, unknown []string) {
 	return known, unknown
 }
 
-// errBody refuses a shell, whatever onFailure says: a server that switches protocols reads a body as
+// errBody refuses a request with a body, regardless of onFailure: a server that switches protocols reads a body as
 // the first frames, which no tap has seen.
 var errBody = errors.New("its request has a body")
 
@@ -128,7 +129,8 @@ func checkRequest(webSocket bool, r *http.Request) error {
 	return nil
 }
 
-// unknownProtocol quotes only what looks like a protocol: tokens travel in the same field.
+// unknownProtocol returns the error for an unknown sub-protocol. It quotes the name only if it looks
+// like a protocol, because bearer tokens are sent in the same header.
 func unknownProtocol(name string) error {
 	if len(name) > 64 || !strings.HasSuffix(name, ".k8s.io") {
 		return errors.New("its sub-protocol is not known: use v5.channel.k8s.io or an older one")
@@ -136,7 +138,7 @@ func unknownProtocol(name string) error {
 	return fmt.Errorf("its sub-protocol %q is not known: use v5.channel.k8s.io or an older one", name)
 }
 
-// chosenProtocol reads the header of a 101.
+// chosenProtocol returns the sub-protocol that the headers of a 101 response select.
 func chosenProtocol(webSocket bool, h http.Header) (protocol, error) {
 	name := strings.Join(h[protocolField(webSocket)], ",")
 	p, ok := parseProtocol(webSocket, name)

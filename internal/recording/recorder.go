@@ -16,25 +16,26 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Recorder knows a daemon's shells, and records those that must be. It is safe for concurrent use.
+// Recorder tracks a daemon's exec sessions, and records those that require it. It is safe for concurrent use.
 type Recorder struct {
-	// Host is this host's name, as in its audit events. Set it before the first shell.
+	// Host is this host's name, as in its audit events. Set it before the first session.
 	Host string
 
 	started  started
 	log      *zap.Logger
 	settings atomic.Pointer[settings]
 	audit    func(Notice)
-	// Shells that begin or end may wait long for their directory, and must not hold up the others.
+	// Sessions that begin or end use the write slots of diskForIndex. They may wait long for their
+	// directory, and must not hold up running sessions.
 	disk, diskForIndex disk
-	failing            bool // as the log was last told; only [Recorder.maintain] uses it
+	failing            bool // the state that was last logged; only [Recorder.maintain] uses it
 	counts             counts
 	wake               chan struct{} // capacity 1: there are new settings
-	watchFiles         sync.Once     // from the first directory on
+	watchFiles         sync.Once     // calls startWatching when the first directory is configured
 
 	mu          sync.Mutex // guards what follows; never held while the disk is used
 	shells      map[string]*Shell
-	directories map[*directory]int // that of the settings, and earlier ones; with their number of shells
+	directories map[*directory]int // the number of sessions in the current directory and in earlier ones
 }
 
 // New returns a recorder without a directory. [Recorder.Run] does its background work.
@@ -47,8 +48,8 @@ func New(log *zap.Logger, audit func(Notice)) *Recorder {
 	return r
 }
 
-// Configure puts a configuration into force. Running shells keep their files, and whether their
-// input is recorded and their file encrypted. Configure does not wait for the disk.
+// Configure applies a configuration without waiting for the disk. Running sessions keep their files, and their
+// settings for input recording and encryption.
 func (r *Recorder) Configure(c Config) {
 	s := newSettings(c)
 	r.mu.Lock()
@@ -75,15 +76,19 @@ type Request struct {
 	Session
 	WebSocket bool // or SPDY
 	HTTP      *http.Request
-	// Notice is a line that the client sees before the first output, if the shell is recorded and has a terminal.
+	// Notice is a line that the client sees before the first output, if the session is recorded and has a
+	// terminal.
 	Notice string
 	// End ends the request, with a [*flight.EndedError].
 	End context.CancelCauseFunc
 }
 
-// Begin admits a shell, which the caller then has to close. The error is a [*RefusedError].
+// Begin registers an exec session, which the caller then has to close. The error is a [*RefusedError].
 func (r *Recorder) Begin(request Request) (*Shell, error) {
-	s, whole := &Shell{recorder: r, started: time.Now(), webSocket: request.WebSocket, request: request.HTTP.Context(), end: request.End}, request.Session
+	s := &Shell{
+		recorder: r, started: time.Now(), webSocket: request.WebSocket, request: request.HTTP.Context(), end: request.End,
+	}
+	whole := request.Session // not shortened, unlike s.session
 	whole.Started, whole.Host = s.started.UTC(), r.Host
 	if whole.Subresource == "attach" {
 		r.started.describe(&whole)
@@ -102,7 +107,8 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 			}
 			r.counts.results[failed].Add(1)
 			s.directory, s.file = nil, nil
-			s.session.Recorded, s.session.Input, s.session.Encrypted, s.session.Failure = false, false, false, inBrief(err)
+			s.session.Recorded, s.session.Input, s.session.Encrypted = false, false, false
+			s.session.Failure = clientReason(err)
 		}
 	}
 	r.mu.Lock()
@@ -148,13 +154,13 @@ func (r *Recorder) all() []*Shell {
 	return slices.Collect(maps.Values(r.shells))
 }
 
-// Running returns the shells that run, recorded or not, the oldest first.
+// Running returns the running sessions, recorded or not, the oldest first.
 func (r *Recorder) Running() []Session {
 	var sessions []Session
 	for _, s := range r.all() {
 		session := s.session
 		if failure := s.failure.Load(); failure != nil {
-			session.Failure = inBrief(*failure)
+			session.Failure = clientReason(*failure)
 		}
 		sessions = append(sessions, session)
 	}
@@ -162,7 +168,8 @@ func (r *Recorder) Running() []Session {
 	return sessions
 }
 
-// End ends a shell for an operator's reason, which its client reads. It is false if none of that ID runs.
+// End terminates a session, and shows the operator's reason to its client. It reports false if no session with
+// that ID is running.
 func (r *Recorder) End(id, reason string) (Session, bool) {
 	r.mu.Lock()
 	s := r.shells[id]
@@ -174,8 +181,8 @@ func (r *Recorder) End(id, reason string) (Session, bool) {
 	return s.session, true
 }
 
-// RevokedBy calls revoke, and returns the running shells that a revocation has ended meanwhile, the
-// oldest first.
+// RevokedBy calls revoke, and returns the running sessions that a revocation has ended meanwhile, the oldest
+// first.
 func (r *Recorder) RevokedBy(revoke func()) (ended []Session) {
 	running := slices.DeleteFunc(r.all(), func(s *Shell) bool { return s.request.Err() != nil })
 	revoke()
@@ -188,22 +195,25 @@ func (r *Recorder) RevokedBy(revoke func()) (ended []Session) {
 	return ended
 }
 
-// State is how the directory for recordings is doing.
+// State is the status of the directory for recordings.
 type State struct {
-	Directory       string // "": there is none
-	Bytes, MaxBytes int64  // of all recordings
-	ProtectedBytes  int64  // of those that are running or younger than minAge
-	FreeBytes       int64  // of the file system; below 0: not known
-	Blocks          bool   // a shell that cannot be recorded is refused
-	Err             error  // why none can be; nil: all is well
+	Directory       string // empty if none is configured
+	Bytes, MaxBytes int64  // the size of all recordings, and its limit
+	ProtectedBytes  int64  // the size of the recordings that are running or younger than minAge
+	FreeBytes       int64  // free space on the file system; negative if unknown
+	Blocks          bool   // a session that cannot be recorded is refused
+	Err             error  // why no session can be recorded; nil if recording works
 }
 
-// State does not wait for the disk.
+// State returns the directory's last known status, without waiting for the disk.
 func (r *Recorder) State() State {
 	s := r.settings.Load()
 	d := s.directory
 	if d == nil {
 		return State{}
 	}
-	return State{Directory: d.path, Bytes: d.total.Load(), MaxBytes: s.MaxTotalBytes, ProtectedBytes: d.protected.Load(), FreeBytes: d.free.Load(), Blocks: s.blocks(), Err: d.err()}
+	return State{
+		Directory: d.path, Bytes: d.total.Load(), MaxBytes: s.MaxTotalBytes, ProtectedBytes: d.protected.Load(),
+		FreeBytes: d.free.Load(), Blocks: s.blocks(), Err: d.err(),
+	}
 }

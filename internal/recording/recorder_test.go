@@ -141,25 +141,25 @@ func TestKeystrokesWaitForTheirLineOrASecond(t *testing.T) {
 }
 
 func TestAShellEndsAtItsLimit(t *testing.T) {
-	r := newRig(t, Config{MaxSessionBytes: leastBytes})
+	r := newRig(t, Config{MaxSessionBytes: minLimitBytes})
 	c := r.open(v5)
 	c.send(stdout, "fits")
-	wantError(t, c.fromServer(v5.frame(stdout, strings.Repeat("x", leastBytes))), "maxSessionBytes")
+	wantError(t, c.fromServer(v5.frame(stdout, strings.Repeat("x", minLimitBytes))), "maxSessionBytes")
 	wantError(t, c.fromClient(v5.frame(stdin, "x")), "maxSessionBytes")
 	c.wantEnded("it cannot be recorded: its file has reached recording.maxSessionBytes")
 	equal(t, c.seen()[stdout], "fits")
 	c.Close(Outcome{})
 	c.wantEvents("o fits", "m the recording is incomplete: its file has reached recording.maxSessionBytes")
 
-	r.wantRefusal("its file has reached", func(r *Request) { r.Command = []string{strings.Repeat("x", leastBytes)} })
+	r.wantRefusal("its file has reached", func(r *Request) { r.Command = []string{strings.Repeat("x", minLimitBytes)} })
 	must(t, r.State().Err) // other shells can be recorded
 	r.wantProblems()
 	equal(t, r.results(), map[string]uint64{"failed": 1, "refused": 1})
 }
 
 func TestWithIgnoreShellsGoOnWithoutARecord(t *testing.T) {
-	r := newRig(t, Config{MaxSessionBytes: leastBytes, OnFailure: OnFailureIgnore})
-	c, flood := r.open(v5), strings.Repeat("x", leastBytes)
+	r := newRig(t, Config{MaxSessionBytes: minLimitBytes, OnFailure: OnFailureIgnore})
+	c, flood := r.open(v5), strings.Repeat("x", minLimitBytes)
 	c.send(stdout, flood)
 	c.send(stdout, "more")
 	equal(t, []any{c.seen()[stdout], c.ctx.Err(), r.Running()[0].Failure}, []any{flood + "more", nil, errSessionLimit.Error()})
@@ -172,13 +172,13 @@ func TestWithIgnoreShellsGoOnWithoutARecord(t *testing.T) {
 	result := c.Close(Outcome{})
 	equal(t, []any{result.Recorded, result.Failure}, []any{false, errGone.Error()})
 	equal(t, r.results(), map[string]uint64{"failed": 2})
-	equal(t, r.logs.FilterMessage("cannot record a shell").Len(), 2)
+	equal(t, r.logs.FilterMessage("cannot record an exec session").Len(), 2)
 }
 
 func TestAReloadToBlockEndsShellsWithoutARecord(t *testing.T) {
-	r := newRig(t, Config{MaxSessionBytes: leastBytes, OnFailure: OnFailureIgnore})
+	r := newRig(t, Config{MaxSessionBytes: minLimitBytes, OnFailure: OnFailureIgnore})
 	recorded, failed := r.open(v5), r.open(v5)
-	failed.send(stdout, strings.Repeat("x", leastBytes))
+	failed.send(stdout, strings.Repeat("x", minLimitBytes))
 	never, err := r.request(v5, offering("v6.channel.k8s.io"))
 	must(t, err)
 	r.maintain()
@@ -208,7 +208,7 @@ func TestTheDirectoryGoesAndComesBack(t *testing.T) {
 		must(t, r.State().Err)
 		r.run("after")
 		r.wantProblems("the entries 1 to 3 are missing", "id-002.cast is missing: dev/ann in shop/web-0 of prod, 2000-01-01")
-		equal(t, []int{r.logs.FilterMessage("cannot record shells").Len(), r.logs.FilterMessage("shells can be recorded again").Len()}, []int{1, 1})
+		equal(t, []int{r.logs.FilterMessage("cannot record exec sessions").Len(), r.logs.FilterMessage("exec sessions can be recorded again").Len()}, []int{1, 1})
 	})
 }
 
@@ -259,9 +259,9 @@ func TestShellsDoNotWaitForeverForADiskThatHangs(t *testing.T) {
 		for range writers {
 			<-r.disk
 		}
-		wantError(t, c.fromServer(v5.frame(stdout, "x")), "does not answer")
-		r.wantRefusal("the disk for recordings does not answer")
-		wantError(t, r.State().Err, "does not answer")
+		wantError(t, c.fromServer(v5.frame(stdout, "x")), "does not respond")
+		r.wantRefusal("the disk for recordings does not respond")
+		wantError(t, r.State().Err, "does not respond")
 		time.AfterFunc(time.Minute, func() { r.diskForIndex.give(new(events)) })
 		equal(t, c.Close(Outcome{}).Failure, errSlowDisk.Error())
 		r.wantProblems()

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// kept are the finished recordings of a directory. They are removed in the order of their ends.
+// kept summarises the finished recordings of a directory. They are removed in the order in which they
+// ended.
 type kept struct {
 	bytes   int64
 	oldest  time.Time // when the first of them ended
@@ -44,11 +45,14 @@ func (d *directory) reserve(c *Config, bytes int64) error {
 // maxOverdue is how long after maxAge a recording may stay, so that the index is seldom read.
 const maxOverdue = 10 * time.Minute
 
-// retain removes what is too old, and makes room for more bytes.
+// retain applies retention: it removes the recordings that are too old, and makes room for the given
+// number of further bytes.
 func (d *directory) retain(c *Config, now time.Time, more int64) error {
-	for before := int64(-1); ; { // again, since other shells reserve bytes meanwhile
+	for before := int64(-1); ; { // repeat, because other sessions reserve bytes meanwhile
 		age, excess := now.Sub(d.oldest), d.total.Load()+more-c.MaxTotalBytes
-		due := excess > 0 && (c.MinAge == 0 || age >= c.MinAge) || c.MaxAge > 0 && age > c.MaxAge+min(c.MaxAge/10, maxOverdue)
+		dueBySize := excess > 0 && (c.MinAge == 0 || age >= c.MinAge)
+		dueByAge := c.MaxAge > 0 && age > c.MaxAge+min(c.MaxAge/10, maxOverdue)
+		due := dueBySize || dueByAge
 		if !due || d.bytes == 0 || d.bytes == before {
 			if excess > 0 {
 				return fmt.Errorf("%s: %w, and none can be removed", d.path, errQuota)
@@ -66,9 +70,9 @@ func (d *directory) retain(c *Config, now time.Time, more int64) error {
 
 // removal is what retention is about to remove.
 type removal struct {
-	files []string // of recordings
-	days  []string // files of the index, of which all but the last go
-	first int64    // the number with which the last of the days begins
+	files []string // the paths of the recordings
+	days  []string // index files; all but the last are removed
+	first int64    // the number of the first entry in the last of days
 	left  kept
 }
 
@@ -98,9 +102,9 @@ func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error
 		return true
 	})
 	if err != nil {
-		r.left.oldest = d.oldest // so that the next round reads on
+		r.left.oldest = d.oldest // so that the next round tries again
 	} else if all {
-		r.left.bytes = 0 // also if entries were lost
+		r.left.bytes = 0 // even if entries were lost
 		if today := d.index.today(); needed == next && !slices.Contains(r.days, today) {
 			r.days, r.first = append(r.days, today), next
 		}
@@ -108,9 +112,9 @@ func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error
 	return r, err
 }
 
-// remove removes recordings, and the files of the index that say nothing of the others.
+// remove removes recordings, and the index files that no remaining recording needs.
 func (d *directory) remove(c *Config, now time.Time, excess int64) error {
-	_ = d.index.flush() // so that all ends are read; on a full disk, the last ones wait for the next time
+	_ = d.index.flush() // so that plan sees all end entries; on a full disk, the latest wait for the next round
 	r, err := d.plan(c, now, excess)
 	d.total.Add(r.left.bytes - d.bytes)
 	if d.kept = r.left; len(r.files) == 0 {

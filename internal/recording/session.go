@@ -9,11 +9,11 @@ import (
 	textmessage "github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Session is what is known of a shell, apart from its content. Its JSON form is stored data.
-// Clients choose most of its texts.
+// Session is the metadata of an exec session. Its JSON form is stored on disk. Most of its strings are controlled
+// by the client.
 type Session struct {
 	ID          string   `json:"id"`             // the request's Audit-Id
-	Host        string   `json:"host,omitempty"` // that served the shell; v0.2.0 names none
+	Host        string   `json:"host,omitempty"` // the host that served the session; absent in v0.2.0
 	Client      string   `json:"client"`
 	Person      string   `json:"person,omitempty"`
 	As          string   `json:"as,omitempty"` // the impersonated user
@@ -21,42 +21,42 @@ type Session struct {
 	Cluster     string   `json:"cluster"`
 	Namespace   string   `json:"namespace"`
 	Pod         string   `json:"pod"`
-	Container   string   `json:"container,omitempty"` // "": the client has named none
+	Container   string   `json:"container,omitempty"` // empty if the client has named none
 	Subresource string   `json:"subresource"`         // exec or attach
-	Command     []string `json:"command,omitempty"`   // of an exec; of an attach, see [Recorder.Started]
-	Image       string   `json:"image,omitempty"`     // of an attach, likewise
+	Command     []string `json:"command,omitempty"`   // an exec's command; for an attach, see [Recorder.Started]
+	Image       string   `json:"image,omitempty"`     // only for an attach: see [Recorder.Started]
 	TTY         bool     `json:"tty"`
 
 	Recorded  bool `json:"recorded"`
-	Input     bool `json:"input,omitempty"` // is recorded, too
+	Input     bool `json:"input,omitempty"` // input is recorded too
 	Encrypted bool `json:"encrypted,omitempty"`
 
 	Started  time.Time `json:"started"`
-	Ended    time.Time `json:"ended,omitzero"`     // zero: it runs
-	ExitCode *int      `json:"exitCode,omitempty"` // nil: the cluster has sent none, as for an attach
+	Ended    time.Time `json:"ended,omitzero"`     // zero while the session runs
+	ExitCode *int      `json:"exitCode,omitempty"` // nil if the cluster has sent none, as for an attach
 	EndedBy  string    `json:"endedBy,omitempty"`  // a close reason, [EndedByExit] or [EndedByCrash]
-	Error    string    `json:"error,omitempty"`    // that the cluster has sent instead of an exit code
+	Error    string    `json:"error,omitempty"`    // sent by the cluster instead of an exit code
 	Failure  string    `json:"failure,omitempty"`  // why the recording is incomplete
 
-	Bytes   int64             `json:"bytes,omitempty"` // of the file
+	Bytes   int64             `json:"bytes,omitempty"` // the file's size
 	SHA256  string            `json:"sha256,omitempty"`
 	Streams map[string]Stream `json:"streams,omitempty"` // stdin, stdout and stderr, if they had data
 }
 
-// What ends a shell besides the close reasons.
+// Causes of a session's end, in addition to the close reasons.
 const (
 	EndedByExit  = "exit"  // the cluster has sent an exit code or an error
 	EndedByCrash = "crash" // a later process has found the recording open
 )
 
-// Stream is what has passed on one channel.
+// Stream summarises the data of one channel.
 type Stream struct {
 	Bytes  int64  `json:"bytes"`
 	Binary bool   `json:"binary,omitempty"`
-	SHA256 string `json:"sha256,omitempty"` // of a binary one
+	SHA256 string `json:"sha256,omitempty"` // only for a binary stream
 }
 
-// The endings of the files' names.
+// The file name extensions of recordings.
 const (
 	plainSuffix     = ".cast"
 	encryptedSuffix = ".cast.enc"
@@ -70,7 +70,7 @@ func (s Session) File() string {
 	return s.ID + plainSuffix
 }
 
-// title says who was where.
+// title names the session's client and pod.
 func (s *Session) title() string {
 	return fmt.Sprintf("%s in %s/%s of %s", strings.TrimSuffix(s.Client+"/"+s.Person, "/"), s.Namespace, s.Pod, s.Cluster)
 }
@@ -88,13 +88,14 @@ func (s *Session) ReadQuery(query url.Values) {
 	}
 }
 
-// Bounds of a session's texts outside its own file, in bytes.
+// Limits in bytes for a session's strings in the index and the status. The recording itself has them in
+// full.
 const (
 	maxName    = 512
 	maxCommand = 4 << 10
 )
 
-// shortened returns the session as the index and the status have it.
+// shortened returns the session with its strings truncated for the index and the status.
 func (s Session) shortened() Session {
 	for _, name := range []*string{&s.Person, &s.As, &s.Namespace, &s.Pod, &s.Container, &s.Image} {
 		*name = shorten(*name, maxName)
@@ -110,5 +111,5 @@ func (s Session) shortened() Session {
 	return s
 }
 
-// shorten marks the cut as the audit log does.
+// shorten truncates text, and marks the cut as the audit log does.
 func shorten(text string, limit int) string { return textmessage.CutWith(text, limit, "[cut]") }

@@ -17,40 +17,40 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Shell is an exec or attach from before it is sent until [Shell.Close].
+// Shell is an exec or attach session. It exists from before the request is sent until [Shell.Close].
 type Shell struct {
 	recorder  *Recorder
 	session   Session // does not change
 	started   time.Time
 	webSocket bool
-	notice    string          // see [Request.Notice]; with the end of its line
-	request   context.Context // tells why kuberelay has ended the shell
+	notice    string          // see [Request.Notice]; includes the line ending
+	request   context.Context // tells why kuberelay has ended the session
 	end       context.CancelCauseFunc
 
-	// Of a shell that is recorded. It keeps its directory and file through reloads.
+	// These are set only if the session is recorded. It keeps its directory and file across reloads.
 	directory *directory
 	file      *file
-	failure   atomic.Pointer[error] // why nothing more is recorded; nil: all is
+	failure   atomic.Pointer[error] // why recording has stopped; nil while it works
 	closed    atomic.Bool           // set under mu
 
-	mu   sync.Mutex // guards what follows, and the use of file; taken after a turn at the disk
+	mu   sync.Mutex // guards what follows, and the use of file; taken after a write slot
 	cast cast
 }
 
-// create begins the recording, and with that shows that it can be written.
+// create creates the recording and writes its header, which verifies that the session can be recorded.
 func (s *Shell) create(whole Session, with *settings) (err error) {
-	turn, err := s.recorder.diskForIndex.take()
+	slot, err := s.recorder.diskForIndex.take()
 	if err != nil {
 		return err
 	}
-	defer s.recorder.diskForIndex.give(turn)
+	defer s.recorder.diskForIndex.give(slot)
 	if err := s.directory.begin(s.session); err != nil {
 		return err
 	}
 	s.cast = cast{tty: whole.TTY, input: whole.Input}
 	if s.file, err = createFile(filepath.Join(s.directory.path, whole.File()), with.recipients); err == nil {
-		turn.lines = append(turn.lines, firstLine(&whole)...)
-		err = s.write(turn, true)
+		slot.lines = append(slot.lines, headerLine(&whole)...)
+		err = s.write(slot, true)
 	}
 	if err != nil {
 		s.discard()
@@ -58,32 +58,32 @@ func (s *Shell) create(whole Session, with *settings) (err error) {
 	return err
 }
 
-// discard leaves nothing of the recording.
+// discard removes the recording's file, and cancels its index entry.
 func (s *Shell) discard() {
 	session := s.session
 	if s.file != nil {
-		_ = s.file.close(&session) // it is removed
+		_ = s.file.close(&session) // the file is about to be removed
 	}
 	s.directory.cancel(session)
 }
 
-// Offer takes what could not be recorded out of the header that goes to the cluster, so that the
-// API server cannot choose it.
+// Offer removes the sub-protocols and extensions that cannot be recorded from the upstream request's
+// headers, so that the API server cannot choose them.
 func (s *Shell) Offer(h http.Header) {
 	if s.file == nil {
 		return
 	}
 	delete(h, extensionsField)
 	if known, unknown := offers(s.webSocket, h); len(unknown) > 0 {
-		if s.webSocket { // whose servers read only the field's first line
+		if s.webSocket { // WebSocket servers read only the header's first line
 			known = []string{strings.Join(known, ", ")}
 		}
 		h[protocolField(s.webSocket)] = known
 	}
 }
 
-// Switched reads the header of the API server's 101. It returns the connection's tap; nil: the
-// shell is not recorded. After an error, the shell must not go on.
+// Switched reads the headers of the API server's 101 response. It returns the connection's tap, or nil if the
+// session is not recorded. After an error, the caller must end the session.
 func (s *Shell) Switched(h http.Header) (*Tap, error) {
 	if s.file == nil {
 		return nil, nil
@@ -98,7 +98,7 @@ func (s *Shell) Switched(h http.Header) (*Tap, error) {
 	return nil, nil
 }
 
-// record returns an error if the pieces must not pass.
+// record writes the pieces to the recording. If it returns an error, they must not be forwarded.
 func (s *Shell) record(pieces []piece) error {
 	if failure := s.failure.Load(); failure != nil {
 		return s.fail(*failure)
@@ -114,13 +114,14 @@ func (s *Shell) record(pieces []piece) error {
 	}))
 }
 
-// isKeystroke is true of one printable character, typed or echoed. It may wait for the end of its
-// line: a write for each would be a third of a shell's cost.
+// isKeystroke reports whether the data is one printable character, typed or echoed. Keystrokes may be buffered
+// until the end of the line: a write for each would be a third of a session's cost.
 func isKeystroke(pieces []piece) bool {
 	return len(pieces) == 1 && len(pieces[0].data) == 1 && pieces[0].data[0] >= ' '
 }
 
-// withDisk gives do an empty buffer for events, and the use of the file unless that is closed.
+// withDisk calls do with an empty event buffer, while holding a write slot and s.mu. It does nothing if
+// the session is closed.
 func (s *Shell) withDisk(do func(*events) error) error {
 	e, err := s.recorder.disk.take()
 	if err != nil {
@@ -166,14 +167,14 @@ func (s *Shell) writeReserved(b []byte) error {
 	return err
 }
 
-// check fails a recording that is gone, which ends the shell.
+// check fails the recording if its file is gone, which ends the session.
 func (s *Shell) check() {
 	if s.failure.Load() == nil {
-		_ = s.fail(s.file.present())
+		_ = s.fail(s.file.checkPresent())
 	}
 }
 
-// flush writes the events that wait.
+// flush writes the buffered events.
 func (s *Shell) flush() {
 	if s.failure.Load() == nil {
 		_ = s.fail(s.withDisk(func(e *events) error { return s.write(e, true) }))
@@ -183,12 +184,13 @@ func (s *Shell) flush() {
 // stop ends the recording at its first failure.
 func (s *Shell) stop(why error) {
 	if s.failure.CompareAndSwap(nil, &why) {
-		s.recorder.log.Warn("cannot record a shell", zap.String("audit-id", s.session.ID), zap.String("client", s.session.Client), zap.Error(why))
+		s.recorder.log.Warn("cannot record an exec session",
+			zap.String("audit-id", s.session.ID), zap.String("client", s.session.Client), zap.Error(why))
 	}
 }
 
-// fail ends the recording, and with it the shell unless that may go on. The result is why the shell
-// ends; nil: it goes on.
+// fail ends the recording, and also the session unless it may continue unrecorded. It returns the reason why the
+// session ends, or nil if it continues.
 func (s *Shell) fail(why error) error {
 	if why == nil || s.closed.Load() {
 		return nil
@@ -197,13 +199,13 @@ func (s *Shell) fail(why error) error {
 	if !errors.As(why, new(*malformedError)) && !s.recorder.settings.Load().blocks() {
 		return nil
 	}
-	ended := &flight.EndedError{Reason: flight.CloseRecording, Message: "it cannot be recorded: " + inBrief(why)}
+	ended := &flight.EndedError{Reason: flight.CloseRecording, Message: "it cannot be recorded: " + clientReason(why)}
 	s.end(ended)
 	return ended
 }
 
-// inBrief says to a client why its shell cannot be recorded, without the host's paths.
-func inBrief(err error) string {
+// clientReason tells a client why its session cannot be recorded, without revealing the host's paths.
+func clientReason(err error) string {
 	for _, known := range []error{errGone, errLocked, errQuota, errRemoved} {
 		if errors.Is(err, known) {
 			return known.Error()
@@ -215,39 +217,40 @@ func inBrief(err error) string {
 	return err.Error()
 }
 
-// RefusedError refuses a shell that cannot be recorded. Its text is for the client, and that of
-// the error in it for the operator.
+// RefusedError refuses a session that cannot be recorded. Its message is for the client; the wrapped error is for
+// the operator.
 type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string {
-	return "this exec session must be recorded, and cannot be: " + inBrief(e.Err)
+	return "this exec session must be recorded, and cannot be: " + clientReason(e.Err)
 }
 
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// Outcome is how a shell's request has ended.
+// Outcome is how an exec session's request has ended.
 type Outcome struct {
-	Refused bool // the shell has certainly not run
+	Refused bool // the session has certainly not run
 	EndedBy flight.CloseReason
-	Message string // why kuberelay has ended it; "": it has not
+	Message string // why kuberelay has ended the session; empty if it has not
 }
 
-// Result is what the audit log says of a shell.
+// Result is what the audit log records about an exec session.
 type Result struct {
 	Session
-	// Chain is the index's entry about the end, as NUMBER:SHA256; "": it is not written yet.
+	// Chain is the session's end entry in the index, as NUMBER:SHA256. It is empty if the entry is not
+	// written yet.
 	Chain     string
 	Directory string
 }
 
-// Close ends the recording. It comes after the tap's last use.
+// Close ends the recording. Call it after the tap's last use.
 func (s *Shell) Close(o Outcome) Result {
 	defer s.recorder.forget(s)
 	r := Result{Session: s.session}
 	if s.file == nil {
 		return r
 	}
-	e := <-s.recorder.diskForIndex // however long it takes: the client is gone, and the file must be closed
+	e := <-s.recorder.diskForIndex // no timeout: the client is gone, and the file must be closed
 	defer s.recorder.diskForIndex.give(e)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,7 +263,7 @@ func (s *Shell) Close(o Outcome) Result {
 	r.Ended, r.EndedBy = time.Now().UTC(), string(o.EndedBy)
 	result := complete
 	if err := s.finish(e, &r.Session, o.Message); err != nil {
-		r.Failure, result = inBrief(err), failed
+		r.Failure, result = clientReason(err), failed
 		if errors.As(err, new(*malformedError)) {
 			result = malformed
 		}
@@ -270,8 +273,8 @@ func (s *Shell) Close(o Outcome) Result {
 	return r
 }
 
-// sideEnds are the markers of shells that one of their sides has ended without an exit status.
-var sideEnds = map[string]string{
+// disconnectMarkers are the markers for sessions that the client or the server has ended without an exit status.
+var disconnectMarkers = map[string]string{
 	string(flight.CloseClient):   "the client has closed the connection",
 	string(flight.CloseUpstream): "the API server has closed the connection without an exit status",
 }
@@ -281,15 +284,15 @@ var sideEnds = map[string]string{
 func (s *Shell) finish(e *events, session *Session, message string) (failure error) {
 	if first := s.failure.Load(); first != nil {
 		failure = *first
-		e.add(codeMarker, fmt.Appendf(nil, "the recording is incomplete: %s", inBrief(failure)))
-	} else if failure = s.file.present(); message != "" {
+		e.add(codeMarker, fmt.Appendf(nil, "the recording is incomplete: %s", clientReason(failure)))
+	} else if failure = s.file.checkPresent(); message != "" {
 		e.add(codeMarker, []byte("kuberelay has ended the shell: "+message))
 	}
 	s.cast.finish(e, session)
-	if words, bySide := sideEnds[session.EndedBy]; bySide && len(s.cast.status) > 0 {
+	if marker, disconnected := disconnectMarkers[session.EndedBy]; disconnected && len(s.cast.status) > 0 {
 		session.EndedBy = EndedByExit
-	} else if bySide {
-		e.add(codeMarker, []byte(words))
+	} else if disconnected {
+		e.add(codeMarker, []byte(marker))
 	}
 	b, err := s.file.encode(e, true)
 	if err == nil {

@@ -12,8 +12,8 @@ import (
 
 // Source: SPDY Protocol, Draft 3.1, sections 2.2 and 2.6.
 const (
-	spdyHeadSize = 8
-	controlBit   = 0x80
+	spdyHeaderSize = 8
+	controlBit     = 0x80
 )
 
 // Kubernetes' streams have up to three short headers.
@@ -26,34 +26,35 @@ const (
 // spdyFrames finds the new streams and the data in one direction of a SPDY connection.
 type spdyFrames struct {
 	fromClient bool
-	head       [spdyHeadSize]byte
-	got        int // bytes of the present frame so far
+	head       [spdyHeaderSize]byte
+	got        int // bytes of the current frame so far
 
-	// The framer is the one that kubelets use, so that both read the same headers. It keeps the
-	// state of their compression. A server's headers say nothing, and are not inflated.
+	// framer is the implementation that kubelets use, so that kuberelay and the kubelet read the same
+	// headers. It keeps the header compression state. A server's headers carry nothing of interest, and
+	// are not decompressed.
 	framer  *spdy.Framer
-	control bytes.Buffer // the present control frame
+	control bytes.Buffer // the current control frame
 }
 
-// spdyPart is what a frame, or a part of one, says.
+// spdyPart is the content of a frame, or of a part of a frame.
 type spdyPart struct {
 	opened *spdy.SynStreamFrame
-	stream uint32 // of data
+	stream uint32 // the stream that data belongs to
 	data   []byte
 }
 
-// next takes bytes from p up to the end of a frame at most.
+// next consumes bytes from p, at most up to the end of the current frame.
 func (s *spdyFrames) next(p []byte) (part spdyPart, rest []byte, err error) {
-	if s.got < spdyHeadSize {
+	if s.got < spdyHeaderSize {
 		n := copy(s.head[s.got:], p)
-		if s.got, p = s.got+n, p[n:]; s.got < spdyHeadSize {
+		if s.got, p = s.got+n, p[n:]; s.got < spdyHeaderSize {
 			return part, nil, nil
 		}
 		if err := s.begin(); err != nil {
 			return part, nil, err
 		}
 	}
-	left := spdyHeadSize + s.length() - s.got
+	left := spdyHeaderSize + s.length() - s.got
 	n := min(left, len(p))
 	if s.got += n; n == left {
 		s.got = 0
@@ -73,8 +74,8 @@ func (s *spdyFrames) kind() spdy.ControlFrameType {
 	return spdy.ControlFrameType(binary.BigEndian.Uint16(s.head[2:]))
 }
 
-// begin checks a complete header. Lengths must be exact: kubelets ignore some of them, and would
-// find the next frame elsewhere.
+// begin checks a complete frame header. Lengths must be exact: kubelets ignore the length of some frame
+// types, and would then disagree about where the next frame begins.
 func (s *spdyFrames) begin() error {
 	if s.head[0]&controlBit == 0 {
 		return nil
@@ -93,7 +94,8 @@ func (s *spdyFrames) begin() error {
 		fits = length%8 == 4
 	default: // Kubernetes sends no HEADERS
 	}
-	if version := binary.BigEndian.Uint16(s.head[:]) & 0x7fff; version != spdy.Version || !fits || length > maxControlFrame {
+	version := binary.BigEndian.Uint16(s.head[:]) & 0x7fff
+	if version != spdy.Version || !fits || length > maxControlFrame {
 		return fmt.Errorf("a SPDY control frame of version %d, type %d and %d bytes", version, s.kind(), length)
 	}
 	s.control.Reset()
@@ -105,14 +107,18 @@ var errHeaders = errors.New("SPDY headers that are damaged or too large")
 
 // finish reads a complete control frame.
 func (s *spdyFrames) finish() (_ *spdy.SynStreamFrame, err error) {
-	if s.kind() == spdy.TypeSettings && int64(binary.BigEndian.Uint32(s.control.Bytes()[spdyHeadSize:])) != int64(s.length()/8) {
-		return nil, errors.New("SPDY settings of the wrong length")
+	if s.kind() == spdy.TypeSettings {
+		count := binary.BigEndian.Uint32(s.control.Bytes()[spdyHeaderSize:])
+		if int64(count) != int64(s.length()/8) {
+			return nil, errors.New("SPDY settings of the wrong length")
+		}
 	}
 	if s.kind() != spdy.TypeSynStream {
 		return nil, nil
 	}
 	if s.framer == nil {
-		s.framer, err = spdy.NewFramerWithOptions(io.Discard, &s.control, spdy.WithMaxHeaderCount(maxHeaders), spdy.WithMaxHeaderFieldSize(maxHeaderField))
+		s.framer, err = spdy.NewFramerWithOptions(io.Discard, &s.control,
+			spdy.WithMaxHeaderCount(maxHeaders), spdy.WithMaxHeaderFieldSize(maxHeaderField))
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +126,7 @@ func (s *spdyFrames) finish() (_ *spdy.SynStreamFrame, err error) {
 	frame, err := s.framer.ReadFrame()
 	opened, ok := frame.(*spdy.SynStreamFrame)
 	if err != nil || !ok || s.control.Len() > 0 {
-		return nil, errHeaders // err may quote them
+		return nil, errHeaders // not err, which may quote the headers
 	}
 	return opened, nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/spdystream/spdy"
 )
 
-// spdyStreams are the IDs of the streams that a client has opened, by channel; 0: none. Both
-// directions read them.
+// spdyStreams holds the ID of each channel's stream, or 0 if the client has not opened it. The readers
+// of both directions share it.
 type spdyStreams [channels]atomic.Uint32
 
 func (s *spdyStreams) find(id uint32) (channel, bool) {

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Tap stands in a shell's connection. Nothing passes it before the recording has it.
+// Tap intercepts an exec session's connection. It forwards data only after passing it to the recording.
 type Tap struct {
 	shell    *Shell
 	protocol protocol
@@ -18,7 +18,7 @@ type Tap struct {
 	down     toClient
 }
 
-// buffers hold a few frames for a moment.
+// buffers is a pool of short-lived buffers for frames.
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func release(b *bytes.Buffer) {
@@ -26,46 +26,49 @@ func release(b *bytes.Buffer) {
 	buffers.Put(b)
 }
 
-// Join returns what a tunnel reads from and writes to in the client's place. One goroutine may
-// read while another writes.
+// Join wraps the client's reader and writer, and returns the pair that the tunnel must use instead. One
+// goroutine may read while another writes.
 func (t *Tap) Join(from io.Reader, to io.Writer) (io.Reader, io.Writer) {
 	client, server := t.protocol.readers()
 	t.up = fromClient{direction{shell: t.shell, side: "client", frames: client}, from}
-	t.down = toClient{direction: direction{shell: t.shell, side: "API server", frames: server, notice: t.shell.notice}, client: to}
+	t.down = toClient{
+		direction: direction{shell: t.shell, side: "API server", frames: server, notice: t.shell.notice},
+		client:    to,
+	}
 	return &t.up, &t.down
 }
 
-// maxReason bounds the message with which a shell is ended.
+// maxReason bounds the message with which a session is ended.
 const maxReason = 1 << 10
 
-// Explain tells the client why kuberelay ends its shell, as the cluster would tell it of an error.
-// It comes after the last write. The result is always true: where Explain finds no way, the tunnel
-// must not try its own.
+// Explain tells the client why kuberelay ends its session, in the format of an API server's error. Call it after
+// the last write. It always returns true: if it cannot send the message, the tunnel must not send one either.
 func (t *Tap) Explain(cause error) bool {
 	if t.down.torn || t.down.exited {
 		return true
 	}
-	text := "kuberelay has ended the shell: " + shorten(cause.Error(), maxReason)
+	text := "kuberelay has ended the exec session: " + shorten(cause.Error(), maxReason)
 	message := []byte(text)
 	if t.protocol.version >= 4 {
-		message, _ = json.Marshal(metav1.Status{Status: metav1.StatusFailure, Reason: metav1.StatusReasonInternalError, Message: text}) // strings always marshal
+		failure := metav1.Status{Status: metav1.StatusFailure, Reason: metav1.StatusReasonInternalError, Message: text}
+		message, _ = json.Marshal(failure) // strings always marshal
 	}
 	_, _ = t.down.client.Write(t.down.frames.ending(message)) // on error the client has left
 	return true
 }
 
-// direction is one direction of a shell.
+// direction is one direction of a session's connection.
 type direction struct {
 	shell  *Shell
-	side   string // that sends
+	side   string // the sender, for error messages
 	frames frameReader
 	exited bool // the error channel has had data
 
-	notice      string // waits for the first output
-	noticeFrame string // is recorded, and waits to be sent
+	notice      string // shown before the first output
+	noticeFrame string // the notice's frame, recorded but not sent yet
 }
 
-// record returns an error if p must not pass.
+// record parses and records p. If it returns an error, p must not be forwarded.
 func (d *direction) record(p []byte) error {
 	var few [4]piece
 	pieces, err := d.frames.read(few[:0], p)
@@ -88,7 +91,7 @@ func (d *direction) record(p []byte) error {
 	return nil
 }
 
-// malformedError ends a shell, whatever onFailure says: else anyone could end their recording.
+// malformedError ends a session regardless of onFailure. Otherwise, any client could stop its own recording.
 type malformedError struct {
 	side string
 	what error
@@ -112,15 +115,15 @@ func (c *fromClient) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// maxHeld has room for the 32 KiB of output that kubelets put in a frame at most, also in base64.
+// maxHeld fits the largest frame that kubelets send: 32 KiB of output, even in base64.
 const maxHeld = 44 << 10
 
-// toClient holds a frame back until it is complete, so that the reason for an end can follow at
-// any time. A longer frame than maxHeld passes as it comes.
+// toClient holds a frame back until it is complete, so that [Tap.Explain] can send its message at any
+// time. A frame longer than maxHeld is forwarded as it arrives.
 type toClient struct {
 	direction
 	client io.Writer
-	held   *bytes.Buffer // nil: nothing is
+	held   *bytes.Buffer // the incomplete frame, or nil
 	torn   bool          // the client has a part of a frame
 }
 

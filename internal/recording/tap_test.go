@@ -186,7 +186,7 @@ func TestTheReasonFollowsHalfAFrame(t *testing.T) {
 			got := c.seen()
 			var told metav1.Status
 			must(t, json.Unmarshal([]byte(got[status]), &told))
-			equal(t, []string{got[stdout], told.Status, told.Message}, []string{"whole", "Failure", "kuberelay has ended the shell: the client was revoked"})
+			equal(t, []string{got[stdout], told.Status, told.Message}, []string{"whole", "Failure", "kuberelay has ended the exec session: the client was revoked"})
 		})
 	}
 }
@@ -194,7 +194,7 @@ func TestTheReasonFollowsHalfAFrame(t *testing.T) {
 func TestOldProtocolsGetTheReasonAsText(t *testing.T) {
 	c := newRig(t, Config{}).open(webSocketWire(""))
 	c.tap.Explain(errors.New("why"))
-	equal(t, c.seen()[status], "kuberelay has ended the shell: why")
+	equal(t, c.seen()[status], "kuberelay has ended the exec session: why")
 }
 
 func TestNoReasonIsSentWhereItWouldDoHarm(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 
 // Report is what [Verify] has found. Its texts may quote what someone has put in the directory.
 type Report struct {
-	Checked  int      `json:"checked"`  // files that are as they were written
+	Checked  int      `json:"checked"`  // files that match their hashes
 	Running  int      `json:"running"`  // files that have no hash yet
 	Anchored int      `json:"anchored"` // recordings whose entries audit events confirm
 	Head     string   `json:"head"`     // the index's last entry, as NUMBER:SHA256
@@ -26,21 +26,22 @@ type Report struct {
 	Notes    []string `json:"notes,omitempty"` // what could not be checked
 }
 
-// RequireAnchor adds a problem if the report has none, although the audit logs confirm no recording.
+// RequireAnchor adds a problem to an otherwise clean report if the audit logs confirm none of its
+// recordings.
 func (r *Report) RequireAnchor() {
 	if r.Anchored == 0 && r.Checked > 0 && len(r.Problems) == 0 {
 		r.Problems = []string{"the audit logs name no entry of the index: they are of another host or another time"}
 	}
 }
 
-// maxProblems is how many a report names.
+// maxProblems is how many problems a report lists.
 const maxProblems = 1000
 
-// Verify compares a directory's files with its index, and the index with itself and with audit
-// logs, which may be those of several hosts. Without audit logs it cannot tell an index whose chain
-// was computed anew. A daemon may use the directory meanwhile.
+// Verify checks a directory's files against its index, the index's hash chain, and the index against
+// audit logs, which may come from several hosts. Without audit logs it cannot detect an index whose
+// whole chain was recomputed. A daemon may use the directory meanwhile.
 func Verify(ctx context.Context, dir string, auditLogs ...io.Reader) (Report, error) {
-	return only(VerifyAll(ctx, []string{dir}, auditLogs...))
+	return singleReport(VerifyAll(ctx, []string{dir}, auditLogs...))
 }
 
 // VerifyAll is [Verify] for several directories, and reads the audit logs once. It returns a report
@@ -56,10 +57,10 @@ func (r *Recorder) Verify(ctx context.Context, auditLogs ...io.Reader) (Report, 
 	if d == nil {
 		return Report{}, errNoDirectory
 	}
-	return only(verifyAll(ctx, []string{d.path}, d.head(), auditLogs))
+	return singleReport(verifyAll(ctx, []string{d.path}, d.head(), auditLogs))
 }
 
-func only(reports []Report, notes []string, err error) (Report, error) {
+func singleReport(reports []Report, notes []string, err error) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
@@ -69,7 +70,9 @@ func only(reports []Report, notes []string, err error) (Report, error) {
 
 // verifyAll reads audit logs, directory and index in the reverse of the order in which they are
 // written, so that nothing new seems to be missing.
-func verifyAll(ctx context.Context, dirs []string, own link, auditLogs []io.Reader) (reports []Report, notes []string, err error) {
+func verifyAll(
+	ctx context.Context, dirs []string, own link, auditLogs []io.Reader,
+) (reports []Report, notes []string, err error) {
 	anchors, err := readAnchors(auditLogs)
 	if err != nil {
 		return nil, nil, err
@@ -95,20 +98,20 @@ type verifier struct {
 	anchors              anchors
 	comparisons          map[chainName]comparison
 	hostKnown            bool            // an audit event with a host's name has one of the entries
-	hosts                map[string]bool // that the entries name
-	compares             bool            // with an audit log
-	files                map[string]bool // until the index names them
+	hosts                map[string]bool // the hosts that the entries name
+	compares             bool            // there are audit logs to compare with
+	files                map[string]bool // the recordings that no entry has named so far
 	open                 map[string]*Session
 	missing              []entry
 	removal              entry
 	first                int64 // the number of the first entry
 	head                 link
-	removed, unconfirmed int // recordings; of those, without an audit event
-	more                 int // problems
+	removed, unconfirmed int // removed recordings, and how many of them lack an audit event
+	more                 int // the number of problems beyond maxProblems
 }
 
 func (v *verifier) run(ctx context.Context, dir string) (err error) {
-	if v.dir, err = filepath.Abs(dir); err != nil { // as audit events have it
+	if v.dir, err = filepath.Abs(dir); err != nil { // audit events have absolute paths
 		return err
 	}
 	if v.files, err = recordingFiles(dir); err != nil {
@@ -120,7 +123,7 @@ func (v *verifier) run(ctx context.Context, dir string) (err error) {
 	if err := readIndex(dir, "", func(l *line) bool { v.check(ctx, l); return ctx.Err() == nil }); err != nil {
 		return err
 	}
-	if v.removal, err = lastRemoval(dir); err != nil { // again: retention has gone on
+	if v.removal, err = lastRemoval(dir); err != nil { // again, because retention may have run meanwhile
 		return err
 	}
 	v.finish()
@@ -151,7 +154,7 @@ func (v *verifier) gap(where string, from, to int64) {
 func (v *verifier) check(ctx context.Context, l *line) {
 	where := fmt.Sprintf("%s/%s, line %d", indexDirectory, l.file, l.at)
 	switch {
-	case errors.Is(l.err, ErrTorn): // is being written; if more follows, the chain shows the gap
+	case errors.Is(l.err, ErrTorn): // the line is being written; if more follow, the chain shows the gap
 		return
 	case l.err != nil:
 		v.problem("%s: %v", where, l.err)
@@ -159,7 +162,7 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	case v.first == 0:
 		v.first = l.Number
 	case l.Number > v.head.number+1 && l.at == 1 && v.removedBefore(l.Number):
-		clear(v.open) // their ends were in the removed files
+		clear(v.open) // their end entries were in the removed files
 	case l.Number > v.head.number+1:
 		v.gap(where, v.head.number+1, l.Number-1)
 	case l.Number != v.head.number+1 || l.Previous != v.head.hash:
@@ -207,7 +210,8 @@ func (v *verifier) checkFile(ctx context.Context, e entry) {
 	case err != nil:
 		v.problem("%s cannot be read: %v", s.File(), err)
 	case hash != s.SHA256:
-		v.problem("%s was changed: it has %d bytes with the SHA-256 %s, and had %d with %s", s.File(), size, hash, s.Bytes, s.SHA256)
+		v.problem("%s was changed: it has %d bytes with the SHA-256 %s, and had %d with %s",
+			s.File(), size, hash, s.Bytes, s.SHA256)
 	default:
 		v.Checked++
 	}
@@ -218,17 +222,17 @@ func (v *verifier) finish() {
 	if begins := max(v.removal.First, 1); v.first > begins {
 		v.gap("at the beginning of the "+indexDirectory, begins, v.first-1)
 	}
-	if last := max(v.own.number, v.judge()); last > v.head.number {
+	if last := max(v.own.number, v.checkAnchors()); last > v.head.number {
 		v.gap("at the end of the "+indexDirectory, v.head.number+1, last)
 	}
-	v.noteTheUnchecked()
+	v.noteUnchecked()
 	for _, e := range v.missing {
 		if s := e.Session; e.Number > v.removal.Through {
 			v.problem("%s is missing: %s, %s", s.File(), s.title(), s.Started.Format(timeLayout))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.files)) {
-		if exists(v.dir, name) { // or retention has removed it with its entries
+		if exists(v.dir, name) { // retention may have just removed the file and its entries
 			v.problem("%q is not in the index", name)
 		}
 	}
@@ -237,10 +241,10 @@ func (v *verifier) finish() {
 	}
 }
 
-// maxNamed is how many IDs a note has.
+// maxNamed is how many IDs a note lists.
 const maxNamed = 10
 
-func (v *verifier) noteTheUnchecked() {
+func (v *verifier) noteUnchecked() {
 	if ids := slices.Sorted(maps.Keys(v.open)); len(ids) > 0 {
 		if len(ids) > maxNamed {
 			ids = append(ids[:maxNamed], "…")
@@ -248,7 +252,8 @@ func (v *verifier) noteTheUnchecked() {
 		v.note("not checked, because the index has no end for them: %s", strings.Join(ids, ", "))
 	}
 	if v.removal.Through > 0 {
-		v.note("removed by retention, as far back as the index goes: %d, the last at %s", v.removed, v.removal.Time.Format(timeLayout))
+		v.note("removed by retention, as far back as the index goes: %d, the last at %s",
+			v.removed, v.removal.Time.Format(timeLayout))
 	}
 	if v.compares && v.unconfirmed > 0 {
 		v.note("removed without an event in these audit logs: %d; look for it in the logs of that time", v.unconfirmed)

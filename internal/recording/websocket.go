@@ -28,9 +28,9 @@ const (
 type webSocketFrames struct {
 	fromClient bool
 	head       [14]byte
-	got        int  // bytes of the present frame so far
-	size       int  // of its header, once that is complete; else 0
-	length     int  // of its payload
+	got        int  // bytes of the current frame so far
+	size       int  // the size of the frame's header; 0 until the header is complete
+	length     int  // the length of the frame's payload
 	fragmented bool // a message has begun, and its final frame has not
 	closed     bool // a close frame has come
 }
@@ -42,15 +42,15 @@ type fragment struct {
 	last      bool // the message is complete
 }
 
-// next takes bytes from p up to the end of a frame at most, and unmasks them in place.
+// next consumes bytes from p, at most up to the end of the current frame, and unmasks them in place.
 func (w *webSocketFrames) next(p []byte) (f fragment, rest []byte, err error) {
 	for w.size == 0 {
 		if len(p) == 0 {
 			return f, nil, nil
 		}
-		n := copy(w.head[w.got:w.headSize()], p)
+		n := copy(w.head[w.got:w.headerSize()], p)
 		w.got, p = w.got+n, p[n:]
-		if w.got == w.headSize() {
+		if w.got == w.headerSize() {
 			if err := w.begin(); err != nil {
 				return f, nil, err
 			}
@@ -70,8 +70,8 @@ func (w *webSocketFrames) next(p []byte) (f fragment, rest []byte, err error) {
 	return f, p[n:], nil
 }
 
-// headSize is the length of the header, as far as it is known yet.
-func (w *webSocketFrames) headSize() int {
+// headerSize is the length of the header, as far as it is known yet.
+func (w *webSocketFrames) headerSize() int {
 	size := 2
 	if w.got < size {
 		return size
@@ -101,7 +101,7 @@ func (w *webSocketFrames) begin() error {
 	switch {
 	case w.head[0]&reservedBits != 0:
 		return errors.New("a compressed WebSocket frame, or one of another extension")
-	case w.head[1]&maskedBit != 0 != w.fromClient:
+	case (w.head[1]&maskedBit != 0) != w.fromClient:
 		return errors.New("a WebSocket frame with the other side's masking")
 	case length > maxWebSocketPayload:
 		return fmt.Errorf("a WebSocket frame of %d bytes", length)
@@ -121,17 +121,17 @@ func (w *webSocketFrames) begin() error {
 	return nil
 }
 
-// unmask takes the mask from data that begins at an offset of its frame's payload.
+// unmask unmasks data in place. offset is the position of data in its frame's payload.
 func unmask(data []byte, key [4]byte, offset int) {
-	var turned [8]byte
-	for i := range turned {
-		turned[i] = key[(offset+i)%4]
+	var rotated [8]byte
+	for i := range rotated {
+		rotated[i] = key[(offset+i)%4]
 	}
-	for word := binary.LittleEndian.Uint64(turned[:]); len(data) >= 8; data = data[8:] {
+	for word := binary.LittleEndian.Uint64(rotated[:]); len(data) >= 8; data = data[8:] {
 		binary.LittleEndian.PutUint64(data, binary.LittleEndian.Uint64(data)^word)
 	}
 	for i := range data {
-		data[i] ^= turned[i]
+		data[i] ^= rotated[i]
 	}
 }
 

@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// closeSignal stands in a channel's place from version 5 on; one byte follows.
+// closeSignal replaces the channel number in a message that closes a channel (protocol version 5 and
+// later). The next byte is the channel to close.
 const closeSignal = 255
 
 // webSocketChannels reads messages whose first byte is a channel.
@@ -18,14 +19,14 @@ type webSocketChannels struct {
 	message  message
 }
 
-// message is how far a WebSocket message has come.
+// message is the parser's state within one WebSocket message.
 type message struct {
 	begun   bool
 	channel channel // or closeSignal
 	rest    int     // bytes after a close signal
-	digits  []byte  // of base64, too few to decode
-	padded  bool    // base64's padding has come
-	input   bool    // it has begun on stdin, whatever its fragments have said since
+	digits  []byte  // base64 characters of an incomplete group of four
+	padded  bool    // base64 padding has been read
+	input   bool    // the first fragment was on stdin, even if later ones name other channels
 }
 
 func (w *webSocketChannels) unfinished() int { return w.frames.got }
@@ -62,7 +63,7 @@ func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, e
 	case !m.begun:
 		m.input = first == stdin
 	case !w.frames.fromClient || !f.continues:
-	// The API server takes each frame for a message of its own. Kubernetes' client for .NET relies
+	// The API server treats each frame as a separate message. Kubernetes' client for .NET relies
 	// on that: all its writes are fragments, each with a channel.
 	case w.protocol.base64 && first == stdin:
 		return nil, errors.New("a WebSocket fragment that could be read as input")
@@ -113,7 +114,9 @@ func (m *message) decode(text []byte) ([]byte, error) {
 	return data, nil
 }
 
-// ending closes normally: after any other code, kubectl shows that instead of the message.
+// ending returns a frame with message on the error channel and a close frame, or nil if they cannot be
+// sent now. It uses close code 1000 (normal closure), because kubectl would show any other code instead of
+// the message.
 func (w *webSocketChannels) ending(message []byte) []byte {
 	const normalClosure = "\x03\xe8"
 	if w.frames.closed || w.frames.fragmented {

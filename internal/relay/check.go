@@ -13,14 +13,14 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// A relay is idle until a host is cut off. A firewall or a wrong certificate must show before
-// that day, so each host asks its peers at intervals whether they accept it.
+// A relay is idle until a host is cut off. To find a firewall problem or a wrong certificate before then,
+// each host periodically checks that its peers' relays accept it.
 const (
 	checkInterval   = time.Minute
-	recheckInterval = 5 * time.Second // while one fails
+	recheckInterval = 5 * time.Second // while any check fails
 )
 
-// check is the result of asking a peer.
+// check is the result of checking one peer's relay.
 type check struct {
 	peer Peer
 	err  error
@@ -54,7 +54,7 @@ func (r *Relay) keepChecking(ctx context.Context) {
 	}
 }
 
-// checkAll asks the peers, and returns when to do so again.
+// checkAll checks the peers' relays, and returns the time until the next check.
 func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration) {
 	bounded, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -96,7 +96,8 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 		r.metrics.reachable.WithLabelValues(name).Set(0)
 		next = recheckInterval
 		if before[name].err == nil {
-			r.options.Log.Warn("this host could not go through a peer if it were cut off", zap.String("peer", name), zap.Error(c.err))
+			r.options.Log.Warn("this host could not go through a peer if it were cut off",
+				zap.String("peer", name), zap.Error(c.err))
 		}
 	}
 	return next
@@ -110,7 +111,10 @@ func (r *Relay) Status() *admin.RelayStatus {
 	r.mu.Lock()
 	listener, listenErr, checks := r.listener, r.listenErr, r.checks
 	r.mu.Unlock()
-	s := &admin.RelayStatus{Address: r.address, Expires: r.settings.Load().expires.UTC(), Connections: r.joined.len(), Peers: []admin.RelayPeerStatus{}}
+	s := &admin.RelayStatus{
+		Address: r.address, Expires: r.settings.Load().expires.UTC(),
+		Connections: r.joined.len(), Peers: []admin.RelayPeerStatus{},
+	}
 	if listenErr != nil {
 		s.Error = listenErr.Error()
 	} else if listener != nil {

@@ -31,20 +31,20 @@ func (r *Relay) Dial(ctx context.Context, peer Peer, cluster, server string) (ne
 
 var dialing = guard.At("dial through a peer")
 
-// ask returns the connection on which a peer has accepted a request.
+// ask sends a request to a peer's relay, and returns the connection if the peer accepts it.
 func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err error) {
 	defer func() {
 		if err != nil {
 			err = newDialError(ctx, peer, err)
 		}
 	}()
-	turns := r.turnsAt(peer.Name)
+	dialSlots := r.dialSlotsFor(peer.Name)
 	select {
-	case turns <- struct{}{}:
+	case dialSlots <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	release := sync.OnceFunc(func() { <-turns })
+	release := sync.OnceFunc(func() { <-dialSlots })
 	defer release()
 	tcp, err := r.options.Dial(ctx, "tcp", peer.Address)
 	if err != nil {
@@ -56,7 +56,7 @@ func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err err
 	_, err = c.Write(q.encode())
 	release() // a cluster that the peer does not reach must not delay the others
 	if err == nil {
-		err = readAnswer(c)
+		err = readResponse(c)
 	}
 	if !stop() {
 		err = ctx.Err()
@@ -68,7 +68,7 @@ func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err err
 	return c, nil
 }
 
-// dialFromOwnAddress dials from the relay's address, or from gossip's if the relay has all or none.
+// dialFromOwnAddress dials from the relay's address, or from gossip's if the relay's is a wildcard or unset.
 // The address that the kernel would choose may not be in the peer's gossip.allowedCIDRs.
 func (r *Relay) dialFromOwnAddress(ctx context.Context, network, address string) (net.Conn, error) {
 	r.mu.Lock()
@@ -81,23 +81,24 @@ func (r *Relay) dialFromOwnAddress(ctx context.Context, network, address string)
 		}
 	}
 	dialer := r.options.Dialer
-	if to, err := netip.ParseAddrPort(address); err == nil && from.IsValid() && !from.IsUnspecified() && from.Is4() == to.Addr().Is4() {
+	canBind := from.IsValid() && !from.IsUnspecified()
+	if to, err := netip.ParseAddrPort(address); err == nil && canBind && from.Is4() == to.Addr().Is4() {
 		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
 	}
 	return dialer.DialContext(ctx, network, address)
 }
 
-func (r *Relay) turnsAt(peer string) chan struct{} {
+func (r *Relay) dialSlotsFor(peer string) chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.turns[peer] == nil {
-		r.turns[peer] = make(chan struct{}, maxDials)
+	if r.dialSlots[peer] == nil {
+		r.dialSlots[peer] = make(chan struct{}, maxDials)
 	}
-	return r.turns[peer]
+	return r.dialSlots[peer]
 }
 
-// dialError wraps only timeouts and the kernel's errors. An error of the relay's TLS would be
-// taken for one of the API server's certificate, or of the cluster's credential.
+// dialError unwraps only to timeouts and system call errors. A TLS error from the relay would be mistaken
+// for a problem with the API server's certificate or the cluster's credential.
 type dialError struct {
 	text  string
 	cause error
@@ -132,8 +133,8 @@ func (c *conn) Close() error {
 	return c.below.Close()
 }
 
-// TryRead reads what has arrived, or returns EAGAIN. So package h1 sees that an idle connection
-// was closed before it sends a write there, which it could not repeat.
+// TryRead reads without blocking, and returns EAGAIN if no data has arrived. Package h1 uses it to detect a
+// closed idle connection before sending a write request, which it could not retry.
 func (c *conn) TryRead(p []byte) (int, error) {
 	c.below.trying = true
 	defer func() { c.below.trying = false }()
@@ -154,8 +155,8 @@ func (s *socket) Read(p []byte) (int, error) {
 	if raw, ok := s.io.(interface{ TryRead([]byte) (int, error) }); ok {
 		return raw.TryRead(p)
 	}
-	return 0, syscall.EAGAIN // which is temporary: crypto/tls makes every other error permanent
+	return 0, syscall.EAGAIN // a temporary error, because crypto/tls makes every other error permanent
 }
 
-// NetConn is the connection below, as of a tls.Conn.
+// NetConn returns the underlying connection, like [tls.Conn.NetConn].
 func (s *socket) NetConn() net.Conn { return s.Conn }

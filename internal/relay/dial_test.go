@@ -31,7 +31,7 @@ func TestPeersThatGiveNoConnection(t *testing.T) {
 		_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
 		_, _ = io.Copy(io.Discard, c)
 	})
-	strict := start(t, configOf(t, ca, "peer"), func(r *Relay) { r.settings.Load().authorities = x509.NewCertPool() })
+	strict := start(t, configOf(t, ca, "peer"), func(r *Relay) { r.settings.Load().roots = x509.NewCertPool() })
 	for name, tc := range map[string]struct {
 		address, want string
 		slow          bool
@@ -63,7 +63,7 @@ func TestPeersThatGiveNoConnection(t *testing.T) {
 			}
 		})
 	}
-	if n := len(caller.turnsAt("peer")); n != 0 {
+	if n := len(caller.dialSlotsFor("peer")); n != 0 {
 		t.Errorf("%d turns were not given back", n)
 	}
 }

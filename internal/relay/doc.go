@@ -1,10 +1,10 @@
 // Package relay carries connections to API servers through a peer, for a host that is cut off
 // from them.
 //
-// The caller opens TLS 1.3 to the peer, both show a certificate of the relay's own, and the
-// caller sends one message that names a cluster and a server. If the peer reaches that server of
-// its own pool directly, it joins the bytes of the two connections. The caller's TLS to the API
-// server runs inside, so the peer can neither read nor forge a request or an answer.
+// The caller opens a TLS 1.3 connection to the peer, both present their relay certificates, and the caller
+// sends one message that names a cluster and a server. If that server is in the peer's pool and the peer
+// reaches it directly, the peer connects to it and copies bytes both ways. The caller's TLS connection to
+// the API server runs inside this tunnel, so the peer can neither read nor forge a request or a response.
 //
 // Package internal/daemon/cluster decides when a route through a peer is used.
 //

@@ -86,7 +86,7 @@ func start(t *testing.T, c gossip.Config, edit ...func(*Relay)) *host {
 			case "prod a:6443":
 				return func(ctx context.Context) (net.Conn, error) {
 					h.connects.Add(1)
-					return new(net.Dialer).DialContext(ctx, "tcp", server)
+					return new(net.Dialer).DialContext(context.WithoutCancel(ctx), "tcp", server) // even on a busy machine
 				}, Accepted
 			case "prod dead:6443":
 				return func(context.Context) (net.Conn, error) { return nil, io.ErrClosedPipe }, Accepted

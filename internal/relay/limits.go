@@ -36,11 +36,11 @@ type limiter struct {
 }
 
 func newLimiter(each, all int) *limiter {
-	// One caller must not take all.
+	// One caller may use at most half of the total.
 	return &limiter{each: min(each, all/2), all: all, counts: make(map[string]int)}
 }
 
-// take reports whether there was room. Then release has to be called.
+// take reserves a slot for key, and reports whether one was free. If so, the caller must call release.
 func (l *limiter) take(key string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

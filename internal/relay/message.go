@@ -11,10 +11,10 @@ import (
 // The protocol, inside TLS:
 //
 //	request   version (1 byte), cluster, server; each name has its length (2 bytes) before it
-//	answer    version (1 byte), a Refusal (1 byte)
+//	response  version (1 byte), a Refusal (1 byte)
 //
-// After the answer Accepted, all bytes are the API server's. A request with two empty names asks
-// only whether the caller is accepted.
+// After the response Accepted, all bytes are the API server's. A request with two empty names asks only
+// whether the caller is accepted.
 const (
 	version = 1
 	maxName = 512 // bytes
@@ -70,24 +70,24 @@ func readName(r io.Reader) (string, error) {
 	return string(name), nil
 }
 
-// readAnswer returns nil if the peer has accepted the request.
-func readAnswer(r io.Reader) error {
-	var answer [2]byte
-	switch _, err := io.ReadFull(r, answer[:]); {
+// readResponse returns nil if the peer has accepted the request.
+func readResponse(r io.Reader) error {
+	var response [2]byte
+	switch _, err := io.ReadFull(r, response[:]); {
 	case err != nil:
 		return err
-	case answer[0] != version:
+	case response[0] != version:
 		return errVersion
-	case Refusal(answer[1]) != Accepted:
-		return fmt.Errorf("refused: %s", Refusal(answer[1]).advice())
+	case Refusal(response[1]) != Accepted:
+		return fmt.Errorf("refused: %s", Refusal(response[1]).advice())
 	}
 	return nil
 }
 
-// Refusal is why a relay does not join a connection. The numbers are part of the protocol.
+// Refusal is why a relay rejects a connection. The numbers are part of the protocol.
 type Refusal uint8
 
-// The refusals. A caller is not told those after refusedVersion: it has no TLS connection yet.
+// The refusals. The values after refusedVersion are never sent, because the caller has no TLS connection yet.
 const (
 	Accepted Refusal = iota
 	NotInPool
@@ -104,7 +104,7 @@ const (
 	refusedCertificate
 )
 
-// refusals are the label reason of each refusal, and its words for operators.
+// refusals has each refusal's metric label and its message for operators.
 var refusals = [...]struct{ reason, advice string }{
 	NotInPool:            {"not_in_pool", "the peer does not have this server in a cluster of this name"},
 	SecondHop:            {"second_hop", "the peer would itself go through a peer"},

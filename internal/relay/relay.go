@@ -36,8 +36,8 @@ type Options struct {
 	Dialer net.Dialer
 	// Dial, if set, is used instead of Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Find returns this host's direct way to a server (host:port) of a cluster, or why peers
-	// may not use it. The relay connects to nothing else.
+	// Find returns a function that connects directly to a server (host:port) of a cluster, or why peers may
+	// not use that server. The relay connects to nothing else.
 	Find func(cluster, server string) (Connect, Refusal)
 	// Clusters returns the names of the configured clusters, for the metrics.
 	Clusters func() []string
@@ -61,10 +61,10 @@ type Relay struct {
 
 	mu        sync.Mutex
 	listener  net.Listener             // nil until it is open
-	listenErr error                    // why it is not
+	listenErr error                    // why the listener is not open
 	stopping  bool                     // the listener is closed
 	callers   map[*caller]struct{}     // the accepted connections
-	turns     map[string]chan struct{} // by peer; an element for each handshake with it
+	dialSlots map[string]chan struct{} // by peer: a semaphore that limits outgoing handshakes
 	checks    map[string]check         // by peer
 }
 
@@ -82,7 +82,7 @@ func New(c gossip.Config, o Options) (*Relay, error) {
 		handshakes: newLimiter(maxHandshakesOfHost, maxHandshakes),
 		joined:     newLimiter(maxConnectionsOfPeer, maxConnections()),
 		callers:    make(map[*caller]struct{}),
-		turns:      make(map[string]chan struct{}),
+		dialSlots:  make(map[string]chan struct{}),
 		checks:     make(map[string]check),
 	}
 	if host, _, err := transport.SplitHostPort(cmp.Or(c.BindAddress, c.AdvertiseAddress)); err == nil {

@@ -30,7 +30,9 @@ func (r *Relay) RefreshCertificates() {
 		return
 	}
 	next, err := Load(old.config)
-	if refused := errors.Join(fileperm.ReadableSecret(files.KeyFile), fileperm.ReadablePublic(files.CertFile), fileperm.ReadablePublic(files.CAFile)); refused != nil {
+	refused := errors.Join(fileperm.ReadableSecret(files.KeyFile),
+		fileperm.ReadablePublic(files.CertFile), fileperm.ReadablePublic(files.CAFile))
+	if refused != nil {
 		err = refused
 	}
 	switch {
@@ -41,7 +43,8 @@ func (r *Relay) RefreshCertificates() {
 		kept := *old
 		kept.failure = err
 		r.settings.Store(&kept)
-	case old.failure == nil && next.authorities.Equal(old.authorities) && slices.EqualFunc(next.own.Certificate, old.own.Certificate, bytes.Equal):
+	case old.failure == nil && next.roots.Equal(old.roots) &&
+		slices.EqualFunc(next.own.Certificate, old.own.Certificate, bytes.Equal):
 		r.settings.Store(next) // the same content, with the files' new times
 	default:
 		r.apply(next)
@@ -49,7 +52,7 @@ func (r *Relay) RefreshCertificates() {
 	}
 }
 
-// apply puts settings into force, and closes the connections of callers that they do not accept.
+// apply activates settings, and closes the connections of callers that they do not accept.
 func (r *Relay) apply(s *Settings) {
 	r.settings.Store(s)
 	for _, c := range r.accepted() {
@@ -57,7 +60,8 @@ func (r *Relay) apply(s *Settings) {
 	}
 }
 
-// Files returns the relay's certificate, for the status of files. r may be nil.
+// Files returns a status entry for the relay's certificate file. Its Keep restores nothing, and only reports
+// the error of the last reload. r may be nil.
 func (r *Relay) Files() []filestate.Kept {
 	if r == nil {
 		return nil
@@ -71,11 +75,11 @@ func (r *Relay) Files() []filestate.Kept {
 	}}}
 }
 
-// Expiries returns when the relay's certificate and its authority expire; zero times if r is nil.
-func (r *Relay) Expiries() (own, authority time.Time) {
+// Expiries returns when the relay's certificate and its CA expire; zero times if r is nil.
+func (r *Relay) Expiries() (own, ca time.Time) {
 	if r == nil {
-		return own, authority
+		return own, ca
 	}
 	s := r.settings.Load()
-	return s.expires, s.authorityExpires
+	return s.expires, s.caExpires
 }

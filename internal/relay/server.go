@@ -21,7 +21,7 @@ import (
 // caller is an accepted connection.
 type caller struct {
 	socket net.Conn
-	end    context.CancelFunc                  // closes it, and the one to the API server
+	end    context.CancelFunc                  // closes socket and the connection to the API server
 	chain  atomic.Pointer[[]*x509.Certificate] // nil until the handshake is over
 	asked  atomic.Pointer[request]             // nil until it has asked for a server
 }
@@ -31,15 +31,15 @@ var (
 	serving   = guard.At("relayed connection")
 )
 
-// acceptPause follows a failed Accept, as when no file descriptor is left.
+// acceptPause is the delay after a failed Accept, as when no file descriptor is left.
 const acceptPause = 100 * time.Millisecond
 
-// listenAgainAfter follows a failure to listen, as on an address that is not assigned yet.
+// listenAgainAfter is the delay after a failure to listen, as on an address that is not assigned yet.
 const listenAgainAfter = 5 * time.Second
 
-// Serve begins to accept peers on the listener that open returns, and to check their relays. If
-// open fails, it is called again and again: this host's own clients do not need the listener.
-// All that ends with ctx, and [Relay.Wait] waits for it.
+// Serve begins to accept peers on the listener that open returns, and to check their relays. If open fails,
+// it is retried in the background, since this host's own clients do not need the listener. The background
+// work ends with ctx, and [Relay.Wait] waits for it.
 func (r *Relay) Serve(ctx context.Context, open func() (net.Listener, error)) {
 	if err := r.settings.Load().Current(time.Now()); err != nil {
 		r.options.Log.Warn("peers will refuse this host's relay", zap.Error(err))
@@ -79,7 +79,7 @@ func (r *Relay) listen(open func() (net.Listener, error)) net.Listener {
 	return l
 }
 
-// CloseListener accepts no more peers. Their connections go on. r may be nil.
+// CloseListener stops accepting peers. Existing connections stay open. r may be nil.
 func (r *Relay) CloseListener() {
 	if r == nil {
 		return
@@ -96,7 +96,7 @@ func (r *Relay) CloseListener() {
 // Idle reports whether no peer has a connection through this host. r may be nil.
 func (r *Relay) Idle() bool { return r == nil || r.joined.len() == 0 }
 
-// Wait returns when all has ended that Serve has begun. r may be nil.
+// Wait waits for the goroutines that Serve has started. r may be nil.
 func (r *Relay) Wait() {
 	if r != nil {
 		r.work.Wait()
@@ -143,14 +143,14 @@ func (r *Relay) admit(ctx context.Context, socket net.Conn) {
 	r.mu.Lock()
 	r.callers[c] = struct{}{}
 	r.mu.Unlock()
-	greeting := true
-	greeted := func() {
-		if greeting {
-			greeting = false
+	handshaking := true
+	handshakeDone := func() {
+		if handshaking {
+			handshaking = false
 			r.handshakes.release(host)
 		}
 	}
-	serving.Join(&r.work, func() { r.serve(ctx, c, greeted) }, greeted, end, func() {
+	serving.Join(&r.work, func() { r.serve(ctx, c, handshakeDone) }, handshakeDone, end, func() {
 		socket.Close()
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -158,8 +158,8 @@ func (r *Relay) admit(ctx context.Context, socket net.Conn) {
 	})
 }
 
-// serve takes a connection from its handshake to its end. It calls greeted once the request has come.
-func (r *Relay) serve(ctx context.Context, c *caller, greeted func()) {
+// serve handles a connection from its handshake to its end. It calls handshakeDone once it has read the request.
+func (r *Relay) serve(ctx context.Context, c *caller, handshakeDone func()) {
 	_ = c.socket.SetDeadline(time.Now().Add(handshakeTimeout)) // it fails for a closed socket, as does the handshake
 	conn := tls.Server(c.socket, r.settings.Load().serverTLS())
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -168,42 +168,44 @@ func (r *Relay) serve(ctx context.Context, c *caller, greeted func()) {
 	}
 	chain := conn.ConnectionState().PeerCertificates
 	c.chain.Store(&chain)
-	if !r.verifyAgain(c) { // a reload may have come between
+	if !r.verifyAgain(c) { // a reload may have happened during the handshake
 		return
 	}
 	peer, _ := nameIn(chain[0])
 	q, err := readRequest(conn)
-	greeted()
+	handshakeDone()
 	_ = c.socket.SetDeadline(time.Now().Add(connectTimeout + handshakeTimeout))
-	answer := func(refusal Refusal, err error) bool {
+	respond := func(refusal Refusal, err error) bool {
 		if refusal != Accepted {
-			r.refuse(c.socket, refusal, zap.String("peer", peer), zap.String("cluster", q.cluster), zap.String("upstream", q.server), zap.Error(err))
+			r.refuse(c.socket, refusal,
+				zap.String("peer", peer), zap.String("cluster", q.cluster),
+				zap.String("upstream", q.server), zap.Error(err))
 		}
 		_, err = conn.Write([]byte{version, byte(refusal)})
 		return err == nil
 	}
 	switch {
 	case errors.Is(err, errVersion):
-		answer(refusedVersion, err)
+		respond(refusedVersion, err)
 	case err != nil:
-		answer(refusedMalformed, err)
+		respond(refusedMalformed, err)
 	case q == request{}:
-		answer(Accepted, nil)
+		respond(Accepted, nil)
 	case !r.joined.take(peer):
-		answer(refusedConnections, nil)
+		respond(refusedConnections, nil)
 	default:
 		defer r.joined.release(peer)
 		c.asked.Store(&q)
 		server, refusal, err := r.connect(ctx, q)
 		if refusal != Accepted {
-			answer(refusal, err)
+			respond(refusal, err)
 			return
 		}
 		defer server.Close()
 		served := r.metrics.served.WithLabelValues(q.cluster, peer)
 		served.Inc()
 		defer served.Dec()
-		if answer(Accepted, nil) {
+		if respond(Accepted, nil) {
 			_ = c.socket.SetDeadline(time.Time{})
 			duplex.Join(ctx, r.metrics.side(callerConn{conn, c.end}, peer, toServer), r.metrics.side(server, peer, toPeer))
 		}
@@ -274,7 +276,7 @@ func (r *Relay) accepted() []*caller {
 	return slices.Collect(maps.Keys(r.callers))
 }
 
-// refuse counts a refusal, and logs some.
+// refuse counts a refusal, and logs it with throttling.
 func (r *Relay) refuse(socket net.Conn, refusal Refusal, fields ...zap.Field) {
 	reason := refusals[refusal].reason
 	r.metrics.refusals.WithLabelValues(reason).Inc()
@@ -283,12 +285,13 @@ func (r *Relay) refuse(socket net.Conn, refusal Refusal, fields ...zap.Field) {
 			fields = append(fields, zap.String("error", refusal.advice()))
 		}
 		r.options.Log.Warn("the relay has refused a connection", append(fields,
-			zap.String("reason", reason), zap.Stringer("from", socket.RemoteAddr()), zap.Int("more-since-the-last-line", skipped))...)
+			zap.String("reason", reason), zap.Stringer("from", socket.RemoteAddr()),
+			zap.Int("more-since-the-last-line", skipped))...)
 	}
 }
 
-// callerConn closes without TLS's closing alert, which would make a failure look like the
-// server's own end, and could block.
+// callerConn closes without a TLS close_notify alert, which would make a failure look like a clean close by
+// the server, and could block.
 type callerConn struct {
 	*tls.Conn
 	end func()

@@ -22,37 +22,38 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// namePrefix begins the URI by which a certificate names a host's relay. An authority may also
-// sign the certificates of clients and listeners: without this URI, none of them is a relay's.
+// namePrefix begins the URI by which a certificate names a host's relay. The same CA may also sign
+// certificates for clients and listeners; they lack this URI, so they cannot pass for a relay.
 const namePrefix = "kuberelay:relay:"
 
 // Settings are the part of a relay that a reload, or a change of its files, replaces. They are immutable.
 type Settings struct {
-	own         tls.Certificate
-	chain       []*x509.Certificate // of own, the leaf first
-	authorities *x509.CertPool
-	expires     time.Time      // of the first certificate in the verified chain to do so
-	networks    []netip.Prefix // in which callers may be; empty: all
+	own      tls.Certificate
+	chain    []*x509.Certificate // of own, the leaf first
+	roots    *x509.CertPool
+	expires  time.Time      // the earliest expiry in the verified chain
+	networks []netip.Prefix // in which callers may be; empty: all
 
-	authorityExpires time.Time
-	config           gossip.Config   // from which they were read
-	seen             filestate.State // of the files, before they were read
-	failure          error           // why the files on disk are not the ones in use
+	caExpires time.Time
+	config    gossip.Config   // from which they were read
+	seen      filestate.State // of the files, before they were read
+	failure   error           // why the files on disk are not the ones in use
 }
 
 // Load reads and checks the files of a relay. The error begins with the field's name.
 // A certificate that has expired passes, so that it does not keep a host from serving directly:
 // see [Settings.Current].
 func Load(c gossip.Config) (*Settings, error) {
-	s := &Settings{authorities: x509.NewCertPool(), config: c, seen: lookAt(c.Relay)}
+	s := &Settings{roots: x509.NewCertPool(), config: c, seen: lookAt(c.Relay)}
 	pem, err := textfile.Read(c.Relay.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("caFile: %w", err)
 	}
-	if !s.authorities.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the CA of all hosts' relay certificates", c.Relay.CAFile)
+	if !s.roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the CA of all hosts' relay certificates",
+			c.Relay.CAFile)
 	}
-	s.authorityExpires = expiry.Last(crl.Authorities(pem))
+	s.caExpires = expiry.Last(crl.Authorities(pem))
 	if err := s.loadOwn(c); err != nil {
 		return nil, fmt.Errorf("certFile: %s %w", c.Relay.CertFile, err)
 	}
@@ -74,9 +75,10 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 	host, _ := os.Hostname() // gossip reports a host without a name
 	node := cmp.Or(c.NodeName, host)
 	if name, _ := nameIn(s.chain[0]); name != node {
-		return fmt.Errorf("is not for the relay of %s: issue it with subjectAltName=URI:%s%s, or set gossip.nodeName", node, namePrefix, node)
+		return fmt.Errorf("is not for the relay of %s: issue it with subjectAltName=URI:%s%s, or set gossip.nodeName",
+			node, namePrefix, node)
 	}
-	if !forBothEnds(s.chain[0]) {
+	if !forServerAndClient(s.chain[0]) {
 		return errors.New("is not for both server and client use: issue it with extendedKeyUsage=serverAuth,clientAuth")
 	}
 	for _, at := range []time.Time{time.Now(), s.chain[0].NotBefore} {
@@ -84,7 +86,8 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 			return nil
 		}
 	}
-	return fmt.Errorf("does not verify under the CA in %s (%w): have that CA sign it, or add its own to the file", c.Relay.CAFile, err)
+	return fmt.Errorf("does not verify under the CA in %s (%w): have that CA sign it, or add its own to the file",
+		c.Relay.CAFile, err)
 }
 
 // Current returns an error unless peers accept this host's certificate at the given time.
@@ -95,15 +98,15 @@ func (s *Settings) Current(now time.Time) error {
 	return nil
 }
 
-// verify checks a chain for both uses, and returns when it expires.
+// verify checks a chain for both server and client authentication, and returns when it expires.
 func (s *Settings) verify(chain []*x509.Certificate, at time.Time) (expires time.Time, err error) {
-	o := x509.VerifyOptions{Roots: s.authorities, Intermediates: x509.NewCertPool(), CurrentTime: at}
+	o := x509.VerifyOptions{Roots: s.roots, Intermediates: x509.NewCertPool(), CurrentTime: at}
 	for _, c := range chain[1:] {
 		o.Intermediates.AddCert(c)
 	}
 	var verified [][]*x509.Certificate
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		o.KeyUsages = []x509.ExtKeyUsage{use} // of a list, one would be enough
+		o.KeyUsages = []x509.ExtKeyUsage{use} // one at a time, because Verify accepts any usage in the list
 		if verified, err = chain[0].Verify(o); err != nil {
 			return time.Time{}, err
 		}
@@ -116,13 +119,13 @@ var errNoCertificate = errors.New("it has shown no certificate")
 // certificateError is why the other end's certificate is not accepted.
 type certificateError struct{ error }
 
-// identify returns the name of the relay that has shown a chain.
+// identify verifies a certificate chain, and returns the name of the relay that presented it.
 func (s *Settings) identify(chain []*x509.Certificate) (string, error) {
 	if len(chain) == 0 {
 		return "", errNoCertificate
 	}
 	name, ok := nameIn(chain[0])
-	if !ok || !forBothEnds(chain[0]) {
+	if !ok || !forServerAndClient(chain[0]) {
 		return "", certificateError{errors.New("its certificate is not a relay's: that has one URI " + namePrefix + "NAME, and is for server and client use")}
 	}
 	if _, err := s.verify(chain, time.Now()); err != nil {
@@ -145,15 +148,16 @@ func nameIn(c *x509.Certificate) (string, bool) {
 	return names[0], true
 }
 
-func forBothEnds(c *x509.Certificate) bool {
-	return slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+func forServerAndClient(c *x509.Certificate) bool {
+	return slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) &&
+		slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
 }
 
 // allows reports whether a caller may be at an address.
 func (s *Settings) allows(from net.Addr) bool {
 	address, err := netip.ParseAddrPort(from.String())
-	return len(s.networks) == 0 ||
-		err == nil && slices.ContainsFunc(s.networks, func(n netip.Prefix) bool { return n.Contains(address.Addr().Unmap().WithZone("")) })
+	contains := func(n netip.Prefix) bool { return n.Contains(address.Addr().Unmap().WithZone("")) }
+	return len(s.networks) == 0 || err == nil && slices.ContainsFunc(s.networks, contains)
 }
 
 // serverTLS is for a connection from a peer.
@@ -161,7 +165,7 @@ func (s *Settings) serverTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{s.own},
-		SessionTicketsDisabled: true,                  // each connection is verified under the present authorities
+		SessionTicketsDisabled: true,                  // each connection is verified against the current CAs
 		ClientAuth:             tls.RequestClientCert, // identify requires it, and tells the refusals apart
 		VerifyConnection: func(state tls.ConnectionState) error {
 			_, err := s.identify(state.PeerCertificates)
@@ -170,7 +174,7 @@ func (s *Settings) serverTLS() *tls.Config {
 	}
 }
 
-// clientTLS is for a connection to the peer of a name.
+// clientTLS is for a connection to the named peer.
 func (s *Settings) clientTLS(peer string) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS13,

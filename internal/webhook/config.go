@@ -1,8 +1,8 @@
-// Package webhook notifies another program, such as a chat, of requests for grants.
-// No decision waits for a notice.
+// Package webhook notifies another program, such as a chat service, of access requests. Delivery is
+// asynchronous, so it never delays a decision.
 //
-// A notice is retried for up to an hour, as Retry-After asks. It is given up at once after a redirect
-// or a 4xx response, unless the status is 408 or 429 or the response has a Retry-After.
+// A notice is retried for up to an hour, honouring Retry-After. It is dropped immediately after a
+// redirect or a 4xx response, unless the status is 408 or 429 or the response has a Retry-After.
 package webhook
 
 import (
@@ -35,7 +35,7 @@ const maxURL = 4 << 10
 // Enabled reports whether notices are sent.
 func (c Config) Enabled() bool { return c != Config{} }
 
-// Validate reports a URL to which nothing can or should be sent. It reads no file.
+// Validate reports an invalid or insecure URL. It reads no file.
 func (c Config) Validate() error {
 	switch {
 	case c.URL == "":
@@ -49,7 +49,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Address returns the URL, from the file if it is there. No error quotes it.
+// Address returns the webhook's URL, reading it from URLFile if that is set. Errors never quote the URL.
 func (c Config) Address() (string, error) {
 	if c.URLFile == "" {
 		return c.URL, nil
@@ -78,7 +78,7 @@ func check(address string) error {
 	return nil
 }
 
-// Exposed reports whether URL may have a secret: on another machine, anything after the host.
+// Exposed reports whether URL may contain a secret: its host is not loopback, and it has a path or query.
 func (c Config) Exposed() bool {
 	u, err := url.Parse(c.URL)
 	return err == nil && u.Host != "" && !loopback(u.Hostname()) && strings.Trim(u.RequestURI(), "/") != ""

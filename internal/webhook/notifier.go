@@ -17,37 +17,37 @@ import (
 )
 
 const (
-	// queued is how many notices can wait; more are lost.
-	queued = 256
-	// reserved is how many more notices of active grants can wait: a client with a grant
-	// that needs no approval must not be able to hide its notice behind a flood of requests.
-	reserved = 256
-	// The pause between two attempts doubles, unless the receiver asks for a longer one.
-	firstPause   = 2 * time.Second
-	longestPause = time.Minute
-	// retryLimit is for how long one notice is tried, while the later ones wait.
+	// maxQueued bounds the queue. Further notices are dropped.
+	maxQueued = 256
+	// reservedForGranted is extra room for Granted notices. A client whose grant needs no approval
+	// must not be able to suppress its notice by flooding the queue with requests.
+	reservedForGranted = 256
+	// Retries use exponential backoff, unless Retry-After asks for a longer delay.
+	initialBackoff = 2 * time.Second
+	maxBackoff     = time.Minute
+	// retryLimit is how long one notice is retried. Later notices wait meanwhile.
 	retryLimit = time.Hour
 )
 
-// Meter counts what becomes of notices. Its methods must not block.
+// Meter records metrics about notices. Its methods must not block.
 type Meter interface {
 	NoticeSent()
 	NoticeLost()
 	NoticesWaiting(int)
 }
 
-// Options are what a [Notifier] is connected to. All are required but Keep and Kept.
+// Options holds the dependencies of a [Notifier]. All are required except Keep and Kept.
 type Options struct {
 	// Config returns the present configuration.
 	Config    func() Config
 	Log       *zap.Logger
 	Transport http.RoundTripper
 	Meter     Meter
-	// Lost gets a sentence about each notice that is given up.
+	// Lost is called with a message for each dropped notice.
 	Lost func(text string)
-	// Keep gets the notices that wait, as JSON, whenever they change; nil if none does. It
-	// saves them for the next process, which gets them as Kept. Without Keep, they are lost when
-	// [Notifier.Run] ends.
+	// Keep is called whenever the queue changes, with the queue as JSON, or with nil if it is empty.
+	// It saves the queue for the next process, which passes it as Kept. Without Keep, queued notices
+	// are lost when [Notifier.Run] ends.
 	Keep func(json.RawMessage)
 	Kept json.RawMessage
 }
@@ -55,15 +55,15 @@ type Options struct {
 // Notifier sends notices in their order, each at least once unless it is counted as lost. It
 // is safe for concurrent use.
 type Notifier struct {
-	options Options
-	client  *http.Client
-	added   chan struct{}          // cap 1
-	trouble atomic.Pointer[string] // why the latest attempt failed; nil: it did not
+	options   Options
+	client    *http.Client
+	added     chan struct{}          // cap 1
+	lastError atomic.Pointer[string] // why the latest attempt failed; nil if it succeeded
 
 	mu      sync.Mutex
 	queue   []waiting // guarded by mu; only Run changes or removes the first
-	unkept  bool      // guarded by mu; Keep has not seen the queue as it is
-	keeping bool      // guarded by mu; a goroutine is handing the queue to Keep
+	unsaved bool      // guarded by mu; the queue has changed since it was last passed to Keep
+	saving  bool      // guarded by mu; a goroutine is handing the queue to Keep
 }
 
 // waiting is a notice that the receiver has not accepted yet.
@@ -77,13 +77,13 @@ type waiting struct {
 func New(o Options) *Notifier {
 	n := &Notifier{options: o, added: make(chan struct{}, 1), client: &http.Client{
 		Transport: o.Transport, Timeout: postTimeout,
-		// Another address has not been checked.
+		// Do not follow redirects: their target has not been validated.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	if len(o.Kept) > 0 {
 		if err := json.Unmarshal(o.Kept, &n.queue); err != nil {
 			n.queue = nil
-			n.lose(&Notice{Event: "saved"}, fmt.Errorf("stateFile: %w", err))
+			n.drop(&Notice{Event: "saved"}, fmt.Errorf("stateFile: %w", err))
 		}
 	}
 	o.Meter.NoticesWaiting(len(n.queue))
@@ -91,25 +91,25 @@ func New(o Options) *Notifier {
 }
 
 var (
-	errFull    = errors.New("too many notices wait for it")
-	errStopped = errors.New("kuberelay stops, and has no stateFile to keep the notice in")
-	errOff     = errors.New("the configuration no longer has a webhook")
+	errFull     = errors.New("too many notices wait for it")
+	errStopped  = errors.New("kuberelay stops, and has no stateFile to keep the notice in")
+	errDisabled = errors.New("the configuration no longer has a webhook")
 )
 
-// Send has a notice sent soon. It does not wait for the receiver.
+// Send queues a notice. It does not wait for the receiver.
 func (n *Notifier) Send(notice Notice) {
 	if !n.options.Config().Enabled() {
 		return
 	}
 	room := false
-	n.change(func(queue []waiting) []waiting {
-		if room = len(queue) < queued || notice.Event == Granted && len(queue) < queued+reserved; room {
+	n.updateQueue(func(queue []waiting) []waiting {
+		if room = len(queue) < maxQueued || notice.Event == Granted && len(queue) < maxQueued+reservedForGranted; room {
 			return append(queue, waiting{Notice: notice})
 		}
 		return queue
 	})
 	if !room {
-		n.lose(&notice, errFull)
+		n.drop(&notice, errFull)
 	}
 	select {
 	case n.added <- struct{}{}:
@@ -117,15 +117,16 @@ func (n *Notifier) Send(notice Notice) {
 	}
 }
 
-// change edits the queue, and has the result kept: by this goroutine, or by one that is keeping already.
-func (n *Notifier) change(edit func([]waiting) []waiting) {
+// updateQueue edits the queue and passes the result to Keep. If another goroutine is already saving
+// the queue, that goroutine saves this change too.
+func (n *Notifier) updateQueue(edit func([]waiting) []waiting) {
 	n.mu.Lock()
-	n.queue, n.unkept = edit(n.queue), true
-	busy := n.keeping
-	n.keeping = true
+	n.queue, n.unsaved = edit(n.queue), true
+	busy := n.saving
+	n.saving = true
 	n.mu.Unlock()
 	for !busy {
-		queue, ok := n.takeUnkept()
+		queue, ok := n.takeUnsaved()
 		if !ok {
 			return
 		}
@@ -140,13 +141,13 @@ func (n *Notifier) change(edit func([]waiting) []waiting) {
 	}
 }
 
-// takeUnkept returns the queue if it has changed since the last call. If not, the caller's
-// turn to keep it is over.
-func (n *Notifier) takeUnkept() (queue []waiting, ok bool) {
+// takeUnsaved returns a copy of the queue, and whether it has changed since the last call. If it has
+// not, takeUnsaved clears n.saving, and the caller must stop saving.
+func (n *Notifier) takeUnsaved() (queue []waiting, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.keeping, n.unkept = n.unkept, false
-	return slices.Clone(n.queue), n.keeping
+	n.saving, n.unsaved = n.unsaved, false
+	return slices.Clone(n.queue), n.saving
 }
 
 func (n *Notifier) snapshot() []waiting {
@@ -173,68 +174,71 @@ func (n *Notifier) Run(ctx context.Context) {
 		case ctx.Err() != nil:
 			continue
 		default:
-			n.lose(&queue[0].Notice, err)
+			n.drop(&queue[0].Notice, err)
 		}
-		n.change(func(queue []waiting) []waiting { return queue[1:] })
+		n.updateQueue(func(queue []waiting) []waiting { return queue[1:] })
 	}
 	if n.options.Keep == nil {
 		for _, left := range n.snapshot() {
-			n.lose(&left.Notice, errStopped)
+			n.drop(&left.Notice, errStopped)
 		}
 	}
 }
 
-// deliver sends the first notice of the queue until it is accepted, or has to be given up.
+// deliver sends the first notice in the queue, and retries until it is accepted or must be dropped.
 func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 	wait := min(time.Until(w.NotBefore), retryLimit) // the clock may have been set back
 	giveUp := time.Now().Add(retryLimit)
-	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, longestPause) {
+	for pause := initialBackoff; ; pause = backoff.Next(pause, initialBackoff, maxBackoff) {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		err := n.post(ctx, &w.Notice)
-		n.note(err)
-		refused, answered := errors.AsType[*refusal](err)
-		if err == nil || ctx.Err() != nil || errors.Is(err, errOff) || answered && refused.final() || !time.Now().Before(giveUp) {
+		n.recordAttempt(err)
+		refused, responded := errors.AsType[*refusal](err)
+		permanent := errors.Is(err, errDisabled) || responded && refused.final()
+		if err == nil || permanent || ctx.Err() != nil || !time.Now().Before(giveUp) {
 			return err
 		}
-		if wait = pause; answered && refused.after > 0 {
+		if wait = pause; responded && refused.after > 0 {
 			wait = max(wait, min(refused.after, retryLimit))
-			n.change(func(queue []waiting) []waiting {
+			n.updateQueue(func(queue []waiting) []waiting {
 				queue[0].NotBefore = time.Now().Add(wait).UTC()
 				return queue
 			})
 		}
-		if pause == firstPause {
-			n.options.Log.Warn("cannot notify the webhook; trying again", append(about(&w.Notice), zap.Duration("in", wait), zap.Error(err))...)
+		if pause == initialBackoff {
+			n.options.Log.Warn("cannot notify the webhook; trying again",
+				append(logFields(&w.Notice), zap.Duration("in", wait), zap.Error(err))...)
 		}
 	}
 }
 
-func (n *Notifier) note(attempt error) {
+func (n *Notifier) recordAttempt(attempt error) {
 	if attempt == nil {
-		n.trouble.Store(nil)
+		n.lastError.Store(nil)
 		return
 	}
-	n.trouble.Store(new(attempt.Error()))
+	n.lastError.Store(new(attempt.Error()))
 }
 
-// Trouble says why the latest attempt has failed; "" if it has not, or there is no webhook.
+// Trouble returns why the latest attempt failed, or "" if it succeeded or no webhook is configured.
 func (n *Notifier) Trouble() string {
-	if why := n.trouble.Load(); why != nil && n.options.Config().Enabled() {
+	if why := n.lastError.Load(); why != nil && n.options.Config().Enabled() {
 		return *why
 	}
 	return ""
 }
 
-func (n *Notifier) lose(notice *Notice, why error) {
+func (n *Notifier) drop(notice *Notice, why error) {
 	n.options.Meter.NoticeLost()
-	n.options.Log.Error("a notice for the webhook is lost; see kuberelay requests", append(about(notice), zap.Error(why))...)
+	n.options.Log.Error("a notice for the webhook is lost; see kuberelay requests",
+		append(logFields(notice), zap.Error(why))...)
 	n.options.Lost(fmt.Sprintf("the webhook has not got the notice %q of request %s: %v", notice.Event, notice.Request, why))
 }
 
-func about(n *Notice) []zap.Field {
+func logFields(n *Notice) []zap.Field {
 	return []zap.Field{zap.String("event", n.Event), zap.String("request", n.Request), zap.String("client", n.Client)}
 }

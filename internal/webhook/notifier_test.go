@@ -71,8 +71,8 @@ func TestWhenANoticeIsSentAgain(t *testing.T) {
 		"Retry-After as a date":        {[]string{"429 Sat, 01 Jan 2000 00:05:00 GMT", "200"}, "0s 5m0s", ""},
 		"Retry-After that is too long": {[]string{"429 99999999999999999999", "200"}, "0s 1h0m0s", ""},
 		"Retry-After that is nonsense": {[]string{"429 soon", "429 0", "429 -5", "200"}, "0s 2s 6s 14s", ""},
-		"the address is gone":          {[]string{"404"}, "0s", "chat.example.org answers with status 404"},
-		"it leads elsewhere":           {[]string{"307"}, "0s", "chat.example.org answers with status 307"},
+		"the address is gone":          {[]string{"404"}, "0s", "chat.example.org responds with status 404"},
+		"it leads elsewhere":           {[]string{"307"}, "0s", "chat.example.org responds with status 307"},
 		"the receiver stays away":      {[]string{"503 3599", "away"}, "0s 59m59s 1h0m3s", "chat.example.org: EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,13 +137,13 @@ func TestEveryLostNoticeIsCounted(t *testing.T) {
 		why    string
 	}{
 		"too many wait, and more of grants in effect": {"", func(n *Notifier, _ *Config, _ func()) {
-			for range queued + 3 {
+			for range maxQueued + 3 {
 				n.Send(Notice{})
 			}
-			for range reserved + 1 {
+			for range reservedForGranted + 1 {
 				n.Send(Notice{Event: Granted})
 			}
-		}, fmt.Sprintf("4 lost, 0 sent, %d wait", queued+reserved), "too many notices wait"},
+		}, fmt.Sprintf("4 lost, 0 sent, %d wait", maxQueued+reservedForGranted), "too many notices wait"},
 		"a stop without a state file": {"", func(n *Notifier, _ *Config, stop func()) {
 			n.Send(Notice{})
 			stop()

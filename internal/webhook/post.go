@@ -16,18 +16,20 @@ import (
 // postTimeout is how long the receiver may take.
 const postTimeout = 5 * time.Second
 
-// refusal is an answer that does not accept a notice.
+// refusal is a response that rejects a notice.
 type refusal struct {
 	host  string
 	code  int
-	after time.Duration // of Retry-After; not positive: there is none
+	after time.Duration // from Retry-After; zero or negative if there is none
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("%s answers with status %d", r.host, r.code) }
+func (r *refusal) Error() string { return fmt.Sprintf("%s responds with status %d", r.host, r.code) }
 
-// final reports whether the same request would get the same answer again.
+// final reports whether a retry would get the same response.
 func (r *refusal) final() bool {
-	return r.code < http.StatusInternalServerError && r.code != http.StatusRequestTimeout && r.code != http.StatusTooManyRequests && r.after <= 0
+	retryable := r.code >= http.StatusInternalServerError ||
+		r.code == http.StatusRequestTimeout || r.code == http.StatusTooManyRequests
+	return !retryable && r.after <= 0
 }
 
 // retryAfter reads a number of seconds or a date (RFC 9110, section 10.2.3); 0 if it is neither.
@@ -48,7 +50,7 @@ func (n *Notifier) post(ctx context.Context, notice *Notice) error {
 	case err != nil:
 		return err
 	case to == "":
-		return errOff
+		return errDisabled
 	}
 	encoded, _ := json.Marshal(body{Text: notice.text(), Notice: *notice}) // strings and times always encode
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(encoded))
@@ -57,17 +59,17 @@ func (n *Notifier) post(ctx context.Context, notice *Notice) error {
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User-Agent", "kuberelay")
-	answer, err := n.client.Do(r)
+	response, err := n.client.Do(r)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		err = failed.Err
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.URL.Host, err)
 	}
-	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, 64<<10) // so that the connection can be used again
-	if answer.StatusCode < 200 || answer.StatusCode > 299 {
-		return &refusal{r.URL.Host, answer.StatusCode, retryAfter(answer.Header.Get("Retry-After"))}
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, 64<<10) // so that the connection can be used again
+	if response.StatusCode < 200 || response.StatusCode > 299 {
+		return &refusal{r.URL.Host, response.StatusCode, retryAfter(response.Header.Get("Retry-After"))}
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-// Causes with which attempts are cancelled. The outcome table reads them.
+// Causes with which attempts are cancelled. Package forward uses them to classify an attempt's outcome.
 var (
 	// ErrAbandoned cancels an attempt so that its request goes to another
 	// upstream.
@@ -23,20 +23,20 @@ type CloseReason string
 // The close reasons. A request that ended normally has none.
 const (
 	CloseClient     CloseReason = "client"     // the client left
-	CloseUpstream   CloseReason = "upstream"   // the API server broke off
+	CloseUpstream   CloseReason = "upstream"   // the API server aborted the response
 	CloseDown       CloseReason = "down"       // the API server is down
 	CloseShutdown   CloseReason = "shutdown"   // kuberelay stops
 	CloseDrain      CloseReason = "drain"      // an operator drains the API server
 	CloseRevoked    CloseReason = "revoked"    // an operator revoked the client
 	CloseExpired    CloseReason = "expired"    // the client's token or certificate has expired
-	CloseGrant      CloseReason = "grant"      // a grant on request has ended
-	CloseRemoved    CloseReason = "removed"    // a reload removed the client, its evidence, grant or listener
+	CloseGrant      CloseReason = "grant"      // a grant from an access request has ended
+	CloseRemoved    CloseReason = "removed"    // a reload removed the client, its credential, grant or listener
 	CloseReload     CloseReason = "reload"     // a reload changed how the cluster is reached, or removed the API server
 	ClosePolicy     CloseReason = "policy"     // a reload narrowed what the client may do
 	CloseCredential CloseReason = "credential" // a reload replaced the grant's credential
 	CloseLimit      CloseReason = "limit"      // the client exceeds its limit of watches for all hosts together
-	CloseRecording  CloseReason = "recording"  // a shell can no longer be recorded
-	CloseOperator   CloseReason = "operator"   // an operator ended the shell
+	CloseRecording  CloseReason = "recording"  // an exec session can no longer be recorded
+	CloseOperator   CloseReason = "operator"   // an operator ended the exec session
 	CloseNamespaces CloseReason = "namespaces" // the set of namespaces in a watch of namespaces has changed
 )
 

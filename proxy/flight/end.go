@@ -26,8 +26,8 @@ func AtUpstream(cluster any, upstream string) Match {
 // To matches the requests to a cluster: see [Request.Cluster].
 func To(cluster any) Match { return Match{by: byCluster, key: cluster} }
 
-// Anonymous matches the requests that came to a listener while it was a single
-// one, and for which no client was identified: see [Request.Listener].
+// Anonymous matches the unauthenticated requests that a listener accepted while it was a single listener: see
+// [Request.Listener].
 func Anonymous(listener any) Match { return Match{by: byListener, key: listener} }
 
 // matches reports whether m selects the flight. The caller holds the flight's lock.
@@ -59,6 +59,7 @@ const (
 	drain
 	cut
 	refuse
+	stale
 )
 
 // The ways to end requests, from the gentlest to the hardest.
@@ -79,8 +80,12 @@ var (
 // start new ones elsewhere. Short requests and tunnels continue.
 func Drain(why *EndedError) How { return How{verb: drain, cause: why, paced: true} }
 
-// Refuse ends whole requests immediately. A request whose response has not begun is answered with
-// why. If why.Moves is set, resumable streams continue with another attempt instead.
+// Stale ends the streams that would keep getting stale data, one after another: watches, at a frame
+// boundary if they have frames, and passthrough connections. All other requests continue.
+func Stale(why *EndedError) How { return How{verb: stale, cause: why, paced: true} }
+
+// Refuse ends whole requests immediately. A request whose response has not begun gets why as its response. If
+// why.Moves is set, resumable streams continue with another attempt instead.
 func Refuse(why *EndedError) How { return How{verb: refuse, cause: why} }
 
 // ending returns the func that ends the flight in the given way, and whether the flight is a
@@ -99,7 +104,9 @@ func (f *Flight[C]) ending(how How) (end func(error), stream bool) {
 		return nil, false
 	case v == drain && f.phase != streaming:
 		return nil, false
-	case v == drain:
+	case v == stale && (!stream || !f.Watch && f.Kind != "connection"):
+		return nil, false
+	case v == drain, v == stale && f.Watch && f.frames != nil:
 		return f.draining(), true
 	}
 	return f.cancel, stream

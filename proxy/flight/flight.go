@@ -38,17 +38,19 @@ type Flight[C any] struct {
 // Request is what is known of a request in flight. It is set before [Registry.Add];
 // after that, only [Flight.Move] changes it.
 type Request[C any] struct {
-	// Kind is "watch", "log" or "upgrade", or empty for a short request.
+	// Kind is "watch", "log", "upgrade" or "connection" (passthrough), or empty for a short request.
 	Kind string
 	// Listener and Cluster identify where the request arrived and where it goes. They are compared
 	// with ==.
 	Listener, Cluster any
-	// Caller is the identified client of a shared listener, and End ends its
-	// whole request. On a single listener End is nil.
+	// Caller is the authenticated client of a shared listener, and End ends its whole request. On a single
+	// listener End is nil.
 	Caller C
 	End    context.CancelCauseFunc
 	// Moves is true if another attempt can continue the request's stream.
 	Moves bool
+	// Watch is true for a watch, including one over WebSocket, whose Kind is "upgrade".
+	Watch bool
 }
 
 // Move records that the request continues at another cluster, or as another caller.
@@ -58,8 +60,8 @@ func (f *Flight[C]) Move(cluster any, caller C) {
 	f.mu.Unlock()
 }
 
-// Attempt records that the request is being sent to an upstream. resend is true if the request may
-// be sent to another upstream when this one stops answering.
+// Attempt records that the request is being sent to an upstream. resend is true if the request may be sent to
+// another upstream when this one stops responding.
 func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.CancelCauseFunc) {
 	now := time.Now()
 	f.mu.Lock()

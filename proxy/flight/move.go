@@ -8,7 +8,8 @@ import "context"
 func (r *Registry[C]) MoveWatches(ctx context.Context, which Match) int {
 	var moving []func(error) // called after the locks are released
 	r.each(func(f *Flight[C]) {
-		if f.Kind == "watch" && f.matches(which) && f.frames != nil && f.frames.resumable.Load() && f.frames.between.Load() {
+		if f.Kind == "watch" && f.matches(which) &&
+			f.frames != nil && f.frames.resumable.Load() && f.frames.between.Load() {
 			moving = append(moving, f.cancel)
 		}
 	})

@@ -1,16 +1,16 @@
 package flight
 
-// revocable is what [Registry.Revoke] needs of a request.
+// revocable holds the fields of a request that [Registry.Revoke] needs.
 type revocable[C any] struct {
 	caller C
 	end    func(error)
 	move   func(error) // nil if the request cannot move to another attempt
 }
 
-// Revoke calls judge for each request of an identified client, and ends the requests for which
-// judge returns an error. The error should be an [*EndedError], which is shown to the client.
-// Revoke returns how many requests it has ended. Revocations, reloads and expiry all use Revoke to
-// end requests that are no longer allowed.
+// Revoke calls judge for each request of an authenticated client, and ends the requests for which judge
+// returns an error. The error should be an [*EndedError], which is shown to the client. Revoke returns how
+// many requests it has ended. Revocations, reloads and expiry all use Revoke to end requests that are no
+// longer allowed.
 func (r *Registry[C]) Revoke(judge func(C) error) (n int) {
 	// Copy the requests, because a flight may be reused for another request before judge is called.
 	var all []revocable[C]

@@ -10,7 +10,7 @@ import (
 // one attempt, and is still safe to use after that attempt has ended.
 type Stream struct {
 	cancel    context.CancelCauseFunc // cancels the attempt, which wakes a stream that waits for a frame
-	drain     func(error)             // the method Drain, so that no Revoke has to allocate that func
+	drain     func(error)             // the method value of Drain, cached so that Revoke does not allocate it
 	ending    *atomic.Pointer[why]    // shared by all attempts of the request
 	leaving   atomic.Pointer[why]
 	between   atomic.Bool
@@ -20,7 +20,7 @@ type Stream struct {
 // why wraps an error for an atomic.Pointer.
 type why struct{ error }
 
-// NewStream returns the stream of a request's first attempt, which cancel cancels.
+// NewStream returns the Stream for a request's first attempt. cancel cancels that attempt.
 func NewStream(cancel context.CancelCauseFunc) *Stream {
 	return newStream(cancel, new(atomic.Pointer[why]))
 }

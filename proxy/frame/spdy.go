@@ -6,9 +6,9 @@ import "encoding/binary"
 //
 // Source: SPDY Protocol, draft 3.1, section 2.2.
 type SPDY struct {
-	head [8]byte // header of the next frame; its last three bytes are the payload's length
-	got  int     // how many bytes of the header have come
-	left int     // bytes of the payload still to come
+	header [8]byte // header of the next frame; its last three bytes are the payload's length
+	got    int     // how many bytes of the header have come
+	left   int     // bytes of the payload still to come
 }
 
 // Boundary reports whether the bytes seen so far end at a frame boundary.
@@ -17,9 +17,9 @@ func (f *SPDY) Boundary() bool { return f.got == 0 && f.left == 0 }
 // Step consumes the next bytes of the connection up to the end of a frame, and returns their number.
 func (f *SPDY) Step(p []byte) (n int) {
 	if f.left == 0 {
-		n = copy(f.head[f.got:], p)
-		if f.got += n; f.got == len(f.head) {
-			f.left, f.got = int(binary.BigEndian.Uint32(f.head[4:])&0xffffff), 0
+		n = copy(f.header[f.got:], p)
+		if f.got += n; f.got == len(f.header) {
+			f.left, f.got = int(binary.BigEndian.Uint32(f.header[4:])&0xffffff), 0
 		}
 	}
 	payload := min(f.left, len(p)-n)

@@ -40,11 +40,11 @@ func framingOf(contentType, contentEncoding string) framing {
 // Watch follows the body of a watch or a log and knows where frames end. The
 // zero value is for a body without frames.
 type Watch struct {
-	framing framing
-	inside  bool // a frame has begun but is not complete
-	head    [4]byte
-	headLen int
-	left    uint64 // bytes of the current length-delimited frame still to come
+	framing   framing
+	inside    bool // a frame has begun but is not complete
+	header    [4]byte
+	headerLen int
+	left      uint64 // bytes of the current length-delimited frame still to come
 }
 
 // NewWatch returns a Watch for a response with the given Content-Type and
@@ -83,15 +83,15 @@ func (w *Watch) Cut(p []byte) []byte {
 func (w *Watch) advanceLengths(p []byte) (last int) {
 	for i := 0; i < len(p); {
 		if w.left == 0 {
-			n := copy(w.head[w.headLen:], p[i:])
-			w.headLen += n
+			n := copy(w.header[w.headerLen:], p[i:])
+			w.headerLen += n
 			i += n
 			w.inside = true
-			if w.headLen < len(w.head) {
+			if w.headerLen < len(w.header) {
 				return last
 			}
-			w.headLen = 0
-			w.left = uint64(binary.BigEndian.Uint32(w.head[:]))
+			w.headerLen = 0
+			w.left = uint64(binary.BigEndian.Uint32(w.header[:]))
 			if w.left == 0 {
 				w.inside = false
 				last = i

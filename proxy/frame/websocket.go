@@ -11,9 +11,9 @@ import (
 //
 // Source: RFC 6455, section 5.2.
 type WebSocket struct {
-	head [14]byte // header of the next frame: 2 to 14 bytes
-	got  int      // how many bytes of the header have come
-	left uint64   // bytes of the payload still to come
+	header [14]byte // header of the next frame: 2 to 14 bytes
+	got    int      // how many bytes of the header have come
+	left   uint64   // bytes of the payload still to come
 }
 
 // Boundary reports whether the bytes seen so far end at a frame boundary.
@@ -29,7 +29,7 @@ func (f *WebSocket) Advance(p []byte) {
 // Step consumes the next bytes of the connection up to the end of a frame, and returns their number.
 func (f *WebSocket) Step(p []byte) (n int) {
 	for f.left == 0 && n < len(p) {
-		copied := copy(f.head[f.got:f.size()], p[n:])
+		copied := copy(f.header[f.got:f.size()], p[n:])
 		f.got += copied
 		n += copied
 		if f.got >= 2 && f.got == f.size() {
@@ -48,13 +48,13 @@ func (f *WebSocket) size() int {
 		return 2
 	}
 	size := 2
-	switch f.head[1] & 0x7f {
+	switch f.header[1] & 0x7f {
 	case 126:
 		size += 2
 	case 127:
 		size += 8
 	}
-	if f.head[1]&0x80 != 0 { // masked
+	if f.header[1]&0x80 != 0 { // masked
 		size += 4
 	}
 	return size
@@ -62,11 +62,11 @@ func (f *WebSocket) size() int {
 
 // payload is the payload's length, once the header is complete.
 func (f *WebSocket) payload() uint64 {
-	switch n := f.head[1] & 0x7f; n {
+	switch n := f.header[1] & 0x7f; n {
 	case 126:
-		return uint64(binary.BigEndian.Uint16(f.head[2:]))
+		return uint64(binary.BigEndian.Uint16(f.header[2:]))
 	case 127:
-		return binary.BigEndian.Uint64(f.head[2:])
+		return binary.BigEndian.Uint64(f.header[2:])
 	default:
 		return uint64(n)
 	}

@@ -8,24 +8,24 @@ import (
 
 // The limits of [Auto].
 const (
-	shortest = 50 * time.Millisecond
-	longest  = time.Second
+	minDelay = 50 * time.Millisecond
+	maxDelay = time.Second
 )
 
 const (
 	// quantile is the share of responses that arrive before a read counts as late.
 	quantile = 0.95
-	// enough is how many responses must be known for the quantile to be meaningful. Until then, a
-	// read is late after initial.
-	enough  = 20
-	initial = 100 * time.Millisecond
-	// steps is the number of buckets in the histogram. The first ends at shortest, and each further
-	// one ends about a sixth later than the one before.
-	steps = 20
+	// minSamples is how many responses must be known for the quantile to be meaningful. Until then, the delay
+	// is initialDelay.
+	minSamples   = 20
+	initialDelay = 100 * time.Millisecond
+	// buckets is the number of buckets in the histogram. The first ends at minDelay, and each further one ends
+	// about a sixth later than the one before.
+	buckets = 20
 	// window is how often the histogram is rotated. A response counts for up to two windows.
 	window = 30 * time.Second
-	// renewal is how often the delay is computed.
-	renewal = time.Second
+	// renewInterval is how often the delay is computed.
+	renewInterval = time.Second
 )
 
 // Delay learns how long reads of one kind take, and from that when a read is late. The zero value
@@ -40,35 +40,35 @@ type Delay struct {
 	slow        atomic.Bool
 }
 
-type histogram [steps]atomic.Uint32
+type histogram [buckets]atomic.Uint32
 
 // Note records how long a read took until its response headers arrived.
 func (d *Delay) Note(took time.Duration) {
-	d.now[step(took)].Add(1)
+	d.now[bucketOf(took)].Add(1)
 }
 
-// step returns the index of the first bucket whose upper bound is at least took.
-func step(took time.Duration) int {
-	if took <= shortest {
+// bucketOf returns the index of the first bucket whose upper bound is at least took.
+func bucketOf(took time.Duration) int {
+	if took <= minDelay {
 		return 0
 	}
-	n := math.Ceil(math.Log(float64(took)/float64(shortest)) / growth)
-	return min(int(n), steps-1)
+	n := math.Ceil(math.Log(float64(took)/float64(minDelay)) / growth)
+	return min(int(n), buckets-1)
 }
 
-// growth is the logarithm of the factor between two steps.
-var growth = math.Log(float64(longest)/float64(shortest)) / (steps - 1)
+// growth is the logarithm of the factor between two buckets.
+var growth = math.Log(float64(maxDelay)/float64(minDelay)) / (buckets - 1)
 
 // After returns how long a read that is sent now may take before it is late.
 func (d *Delay) After(now time.Time) time.Duration {
 	at := now.UnixNano()
-	if renewed := d.renewed.Load(); at-renewed >= int64(renewal) && d.renewed.CompareAndSwap(renewed, at) {
+	if renewed := d.renewed.Load(); at-renewed >= int64(renewInterval) && d.renewed.CompareAndSwap(renewed, at) {
 		d.renew(at)
 	}
 	if after := d.after.Load(); after > 0 {
 		return time.Duration(after)
 	}
-	return initial
+	return initialDelay
 }
 
 // Known reports whether [Delay.After] follows from enough responses, and is not just the default.
@@ -77,14 +77,14 @@ func (d *Delay) Known(now time.Time) bool {
 	return d.after.Load() > 0
 }
 
-// Slow reports whether, as of the last [Delay.After], so many answers take about a second or
-// more that the whole cluster must be slow. A second server would not be quicker.
+// Slow reports whether, as of the last [Delay.After], so many responses take about a second or more that the
+// whole cluster must be slow. A second server would not be quicker.
 func (d *Delay) Slow() bool { return d.slow.Load() }
 
 // renew recomputes the delay, and rotates the histogram if the window is over. Only one goroutine
 // at a time calls it.
 func (d *Delay) renew(at int64) {
-	var counts [steps]uint64
+	var counts [buckets]uint64
 	var all uint64
 	for i := range counts {
 		counts[i] = uint64(d.now[i].Load()) + uint64(d.before[i].Load())
@@ -96,7 +96,7 @@ func (d *Delay) renew(at int64) {
 			d.before[i].Store(d.now[i].Swap(0))
 		}
 	}
-	if all < enough {
+	if all < minSamples {
 		d.after.Store(0)
 		d.slow.Store(false)
 		return
@@ -104,8 +104,8 @@ func (d *Delay) renew(at int64) {
 	below := uint64(0)
 	for i, n := range counts {
 		if below += n; float64(below) >= quantile*float64(all) {
-			d.after.Store(int64(float64(shortest) * math.Exp(float64(i)*growth)))
-			d.slow.Store(i == steps-1)
+			d.after.Store(int64(float64(minDelay) * math.Exp(float64(i)*growth)))
+			d.slow.Store(i == buckets-1)
 			return
 		}
 	}

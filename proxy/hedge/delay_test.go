@@ -12,12 +12,12 @@ func TestAReadIsLateAfterMostOthers(t *testing.T) {
 		took           time.Duration // by the slow ones
 		atLeast, below time.Duration
 	}{
-		"nothing is known":        {0, 0, 0, initial, initial + 1},
-		"too little is known":     {enough - 1, 0, 0, initial, initial + 1},
-		"all are fast":            {100, 0, 0, shortest, shortest + 1},
-		"few are slow":            {95, 5, 300 * time.Millisecond, shortest, shortest + 1},
+		"nothing is known":        {0, 0, 0, initialDelay, initialDelay + 1},
+		"too little is known":     {minSamples - 1, 0, 0, initialDelay, initialDelay + 1},
+		"all are fast":            {100, 0, 0, minDelay, minDelay + 1},
+		"few are slow":            {95, 5, 300 * time.Millisecond, minDelay, minDelay + 1},
 		"more are slow":           {90, 10, 300 * time.Millisecond, 300 * time.Millisecond, 360 * time.Millisecond},
-		"all are slower than a s": {0, 100, time.Minute, longest - 1, longest + 1},
+		"all are slower than a s": {0, 100, time.Minute, maxDelay - 1, maxDelay + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var d Delay
@@ -30,7 +30,7 @@ func TestAReadIsLateAfterMostOthers(t *testing.T) {
 			if got := d.After(start); got < test.atLeast || got >= test.below {
 				t.Errorf("late after %s, want %s or more and less than %s", got, test.atLeast, test.below)
 			}
-			if want := test.took > longest; d.Slow() != want {
+			if want := test.took > maxDelay; d.Slow() != want {
 				t.Errorf("the cluster counts as slow: %v, want %v", d.Slow(), want)
 			}
 		})
@@ -43,8 +43,8 @@ func TestOldAnswersAreForgotten(t *testing.T) {
 	for range 100 {
 		d.Note(time.Minute)
 	}
-	if got := d.After(now); got < longest-1 {
-		t.Fatalf("late after %s, want %s", got, longest)
+	if got := d.After(now); got < maxDelay-1 {
+		t.Fatalf("late after %s, want %s", got, maxDelay)
 	}
 	for range 3 {
 		now = now.Add(window)
@@ -53,8 +53,8 @@ func TestOldAnswersAreForgotten(t *testing.T) {
 		}
 		d.After(now)
 	}
-	if got := d.After(now.Add(renewal)); got != shortest {
-		t.Errorf("late after %s, want %s: only fast answers came in the last minute", got, shortest)
+	if got := d.After(now.Add(renewInterval)); got != minDelay {
+		t.Errorf("late after %s, want %s: only fast answers came in the last minute", got, minDelay)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestADelayIsKnownAfterEnoughResponses(t *testing.T) {
-	for responses, want := range map[int]bool{enough - 1: false, enough: true} {
+	for responses, want := range map[int]bool{minSamples - 1: false, minSamples: true} {
 		var d Delay
 		for range responses {
 			d.Note(time.Millisecond)

@@ -27,10 +27,10 @@ type Body struct {
 	owner  string // whose share of maxHeld the kept bytes count against
 	limit  int64
 
-	// turn is a lock that is held during each read from the client, however long that takes. It is
+	// readLock is a lock that is held during each read from the client, however long that takes. It is
 	// taken before mu. It is a channel because under [testing/synctest], time does not advance
 	// while a goroutine waits for a mutex.
-	turn chan struct{}
+	readLock chan struct{}
 
 	mu      sync.Mutex // guards the fields below, and is never held during a blocking call
 	kept    []byte
@@ -45,7 +45,7 @@ func New(client io.ReadCloser, limit int64) *Body { return NewFor("", client, li
 // NewFor is [New] for one of several clients, named owner. The bodies of one owner cannot take all of
 // the memory that the process has for retries.
 func NewFor(owner string, client io.ReadCloser, limit int64) *Body {
-	return &Body{client: client, owner: owner, limit: limit, turn: make(chan struct{}, 1)}
+	return &Body{client: client, owner: owner, limit: limit, readLock: make(chan struct{}, 1)}
 }
 
 // Rewindable reports whether a further attempt would see the whole body.
@@ -98,8 +98,8 @@ func (r *reader) Read(p []byte) (int, error) {
 		return n, err
 	}
 	b := r.body
-	b.turn <- struct{}{}
-	defer func() { <-b.turn }()
+	b.readLock <- struct{}{}
+	defer func() { <-b.readLock }()
 	if n, err := r.readKept(p); n > 0 || err != nil { // another reader was faster
 		return n, err
 	}

@@ -8,10 +8,9 @@
 // ring buffer. A client that the ring cannot serve yet starts with a direct watch, and switches to
 // the feed between two events.
 //
-// A feed never waits for a client, never moves to another API server, and never repeats its
-// request. When a feed can no longer serve a client, that client's body ends. The caller then
-// resumes the watch as after the loss of an API server, with the client's current credential and
-// rights.
+// A feed never waits for a client, never moves to another API server, and never repeats its request. When a
+// feed can no longer serve a client, that client's body ends. The caller then resumes the watch as after the
+// loss of an API server, with the client's current credential and permissions.
 //
 // See docs/adr/0018-shared-watches.md.
 //
@@ -26,7 +25,7 @@
 //   - The second watch of a topic starts the feed, and the first watch joins it.
 //   - A feed keeps the events of the last 75 s, up to 4 MiB. A new watch joins it if it is behind
 //     by at most half of that.
-//   - A watch that begins at an older version, or with an initial state, is direct until it has
+//   - A watch that begins at an older version, or with initial events, is direct until it has
 //     caught up. If nothing changes, that takes until the next bookmark.
 //   - A slow client leaves the feed, catches up alone, and joins again.
 //

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// lifetime is how long a feed lasts. The API server authorizes a watch only when it begins, so
-	// open watches may continue for this long after a right was removed.
+	// lifetime is how long a feed lasts. The API server authorizes a watch only when it begins, so open
+	// watches may continue for this long after a permission was removed.
 	lifetime = 10 * time.Minute
 	// settleTime is how long a feed has to last before clients give up their direct watches for it.
 	// The wait is needed because an API server refuses an old version with a 200 that is followed
@@ -51,7 +51,7 @@ type feed struct {
 
 	// Guarded by topic.mu.
 	users    int           // clients that read from the feed or wait for it; the feed ends with the last one
-	pending  chan struct{} // closed when the request in flight is answered; nil if there is no such request
+	pending  chan struct{} // closed when the request in flight has its response; nil if there is no such request
 	header   http.Header   // the response's header; nil until the API server has accepted the watch
 	accepted time.Time     // when the API server last accepted this watch or an identical one
 	settled  bool          // the feed has lasted for settleTime

@@ -18,9 +18,9 @@ const readBytes = 16 << 10
 // run sends the feed's request, reads the response into the ring, and returns why the feed has
 // ended. If the request fails, each client sends its own request and so gets its own response.
 func (f *feed) run(ctx context.Context, r *h1.Request) error {
-	silence := timing.After(answerTimeout, f.cancel)
+	timeout := timing.After(responseTimeout, f.cancel)
 	resp, err := f.via.Watch(ctx, r)
-	silence.Stop()
+	timeout.Stop()
 	if err != nil {
 		return err
 	}

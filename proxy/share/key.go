@@ -20,11 +20,16 @@ const auditID = "Audit-Id"
 // perClientFields are the header fields that describe a client's request but affect neither its
 // identity nor the events. Identical watches may differ only in these fields and in User-Agent,
 // because an unknown field may be part of an identity.
-var perClientFields = []string{auditID, "Accept-Encoding", "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage", "Kubectl-Command", "Kubectl-Session", "Kuberelay-Attempt", "Kuberelay-Via"}
+var perClientFields = []string{
+	auditID, "Accept-Encoding", "X-Forwarded-For", "Traceparent", "Tracestate", "Baggage",
+	"Kubectl-Command", "Kubectl-Session", "Kuberelay-Attempt", "Kuberelay-Via",
+}
 
 // perClientParameters say where a watch begins and when it ends. client-go repeats
 // timeoutSeconds in timeout, which API servers ignore for a watch.
-var perClientParameters = []string{"resourceVersion", "resourceVersionMatch", "sendInitialEvents", "allowWatchBookmarks", "timeoutSeconds", "timeout"}
+var perClientParameters = []string{
+	"resourceVersion", "resourceVersionMatch", "sendInitialEvents", "allowWatchBookmarks", "timeoutSeconds", "timeout",
+}
 
 // key is equal for identical watches. It is a digest, so it is small and holds no credential.
 type key struct {
@@ -105,5 +110,8 @@ func feedRequest(like *h1.Request, id string, after uint64) *h1.Request {
 	// Two seconds before the timeout, the API server sends a bookmark, at which the next feed
 	// begins.
 	query.Set("timeoutSeconds", strconv.Itoa(int(lifetime/time.Second)))
-	return &h1.Request{Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host, Header: header, Echo: auditID, Client: like.Client}
+	return &h1.Request{
+		Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host,
+		Header: header, Echo: auditID, Client: like.Client,
+	}
 }

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// authorizedFor is how long identical watches may begin without a request, after an API server
-	// has accepted one of them. New watches may therefore use a removed right for this long.
+	// authorizedFor is how long identical watches may begin without a request, after an API server has
+	// accepted one of them. New watches may therefore use a removed permission for this long.
 	authorizedFor = 10 * time.Second
-	// answerTimeout is how long a client waits for the response to the feed's or another client's
+	// responseTimeout is how long a client waits for the response to the feed's or another client's
 	// request.
-	answerTimeout = 750 * time.Millisecond
+	responseTimeout = 750 * time.Millisecond
 )
 
 // Open begins the attempt that [Seat.Take] has prepared. joined is true if the client joined a feed
@@ -42,7 +42,7 @@ func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *ht
 		}
 	}
 	if resp, err = via.Watch(ctx, r); err == nil {
-		s.answered(ctx, r, via, resp)
+		s.handleResponse(ctx, r, via, resp)
 	}
 	return resp, false, err
 }
@@ -85,7 +85,7 @@ func (f *feed) releaseAttempt(checked bool) {
 }
 
 // await waits for the response to the request in flight, if there is one. It returns false after
-// answerTimeout, or if ctx ends.
+// responseTimeout, or if ctx ends.
 func (f *feed) await(ctx context.Context) bool {
 	f.topic.mu.Lock()
 	pending := f.pending
@@ -93,7 +93,7 @@ func (f *feed) await(ctx context.Context) bool {
 	if pending == nil {
 		return true
 	}
-	limit := time.NewTimer(answerTimeout)
+	limit := time.NewTimer(responseTimeout)
 	defer limit.Stop()
 	select {
 	case <-pending:
@@ -119,9 +119,9 @@ func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 	return &http.Response{StatusCode: http.StatusOK, Header: f.header, ContentLength: -1, Body: b}
 }
 
-// answered handles the response to the client's own request. The response shows whether the topic's
-// identity still has the right to watch.
-func (s *Seat) answered(ctx context.Context, r *h1.Request, via Transport, resp *http.Response) {
+// handleResponse handles the response to the client's own request. The response shows whether the topic's identity
+// still has permission to watch.
+func (s *Seat) handleResponse(ctx context.Context, r *h1.Request, via Transport, resp *http.Response) {
 	t := s.topic
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -76,7 +76,12 @@ func (r *ring) drop() {
 // is false if the ring lacks some events that the client needs, or may soon drop them.
 func (r *ring) find(version uint64) (next int64, fits bool) {
 	i := sort.Search(len(r.events), func(i int) bool { return r.events[i].version > version })
-	return r.first + int64(i), version >= r.floor && (i == len(r.events) || r.written-r.events[i].offset <= r.limit()/2)
+	next = r.first + int64(i)
+	if version < r.floor {
+		return next, false
+	}
+	caughtUp := i == len(r.events)
+	return next, caughtUp || r.written-r.events[i].offset <= r.limit()/2
 }
 
 // at returns the event with the given number, which must not be below r.first. It returns nil if

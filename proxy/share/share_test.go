@@ -172,7 +172,7 @@ func TestNobodyWaitsLongForAnotherRequest(t *testing.T) {
 		pass(time.Second)
 		w.change(func() { w.latency = 0 })
 		w.watch(origin, "")
-		pass(answerTimeout)
+		pass(responseTimeout)
 		w.want(1, 1, 3)
 	})
 }

@@ -13,13 +13,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// New returns a handler for GET and HEAD of the files below dir. The file's name follows prefix in
-// the request's path, and prefix ends in a slash. A directory is answered with its index.html or a
-// listing, as by http.FileServer.
+// New returns a handler for GET and HEAD of the files below dir. The file's name follows prefix in the
+// request's path, and prefix ends in a slash. For a directory it serves its index.html or a listing, as
+// http.FileServer does.
 //
-// Unlike kubectl proxy, the handler refuses other methods with 405 and a Kubernetes Status. It also
-// answers 404 for files whose name or directory begins with a dot, for symbolic links that lead
-// outside dir, and for devices and pipes.
+// Unlike kubectl proxy, the handler refuses other methods with 405 and a Kubernetes Status. It also returns
+// 404 for files whose name or directory begins with a dot, for symbolic links that lead outside dir, and for
+// devices and pipes.
 //
 // The handler is never nil. The error is meant for the operator's log, and says that dir is missing
 // or is not a directory. Until that changes, every file is 404.
@@ -61,7 +61,7 @@ func methodNotAllowed(w http.ResponseWriter, method string) {
 	w.Header().Set("Allow", "GET, HEAD")
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusMethodNotAllowed)
-	_ = json.NewEncoder(w).Encode(status) // a client that is gone needs no answer
+	_ = json.NewEncoder(w).Encode(status) // a client that is gone needs no response
 }
 
 // tree is the directory that is served. It is opened anew for each file, so

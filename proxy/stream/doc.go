@@ -8,16 +8,15 @@
 //
 // # Followed logs
 //
-// An API server that loses its kubelet ends a log in order, as if the container had ended. So the
-// log's last lines are requested again before the client gets the end. If those are too long to
-// compare, as a last line of more than about 140 kB is, the end comes two seconds later. With
-// --tail=0, --since or --since-time, the last four lines are read beforehand, to know where the
-// client's log starts. If the container has no line at all, the pod is read before the log is
-// resumed, to notice a restart.
+// An API server that loses its kubelet ends a log cleanly, as if the container had ended. So the log's last
+// lines are requested again before the client gets the end. If those are too long to compare, as a last line
+// of more than about 140 kB is, the end comes two seconds later. With --tail=0, --since or --since-time, the
+// last four lines are read beforehand, to know where the client's log starts. If the container has no line at
+// all, the pod is read before the log is resumed, to notice a restart.
 //
 // The client gets an error in these cases:
 //
-//   - The kubelet or all API servers are away for more than 30 s.
+//   - The kubelet or all API servers are unreachable for more than 30 s.
 //   - The log was rotated, and is interrupted before the client has lines with two different time
 //     stamps from the new file. The error comes after at most 10 s.
 //   - The client may no longer read the log. It then also gets an error at the log's normal end.
@@ -30,7 +29,7 @@
 //   - The log has the parameter stream, or its kubelet sends no time stamps, and the API server is
 //     lost.
 //
-// The client gets an orderly end, as it would without kuberelay, in these:
+// In these cases the client gets a clean end, as it would without kuberelay:
 //
 //   - The kubelet is lost again during the request for the last lines, before the container has
 //     written another one.

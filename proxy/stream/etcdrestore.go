@@ -21,7 +21,8 @@ func (w *Watch) Version() uint64 { return w.last }
 func (w *Watch) Restored(current uint64) {
 	w.lost = true
 	w.refusal = Framing{w.format}.ErrorEvent(http.StatusGone, metav1.StatusReasonExpired,
-		fmt.Sprintf("the watch is at resource version %d, but the cluster is at %d: its etcd may have been restored; list again", w.last, current))
+		fmt.Sprintf("the watch is at resource version %d, but the cluster is at %d: its etcd may have been restored; list again",
+			w.last, current))
 }
 
 // errorEvent returns the frame of an ERROR event. Encoding its parts cannot fail.

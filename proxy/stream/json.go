@@ -51,7 +51,7 @@ func (e *jsonEvent) scan(p []byte) {
 		case '"':
 			e.quoted, e.length = true, 0
 		case '{', '[':
-			if e.leads(c) {
+			if e.opensPathObject(c) {
 				e.path++
 				e.value = false
 			}
@@ -92,8 +92,8 @@ func (e *jsonEvent) skip(p []byte) int {
 	return len(p)
 }
 
-// leads reports whether c opens the next of the three objects on the path.
-func (e *jsonEvent) leads(c byte) bool {
+// opensPathObject reports whether c opens the next of the three objects on the path.
+func (e *jsonEvent) opensPathObject(c byte) bool {
 	if c != '{' {
 		return false
 	}

@@ -21,11 +21,11 @@ const (
 // Log is a container's log that a client follows, over all API servers that serve it in turn. It is
 // not safe for concurrent use.
 //
-// The API servers are asked for time stamps, which are removed again if the client did not ask for
-// them. To resume the log, the next API server is asked for the lines since shortly before the
-// client's last ones. Its response is skipped up to the last byte that the client has: see [mark].
-// If that byte does not arrive again, the log file was rotated or the container has restarted. A
-// line may then be missing, so the log ends, unless the container's previous life has that byte.
+// The API servers are asked for time stamps, which are removed again if the client did not ask for them. To
+// resume the log, the next API server is asked for the lines since shortly before the client's last ones. Its
+// response is skipped up to the last byte that the client has: see [mark]. If that byte does not arrive
+// again, the log file was rotated or the container has restarted. A line may then be missing, so the log
+// ends, unless the container's previous instance has that byte.
 type Log struct {
 	query    string    // the client's query
 	stamps   bool      // the client asked for time stamps
@@ -35,16 +35,16 @@ type Log struct {
 	start    time.Time // the time of the first request
 	limit    int64     // how many more bytes the client's limitBytes allows
 	limited  bool      // the client asked for limitBytes
-	previous bool      // the query asks for the container's previous life
+	previous bool      // the query asks for the container's previous instance
 	begin    beginning
 
-	answered bool
-	plain    bool // the API server is sent the client's original query
-	opaque   bool // the response is passed on unparsed
-	lines    int  // how many lines the client has, even in part; counted only up to 2
-	inside   bool // the response's last line is not complete
-	mark     mark
-	replay   *replay // nil once the response is past the bytes that the client already has
+	responded bool
+	plain     bool // the API server is sent the client's original query
+	opaque    bool // the response is passed on unparsed
+	lines     int  // how many lines the client has, even in part; counted only up to 2
+	inside    bool // the response's last line is not complete
+	mark      mark
+	replay    *replay // nil once the response is past the bytes that the client already has
 }
 
 // NewLog returns the Log for a client's query. It returns nil for a query that cannot be resumed,
@@ -57,8 +57,8 @@ func NewLog(rawQuery string) *Log {
 		return nil
 	}
 	l := &Log{
-		query: rawQuery, stamps: isTrue(query, "timestamps"), tail: query.Has("tailLines"), relative: query.Has("sinceSeconds"),
-		limited: query.Has("limitBytes"), previous: isTrue(query, "previous"),
+		query: rawQuery, stamps: isTrue(query, "timestamps"), previous: isTrue(query, "previous"),
+		tail: query.Has("tailLines"), relative: query.Has("sinceSeconds"), limited: query.Has("limitBytes"),
 	}
 	// A kubelet would count the added time stamps towards limitBytes, so the limit is applied here.
 	if l.limit, err = strconv.ParseInt(query.Get("limitBytes"), 10, 64); l.limited && (err != nil || l.limit < 1) {
@@ -76,12 +76,13 @@ func NewLog(rawQuery string) *Log {
 func (l *Log) Query(now time.Time) (string, bool) {
 	switch {
 	case l.plain:
-		return l.query, !l.opaque && (!l.tail && !l.relative || now.Sub(l.start) < relativeQueryAge)
-	case !l.answered:
+		selectsSameLines := !l.tail && !l.relative || now.Sub(l.start) < relativeQueryAge
+		return l.query, !l.opaque && selectsSameLines
+	case !l.responded:
 		l.start = now
 		return rewrite(l.query, []string{"timestamps", "limitBytes"}, "timestamps=true"), true
 	}
-	if l.fixBeginning(now); !l.Resumable() {
+	if l.finalizeBeginning(now); !l.Resumable() {
 		return "", false
 	}
 	if l.Unmarked() {
@@ -91,7 +92,8 @@ func (l *Log) Query(now time.Time) (string, bool) {
 	if since.Before(l.since) {
 		since = l.since
 	}
-	return rewrite(l.query, positions, "timestamps=true", "sinceTime="+url.QueryEscape(since.UTC().Format(time.RFC3339))), true
+	sinceTime := "sinceTime=" + url.QueryEscape(since.UTC().Format(time.RFC3339))
+	return rewrite(l.query, positionParameters, "timestamps=true", sinceTime), true
 }
 
 // Plain makes the next query the client's original one. It returns false if the last query already
@@ -105,17 +107,18 @@ func (l *Log) Plain() bool {
 // Resumable reports whether the log can be resumed. Before the first line, that is certain only
 // once the first response has ended.
 func (l *Log) Resumable() bool {
-	return !l.opaque && (l.mark.usable() || l.lines == 0 && (l.begin.empty || !l.begin.fixed))
+	mayStartOver := l.lines == 0 && (l.begin.empty || !l.begin.fixed)
+	return !l.opaque && (l.mark.usable() || mayStartOver)
 }
 
 // Answer is called with the headers of an API server's 200. It returns false if the response cannot
 // continue the log.
 func (l *Log) Answer(_, contentEncoding string) bool {
 	encoded := contentEncoding != "" && contentEncoding != "identity"
-	if l.answered && encoded {
+	if l.responded && encoded {
 		return false
 	}
-	l.answered, l.opaque, l.inside, l.replay = true, encoded || l.plain, false, nil
+	l.responded, l.opaque, l.inside, l.replay = true, encoded || l.plain, false, nil
 	if !l.opaque && l.mark.usable() {
 		l.replay = &replay{}
 	}
@@ -143,7 +146,7 @@ func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 		p := buf[done:]
 		if end := bytes.IndexByte(p, '\n'); end >= 0 && !l.opaque {
 			p = p[:end+1]
-		} else if !l.opaque && !l.inside && (!full || done > 0) && stampBegins(p) {
+		} else if !l.opaque && !l.inside && (!full || done > 0) && mayBePartialStamp(p) {
 			break
 		}
 		done += len(p)

@@ -18,11 +18,11 @@ type piece struct {
 // the same stamp to all lines that it reads at once.
 type mark struct {
 	at     time.Time
-	before time.Time // the stamp of the previous mark; equal to at if there was none
-	had    partial   // the client's bytes from the marked line's stamp on
-	lines  int       // how many lines have begun since, including the marked one
-	first  bool      // the marked line is the client's first line
-	tail   *tail     // set if the marked line may not be the log's first line with its stamp
+	before time.Time   // the stamp of the previous mark; equal to at if there was none
+	had    fingerprint // the client's bytes from the marked line's stamp on
+	lines  int         // how many lines have begun since, including the marked one
+	first  bool        // the marked line is the client's first line
+	tail   *tail       // set if the marked line may not be the log's first line with its stamp
 }
 
 // tail helps to identify the first lines of a tailLines response, as long as all lines have the
@@ -30,10 +30,10 @@ type mark struct {
 // log. And the first one may be the rest of a line, to which the kubelet gives a stamp only at the
 // start of a response.
 type tail struct {
-	line    partial // the first line; zero while it is not complete
-	ending  []byte  // the last bytes of the last line's text
-	whole   bool    // the last line is complete
-	matched bool    // the current response has replayed these lines
+	line    fingerprint // the first line; zero while it is not complete
+	ending  []byte      // the last bytes of the last line's text
+	whole   bool        // the last line is complete
+	matched bool        // the current response has replayed these lines
 }
 
 // endingBytes is how much of a line's end is compared.
@@ -86,8 +86,8 @@ func (m *mark) extend(p piece) {
 
 // replay finds a mark in the response of the next API server.
 type replay struct {
-	skipped bool    // other bytes came before the marked line
-	got     partial // the bytes from the marked line on; zero until that line has arrived
+	skipped bool        // other bytes came before the marked line
+	got     fingerprint // the bytes from the marked line on; zero until that line has arrived
 
 	// These fields are used for a mark with a tail.
 	found   bool   // the tail's first line has arrived
@@ -106,7 +106,8 @@ func (r *replay) take(p piece, m *mark) (rest []byte, over bool, err error) {
 	}
 	if r.got.length == 0 {
 		switch {
-		case r.skipped && p.stamp > 0 && p.at.After(m.at.Add(time.Second)): // not for the first piece, whose apparent stamp may be the container's own text
+		case r.skipped && p.stamp > 0 && p.at.After(m.at.Add(time.Second)):
+			// The first piece is exempt: its apparent stamp may be the container's own text.
 			return nil, false, ErrMismatch
 		case p.stamp == 0 || !p.at.Equal(m.at):
 			r.skipped = true
@@ -123,7 +124,7 @@ func (r *replay) take(p piece, m *mark) (rest []byte, over bool, err error) {
 		case !p.ends:
 			return nil, false, nil
 		case r.got != m.tail.line:
-			r.got = partial{}
+			r.got = fingerprint{}
 			return nil, false, nil
 		case r.suspect:
 			return nil, false, ErrMismatch

@@ -6,21 +6,22 @@ import (
 	"time"
 )
 
-// An API server that loses its kubelet ends a followed log in order, as if the container had ended.
-// To tell the two apart, the log's last lines are followed once more. If the container has ended,
-// that response ends at once too, and with the client's last bytes.
+// An API server that loses its kubelet ends a followed log cleanly, as if the container had ended. To tell
+// the two apart, the log's last lines are followed once more. If the container has ended, that response ends
+// at once too, and with the client's last bytes.
 
 const (
-	// spareLines allows for long lines, whose parts a kubelet counts as lines.
+	// spareLines is how many extra lines are requested, because a kubelet counts each part of a long line as
+	// a line.
 	spareLines = 8
 	// maxEndLines bounds the lines that are asked for.
 	maxEndLines = 1000
 )
 
 // EndQuery returns the query for the last lines of the container's log, or of the log of its previous
-// life. It returns false if there is no use in sending that query.
+// instance. It returns false if there is no use in sending that query.
 func (l *Log) EndQuery(now time.Time, previous bool) (string, bool) {
-	l.fixBeginning(now)
+	l.finalizeBeginning(now)
 	query, lines := l.query, "tailLines="+strconv.Itoa(min(l.mark.lines+spareLines, maxEndLines))
 	if previous {
 		query = askPrevious(query)
@@ -30,29 +31,30 @@ func (l *Log) EndQuery(now time.Time, previous bool) (string, bool) {
 		return rewrite(query, []string{"timestamps", "limitBytes", "tailLines"}, "timestamps=true", lines), !previous
 	case l.Unmarked() && l.relative:
 		seconds := int64((l.begin.window + now.Sub(l.start)) / time.Second)
-		return rewrite(query, positions, "timestamps=true", lines, "sinceSeconds="+strconv.FormatInt(seconds, 10)), !previous
+		return rewrite(query, positionParameters, "timestamps=true", lines, "sinceSeconds="+strconv.FormatInt(seconds, 10)), !previous
 	}
-	return rewrite(query, positions, "timestamps=true", lines), !previous || !l.previous && !l.Unmarked()
+	useful := !previous || !l.previous && !l.Unmarked()
+	return rewrite(query, positionParameters, "timestamps=true", lines), useful
 }
 
 // HasAll reports whether the client has all lines of a complete response to [Log.EndQuery].
 func (l *Log) HasAll(body []byte, previous bool) bool {
 	if _, stamp := readStamp(body); stamp == 0 {
-		// The file was rotated after the last line, or the body says that the container was removed.
-		// Neither shows that a previous life was the client's.
+		// The file was rotated after the last line, or the body says that the container was removed. Neither
+		// shows that the client was following the previous instance.
 		return !previous
 	}
 	m := &l.mark
 	if l.lines == 0 {
 		m = &l.begin.after
 	}
-	// Another life may well end with the same text, so only the current one is compared without a stamp.
+	// Another instance may well end with the same text, so only the current one is compared without a stamp.
 	return m.ends(body) || !previous && !l.previous && m.endsLongLine(body)
 }
 
 // ends reports whether a response ends with the marked bytes.
 func (m *mark) ends(body []byte) bool {
-	var end partial
+	var end fingerprint
 	end.add(body[max(0, int64(len(body))-m.had.length):])
 	return m.set() && end == m.had
 }

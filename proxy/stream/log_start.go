@@ -6,35 +6,36 @@ import (
 	"time"
 )
 
-// A log from which the client has no line yet has no mark of its own. If the client's query leaves
-// out earlier lines, the log's last lines are therefore read first. They mark the place at which the
-// client's log begins, without relying on the node's clock.
+// Until the client has received a line, there is no [mark] to resume from. So if the client's query skips
+// earlier lines, the log's last lines are read first. They mark where the client's log begins, without
+// relying on the node's clock.
 
 const (
-	// precedingLines is how many lines are read for that. Several are needed because the first one
-	// may be the rest of a longer line.
+	// precedingLines is how many lines are read in advance. Several are needed because the first one may be
+	// the rest of a longer line.
 	precedingLines = 4
 	// emptyAfter is how long a response has to be without a line to show that the log is empty.
 	emptyAfter = time.Second
 )
 
-// positions are the parameters that say where a log begins.
-var positions = []string{"timestamps", "limitBytes", "tailLines", "sinceSeconds", "sinceTime"}
+// positionParameters are the parameters that say where a log begins.
+var positionParameters = []string{"timestamps", "limitBytes", "tailLines", "sinceSeconds", "sinceTime"}
 
-// beginning is what is known of the place at which a client's log begins.
+// beginning is what is known of the position where a client's log begins.
 type beginning struct {
 	skips  bool          // the client's query leaves out earlier lines, however few there are
-	all    bool          // it leaves out all of them
+	all    bool          // the query skips all earlier lines (tailLines=0)
 	window time.Duration // the client's sinceSeconds
 	after  mark          // the lines that precede the client's log; zero if they are not known
 	empty  bool          // the log had no line for the client when the client began to follow it
-	fixed  bool          // the first response has ended, so that nothing more is learnt
+	fixed  bool          // the first response has ended, so these fields are final
 }
 
 // PrecedingQuery returns the query for the lines that precede the client's log, which has to be
 // sent before the first [Log.Query]. It returns false if those lines are not needed.
 func (l *Log) PrecedingQuery() (string, bool) {
-	return rewrite(l.query, slices.Concat(positions, []string{"follow"}), "timestamps=true", "tailLines="+strconv.Itoa(precedingLines)), l.begin.skips
+	without := slices.Concat(positionParameters, []string{"follow"})
+	return rewrite(l.query, without, "timestamps=true", "tailLines="+strconv.Itoa(precedingLines)), l.begin.skips
 }
 
 // Preceding takes the complete response to [Log.PrecedingQuery].
@@ -52,9 +53,9 @@ func (l *Log) Preceding(body []byte, now time.Time) {
 	}
 }
 
-// fixBeginning is called whenever a response has ended. After the first one, it gives a log without
-// lines the position of its beginning.
-func (l *Log) fixBeginning(now time.Time) {
+// finalizeBeginning is called whenever a response has ended. If the first response had no lines, it sets the
+// position from which to resume.
+func (l *Log) finalizeBeginning(now time.Time) {
 	b := &l.begin
 	if b.fixed {
 		return
@@ -75,8 +76,8 @@ func (l *Log) fixBeginning(now time.Time) {
 // then has to make sure that the next response is of the same container.
 func (l *Log) Unmarked() bool { return !l.mark.set() }
 
-// TryPrevious makes the next queries ask for the container's previous life, in case the container
-// has restarted. It returns false if they already do.
+// TryPrevious makes the next queries ask for the container's previous instance, in case the container has
+// restarted. It returns false if they already do.
 func (l *Log) TryPrevious() bool {
 	if l.previous {
 		return false
@@ -85,7 +86,7 @@ func (l *Log) TryPrevious() bool {
 	return true
 }
 
-// Previous reports whether the queries ask for the container's previous life.
+// Previous reports whether the queries ask for the container's previous instance.
 func (l *Log) Previous() bool { return l.previous }
 
 func askPrevious(query string) string { return rewrite(query, []string{"previous"}, "previous=true") }

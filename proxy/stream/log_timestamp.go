@@ -17,7 +17,9 @@ const (
 func matchLength(p []byte, form string) (n int) {
 	for ; n < min(len(p), len(form)); n++ {
 		c, want := p[n], form[n]
-		if c != want && (want != '0' || c < '0' || c > '9') && (want != '+' || c != '-') {
+		digitMatches := want == '0' && '0' <= c && c <= '9'
+		signMatches := want == '+' && c == '-'
+		if c != want && !digitMatches && !signMatches {
 			break
 		}
 	}
@@ -27,9 +29,10 @@ func matchLength(p []byte, form string) (n int) {
 // startsWithDate reports whether a line begins with a date, as time stamps of any form do.
 func startsWithDate(line []byte) bool { return matchLength(line, dateForm) == len(dateForm) }
 
-// stampBegins reports whether p may be an incomplete time stamp.
-func stampBegins(p []byte) bool {
-	return len(p) < len(utcForm) && matchLength(p, utcForm) == len(p) || len(p) < len(zoneForm) && matchLength(p, zoneForm) == len(p)
+// mayBePartialStamp reports whether p may be an incomplete time stamp.
+func mayBePartialStamp(p []byte) bool {
+	return len(p) < len(utcForm) && matchLength(p, utcForm) == len(p) ||
+		len(p) < len(zoneForm) && matchLength(p, zoneForm) == len(p)
 }
 
 // readStamp returns a line's time stamp, and the stamp's length including the space after it. The

@@ -4,13 +4,13 @@ import "hash/crc32"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// partial is the length and checksum of a sequence of bytes, such as the beginning of a frame.
-type partial struct {
+// fingerprint is the length and checksum of a sequence of bytes, such as the beginning of a frame.
+type fingerprint struct {
 	length int64
 	sum    uint32
 }
 
-func (p *partial) add(b []byte) {
+func (p *fingerprint) add(b []byte) {
 	p.length += int64(len(b))
 	p.sum = crc32.Update(p.sum, castagnoli, b)
 }
@@ -19,14 +19,14 @@ func (p *partial) add(b []byte) {
 // to buffer. If the API server is lost in the middle of the frame, the next server sends the same
 // event again, and the client gets the remainder.
 type partialFrame struct {
-	sent      partial // the bytes that the client has; zero if it has only complete frames
-	resent    partial // the bytes of the same frame from the next API server
-	resending bool    // the resent frame is being read
+	sent      fingerprint // the bytes that the client has; zero if it has only complete frames
+	resent    fingerprint // the bytes of the same frame from the next API server
+	resending bool        // the resent frame is being read
 }
 
 // resume records that the next API server is going to send the frame again.
 func (h *partialFrame) resume() {
-	h.resent, h.resending = partial{}, h.sent.length > 0
+	h.resent, h.resending = fingerprint{}, h.sent.length > 0
 }
 
 // pass returns the bytes of p that the client does not have yet. It returns false if the frame
@@ -47,7 +47,7 @@ func (h *partialFrame) pass(p []byte, last bool) ([]byte, bool) {
 		}
 	}
 	if last {
-		h.sent = partial{}
+		h.sent = fingerprint{}
 	} else {
 		h.sent.add(p)
 	}

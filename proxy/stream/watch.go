@@ -14,8 +14,8 @@ import (
 var (
 	// ErrMismatch means that the next API server does not continue where the previous one ended.
 	ErrMismatch = errors.New("the next API server does not continue the stream")
-	// ErrRefused means that the next API server answered with an ERROR event, as it does when its
-	// history does not reach back to the last version. See [Watch.Refusal].
+	// ErrRefused means that the next API server responded with an ERROR event, as it does when its history
+	// does not reach back to the last version. See [Watch.Refusal].
 	ErrRefused = errors.New("the next API server cannot continue the watch")
 	// ErrPlain means that the parameters which kuberelay added have changed the response. The next
 	// query is the client's original one.
@@ -54,9 +54,9 @@ func formatOf(contentType, contentEncoding string) format {
 // Watch is one client's watch, over all API servers that serve it in turn. It is not safe for
 // concurrent use.
 //
-// A watch can be resumed from a resource version if the client has every event up to that version.
-// The events of an initial state are unordered, so the watch cannot be resumed until that state is
-// complete. client-go's reflector and RetryWatcher follow the same rule.
+// A watch can be resumed from a resource version if the client has every event up to that version. Initial
+// events are unordered, so the watch cannot be resumed until the client has them all. client-go's reflector
+// and RetryWatcher follow the same rule.
 type Watch struct {
 	query     string // the client's query
 	bookmarks bool   // the client asked for bookmarks
@@ -64,26 +64,26 @@ type Watch struct {
 	end       time.Time // from timeoutSeconds; zero if the API server chooses the timeout
 	expiring  bool      // see [Watch.Expiring]
 
-	answered       bool // some API server has answered with 200
+	responded      bool // some API server has responded with 200
 	format         format
 	last           uint64 // the client has every event up to this version; 0 if no such version is known
-	live           bool   // the initial state is over, or there is none
+	live           bool   // the initial events are over, or there are none
 	sent           bool   // the client has an event, or the beginning of one
 	lost           bool   // the watch can no longer be resumed
 	plain          bool   // no bookmarks are added to the query
 	failed         bool   // the last event was an ERROR
 	resumed        bool   // the current API server continues after another server's events
 	first          bool   // the current API server has sent no event yet
-	awaitsBookmark bool   // the client waits for the bookmark that ends its initial state
+	awaitsBookmark bool   // the client waits for the bookmark that ends its initial events
 	passed         int64  // how many bytes of the current response Pass has consumed
 
-	deletions int // how many deletions with the version last the client has
+	deletions int // how many deletions at resource version w.last the client has received
 	repeats   int // how many of those deletions the current response has yet to repeat
 
 	// The state of the frame that is being read.
 	inside       bool  // the frame's beginning was passed on or dropped
 	left         int64 // how many bytes of a protobuf frame are still to come
-	hidden       bool
+	hidden       bool  // the frame is not sent to the client
 	event        jsonEvent
 	partialFrame partialFrame
 
@@ -108,7 +108,7 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	w.awaitsBookmark = initial && w.bookmarks
 	switch {
 	case initial, version == "" || version == "0":
-		// The watch has no version yet: with or without an initial state, its start is unknown.
+		// The watch has no version yet: with or without initial events, its start is unknown.
 		w.live = query.Has("sendInitialEvents") && !initial
 	default:
 		w.last, w.live = versionOf([]byte(version)), true
@@ -126,7 +126,7 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 	if !w.plain {
 		without, pairs = []string{"allowWatchBookmarks"}, []string{"allowWatchBookmarks=true"}
 	}
-	if !w.answered {
+	if !w.responded {
 		return rewrite(w.query, without, pairs...), true
 	}
 	if !w.Resumable() || !w.end.IsZero() && w.Over(now) {
@@ -137,10 +137,11 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 		without, pairs = append(without, "timeoutSeconds"), append(pairs, "timeoutSeconds="+strconv.FormatInt(left, 10))
 	}
 	if w.last > 0 && w.live { // otherwise this is a watch-list that starts again
-		// Remove the parameters for an initial state. They would be refused, or would cause a
-		// second initial state.
+		// Remove the parameters that request initial events. The server would refuse them, or send those
+		// events again.
 		without = append(without, "resourceVersion", "resourceVersionMatch", "sendInitialEvents")
-		pairs = append(pairs, "resourceVersion="+strconv.FormatUint(w.last-uint64(min(w.repeated(), 1)), 10))
+		rewind := uint64(min(w.expectedRepeats(), 1)) // one version back after a deletion: see [Watch.Expiring]
+		pairs = append(pairs, "resourceVersion="+strconv.FormatUint(w.last-rewind, 10))
 	}
 	return rewrite(w.query, without, pairs...), true
 }
@@ -151,7 +152,7 @@ func (w *Watch) Plain() bool {
 	if w.plain || w.bookmarks {
 		return false
 	}
-	w.plain, w.answered = true, false
+	w.plain, w.responded = true, false
 	return true
 }
 
@@ -161,9 +162,9 @@ func (w *Watch) Plain() bool {
 // A watch needs a version to resume from. Starting again from the current state would miss the
 // objects that were created and deleted meanwhile, even if the client has no event yet.
 //
-// The exception is a watch-list (KEP-3157). It starts at the bookmark that ends its initial state,
-// so it may start again as long as the client has received nothing. Between its first event and
-// that bookmark it cannot be resumed, because a watch from a version would lack the bookmark.
+// The exception is a watch-list (KEP-3157). It starts at the bookmark that ends its initial events, so it may
+// start again as long as the client has received nothing. Between its first event and that bookmark it cannot
+// be resumed, because a watch from a version would lack the bookmark.
 func (w *Watch) Resumable() bool {
 	switch {
 	case w.lost, w.failed:
@@ -203,10 +204,10 @@ func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	if w.format != noFormat && format != w.format {
 		return false
 	}
-	w.resumed, w.first = w.answered && w.live, true
-	w.answered, w.format = true, format
+	w.resumed, w.first = w.responded && w.live, true
+	w.responded, w.format = true, format
 	w.lost = w.lost || format == noFormat
-	w.inside, w.passed, w.repeats, w.columns = false, 0, w.repeated(), columns{}
+	w.inside, w.passed, w.repeats, w.columns = false, 0, w.expectedRepeats(), columns{}
 	w.partialFrame.resume()
 	return true
 }

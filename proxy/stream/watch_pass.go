@@ -83,7 +83,9 @@ func (w *Watch) frame(p []byte, last bool) ([]byte, error) {
 	}
 	if begins {
 		// A client that has part of a frame must get the rest before any bookmark.
-		w.hidden = w.event.kind == bookmark && (!w.bookmarks || w.partialFrame.resending) || w.repeats > 0 && w.event.kind != failure
+		unwantedBookmark := w.event.kind == bookmark && (!w.bookmarks || w.partialFrame.resending)
+		repeated := w.repeats > 0 && w.event.kind != failure
+		w.hidden = unwantedBookmark || repeated
 	}
 	if w.first && w.hidden && w.format == jsonLines {
 		w.columns.keep(p, last)

@@ -3,8 +3,8 @@ package target
 import "net/http"
 
 // Safe reports whether sending the request twice changes nothing: GET and HEAD
-// (RFC 9110, section 9.2.1), dry runs and reviews. Upgrades are never safe:
-// a WebSocket exec is a GET (KEP-4006).
+// (RFC 9110, section 9.2.1), dry runs and reviews. Callers must exclude upgrades,
+// which are never safe: a WebSocket exec is a GET (KEP-4006).
 func (t Target) Safe(method, rawQuery string) bool {
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:

@@ -145,8 +145,7 @@ func (t Target) LongRunning() bool {
 	return t.Verb == "watch" || t.Profile || t.ReachesBeyond()
 }
 
-// ReachesBeyond reports whether a kubelet, a pod or a service answers, and not
-// the API server itself.
+// ReachesBeyond reports whether a kubelet, a pod or a Service responds, and not the API server itself.
 func (t Target) ReachesBeyond() bool {
 	switch t.Subresource {
 	case "log", "exec", "attach", "portforward", "proxy":

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"maps"
 	"net/http"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,82 +13,76 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Connections are the connections to one API server that use the same client certificate, or none.
-// Short requests and upgrades use HTTP/1.1. Watches and followed logs use HTTP/2, and share a few
-// connections. docs/adr/0003 has the reasons, and the exceptions.
+// docs/adr/0003 says which requests use HTTP/1.1 and which HTTP/2.
 type Connections struct {
-	http1 *h1.Transport
-	http2 *multiplexed
+	transport *h1.Transport
 
 	used atomic.Int64 // when the set was last looked up, in Unix seconds; only for sets with a certificate
 }
 
-// newConnections returns a set without connections. turnedAway is called when the server has not
-// accepted one.
-func newConnections(o *Options, tlsConfig *tls.Config, turnedAway func()) *Connections {
-	c := new(Connections)
-	c.http2 = newMultiplexed(o, tlsConfig, func() {
-		c.http1.MakeRoom()
-		turnedAway()
-	})
-	c.http1 = h1.New(h1.Options{
-		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, Vouch: o.Vouch, MaxDials: o.MaxDials, Evidence: o.Evidence, Spare: c.http2, TurnedAway: turnedAway,
-	})
-	return c
+// newConnections returns a set without connections.
+func (u *Upstream) newConnections(o *Options, tlsConfig *tls.Config) *Connections {
+	return &Connections{transport: h1.New(h1.Options{
+		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence,
+		VerifyWrite: o.Vouch,
+		// Users set this variable of client-go behind proxies that break HTTP/2.
+		HTTP2: os.Getenv("DISABLE_HTTP2") == "",
+		// At a server that limits connections, idle ones must not keep others out.
+		OnRefused: func() { u.each(false, func(t *h1.Transport) { t.TrimIdle(1) }) },
+		OnLost: func() {
+			silence.NoteLost(&u.Silence)
+			u.CloseUnpinged()
+		},
+	})}
 }
 
 // Connect opens the connections that the first request needs, and returns when one of them is open.
-func (c *Connections) Connect(ctx context.Context) error {
-	c.http2.noteRequest()
-	return c.http1.Connect(ctx)
-}
+func (c *Connections) Connect(ctx context.Context) error { return c.transport.Connect(ctx) }
 
 // Keep opens an HTTP/2 connection in the background, or keeps the open one as if it had been used.
-func (c *Connections) Keep() { c.http2.Keep() }
+func (c *Connections) Keep() { c.transport.Keep() }
 
-// Do sends a request over HTTP/1.1, see [h1.Transport.Do].
+// Watch sends the request of a watch, see [h1.Transport.Watch].
+func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
+	return c.transport.Watch(ctx, r)
+}
+
+// Follow is Watch for a followed log. Over HTTP/2 it gets pings, so that a load balancer leaves a
+// quiet log open.
+func (c *Connections) Follow(ctx context.Context, r *h1.Request) (*http.Response, error) {
+	return c.transport.Watch(ctx, r)
+}
+
+// Do sends a short request, see [h1.Transport.Do].
 func (c *Connections) Do(ctx context.Context, r *h1.Request) (*http.Response, error) {
-	return c.http1.Do(ctx, r)
+	return c.transport.Do(ctx, r)
 }
 
 // DoWithin sends a request, and returns early if the response is late, so that the caller can
 // hedge. See [h1.Transport.DoWithin].
-func (c *Connections) DoWithin(ctx context.Context, r *h1.Request, patience time.Duration) (*http.Response, *h1.Call, error) {
-	return c.http1.DoWithin(ctx, r, patience)
+func (c *Connections) DoWithin(ctx context.Context, r *h1.Request, wait time.Duration) (*http.Response, *h1.Call, error) {
+	return c.transport.DoWithin(ctx, r, wait)
 }
 
 // DoUnlessSilent sends a request, and returns early if a reused connection stays silent, so that
 // the caller can try a new one. See [h1.Transport.DoUnlessSilent].
-func (c *Connections) DoUnlessSilent(ctx context.Context, r *h1.Request, patience time.Duration) (*http.Response, *h1.Call, error) {
-	return c.http1.DoUnlessSilent(ctx, r, patience)
+func (c *Connections) DoUnlessSilent(ctx context.Context, r *h1.Request, wait time.Duration) (*http.Response, *h1.Call, error) {
+	return c.transport.DoUnlessSilent(ctx, r, wait)
 }
 
-// Begin sends a request without waiting for the answer, see [h1.Transport.Begin].
+// Begin sends a request without waiting for the response, see [h1.Transport.Begin].
 func (c *Connections) Begin(ctx context.Context, r *h1.Request) *h1.Call {
-	return c.http1.Begin(ctx, r)
+	return c.transport.Begin(ctx, r)
 }
 
 // Upgrade sends a request that asks for another protocol, see
 // [h1.Transport.Upgrade].
 func (c *Connections) Upgrade(ctx context.Context, r *h1.Request) (*http.Response, h1.Upgraded, error) {
-	return c.http1.Upgrade(ctx, r)
-}
-
-func (c *Connections) closeIdle() {
-	c.http1.CloseIdle()
-	c.http2.CloseIdle()
-}
-
-func (c *Connections) closeConnections() {
-	c.http1.CloseConnections()
-	c.http2.Drain()
-}
-
-func (c *Connections) close() {
-	c.http1.Close()
-	c.http2.Close()
+	return c.transport.Upgrade(ctx, r)
 }
 
 // certificateIdle is how long a certificate's connections may be unused before the arrival of
@@ -116,7 +111,7 @@ func (c *byCertificate) of(l *auth.Lease, open func(*tls.Certificate) *Connectio
 		c.prune(now)
 		set = open(l.Certificate())
 		if c.closed {
-			set.close()
+			set.transport.Close()
 		}
 		if c.sets == nil {
 			c.sets = make(map[auth.TLSIdentity]*Connections)
@@ -132,7 +127,7 @@ func (c *byCertificate) of(l *auth.Lease, open func(*tls.Certificate) *Connectio
 func (c *byCertificate) prune(now int64) {
 	for id, set := range c.sets {
 		if now-set.used.Load() > int64(certificateIdle/time.Second) {
-			set.close()
+			set.transport.Close()
 			delete(c.sets, id)
 		}
 	}
@@ -140,12 +135,12 @@ func (c *byCertificate) prune(now int64) {
 
 // each calls do with every set. If closing is true, sets that are created later are closed
 // immediately.
-func (c *byCertificate) each(closing bool, do func(*Connections)) {
+func (c *byCertificate) each(closing bool, do func(*h1.Transport)) {
 	c.mu.Lock()
 	c.closed = c.closed || closing
 	sets := slices.Collect(maps.Values(c.sets))
 	c.mu.Unlock()
 	for _, set := range sets {
-		do(set)
+		do(set.transport)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
@@ -37,19 +38,19 @@ type Options struct {
 	// Dial opens TCP connections, through a proxy where one is configured.
 	// Required.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Vouch returns nil if a write or an upgrade may use the connection that was opened to an address
-	// at a time. It may wait. If Vouch is nil, they may use every connection.
+	// Vouch verifies the cluster identity of a connection, given its address and the time when it was opened.
+	// A write or an upgrade uses the connection only if Vouch returns nil. Vouch may block. A nil Vouch
+	// allows every connection.
 	Vouch func(ctx context.Context, remote net.Addr, opened time.Time) error
 	// MaxDials limits how many HTTP/1.1 connections are being opened at the same time. Zero means
 	// no limit.
 	MaxDials int
-	// Evidence is what the health checks know about the server. It decides how long requests
-	// wait while the server is silent. If it is nil, [Upstream.SetPatient] decides.
+	// Evidence is what the health checks know about the server. It decides how long requests wait while the
+	// server is unresponsive. If it is nil, [Upstream.SetPatient] decides.
 	Evidence silence.Source
 }
 
-// Silence has the evidence on whether an unanswered read waits for a slow server or on a dead
-// connection.
+// Silence tracks whether an overdue read waits for a slow server or on a dead connection.
 type Silence = silence.Reads
 
 // Upstream is one API server and the connections to it. It keeps separate connections for the
@@ -107,12 +108,8 @@ func New(o Options) *Upstream {
 	if o.Evidence == nil {
 		o.Evidence = func() silence.Evidence { return silence.Evidence{Alternative: !u.patient.Load()} }
 	}
-	// At a server that limits connections, idle ones must not keep others out.
-	turnedAway := func() { u.each(false, func(c *Connections) { c.http1.TrimIdle(1) }) }
-	u.open = func(c *tls.Certificate) *Connections {
-		return newConnections(&o, withCertificate(o.TLS, c), turnedAway)
-	}
-	u.own, u.plain = newConnections(&o, o.TLS, turnedAway), u.open(nil)
+	u.open = func(c *tls.Certificate) *Connections { return u.newConnections(&o, withCertificate(o.TLS, c)) }
+	u.own, u.plain = u.newConnections(&o, o.TLS), u.open(nil)
 	return u
 }
 
@@ -131,8 +128,8 @@ func withCertificate(base *tls.Config, certificate *tls.Certificate) *tls.Config
 	t := base.Clone()
 	t.Certificates, t.GetClientCertificate = nil, nil
 	if certificate != nil {
-		// Use the callback, because crypto/tls does not send Certificates to a server whose list of
-		// accepted authorities lacks the issuer.
+		// Use the callback, because crypto/tls does not send Certificates to a server whose list of accepted
+		// CAs lacks the issuer.
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate, nil }
 	}
 	return t
@@ -162,15 +159,15 @@ func (u *Upstream) FailedLast(client string) bool {
 	return last != nil && *last == client
 }
 
-// Testify makes the caller the upstream's witness, and returns false if there is one already. The
-// witness is the one attempt that keeps waiting for a late response, to find out whether the server
-// answers at all. Calling end must end that wait.
+// Testify makes the caller the upstream's witness, and returns false if there is one already. The witness is
+// the one attempt that keeps waiting for a late response, to find out whether the server responds at all.
+// Calling end must end that wait.
 func (u *Upstream) Testify(end func()) bool { return u.witness.CompareAndSwap(nil, &end) }
 
 // Rest gives up the role of the witness, so that another attempt can take it.
 func (u *Upstream) Rest() { u.witness.Store(nil) }
 
-// Dismiss ends the wait of the witness, when it is known that the server does not answer.
+// Dismiss ends the wait of the witness, when it is known that the server does not respond.
 func (u *Upstream) Dismiss() {
 	if end := u.witness.Load(); end != nil {
 		(*end)()
@@ -181,48 +178,45 @@ func (u *Upstream) Dismiss() {
 func (u *Upstream) Closed() <-chan struct{} { return u.closed }
 
 // each calls do with every set of connections. [byCertificate.each] explains closing.
-func (u *Upstream) each(closing bool, do func(*Connections)) {
-	do(u.own)
-	do(u.plain)
+func (u *Upstream) each(closing bool, do func(*h1.Transport)) {
+	do(u.own.transport)
+	do(u.plain.transport)
 	u.byCertificate.each(closing, do)
 }
 
 // Connected reports whether a connection is open that a further request could use.
 func (u *Upstream) Connected() (open bool) {
-	u.each(false, func(c *Connections) { open = open || c.http1.Connected() || c.http2.Transport.Ready(0) })
+	u.each(false, func(t *h1.Transport) { open = open || t.Connected() })
 	return open
 }
 
 // Heard reports whether an HTTP/2 connection has received anything after a time. If not, the server
 // gets a ping, so that a later call can tell.
-func (u *Upstream) Heard(since time.Time) (heard bool) {
-	u.each(false, func(c *Connections) { heard = heard || c.http2.Heard(since) })
-	return heard
+func (u *Upstream) Heard(since time.Time) (received bool) {
+	u.each(false, func(t *h1.Transport) { received = received || t.Ping(since) })
+	return received
 }
 
 // CloseIdle closes the connections that carry no request.
-func (u *Upstream) CloseIdle() { u.each(false, (*Connections).closeIdle) }
+func (u *Upstream) CloseIdle() { u.each(false, (*h1.Transport).CloseIdle) }
 
-// CloseUnpinged closes the idle HTTP/1.1 connections. Unlike those of HTTP/2, they may be dead
-// without a sign.
-func (u *Upstream) CloseUnpinged() { u.each(false, func(c *Connections) { c.http1.CloseIdle() }) }
+// CloseUnpinged closes the idle HTTP/1.1 connections, which cannot be pinged. The HTTP/2 connections take
+// no request until they have responded to a ping.
+func (u *Upstream) CloseUnpinged() { u.each(false, (*h1.Transport).Revalidate) }
 
-// CloseConnections closes all HTTP/1.1 connections, and the idle HTTP/2 connections. Requests on
+// CloseConnections ends all requests, and closes their connections. Only watches and followed logs on
 // HTTP/2 connections are ended through their own contexts, and no later request joins them.
-func (u *Upstream) CloseConnections() { u.each(false, (*Connections).closeConnections) }
+func (u *Upstream) CloseConnections() { u.each(false, (*h1.Transport).CloseConnections) }
 
 // CloseAt closes the connections that the server's name has led to an address, given as IP:port.
 func (u *Upstream) CloseAt(address string) {
-	u.each(false, func(c *Connections) {
-		c.http1.CloseAt(address)
-		c.http2.CloseAt(address)
-	})
+	u.each(false, func(t *h1.Transport) { t.CloseAt(address) })
 }
 
 // Close retires the upstream. Requests in flight may finish.
 func (u *Upstream) Close() {
 	u.closing.Do(func() { close(u.closed) })
-	u.each(true, (*Connections).close)
+	u.each(true, (*h1.Transport).Close)
 }
 
 // HostPort returns the URL's host with its port, or with the scheme's own if it

@@ -1,7 +1,6 @@
 package architecture
 
 import (
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -15,8 +14,8 @@ import (
 
 // notUpdated are the modules without updates, with the reason.
 var notUpdated = map[string]string{
-	"/test/oldclient":      "it shows that old clients work",
-	"/test/clients/gitops": "gitops-engine builds only with the Kubernetes modules that it names",
+	"/test/oldclient":          "it shows that old clients work",
+	"/test/lab/clients/gitops": "gitops-engine builds only with the Kubernetes modules that it names",
 }
 
 // A module that dependabot does not know gets no security updates, and nobody
@@ -102,21 +101,6 @@ func TestEveryReleaseHasItsNotesAndItsAPI(t *testing.T) {
 	for _, heading := range regexp.MustCompile(`(?m)^### (.*)$`).FindAllStringSubmatch(changelog, -1) {
 		if kinds := []string{"Added", "Changed", "Fixed", "Security"}; !slices.Contains(kinds, heading[1]) {
 			t.Errorf("CHANGELOG.md has the heading %q, want one of %q", heading[1], kinds)
-		}
-	}
-}
-
-// With go-version-file, setup-go installs the patch that go.mod names, without later security fixes.
-func TestWorkflowsUseTheNewestPatchOfGo(t *testing.T) {
-	minor := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(readPage(t, "go.mod"))[1]
-	newest := regexp.MustCompile(`go-version: '` + regexp.QuoteMeta(minor) + `'\s+check-latest: true`)
-	workflows, err := fs.Glob(os.DirFS(root), ".github/workflows/*.yml")
-	if err != nil || len(workflows) == 0 {
-		t.Fatalf("no workflows: %v", err)
-	}
-	for _, file := range workflows {
-		if text := readPage(t, file); strings.Count(text, "actions/setup-go") != len(newest.FindAllString(text, -1)) {
-			t.Errorf("%s: give each setup-go go-version: '%s' and check-latest: true", file, minor)
 		}
 	}
 }

@@ -110,7 +110,7 @@ var (
 var ofTarget = []string{"job", "instance"}
 
 // A misspelt metric or label is not an error to Prometheus, but an alert on it
-// never fires. (make suite NAME=rules asks a real Prometheus for the values, too.)
+// never fires. (make suite NAME=prometheus asks a real Prometheus for the values, too.)
 func TestRulesAndDashboardNameMetricsThatExist(t *testing.T) {
 	metrics := documentedMetrics(t)
 	recorded := map[string]bool{}

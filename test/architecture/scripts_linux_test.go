@@ -1,6 +1,7 @@
 package architecture
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,16 +60,19 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 		ok                            bool
 		want                          string
 	}{
-		{name: "all is well", command: ".ci/run", ok: true, want: `\n\d\d passed, 0 failed, 0 skipped$`},
-		{name: "without Chromium, no suite starts", command: "CHROMIUM=/nowhere .ci/run", want: `=== tools\nerror: the suite page needs /nowhere.*\n0 passed, 1 failed, 0 skipped$`},
-		{name: "without the race detector, no suite starts", command: "CC=/nowhere .ci/run", want: `=== tools\nerror: the suites test, .* need the race detector.*\n0 passed, 1 failed, 0 skipped$`},
-		{name: "a suite fails", command: ".ci/run", make: `[ "$1" != e2e ]`, want: `\nFAILED e2e .* 1 failed, 0 skipped$`},
-		{name: "a suite fails beside the others", command: ".ci/run", make: `[ "$2" != NAME=packages ]`, want: `\nFAILED packages .*\nok +lint .* 1 failed, 0 skipped$`},
+		{name: "all steps run, after tools and prepare", command: ".ci/run", ok: true, want: fmt.Sprintf(`\n%d passed, 0 failed, 0 skipped$`, len(stepsOfCI(t))+2)},
+		{name: "the named steps run", command: ".ci/run race lint", make: `[ "$1" = lint ]`, want: `\nFAILED race .*\nok +lint .*\n1 passed, 1 failed, 0 skipped$`},
+		{name: "a step does not exist", command: ".ci/run lint lunt", want: `^error: there is no step "lunt": give some of apidiff `},
+		{name: "without Chromium, no suite starts", command: "CHROMIUM=/nowhere .ci/run", want: `=== tools\nerror: the step page needs /nowhere.*\n0 passed, 1 failed, 0 skipped$`},
+		{name: "without the race detector, no suite starts", command: "CC=/nowhere .ci/run", want: `=== tools\nerror: the steps race, .* need the race detector.*\n0 passed, 1 failed, 0 skipped$`},
+		{name: "a suite fails", command: ".ci/run", make: `[ "$1" != clients ]`, want: `\nFAILED clients .* 1 failed, 0 skipped$`},
+		{name: "a suite fails beside the others", command: ".ci/run", make: `[ "$2" != NAME=packages ]`, want: `\nFAILED packages .*\nok +rules .* 1 failed, 0 skipped$`},
 		{name: "a test is skipped", command: ".ci/run", make: skipInPage, want: `\nFAILED page .*expected-skips:\npage TestA/b\n\d+ passed, 1 failed, 0 skipped$`},
 		{name: "a skip is expected", command: ".ci/run", make: skipInPage, expected: "page TestA/b", ok: true, want: ` 0 failed, 1 skipped$`},
 		{name: "a skip is expected of another suite", command: ".ci/run", make: skipInPage, expected: "test TestA/b", want: `\nFAILED page .*no longer skipped.*test TestA/b`},
 		{name: "a check is skipped", command: ".ci/run", make: `[ "$1" != test ] || echo "skipped: the race detector"`, want: `\nFAILED test .*\ntest the race detector\n`},
-		{name: "the named parts run", command: "FIRST_SEED=70 .ci/nightly mesh sim", make: `echo "$@"`, ok: true, want: `\nsuite NAME=mesh\n=== mesh: ok after \d+ s\n.*-seed=70\n.*\n2 passed, 0 failed, 0 skipped$`},
+		{name: "the named parts run", command: "FIRST_SEED=70 .ci/nightly mesh explore-sim", make: `echo "$@"`, ok: true, want: `\nsuite NAME=mesh\n=== mesh: ok after \d+ s\n.*-seed=70\n.*\n2 passed, 0 failed, 0 skipped$`},
+		{name: "no part that gates has new seeds", command: "FIRST_SEED=7777 .ci/nightly", make: `case $* in *7777* | fuzz) exit 1; esac`, ok: true, want: `\nok +sim `},
 		{name: "a part skips a test", command: ".ci/nightly mesh", make: `echo "    --- SKIP: TestA/b (0.00s)"`, want: `\nFAILED mesh .*\nmesh TestA/b\n`},
 		{name: "a part does not exist", command: ".ci/nightly mesh mush", want: `^error: there is no part "mush"`},
 	} {
@@ -79,15 +83,35 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 			c.write("bin/go", `#!/bin/sh`+"\n"+`[ "$1" != env ] || echo "${CC:-sh}"`+"\n")
 			c.write("bin/nice", "#!/bin/sh\nshift 2\nexec \"$@\"\n") // Other tests would starve the real one.
 			c.write("hack/as-user.sh", "#!/bin/sh\nexec \"$@\"\n")
-			c.write("bin/chromium", "#!/bin/sh\n")
-			c.write("bin/micromamba", "#!/bin/sh\n")
+			for _, program := range []string{"chromium", "micromamba", "zsh", "busybox", "rsync"} {
+				c.write("bin/"+program, "#!/bin/sh\n")
+			}
+			c.write("bin/apt-get", "#!/bin/sh\nexit 1\n")
 			c.expect(tt.command, tt.ok, tt.want)
 		})
 	}
 }
 
+func TestScriptsInstallOnlyWhatIsMissing(t *testing.T) {
+	c := newCheckout(t, "hack/tools.sh")
+	c.write("bin/id", "#!/bin/sh\necho ${ID:-0}\n")
+	c.write("bin/containerd", "#!/bin/sh\n") // as from Docker's package
+	c.write("bin/apt-get", `#!/bin/sh
+[ "$2" = update ] && exit
+echo "$@" >>calls
+case $* in *--no-remove*conflicting) exit 100; esac
+echo "Setting up dependency (1.0) ..."
+`)
+	const provide = "set -o pipefail; source hack/tools.sh; provide containerd "
+	c.expect(provide+"; test ! -e calls", true, `^$`)
+	c.expect("export ID=1000; "+provide+"absent:its-package", false, `^packages are missing.* --no-remove its-package$`)
+	c.expect(provide+"absent:its-package; cat calls", true,
+		`^installing its-package with apt-get\n  installed dependency \(1.0\)\n[^\n]* --no-install-recommends its-package$`)
+	c.expect(provide+"conflicting", false, `\npackages are missing`)
+}
+
 func TestHelpNamesEveryTarget(t *testing.T) {
-	c := newCheckout(t, "Makefile", suites)
+	c := newCheckout(t, "Makefile", suites, "hack/tools.sh")
 	help, _ := c.run("make help")
 	for _, target := range makeRule.FindAllStringSubmatch(readPage(t, "Makefile"), -1) {
 		if name := target[1]; name != "help" && !regexp.MustCompile(`(make|,) `+name+`\b`).MatchString(help) {

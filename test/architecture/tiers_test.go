@@ -10,7 +10,7 @@ import (
 )
 
 // tiers are the files from which all automatic runs begin. .ci/run calls make test.
-var tiers = []string{".ci/run", ".ci/nightly-parts", ".github/workflows/nightly.yml"}
+var tiers = []string{".ci/run", ".ci/nightly-parts", ".github/workflows/vulnerabilities.yml"}
 
 // suites has a case for each name of make suite. Here, such a case is a target like "suite mesh".
 const suites = "hack/suite.sh"
@@ -18,12 +18,10 @@ const suites = "hack/suite.sh"
 // inNoTier are the targets that no tier needs to call, with the reason.
 var inNoTier = map[string]string{
 	"help":          "no test",
-	"build":         "test/docs runs it",
-	"install":       "test/docs runs it",
+	"install":       "test/lab/docs runs it",
 	"try":           "test/try has its test",
 	"lab":           "no test",
 	"dev":           "no test",
-	"demo":          "no test",
 	"clean":         "no test",
 	"fmt":           "no test",
 	"pgo":           "no test",
@@ -128,6 +126,11 @@ func TestTheTargetsThatPagesNameExist(t *testing.T) {
 	}
 }
 
+// isLabSuite reports whether dir is a folder of the lab that packages_of in hack/tools.sh omits.
+func isLabSuite(dir string) bool {
+	return path.Dir(dir) == "test/lab" && !slices.Contains([]string{"cmd", "internal", "nodetest"}, path.Base(dir))
+}
+
 // A suite that runs only when somebody remembers it soon stops working.
 func TestNoSuiteIsInNoTier(t *testing.T) {
 	const advice = "call it in .ci/run, or give it a line in .ci/nightly-parts"
@@ -163,7 +166,7 @@ func TestNoSuiteIsInNoTier(t *testing.T) {
 	tested := map[string]bool{}
 	for _, file := range tests {
 		dir := path.Dir(file)
-		for !modules[dir] {
+		for !modules[dir] && !isLabSuite(dir) {
 			dir = path.Dir(dir)
 		}
 		tested[dir] = true
@@ -171,7 +174,7 @@ func TestNoSuiteIsInNoTier(t *testing.T) {
 	delete(tested, ".")
 	for _, dir := range slices.Sorted(maps.Keys(tested)) {
 		if !c.has(`(go -C ` + dir + ` test|cd ` + dir + `($| && .*go test)|hack/test\.sh.* ` + dir + `( |$))`) {
-			t.Errorf("the tests of the module %s are in no tier: %s", dir, advice)
+			t.Errorf("the tests of %s are in no tier: %s", dir, advice)
 		}
 	}
 	for _, tag := range slices.Sorted(maps.Keys(tags)) {

@@ -172,6 +172,9 @@ func TestCheckComparesWithTheEarlierCommit(t *testing.T) {
 		if !slices.Contains(p.limits, limit{p.figures[0], relay, over, earlier, 1.02, 1.1}) {
 			t.Errorf("%s: limits %v", p.name, p.limits)
 		}
+		if slices.ContainsFunc(p.limits, func(l limit) bool { return l.most == recorded }) {
+			t.Errorf("%s still has a limit from another machine", p.name)
+		}
 	}
 }
 

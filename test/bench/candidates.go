@@ -24,7 +24,7 @@ const (
 )
 
 // multiplexing follows the name of an HAProxy that sends its requests to the origins over HTTP/2,
-// and so several with one system call. kuberelay does not: see docs/adr/0003.
+// and so several with one system call. kuberelay does not for concurrent reads: see docs/adr/0003.
 const multiplexing = "-multiplexing"
 
 var candidates = []string{

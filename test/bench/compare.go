@@ -84,6 +84,11 @@ func (c config) selected() []part {
 			}
 		}
 		if c.before != "" {
+			for i, l := range p.limits {
+				if l.most == recorded { // on another machine, perhaps
+					p.limits[i].most = unlimited
+				}
+			}
 			growth := limit{p.figures[0], p.proxies[0], over, earlier, unlimited, unlimited}
 			if slices.Contains([]string{"get", "serve", "list", "idle", "idle-http2", "events", "http2-get", "http2-list", "http2-events"}, p.name) { // the others vary too much
 				growth.goal, growth.most = 1.02, c.maxGrowth

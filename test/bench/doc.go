@@ -28,7 +28,7 @@
 //
 // With -before REVISION (or a binary) an earlier kuberelay takes part in the same
 // rounds, and a request, an idle watch and an event may cost at most -max-growth times
-// what they did there:
+// what they did there. That replaces the limits in limits.txt, which depend on the machine:
 //
 //	go run ./test/bench -before HEAD~1 -only get,list,idle,events -check
 //

@@ -16,7 +16,7 @@ import (
 )
 
 // The link delays IP packets, so TCP's handshake, slow start and windows take their real time. The
-// forwarder in distant.go delays only bytes, and needs no network namespace.
+// forwarder of package distance delays only bytes, and needs no network namespace.
 
 const (
 	// linkHost is the address at which every port of 127.0.0.1 is a round trip away.
@@ -63,7 +63,9 @@ func acrossLink(addr string) string {
 // reflectPackets writes each IPv4 packet back to a TUN device after half a round trip, with source and
 // destination address swapped, until a read fails. Client and server then both see linkHost as their
 // peer. Checksums stay valid, because they do not depend on the order of words (RFC 1071).
-func reflectPackets(device io.ReadWriter) {
+//
+// A positive rate limits the bytes a second. Large packets that would queue for half a round trip are then dropped.
+func reflectPackets(device io.ReadWriter, rate int) {
 	const ip = 10                                                     // the size of the virtio_net_hdr before it
 	const source, destination, headerSize = ip + 12, ip + 16, ip + 20 // RFC 791
 	type packet struct {
@@ -74,18 +76,23 @@ func reflectPackets(device io.ReadWriter) {
 	go func() {
 		defer close(inTransit)
 		received := make([]byte, ip+64<<10)
+		var free time.Time // when the queue will be empty
 		for {
 			n, err := device.Read(received)
 			if err != nil {
 				return
 			}
-			if n < headerSize || received[ip]>>4 != 4 {
+			queued := max(0, time.Until(free))
+			if n < headerSize || received[ip]>>4 != 4 || queued > roundTrip/2 && n > 4*smallSize {
 				continue
+			}
+			if free = time.Now().Add(queued); rate > 0 {
+				free = free.Add(time.Duration(n) * time.Second / time.Duration(rate))
 			}
 			swapped := bytes.Clone(received[:n])
 			copy(swapped[source:], received[destination:headerSize])
 			copy(swapped[destination:], received[source:destination])
-			inTransit <- packet{swapped, time.Now().Add(roundTrip / 2)}
+			inTransit <- packet{swapped, free.Add(roundTrip / 2)}
 		}
 	}()
 	for p := range inTransit {

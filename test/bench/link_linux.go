@@ -26,7 +26,7 @@ func newNamespace() *syscall.SysProcAttr {
 }
 
 // openLink sets up loopback and the route to linkHost in a new network namespace.
-func openLink(ctx context.Context) (io.Closer, error) {
+func openLink(ctx context.Context, rate int) (io.Closer, error) {
 	device, err := openTUN(linkDevice)
 	if err != nil {
 		return nil, fmt.Errorf("create a device with /dev/net/tun: %w", err)
@@ -50,7 +50,7 @@ route add %[3]s dev %[1]s src 127.0.0.1 congctl reno
 			return nil, err
 		}
 	}
-	go reflectPackets(device)
+	go reflectPackets(device, rate)
 	return device, nil
 }
 

@@ -11,6 +11,6 @@ import (
 
 func newNamespace() *syscall.SysProcAttr { return nil }
 
-func openLink(context.Context) (io.Closer, error) {
+func openLink(context.Context, int) (io.Closer, error) {
 	return nil, errors.New("delaying packets needs Linux")
 }

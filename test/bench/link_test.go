@@ -13,7 +13,7 @@ func TestPacketsReturnAfterHalfARoundTripWithTheirAddressesSwapped(t *testing.T)
 		const ipv4, ipv6 = "virtio_net\x45...........", "virtio_net\x60..........."
 		kernel, device := net.Pipe()
 		defer kernel.Close()
-		go reflectPackets(device)
+		go reflectPackets(device, 0)
 		began := time.Now()
 		for _, packet := range []string{ipv4 + "nearaway first", ipv6 + "nearaway", ipv4, ipv4 + "nearaway second"} {
 			io.WriteString(kernel, packet)

@@ -53,6 +53,7 @@ func runLoad(args []string) error {
 	var w workload
 	fs.StringVar(&w.path, "path", "/", "request-target")
 	fs.IntVar(&w.size, "size", 0, "bytes in a response's body")
+	fs.IntVar(&w.upload, "upload", 0, "bytes in the body of a PUT; 0: send a GET")
 	fs.IntVar(&w.connections, "connections", 1, "connections")
 	fs.IntVar(&w.streams, "streams", 0, "requests at once on each connection of client-go; 0: use HTTP/1.1")
 	warmUp := fs.Duration("warm-up", 0, "time before counting begins")
@@ -99,6 +100,10 @@ func (w workload) connect(address, certFile, bearer string) (exchange func() err
 	c, err := dialClient(address, w.path, w.size)
 	if err == nil && certFile != "" {
 		err = c.secure(certFile, bearer)
+	}
+	if err == nil && w.upload > 0 {
+		headers := c.request[len("GET") : len(c.request)-len("\r\n")]
+		c.request = fmt.Appendf(nil, "PUT%sContent-Length: %d\r\n\r\n%s", headers, w.upload, object("ConfigMap", w.upload))
 	}
 	return c.exchange, err
 }

@@ -151,7 +151,7 @@ func run(ctx context.Context, args []string) (err error) {
 		return err
 	}
 	if inNamespace() {
-		link, err := openLink(ctx)
+		link, err := openLink(ctx, cfg.selected()[0].linkRate)
 		if err != nil {
 			return err
 		}

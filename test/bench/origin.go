@@ -172,7 +172,6 @@ func originHandler() http.Handler {
 	for path, body := range all {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			h := w.Header()
-			h.Set("Audit-Id", cmp.Or(r.Header.Get("Audit-Id"), "6b1a6a3c-0f4b-4f0e-9f0a-0e6e5b1a7c1d"))
 			h.Set("Cache-Control", "no-cache, private")
 			h.Set("Content-Type", "application/json")
 			h.Set("X-Kubernetes-Pf-Flowschema-Uid", "3c5b9d3e-1fd0-4c77-9d38-5d8f3f6a4b10")
@@ -190,6 +189,7 @@ func originHandler() http.Handler {
 	var watches atomic.Int64
 	mux.HandleFunc("GET /watches", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, watches.Load()) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Audit-Id", cmp.Or(r.Header.Get("Audit-Id"), "6b1a6a3c-0f4b-4f0e-9f0a-0e6e5b1a7c1d"))
 		if r.URL.Path == collectionPath && r.URL.Query().Get("watch") != "" {
 			watches.Add(1)
 			defer watches.Add(-1)

@@ -38,6 +38,8 @@ type part struct {
 	prepare func(_ environment, _ context.Context, proxies []string) (environment, error)
 	// link says that the part runs in a network namespace, in which linkHost is a round trip away.
 	link bool
+	// linkRate limits that link, in bytes a second. Zero is no limit.
+	linkRate int
 	// commands says that the candidates are commands instead of proxies: -with adds none.
 	commands bool
 	// variants says that the proxies are set up for this part alone: -with adds
@@ -58,7 +60,7 @@ type part struct {
 }
 
 func (c config) parts() []part {
-	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart(), restPart()}, runParts())
+	return slices.Concat(c.requestParts(), c.watchParts(), []part{unreadPart(), stalledPart()}, http2Parts(), c.passthroughParts(), []part{shellsPart(), distancePart(), slowLinkPart(), restPart()}, runParts())
 }
 
 func (c config) requestParts() []part {
@@ -110,27 +112,39 @@ func (c config) requestParts() []part {
 		},
 	}, {
 		name: "latency", title: "an object of 1 KiB over one connection",
-		proxies: []string{relay, haproxy, direct}, measure: loneGets.measure,
-		figures: requestFigures, published: []string{medianLatency},
+		proxies: []string{relay, haproxy, kubectl, direct}, measure: loneGets.measure,
+		figures: requestFigures, published: []string{medianLatency, requestCPU},
 		limits: []limit{
 			{medianLatency, relay, minus, direct, unlimited, unlimited},
 			{medianLatency, haproxy, minus, direct, unlimited, unlimited},
 			{medianLatency, relay, over, haproxy, 1, recorded},
+			{medianLatency, relay, over, kubectl, 1, 1},
+			{requestCPU, relay, over, kubectl, 1, 1},
 		},
-	}, {
-		name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
-		proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: requestFigures,
-		limits: []limit{
-			{requestCPU, sharedAudited, minus, relay, 12, unlimited},
-			{requestCPU, sharedAudited, over, relay, unlimited, recorded},
-			{requestCPU, sharedQuiet, minus, relay, unlimited, unlimited},
-			{requestCPU, sharedAudited, over, sharedByFew, unlimited, unlimited},
-		},
-	}, {
-		name: "upstreams", title: fmt.Sprintf("get with %d upstreams and with %d", c.origins, manyOrigins),
-		proxies: []string{relay, manyUpstreams}, measure: gets.measure, figures: requestFigures,
-		limits: []limit{{requestCPU, manyUpstreams, over, relay, unlimited, unlimited}},
-	}}
+	}, writePart("write", "a PUT of 1 KiB over 64 connections", puts(64, smallSize)),
+		writePart("write-one", "the same over one connection", puts(1, smallSize)),
+		writePart("write-large", "a PUT of 1 MiB over one connection", puts(1, uploadSize)), {
+			name: "shared", title: "get through a shared listener with an audit log, and 10,000 clients or 10",
+			proxies: []string{relay, sharedAudited, sharedByFew}, measure: gets.measure, figures: requestFigures,
+			limits: []limit{
+				{requestCPU, sharedAudited, minus, relay, 12, unlimited},
+				{requestCPU, sharedAudited, over, relay, unlimited, recorded},
+				{requestCPU, sharedQuiet, minus, relay, unlimited, unlimited},
+				{requestCPU, sharedAudited, over, sharedByFew, unlimited, unlimited},
+			},
+		}, {
+			name: "upstreams", title: fmt.Sprintf("get with %d upstreams and with %d", c.origins, manyOrigins),
+			proxies: []string{relay, manyUpstreams}, measure: gets.measure, figures: requestFigures,
+			limits: []limit{{requestCPU, manyUpstreams, over, relay, unlimited, unlimited}},
+		}}
+}
+
+func writePart(name, title string, w workload) part {
+	return part{
+		name: name, title: title, proxies: []string{relay, haproxy, kubectl}, measure: w.measure,
+		figures: requestFigures, published: []string{requestCPU, medianLatency},
+		limits: []limit{{requestCPU, relay, over, kubectl, 1, 1}, {medianLatency, relay, over, kubectl, 1, 1}},
+	}
 }
 
 func (c config) watchParts() []part {

@@ -10,7 +10,7 @@ import (
 
 // runProfile writes a CPU profile of kuberelay serve to a file. Equal shares of its time go to
 // short requests, lists and watches, each through a single listener and over HTTP/2, and to short
-// requests over HTTP/1.1 with TLS and a token.
+// requests over HTTP/1.1 with TLS and a token, and to writes.
 func runProfile(ctx context.Context, env environment) error {
 	d, err := env.startDaemon(ctx)
 	if err != nil {
@@ -22,6 +22,7 @@ func runProfile(ctx context.Context, env environment) error {
 		through *proxy
 	}{
 		{gets.measure, d.single},
+		{puts(64, smallSize).measure, d.single},
 		{gets.measure, d.secure},
 		{getsOverHTTP2.measure, d.overHTTP2()},
 		{lists.measure, d.single},

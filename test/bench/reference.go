@@ -112,7 +112,10 @@ func install(ctx context.Context, name string) {
 	progress("")
 	if _, err := exec.LookPath("apt-get"); err == nil && os.Geteuid() == 0 {
 		fmt.Fprintf(os.Stderr, "installing %s with apt-get, as it is missing (the package may start a service)\n", name)
-		for _, args := range [][]string{{"update", "-qq"}, {"install", "-qq", "--no-install-recommends", packageOf(name)}} {
+		for _, args := range [][]string{
+			{"update", "-qq"},
+			{"install", "-qq", "--no-remove", "--no-upgrade", "--no-install-recommends", packageOf(name)},
+		} {
 			cmd := exec.CommandContext(ctx, "apt-get", args...)
 			cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
 			if said, err := cmd.CombinedOutput(); err != nil {

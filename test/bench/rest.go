@@ -14,6 +14,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/internal/testing/distance"
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
@@ -165,7 +166,7 @@ func (e environment) startDistantLab(ctx context.Context) (stop func(), err erro
 	if err != nil {
 		return nil, err
 	}
-	addr, closeOpened, err := openLongLine(server.Host)
+	addr, closeOpened, err := distance.Open(server.Host, roundTrip)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ type workload struct {
 	connections int
 	streams     int // requests at once on each connection of HTTP/2; 0: HTTP/1.1
 	size        int // of the response's body, bytes
+	upload      int // bytes in the body of a PUT over HTTP/1.1; 0 makes the request a GET
 }
 
 var (
@@ -25,6 +26,11 @@ var (
 	loneGets = workload{path: smallPath, connections: 1, size: smallSize}
 	lists    = workload{path: listPath, connections: 8, size: listSize}
 )
+
+// puts returns a workload of writes. The origin responds with the number of bytes that it has received.
+func puts(connections, size int) workload {
+	return workload{path: uploadPath, connections: connections, upload: size, size: len(strconv.Itoa(size))}
+}
 
 // load is what the load generator reports.
 type load struct {
@@ -57,6 +63,7 @@ func (w workload) measure(ctx context.Context, env environment, p *proxy) ([]flo
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "load",
 		"-address", p.addr, "-path", w.path, "-size", strconv.Itoa(w.size), "-connections", strconv.Itoa(w.connections),
+		"-upload", strconv.Itoa(w.upload),
 		"-streams", strconv.Itoa(w.streams), "-warm-up", env.warmUp.String(), "-duration", env.duration.String())
 	if p.tls != nil {
 		cmd.Args = append(cmd.Args, "-certificate", env.origin.certFile, "-token", p.token)

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // chaosClients is the number of concurrent clients.
@@ -180,8 +182,9 @@ func (c *chaos) start() []*chaosClient {
 		program: program,
 		clients: entries,
 		// Most servers recover before their breaker's open period is over, so
-		// their recovery must close the breaker.
-		cluster: fmt.Sprintf("{name: lab, kubeconfig: {path: %s}, servers: [%s], balancer: {policy: round-robin}, breaker: {openFor: 15s}}",
+		// their recovery must close the breaker. With backoff, that period could outlast usedWithin.
+		cluster: fmt.Sprintf("{name: lab, kubeconfig: {path: %s}, servers: [%s], balancer: {policy: round-robin}, "+
+			"breaker: {openFor: 15s, maxOpenFor: 15s}}",
 			cluster.Kubeconfig(), serverURLs()),
 		listeners: []string{
 			`{name: local, address: "127.0.0.1:0", mode: single, cluster: lab}`,
@@ -211,7 +214,7 @@ var raceKuberelay = sync.OnceValues(func() (string, error) {
 	}
 	bin := filepath.Join(cacheDir, "kuberelay-race")
 	fmt.Fprintln(os.Stderr, "building kuberelay with the race detector (a minute or more the first time)…")
-	return bin, goBuild(bin, "-race")
+	return bin, lab.BuildKuberelay(context.Background(), bin, "-race")
 })
 
 // stop stops the process, which must exit within its documented time and

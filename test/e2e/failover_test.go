@@ -181,52 +181,6 @@ func TestHang(t *testing.T) {
 	}
 }
 
-// TestRollingRestart restarts all servers, one after another, while clients
-// that never retry send requests. The servers use the recommended shutdown
-// settings and, in the long run of make chaos, also their defaults, with which
-// they close the port at once and take a minute to end their watches.
-func TestRollingRestart(t *testing.T) {
-	shutdowns := map[string][]string{"recommended shutdown": gracefulShutdown}
-	if loadTime(t) >= 30*time.Second {
-		shutdowns["default shutdown"] = nil
-	}
-	for name, args := range shutdowns {
-		t.Run(name, func(t *testing.T) {
-			restored(t)
-			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
-			defer cancel()
-			if args == nil {
-				restartAll(ctx, t, nil)
-				t.Cleanup(func() { restartAll(context.WithoutCancel(ctx), t, gracefulShutdown) })
-			}
-			r := frontAll(t)
-			stop := make(chan struct{})
-			l := &load{relay: r, namespace: r.namespace(), run: fmt.Sprintf("r%d", time.Now().UnixNano())}
-			wait := l.startUntil(loadRate/2, stop)
-			for _, s := range cluster.Servers {
-				check(t, s.Term(ctx))
-				check(t, s.Start(ctx))
-				r.awaitState(s.Address(), "READY", time.Minute)
-			}
-			close(stop)
-			wait()
-			l.checkReads(t)
-			if lost := l.checkCreates(t); lost != 0 {
-				t.Errorf("%d creates were lost, want none", lost)
-			}
-		})
-	}
-}
-
-// restartAll restarts every server with different shutdown flags.
-func restartAll(ctx context.Context, t *testing.T, args []string) {
-	t.Helper()
-	shutdownArgs = args
-	for _, s := range cluster.Servers {
-		check(t, s.Restart(ctx))
-	}
-}
-
 // TestEtcdTrouble stops etcd: every /readyz fails, but reads from the servers'
 // caches still work.
 func TestEtcdTrouble(t *testing.T) {

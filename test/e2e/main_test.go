@@ -19,13 +19,8 @@ var (
 	cacheDir    string // kubectl's, and its home
 )
 
-// gracefulShutdown has the recommended flags for API servers: a server
-// announces its shutdown, keeps serving for a while, and asks late clients to
-// retry. shutdownArgs are used from the servers' next start on.
-var (
-	gracefulShutdown = []string{"--shutdown-delay-duration=4s", "--shutdown-send-retry-after=true"}
-	shutdownArgs     = gracefulShutdown
-)
+// serverArgs are further flags for the API servers' next start. See restartWith.
+var serverArgs []string
 
 func TestMain(m *testing.M) {
 	if request := os.Getenv(requestVariable); request != "" {
@@ -74,7 +69,7 @@ func run(m *testing.M) (code int, err error) {
 	cluster, err = lab.Start(ctx, lab.Options{
 		Log:                os.Stderr,
 		AuditLog:           true,
-		ExtraAPIServerArgs: func(int) []string { return shutdownArgs },
+		ExtraAPIServerArgs: func(int) []string { return serverArgs },
 	})
 	if err != nil {
 		return 1, err

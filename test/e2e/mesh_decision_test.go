@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/polling"
 )
 
 // holdsWithin is how soon a decision made on one node must be in effect on all; see [within].
@@ -232,13 +234,4 @@ func (n *meshNode) allows(p *person) {
 }
 
 // await polls until ok returns true.
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	for limit := time.Now().Add(patience); !ok(); <-tick.C {
-		if time.Now().After(limit) {
-			t.Fatalf("no %s within %v", what, patience)
-		}
-	}
-}
+var await = polling.Schedule{Interval: pollEvery, Timeout: patience}.UntilTrue

@@ -234,11 +234,7 @@ var namespacesWork = sync.OnceValue(func() error {
 		return errors.New("they need root")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
-		install := exec.Command("sh", "-c", "apt-get -qq update && apt-get -qq install -y --no-install-recommends iproute2")
-		install.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")
-		if out, err := install.CombinedOutput(); err != nil {
-			return fmt.Errorf("they need ip, of iproute2: %w: %s", err, out)
-		}
+		return fmt.Errorf("they need ip, of iproute2: %w", err)
 	}
 	out, err := exec.Command("ip", "netns", "list").Output()
 	if err != nil {

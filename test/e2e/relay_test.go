@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // relay is one kuberelay process.
@@ -271,16 +272,5 @@ func buildKuberelay(dir string) (string, error) {
 		}
 		return bin, os.WriteFile(bin, program, 0o755)
 	}
-	return bin, goBuild(bin)
-}
-
-// goBuild compiles kuberelay with additional go build flags. It omits DWARF, which is
-// much of the linker's work.
-func goBuild(bin string, flags ...string) error {
-	cmd := exec.Command("go", append(append([]string{"build", "-pgo=off", "-ldflags=-w"}, flags...), "-o", bin, "./cmd/kuberelay")...)
-	cmd.Dir = filepath.Join("..", "..")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build kuberelay: %w\n%s", err, out)
-	}
-	return nil
+	return bin, lab.BuildKuberelay(context.Background(), bin)
 }

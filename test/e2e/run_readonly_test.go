@@ -215,7 +215,7 @@ func sweep(t *testing.T, flags []string) {
 	narrowed, client := connect(startRun(t, 0, append(flags, "--read-only")...).kubeconfig)
 	audit, err := cluster.TailAudit()
 	check(t, err)
-	seed := sized(1, uint64(time.Now().UnixNano()))
+	seed := uint64(numberFromEnv(t, "KUBERELAY_E2E_SEED", "1"))
 	t.Logf("seed %d", seed)
 	requests := sweepRequests(t, lists, name, mathrand.New(mathrand.NewPCG(seed, 0)))
 	if dryRuns { // every write comes once more, as a dry run; the short form has sent the reads already

@@ -30,16 +30,11 @@ import (
 func TestServePoliciesAllowNoMoreThanRoles(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
-	number := func(variable, otherwise string) int {
-		n, err := strconv.Atoi(cmp.Or(os.Getenv(variable), otherwise))
-		check(t, err)
-		return n
-	}
-	seed, release := number("KUBERELAY_E2E_SEED", "1"), os.Getenv("KUBERELAY_E2E_RELEASE")
+	seed, release := numberFromEnv(t, "KUBERELAY_E2E_SEED", "1"), os.Getenv("KUBERELAY_E2E_RELEASE")
 	g := generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), kinds: furnishKinds(ctx, t), plain: release != ""}
 	c := setup{program: release, credentials: []string{"{name: admin, kubeconfig: {path: " + cluster.Kubeconfig() + "}}"}}
 	var trials []trial
-	for i := range number("KUBERELAY_E2E_RULES", "24") {
+	for i := range numberFromEnv(t, "KUBERELAY_E2E_RULES", "24") {
 		p := &person{name: fmt.Sprintf("rules-%d-%d", seed, i)}
 		p.token = "kuberelay_of-" + p.name
 		rules := g.rules()
@@ -210,4 +205,12 @@ func marshal(v any) string {
 		panic(err)
 	}
 	return string(text)
+}
+
+// numberFromEnv returns the number in an environment variable, or else the fallback.
+func numberFromEnv(t *testing.T, variable, fallback string) int {
+	t.Helper()
+	n, err := strconv.Atoi(cmp.Or(os.Getenv(variable), fallback))
+	check(t, err)
+	return n
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/test/lab"
 )
 
 // mintedSeconds is the lifetime of tokens from the Unix socket in these tests,
@@ -21,7 +23,8 @@ func buildShortLived(t *testing.T) (program string) {
 	dir, err := os.MkdirTemp(cacheDir, "short-lived-")
 	check(t, err)
 	program = filepath.Join(dir, "kuberelay")
-	check(t, goBuild(program, fmt.Sprintf("-ldflags=-w -X github.com/kuberelay/kuberelay/daemon.mintedFor=%ds", mintedSeconds)))
+	ldflags := fmt.Sprintf("-ldflags=-w -X github.com/kuberelay/kuberelay/daemon.mintedFor=%ds", mintedSeconds)
+	check(t, lab.BuildKuberelay(t.Context(), program, ldflags))
 	return program
 }
 

@@ -221,7 +221,7 @@ func TestServeOperatorsCommands(t *testing.T) {
 		{[]string{"revoke"}, 2, "CLIENT is missing"},
 		{[]string{"revoke", "alice", "--for=1h"}, 0, "Client alice is refused until"},
 		{[]string{"status"}, 0, " left"},
-		{[]string{"revoke", "alice", "--lift"}, 0, "may call again"},
+		{[]string{"revoke", "alice", "--lift"}, 0, "has access again"},
 		{[]string{"reload"}, 0, "nothing changed"},
 	} {
 		if r := s.operate(c.args...); r.code != c.code || !strings.Contains(r.stdout+r.stderr, c.want) {

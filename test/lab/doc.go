@@ -1,7 +1,8 @@
 // Package lab runs a real Kubernetes control plane on one machine: one etcd,
 // several kube-apiservers that share it, and kwok instead of kubelets. Nodes
 // become Ready and pods Running; exec, logs, attach, debug and port-forward work. As root
-// on Linux, a lab can have a real [Node] instead.
+// on Linux, a lab can have a real [Node] instead, and [StartStacked] gives each API server its own etcd
+// member.
 //
 // Kubernetes is built from Go modules (see [Binaries]); other versions are taken
 // from envtest's assets or from conda-forge (see [Options]). Everything runs as

@@ -82,11 +82,15 @@ func endpointSlice(name, host string, port int) object {
 // etcdCall uses etcd's gRPC gateway, which speaks JSON with base64 keys and
 // values.
 func (l *Lab) etcdCall(ctx context.Context, path string, in, out any) error {
+	return l.etcdCallAt(ctx, l.etcdURL+path, in, out)
+}
+
+func (l *Lab) etcdCallAt(ctx context.Context, url string, in, out any) error {
 	b, err := json.Marshal(in)
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, l.etcdURL+path, bytes.NewReader(b))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(b))
 	if err != nil {
 		return err
 	}

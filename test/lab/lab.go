@@ -159,8 +159,8 @@ func Start(ctx context.Context, opts Options) (*Lab, error) {
 	return l, nil
 }
 
-func (l *Lab) start(ctx context.Context) error {
-	began := time.Now()
+// prepare creates what the lab needs before its first process.
+func (l *Lab) prepare() error {
 	if err := l.prepareDir(); err != nil {
 		return err
 	}
@@ -169,7 +169,12 @@ func (l *Lab) start(ctx context.Context) error {
 	if l.ports, err = newPortPool(); err != nil {
 		return err
 	}
-	if err := l.writeIdentities(); err != nil {
+	return l.writeIdentities()
+}
+
+func (l *Lab) start(ctx context.Context) error {
+	began := time.Now()
+	if err := l.prepare(); err != nil {
 		return err
 	}
 	if err := l.writeAuditPolicy(); err != nil {

@@ -86,15 +86,6 @@ func (s *Server) args() []string {
 		"--bind-address=127.0.0.1",
 		"--advertise-address=127.0.0.1",
 		fmt.Sprintf("--secure-port=%d", port),
-		"--tls-cert-file=" + l.pki.file(s.name+".crt"),
-		"--tls-private-key-file=" + l.pki.file(s.name+".key"),
-		"--client-ca-file=" + l.CAFile(),
-		"--token-auth-file=" + l.pki.file("tokens.csv"),
-		"--service-account-issuer=https://kubernetes.default.svc",
-		"--service-account-key-file=" + l.pki.file("service-account.pub"),
-		"--service-account-signing-key-file=" + l.pki.file("service-account.key"),
-		"--service-cluster-ip-range=10.96.0.0/16",
-		"--authorization-mode=RBAC",
 		// All servers have the same address and differ by port, which the
 		// reconcilers do not support: PublishEndpoints writes the endpoints
 		// instead.
@@ -108,11 +99,26 @@ func (s *Server) args() []string {
 	if !l.opts.RealNode { // it would wait for a controller that does not exist here
 		args = append(args, "--disable-admission-plugins=ServiceAccount")
 	}
-	args = append(args, s.auditArgs()...)
+	args = slices.Concat(args, l.commonServerArgs(s.name), s.auditArgs())
 	if l.opts.ExtraAPIServerArgs != nil {
 		args = append(args, l.opts.ExtraAPIServerArgs(s.Index)...)
 	}
 	return args
+}
+
+// commonServerArgs returns the flags that an API server has in every topology.
+func (l *Lab) commonServerArgs(name string) []string {
+	return []string{
+		"--tls-cert-file=" + l.pki.file(name+".crt"),
+		"--tls-private-key-file=" + l.pki.file(name+".key"),
+		"--client-ca-file=" + l.CAFile(),
+		"--token-auth-file=" + l.pki.file("tokens.csv"),
+		"--service-account-issuer=https://kubernetes.default.svc",
+		"--service-account-key-file=" + l.pki.file("service-account.pub"),
+		"--service-account-signing-key-file=" + l.pki.file("service-account.key"),
+		"--service-cluster-ip-range=10.96.0.0/16",
+		"--authorization-mode=RBAC",
+	}
 }
 
 // startServers starts all servers at once and waits until all are ready.

@@ -5,7 +5,7 @@
 //
 // It reads relay.kubeconfig in the working directory. For each line of its standard
 // input, it prints how many lists and watches the informer has made, and how many
-// objects it knows. test/clients also compiles it with other versions of client-go.
+// objects it knows. test/lab/clients also compiles it with other versions of client-go.
 package main
 
 import (

@@ -74,7 +74,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	p.await(shown)
 	for selector, want := range map[string][]string{
 		"header": {"kuberelay bastion-1", "v0.3.0, up 3 d"},
-		"#warnings": {"The last reload was refused 5 min ago", "did you mean \"read-only\"?", "Credential eks: the last refresh failed", "Peer bastion-2 has a different configuration.", "UDP to peer bastion-2 is blocked", "Peer bastion-3 does not answer.",
+		"#warnings": {"The last reload was refused 5 min ago", "did you mean \"read-only\"?", "Credential eks: the last refresh failed", "Peer bastion-2 has a different configuration.", "UDP to peer bastion-2 is blocked", "Peer bastion-3 does not respond.",
 			"Two instances are named bastion-3, at 10.1.0.3:7946 and 10.1.0.9:7946",
 			"Audit events cannot be written, and requests that change something are refused: audit log /var/log/kuberelay/audit.jsonl: no space left on device."},
 		"#totals":       {"4 requests, 47 watches, 2 log follows, 1 upgrade"},
@@ -180,7 +180,7 @@ func TestThePageReportsALostConnection(t *testing.T) {
 	p.await(shown)
 	r.stop()
 	p.await("!document.getElementById('lost').hidden")
-	if got := p.text("#lost"); !strings.HasPrefix(got, "Connection lost: kuberelay does not answer. The data below is from ") {
+	if got := p.text("#lost"); !strings.HasPrefix(got, "Connection lost: kuberelay does not respond. The data below is from ") {
 		t.Errorf("it says %q", got)
 	}
 	if got := p.text("#clusters"); !strings.Contains(got, "10.0.0.11:6443") {

@@ -116,7 +116,7 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	p.await("document.querySelectorAll('#clusters tbody tr').length === 4")
 	p.shows(map[string]string{
 		"#verdict":                     "! Attention 1 of 3 API servers ready, the cluster is served.",
-		"#warnings":                    "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not answer.",
+		"#warnings":                    "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not respond.",
 		cell("clusters", 1, 7):         "bastion-1: ↪ through bastion-2 bastion-2: → direct",
 		cell("peers", 1, 4):            "✗ 2 unreachable ↪ 1 through bastion-2",
 		cell("peers", 3, 4):            "–",
@@ -131,7 +131,7 @@ func TestThePageOpensWithGraphs(t *testing.T) {
 	s.Traffic = &admin.TrafficStatus{IntervalSeconds: 5, Requests: []uint64{1000, 0, 500}, Errors: []uint64{0, 0, 0}, Failovers: []uint64{0, 1, 0}}
 	p := chromium.open(t, startRelay(t, s).base, desk)
 	p.await(shown)
-	p.shows(map[string]string{"#traffic": "This host last 15 s 1 500 requests at most 1 000 in 5 s 0 errors 1 failover at most 1 in 5 s"})
+	p.shows(map[string]string{"#traffic": "This host last 15 s 1 500 requests peak: 1 000 in 5 s 0 errors 1 failover attempt peak: 1 in 5 s"})
 	var bars []string
 	p.eval("[...document.querySelectorAll('#graphs path')].map(p => p.getAttribute('d'))", &bars)
 	if want := []string{"M115.0 24V2.0M119.0 24V12.0", "", "M117.0 24V2.0"}; !slices.Equal(bars, want) {

@@ -27,6 +27,7 @@ func checkExpiryAlerts(ctx context.Context, prom *server, r *relay) error {
 		{0, firing("CertificateExpiresSoon", `kind="listener"`)},
 		{0, firing("CertificateExpiresSoon", `kind="relay"`)},
 		{0, firing("CredentialExpiresSoon", `credential="file"`)},
+		{0, `ALERTS{alertstate="firing", alertname="KuberelayClientCredentialExpiresSoon", kind="token"}`},
 		{0, "absent(" + firing("CredentialExpire.*", `credential=~"plugin|hourly"`) + ")"},
 		{365 * 24 * time.Hour, "absent(" + firing("CredentialExpire.*", `credential="file"`) + ")"},
 		{50 * time.Second, firing("CredentialExpired", `credential="file"`)},

@@ -1,6 +1,6 @@
 // Command prometheus runs every expression of the alerting and recording rules
 // and of the Grafana dashboard against a real Prometheus that scrapes a real
-// kuberelay: make suite NAME=rules.
+// kuberelay: make suite NAME=prometheus.
 //
 // It starts three fake API servers, two peers of kuberelay serve in front of
 // them and a Prometheus with the rules of deploy/prometheus, generates all
@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -48,6 +49,13 @@ func run(args []string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return program.Run(ctx, func(t testing.TB) {
+		var discovered sync.WaitGroup
+		defer discovered.Wait()
+		discovered.Go(func() {
+			if err := checkDiscoveredAlerts(ctx, t, *kuberelay); err != nil {
+				t.Error(err)
+			}
+		})
 		if err := checkRules(ctx, t, *kuberelay); err != nil {
 			t.Error(err)
 		}

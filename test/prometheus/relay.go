@@ -153,13 +153,16 @@ func quoted(s string) string {
 func client(name, token, credential string) string {
 	sum := sha256.Sum256([]byte(token))
 	return fmt.Sprintf(`- name: %s
-  match: [{tokenSHA256: %q}]
+  match: [{tokenSHA256: %q, expires: %s}]
   grants: [{cluster: prod, credential: %s, policy: pods}]
   limits: {requestsPerSecond: 100, burst: 20}
-`, name, hex.EncodeToString(sum[:]), credential)
+`, name, hex.EncodeToString(sum[:]), tokensExpire, credential)
 }
 
 // writeWithoutRemoved writes the configuration without one of its clients.
 func (r *relay) writeWithoutRemoved() error {
 	return os.WriteFile(r.config, []byte(r.removable+r.rest), 0o600)
 }
+
+// tokensExpire makes the clients' tokens due for renewal. It is the same for all hosts.
+var tokensExpire = time.Now().AddDate(0, 0, 6).UTC().Format(time.RFC3339)

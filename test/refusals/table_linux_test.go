@@ -152,11 +152,11 @@ var table = []struct {
 		},
 	},
 	{
-		name: "no upgrade", refusal: "NoUpgrade", want: "answered the upgrade with status 200", kubectl: "exec p -- true", coldOnly: true,
+		name: "no upgrade", refusal: "NoUpgrade", want: "responded to the upgrade with status 200", kubectl: "exec p -- true", coldOnly: true,
 		before: func(s *scene) { s.Handle(testdaemon.PodExec, fakeapi.Text(http.StatusOK, "fine")) },
 	},
 	{name: "a limit", refusal: "Limit", want: "over its limit", coldOnly: true, before: canned(answer.Limit(errors.New("over its limit")))},
-	{name: "a timeout", refusal: "Timeout", want: "did not answer in time", coldOnly: true, before: canned(answer.Timeout("65 s"))},
+	{name: "a timeout", refusal: "Timeout", want: "did not respond in time", coldOnly: true, before: canned(answer.Timeout("65 s"))},
 	{name: "a full listener", refusal: "Full", want: "all 16 connections", coldOnly: true, before: canned(answer.Full(16))},
 	{name: "a loop", refusal: "Loop", want: "the server leads back", coldOnly: true, before: canned(answer.Loop())},
 	{
@@ -178,7 +178,7 @@ var table = []struct {
 		whileWatching: reload(func(cfg *config.Configuration) { cfg.Clients[0].Match[0].Expires = time.Unix(1, 0) }),
 	},
 	{
-		name: "a watch that the cluster no longer allows", refusal: "WatchRefused", want: "the server now answers 403", kubectl: "get pods -w", coldOnly: true,
+		name: "a watch that the cluster no longer allows", refusal: "WatchRefused", want: "the server now returns 403", kubectl: "get pods -w", coldOnly: true,
 		whileWatching: func(s *scene) {
 			s.Handle("GET "+testdaemon.Pods, fakeapi.Status(http.StatusForbidden, "Forbidden", "no", 0))
 			s.watch.Cut()

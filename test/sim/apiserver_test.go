@@ -39,6 +39,7 @@ type apiServer struct {
 	slow        atomic.Bool
 	overworked  atomic.Bool  // see serverIsBusy
 	unavailable atomic.Bool  // it cannot read from etcd
+	etcdLoss    atomic.Int32 // on a stage: see the type etcdLoss
 	throttling  atomic.Bool  // it answers all but health checks with 429
 	lagsSince   atomic.Int64 // when it began to fall behind; 0: it is up to date
 	reused      atomic.Bool  // its address is vacant, or the second cluster's

@@ -184,7 +184,7 @@ var mutants = []mutant{
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",
-		"internal/http/h1/transport_pool.go", "\t\td.cancel()\n\t}\n\tt.CloseIdle()\n", "\t\td.cancel()\n\t}\n\tif !planted(@) {\n\t\tt.CloseIdle()\n\t}\n",
+		"internal/http/h1/transport_pool.go", "\tt.TrimIdle(0)\n\tt.http2.Close()\n", "\tif !planted(@) {\n\t\tt.TrimIdle(0)\n\t\tt.http2.Close()\n\t}\n",
 		"leaked",
 	},
 	{

@@ -26,6 +26,7 @@ type sighting struct {
 	path     string
 	address  string // at which it has come
 	served   bool   // the gateway has passed it on
+	link     *link
 }
 
 func (s sighting) String() string {
@@ -63,8 +64,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		number = -1
 	}
+	over := r.Context().Value(wire{}).(*balanced).link
 	seen := sighting{
-		at: s.now(), call: number, path: r.URL.Path, address: r.Context().Value(wire{}).(*balanced).link.host.name,
+		at: s.now(), call: number, path: r.URL.Path, address: over.host.name, link: over,
 		served: !s.has(allThrottled) && s.requests.Allow(),
 	}
 	s.seenMu.Lock()

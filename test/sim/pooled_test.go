@@ -53,5 +53,60 @@ func TestAReadSurvivesALoadBalancersDeadBackend(t *testing.T) {
 	}
 }
 
+// muteLinks makes the open connections stop forwarding, without an error. Those of the probes survive.
+func (c caller) muteLinks() {
+	for _, l := range c.net.of(func(l *link) bool { return l.accepted.Load() }) {
+		if len(c.sightings(func(s sighting) bool { return s.link == l && s.path == "/readyz" })) == 0 {
+			l.update(func() { l.muted = true })
+		}
+	}
+}
+
+// A list without a limit is too expensive to repeat on suspicion.
+func TestAListOnAVanishedConnectionEndsNoLaterThanDirectly(t *testing.T) {
+	listTwice := func(c caller) (took time.Duration, failure string) {
+		c.wait(c.ctx, 5*time.Second)
+		c.succeeds(t, 0, slack)
+		c.wait(c.ctx, 100*time.Millisecond)
+		c.muteLinks()
+		began := c.now()
+		failure = c.makeCall(0).failure
+		return c.now() - began, failure
+	}
+	for _, command := range []string{"proxy", "serve"} { // over HTTP/2, and over HTTP/1.1
+		p := quietPlan(1, func(p *plan) { p.command, p.fewRights, p.calls[0].kind = command, true, listCall })
+		var directly time.Duration
+		visit(t, p, logger(t), func(s *site) { directly, _ = listTwice(s.directly()) })
+		withProxy(t, p, func(c caller) {
+			took, failure := listTwice(c)
+			if t.Logf("%s: %v, and %v directly", command, took, directly); took < time.Second {
+				t.Error("the list has met no dead connection")
+			}
+			if failure != "" || took > min(directly, 15*time.Second) {
+				t.Errorf("%s: want success within 15 s: %s", command, failure)
+			}
+		})
+	}
+}
+
+func TestAWriteAvoidsTheConnectionOnWhichAReadHasHung(t *testing.T) {
+	// With few permissions there is no discovery, and so no second upstream for a hedge.
+	for name, fewRights := range map[string]bool{"after a repeat": true, "after a hedge": false} {
+		t.Run(name, func(t *testing.T) {
+			p := quietPlan(1, func(p *plan) { p.fewRights, p.calls = fewRights, append(p.calls, call{kind: writeCall}) })
+			withProxy(t, p, func(c caller) {
+				c.wait(c.ctx, 5*time.Second)
+				c.succeeds(t, 1, slack)
+				c.muteLinks()
+				began := c.now()
+				if c.succeeds(t, 0, 3*time.Second); c.now()-began < 5*p.rtt {
+					t.Error("the read has met no dead connection")
+				}
+				c.succeeds(t, 1, 1500*time.Millisecond)
+			})
+		})
+	}
+}
+
 // deadBackend is a fault that no generated plan has.
 const deadBackend faultKind = "the load balancer's backend has lost power"

@@ -37,6 +37,7 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(serverHeader, way)
 	_, _ = io.Copy(io.Discard, r.Body)
 	switch {
+	case !s.awaitEtcd(w, r):
 	case r.URL.Path == "/version":
 		reply(w, http.StatusOK, map[string]string{"major": "1", "minor": "34", "gitVersion": "v1.34.0"})
 	case !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces/default/"):
@@ -52,6 +53,7 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case query.Has("watch"):
 		after, _ := strconv.Atoi(query.Get("resourceVersion"))
 		s.stream(w, after+1, func(n int) string {
+			s.blockWithoutEtcd(r)
 			return fmt.Sprintf(`{"type":"ADDED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":%q,"resourceVersion":"%d"}}}`, way, n)
 		})
 	case path.Base(r.URL.Path) == "log":

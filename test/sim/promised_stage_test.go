@@ -28,12 +28,13 @@ const stageTravel = 50 * time.Millisecond
 
 // stagePlan says what stands between one client and the API servers.
 type stagePlan struct {
-	servers  int
-	hosts    int  // of `kuberelay serve`
-	proxy    bool // the client has a `kuberelay proxy`; otherwise it calls the first host
-	relaying bool
-	expires  time.Duration                 // when the client's token does, after warmUp; 0: never
-	edit     func(c *config.Configuration) // changes the hosts' defaults
+	servers     int
+	hosts       int  // of `kuberelay serve`
+	proxy       bool // the client has a `kuberelay proxy`; otherwise it calls the first host
+	relaying    bool
+	passthrough bool                          // the hosts inherit a socket named raw
+	expires     time.Duration                 // when the client's token does, after warmUp; 0: never
+	edit        func(c *config.Configuration) // changes the hosts' defaults
 }
 
 // stage is a world with default settings and a good network, in which a test causes one fault and
@@ -41,6 +42,7 @@ type stagePlan struct {
 type stage struct {
 	*world
 	t      *testing.T
+	plan   stagePlan
 	front  *relay // what the client calls
 	http   *http.Client
 	ctx    context.Context // ends the client's requests
@@ -53,6 +55,8 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 	t.Helper()
 	for moment := range *stageMoments {
 		dir := newDirectory(t)
+		done := watch(scenario{Seed: uint64(moment)})
+		t.Cleanup(func() { done() }) // synctest.Test does not return after a failure
 		synctest.Test(t, func(t *testing.T) {
 			w := &world{began: time.Now(), dir: dir, log: logger(t), scenario: scenario{
 				Seed: uint64(moment), Servers: p.servers, Relays: p.hosts, Relaying: p.relaying,
@@ -62,7 +66,7 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 			w.net = newNetwork(w)
 			w.net.punctual = true
 			ctx, cancel := context.WithCancel(t.Context())
-			s := &stage{world: w, t: t, ctx: ctx, http: &http.Client{
+			s := &stage{world: w, t: t, plan: p, ctx: ctx, http: &http.Client{
 				Transport: &http.Transport{DialContext: w.net.dialFrom(newProcess("client", "127.0.0.1"))},
 			}}
 			defer s.close()
@@ -75,6 +79,7 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 			time.Sleep(time.Duration(moment%3) * 700 * time.Millisecond)
 			test(s)
 		})
+		done()
 	}
 }
 
@@ -143,6 +148,9 @@ func (s *stage) start(r *relay, load func() (*config.Configuration, error)) {
 		if s.hasProxies() {
 			o.Inherited["service"] = append(o.Inherited["service"], r.listen(r.ip(), servicePort))
 		}
+		if s.plan.passthrough {
+			o.Inherited["raw"] = append(o.Inherited["raw"], r.listen("127.0.0.1", 7443))
+		}
 		if s.Relaying {
 			o.Inherited["peers"] = append(o.Inherited["peers"], r.listen(r.ip(), 7947))
 		}
@@ -197,7 +205,9 @@ func (s *stage) send(q stageRequest) (*http.Response, error) {
 	if q == stageWrite {
 		body = strings.NewReader(`{"metadata":{"name":"one"}}`)
 	}
-	r, err := http.NewRequestWithContext(s.ctx, q.method, s.front.url()+q.target, body)
+	ctx, cancel := context.WithCancel(s.ctx)
+	s.t.Cleanup(cancel)
+	r, err := http.NewRequestWithContext(ctx, q.method, s.front.url()+q.target, body)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +218,23 @@ func (s *stage) send(q stageRequest) (*http.Response, error) {
 		r.Header.Set("Connection", "Upgrade")
 		r.Header.Set("Upgrade", q.upgrade)
 	}
-	return s.http.Do(r)
+	resp, err := s.http.Do(r)
+	if err == nil && resp.StatusCode != http.StatusSwitchingProtocols {
+		resp.Body = cancelingBody{resp.Body, cancel}
+	}
+	return resp, err
+}
+
+// cancelingBody is a response body that may be closed during a read. Since Go 1.27, closing net/http's
+// body drains it. That waits for the reader's mutex, which stops the simulated clock.
+type cancelingBody struct {
+	io.Reader
+	cancel context.CancelFunc
+}
+
+func (b cancelingBody) Close() error {
+	b.cancel()
+	return nil
 }
 
 // stageAnswer is the head of an answer, and how long it took.

@@ -9,7 +9,7 @@ type operation struct{ mutex, why string }
 var operations = []operation{
 	{"daemon.reloader.mu", "one reload at a time: it reads the configuration and builds parts that nothing else uses yet"},
 	{"enforce.Enforcer.deciding", "one decision at a time: packages grant and revocation check and record theirs under it"},
-	{"grant.turns.turn", "the queue in which clients wait for that lock, and which only they enter"},
+	{"grant.clientQueue.turn", "the queue in which clients wait for that lock, and which only they enter"},
 }
 
 // contexts is the package whose funcs may be called under a lock, as those of package

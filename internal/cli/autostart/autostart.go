@@ -22,11 +22,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 )
 
-// Ports are chosen below those that Linux gives to outgoing connections, and below
-// Kubernetes' node ports.
+// Ports are chosen below Linux's ephemeral port range, and below Kubernetes' NodePort range.
 const firstPort, ports = 20000, 10000
 
-// notInUnit matches what is left out of a context's name in a unit's.
+// notInUnit matches the characters of a context name that are replaced in a unit name.
 var notInUnit = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 
 // Proxy is the proxy for one context. Its JSON is stored, and later releases read it.
@@ -50,19 +49,19 @@ func (p Proxy) Journal() string { return "journalctl --user -u " + p.service() }
 func (p Proxy) socket() string  { return p.Unit + ".socket" }
 func (p Proxy) service() string { return p.Unit + ".service" }
 
-// Request says which context is meant.
+// Request selects a context.
 type Request struct {
-	Files   []string // the kubeconfig's, in the order of precedence
+	Files   []string // the kubeconfig files, in the order of precedence
 	Context string   // the original or the added one; "": the current one
-	Port    int      // for Install; 0: the one it has, or a free one
+	Port    int      // for Install; 0: the proxy's current port, or a free one
 	// Usable, unless it is nil, returns an error if a proxy could not start with a context.
 	Usable func(context string) error
 	// Lazy leaves the start of the proxy, and so of an exec plugin, to the first request.
 	Lazy bool
 }
 
-// Contexts returns the names of the kubeconfig's own contexts. With setUp, it returns those that
-// have a proxy instead, whether they still exist or not.
+// Contexts returns the names of the contexts that do not point at a proxy. If setUp is true, it instead
+// returns the original contexts for which a proxy is set up, even if they have been deleted since.
 func (u User) Contexts(r Request, setUp bool) ([]string, error) {
 	k, err := load(r.Files)
 	if err != nil {
@@ -93,8 +92,7 @@ func (u User) Contexts(r Request, setUp bool) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// find returns the proxy that is meant, which has no Unit unless it has been set up, and
-// all others.
+// find returns the proxy that r selects, and all other proxies. p.Unit is empty if p is not set up yet.
 func (u User) find(r Request) (k kubeconfig, p Proxy, others []Proxy, err error) {
 	if k, err = load(r.Files); err != nil {
 		return k, p, nil, err
@@ -136,7 +134,7 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 	if p.Unit == "" {
 		p.Kubeconfig = k.first
 	}
-	// Two kubeconfigs often have contexts of one name.
+	// Include the path, because different kubeconfigs often use the same context name.
 	sum := sha256.Sum256([]byte(p.Kubeconfig + "\x00" + p.Original))
 	if p.Unit == "" {
 		name := strings.Trim(notInUnit.ReplaceAllString(p.Original, "-"), "-")
@@ -159,8 +157,8 @@ func (u User) Install(ctx context.Context, r Request) (p Proxy, current bool, er
 	return p, Original(k.Config, k.CurrentContext) == p.Original, nil
 }
 
-// port returns the wanted port; by default the one that p has unless another program has
-// taken it, or a free one from offset on.
+// port returns wanted, if it is free. If wanted is zero, it keeps p's port unless another program has
+// taken it, and otherwise searches for a free port, starting at firstPort+offset.
 func (u User) port(ctx context.Context, p Proxy, wanted, offset int, others []Proxy) (int, error) {
 	usable := func(port int) bool {
 		if port == p.Port {
@@ -187,11 +185,12 @@ func (u User) port(ctx context.Context, p Proxy, wanted, offset int, others []Pr
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("cannot listen on any port of 127.0.0.1 from %d to %d: name one with --port", firstPort, firstPort+ports-1)
+	return 0, fmt.Errorf("cannot listen on any port of 127.0.0.1 from %d to %d: name one with --port",
+		firstPort, firstPort+ports-1)
 }
 
-// start writes and starts the units, and appends what restores the files to undo. Unless it
-// is lazy, it starts the service, too, so that a failure shows now and not at the first request.
+// start writes and starts the units, and appends functions that restore the files to undo. Unless lazy is
+// set, it also starts the service, so that a failure shows now and not at the first request.
 func (u User) start(ctx context.Context, p Proxy, service []byte, lazy bool, undo *[]func() error) error {
 	if err := os.MkdirAll(u.Units, 0o750); err != nil {
 		return err
@@ -208,10 +207,10 @@ func (u User) start(ctx context.Context, p Proxy, service []byte, lazy bool, und
 	if err := u.run(ctx, []string{"daemon-reload"}); err != nil {
 		return err
 	}
-	if err := u.loaded(ctx, p); err != nil {
+	if err := u.checkLoaded(ctx, p); err != nil {
 		return err
 	}
-	if len(*undo) > 0 { // otherwise running watches and sessions go on
+	if len(*undo) > 0 { // restart only if a file has changed, to keep watches and sessions running
 		if err := u.run(ctx, []string{"stop", p.socket(), p.service()}); err != nil {
 			return err
 		}
@@ -231,7 +230,7 @@ func (u User) rollBack(ctx context.Context, p Proxy, existed bool, undo []func()
 	if len(undo) == 0 {
 		return nil
 	}
-	// These fail for units that systemd has never loaded, which is as good.
+	// These commands fail for units that systemd has never loaded, which need no cleanup.
 	_ = u.run(ctx, []string{"stop", p.socket(), p.service()})
 	if !existed {
 		_ = u.run(ctx, []string{"disable", p.socket()})
@@ -264,7 +263,7 @@ func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 	if c := k.Clusters[p.Context()]; p.Unit == "" && c != nil && originalOf(c.Extensions) == p.Original {
 		p.Kubeconfig = c.LocationOfOrigin // the units were deleted by hand, or are on another machine
 	}
-	// The context goes first: none may point at a port that anybody can take.
+	// Remove the context first, so that it never points at a free port that another user could bind.
 	undo, err := k.remove(&p)
 	if err != nil {
 		return p, err
@@ -276,7 +275,7 @@ func (u User) Remove(ctx context.Context, r Request) (Proxy, error) {
 		_ = u.run(context.WithoutCancel(ctx), []string{"start", p.socket()}) // err says what is wrong with systemd
 		return p, errors.Join(err, undo())
 	}
-	for _, name := range []string{p.service(), p.socket()} { // the record last, so that Remove can be repeated
+	for _, name := range []string{p.service(), p.socket()} { // the socket unit last: a repeated Remove needs its record
 		if err := os.Remove(filepath.Join(u.Units, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return p, err
 		}

@@ -26,7 +26,7 @@ contexts: [{name: prod, context: {cluster: c, user: u, namespace: team}}, {name:
   {name: asks, context: {cluster: c, user: asks}}, {name: lost, context: {cluster: gone}},
   {name: taken, context: {cluster: c}}, {name: taken-kuberelay, context: {cluster: c}}]}`
 
-// machine is a home directory and a fake of systemctl; test/systemd/user has the real one.
+// machine is a home directory and a fake of systemctl; test/lab/systemd/user has the real one.
 type machine struct {
 	User
 	t          *testing.T
@@ -228,7 +228,7 @@ func TestWhatIsRefusedChangesNothing(t *testing.T) {
 		"is in use":                        func(_ *machine, r *Request) { r.Port = busy.Addr().(*net.TCPAddr).Port },
 		"is in use or reserved":            func(m *machine, r *Request) { r.Port = m.install(m.request("dev")).Port },
 		"only UTF-8":                       func(m *machine, _ *Request) { m.Program = "/\xff" },
-		"no systemd user manager answers":  func(m *machine, _ *Request) { m.failAt = 1 },
+		"no systemd user manager responds": func(m *machine, _ *Request) { m.failAt = 1 },
 		"systemd does not read units from": func(m *machine, _ *Request) { m.Units += "2" },
 		"is read-only":                     func(m *machine, _ *Request) { must(m.t, os.Chmod(m.file, 0o400)) },
 		"another program is changing":      func(m *machine, _ *Request) { must(m.t, os.WriteFile(m.file+".lock", nil, 0o600)) },
@@ -397,5 +397,15 @@ func TestContextsAndALazyInstall(t *testing.T) {
 		if got, err := m.Contexts(m.request(""), setUp); err != nil || strings.Join(got, " ") != want {
 			t.Errorf("Contexts(%t) = %q, %v, want %s", setUp, got, err, want)
 		}
+	}
+}
+
+func TestMalformedKubeconfigIsExplained(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	if err := os.WriteFile(file, []byte("some text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := load([]string{file}); err == nil || !strings.HasPrefix(err.Error(), file+" is not a valid kubeconfig") {
+		t.Errorf("the error is %v", err)
 	}
 }

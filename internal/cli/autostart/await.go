@@ -13,10 +13,10 @@ import (
 
 var awaiting = guard.At("wait for the kubeconfig")
 
-// Await stands in for a proxy that cannot start: if it exited, systemd would start it again and
-// again, while clients hang at the socket. in is a result of [OwnerOnly]. For each connection,
-// Await calls problem, and answers 503 with its text. It returns once that text is empty, and leaves
-// the connection to whoever accepts next.
+// Await serves the sockets while the proxy cannot start. If the process exited instead, systemd would
+// restart it in a loop while clients hang. in must come from [OwnerOnly]. For each connection, Await calls
+// problem, and sends the text in a 503. Once the text is empty, it returns, and the next Accept gets that
+// connection.
 func Await(in listen.Inherited, problem func() string) error {
 	var sockets []ownedListener
 	stop := func() {
@@ -43,7 +43,8 @@ func Await(in listen.Inherited, problem func() string) error {
 	return nil
 }
 
-// await also returns if the socket fails. The proxy then reports that, or its own problem.
+// await implements [Await] for one socket. It also returns if the socket fails; the proxy then reports
+// that error, or the reason why it cannot start.
 func (l ownedListener) await(problem func() string) {
 	for {
 		c, err := l.accept()
@@ -55,8 +56,8 @@ func (l ownedListener) await(problem func() string) {
 			l.held <- c
 			return
 		}
-		l.refusals <- struct{}{} // the owner's connections wait for their answer
-		l.answer(c, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "kuberelay: "+text)
+		l.refusals <- struct{}{} // wait for a slot: the owner always gets a response
+		l.respond(c, http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "kuberelay: "+text)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 )
 
@@ -24,7 +25,7 @@ const extension = "kuberelay/autostart"
 // mark is the content of the extension.
 type mark struct {
 	Original  string  `json:"context"`
-	Namespace *string `json:"namespace,omitempty"` // the one with which the context was added; nil from v0.4.0
+	Namespace *string `json:"namespace,omitempty"` // the context's initial namespace; nil if v0.4.0 wrote the mark
 }
 
 func (m mark) extensions() map[string]runtime.Object {
@@ -42,8 +43,8 @@ func markOf(extensions map[string]runtime.Object) (m mark) {
 	return m
 }
 
-// Original returns the context whose server and user are behind the named one: the proxy's
-// if the named one points at a proxy, and otherwise the named one itself.
+// Original returns the context that the proxy uses if the named context points at a proxy. Otherwise it
+// returns name.
 func Original(k *api.Config, name string) string {
 	if c := k.Contexts[name]; c != nil && originalOf(c.Extensions) != "" {
 		return originalOf(c.Extensions)
@@ -79,7 +80,10 @@ func load(files []string) (kubeconfig, error) {
 	}
 	var err error
 	k.Config, err = (&clientcmd.ClientConfigLoadingRules{Precedence: k.files}).Load()
-	return k, err
+	if err != nil {
+		return k, kubecred.ExplainLoadError(err)
+	}
+	return k, nil
 }
 
 // has reports whether a file is part of the kubeconfig.
@@ -112,29 +116,35 @@ func (k kubeconfig) check(p Proxy) error {
 	if behind := originalOf(cluster.Extensions); behind != "" {
 		return fmt.Errorf("context %q already points at the proxy for %q: name that one with --context", p.Original, behind)
 	}
-	if user := k.AuthInfos[original.AuthInfo]; user != nil && user.Exec != nil && user.Exec.InteractiveMode == api.AlwaysExecInteractiveMode {
+	user := k.AuthInfos[original.AuthInfo]
+	if user != nil && user.Exec != nil && user.Exec.InteractiveMode == api.AlwaysExecInteractiveMode {
 		return fmt.Errorf("user %q needs a terminal (interactiveMode: Always), which a service does not have: set IfAvailable if %s saves its login, or start a shell with kuberelay run",
 			original.AuthInfo, user.Exec.Command)
 	}
 	context, cluster := k.Contexts[p.Context()], k.Clusters[p.Context()]
-	if context != nil && originalOf(context.Extensions) != p.Original || cluster != nil && originalOf(cluster.Extensions) != p.Original {
+	contextTaken := context != nil && originalOf(context.Extensions) != p.Original
+	clusterTaken := cluster != nil && originalOf(cluster.Extensions) != p.Original
+	if contextTaken || clusterTaken {
 		return fmt.Errorf("the kubeconfig already has a context or cluster %q of your own: rename it", p.Context())
 	}
 	return nil
 }
 
-// add adds p's context to one file's content. It takes the original's place as the
-// current one.
+// add adds p's context to a kubeconfig file. If the original context is current, p's context becomes current.
 func (k kubeconfig) add(file *api.Config, p Proxy) {
 	// The official JavaScript client refuses http:// without InsecureSkipTLSVerify.
-	file.Clusters[p.Context()] = &api.Cluster{Server: "http://" + p.Address(), InsecureSkipTLSVerify: true, Extensions: mark{Original: p.Original}.extensions()}
+	file.Clusters[p.Context()] = &api.Cluster{
+		Server: "http://" + p.Address(), InsecureSkipTLSVerify: true,
+		Extensions: mark{Original: p.Original}.extensions(),
+	}
 	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
 		m := mark{p.Original, new(k.Contexts[p.Original].Namespace)}
 		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: *m.Namespace, Extensions: m.extensions()}
 	}
-	// kubectl accepts a context without a user, but libraries such as kr8s do not. A user of that name
-	// that is the person's own is left alone: its credential must not be sent to the port.
-	if c, user := file.Contexts[p.Context()], k.AuthInfos[p.Context()]; user == nil || originalOf(user.Extensions) == p.Original {
+	// kubectl accepts a context without a user, but libraries such as kr8s do not. If the person already has
+	// a user entry of that name, do not use it: its credential must not be sent to the port.
+	c, user := file.Contexts[p.Context()], k.AuthInfos[p.Context()]
+	if user == nil || originalOf(user.Extensions) == p.Original {
 		c.AuthInfo = cmp.Or(c.AuthInfo, p.Context())
 		file.AuthInfos[p.Context()] = &api.AuthInfo{Extensions: mark{Original: p.Original}.extensions()}
 	}
@@ -143,7 +153,7 @@ func (k kubeconfig) add(file *api.Config, p Proxy) {
 	}
 }
 
-// remove takes p's context out of the files, and leaves its namespace to the original, or sets
+// remove deletes p's context, and copies its namespace to the original context. If the copy fails, it sets
 // p.Warning. After an error, and after a call of undo, the files are as they were.
 func (k kubeconfig) remove(p *Proxy) (undo func() error, err error) {
 	var restores []func() error
@@ -170,8 +180,9 @@ func (k kubeconfig) remove(p *Proxy) (undo func() error, err error) {
 				c.Namespace = namespace
 			}
 		})
-		if err != nil { // the file may be a team's
-			p.Warning = fmt.Sprintf("context %q does not get the namespace %q that you had chosen, because %s cannot be changed", p.Original, namespace, original.LocationOfOrigin)
+		if err != nil { // the file may be shared and read-only
+			p.Warning = fmt.Sprintf("context %q does not get the namespace %q that you had chosen, because %s cannot be changed",
+				p.Original, namespace, original.LocationOfOrigin)
 		}
 	}
 	if err := edit(p.Kubeconfig, func(file *api.Config) { removeFrom(file, *p) }); err != nil {

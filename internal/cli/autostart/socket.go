@@ -24,15 +24,15 @@ const (
 	// SocketName is the name of the sockets that OwnerOnly returns.
 	SocketName = "proxy"
 	// maxRefusals bounds the connections that are being told why they are refused, and
-	// refusalTime how long each may take. Further ones are only closed.
-	maxRefusals = 16
-	refusalTime = time.Second
+	// refusalTimeout how long each may take. Further ones are only closed.
+	maxRefusals    = 16
+	refusalTimeout = time.Second
 )
 
 var refusing = guard.At("refusal of another user")
 
-// OwnerOnly returns the inherited sockets under SocketName. They accept connections of
-// one user alone, not even root's: a forwarder that root runs may serve anybody.
+// OwnerOnly returns the inherited sockets under SocketName. They accept only connections from uid. Even
+// root is refused, because a port forwarder that runs as root may serve any user.
 func OwnerOnly(in listen.Inherited, uid int, log *zap.Logger) (listen.Inherited, error) {
 	o := &owner{uid: uid, log: log, refusals: make(chan struct{}, maxRefusals)}
 	var sockets []net.Listener
@@ -48,7 +48,7 @@ func OwnerOnly(in listen.Inherited, uid int, log *zap.Logger) (listen.Inherited,
 	return listen.Inherited{SocketName: sockets}, nil
 }
 
-// owner is what the sockets share.
+// owner is the state that all of the user's sockets share.
 type owner struct {
 	uid      int
 	log      *zap.Logger
@@ -100,7 +100,7 @@ func (l ownedListener) accept() (net.Conn, error) {
 	}
 }
 
-// refuse answers 403 and closes the connection.
+// refuse responds with 403 and closes the connection.
 func (o *owner) refuse(c net.Conn, why string) {
 	if minute := time.Now().Unix() / 60; o.logged.Swap(minute) != minute {
 		o.log.Warn("refused a connection that is not from this user; logged once a minute", zap.String("reason", why))
@@ -111,12 +111,12 @@ func (o *owner) refuse(c net.Conn, why string) {
 		c.Close()
 		return
 	}
-	o.answer(c, http.StatusForbidden, metav1.StatusReasonForbidden, fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why))
+	o.respond(c, http.StatusForbidden, metav1.StatusReasonForbidden,
+		fmt.Sprintf("kuberelay: this port is for user ID %d alone, and %s", o.uid, why))
 }
 
-// answer sends a Status in the background, and closes the connection. The caller has added an
-// element to refusals.
-func (o *owner) answer(c net.Conn, code int, reason metav1.StatusReason, text string) {
+// respond sends a Status in the background, and closes the connection. The caller has taken a slot in o.refusals.
+func (o *owner) respond(c net.Conn, code int, reason metav1.StatusReason, text string) {
 	refusing.Go(func() {
 		body, _ := json.Marshal(metav1.Status{
 			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
@@ -124,9 +124,9 @@ func (o *owner) answer(c net.Conn, code int, reason metav1.StatusReason, text st
 			Message: text,
 		})
 		warning := http.Header{}
-		answer.Warn(warning, text) // the request is not read, and may be one of discovery
-		_ = c.SetDeadline(time.Now().Add(refusalTime))
-		// Go's client drops an answer that comes before its request, and closing with
+		answer.Warn(warning, text) // the request is not parsed, and may be a discovery request
+		_ = c.SetDeadline(time.Now().Add(refusalTimeout))
+		// Go's client drops a response that comes before its request, and closing with
 		// unread bytes would reset the connection.
 		_, _ = c.Read(make([]byte, 1))
 		fmt.Fprintf(c, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\nWarning: %s\r\n\r\n%s",

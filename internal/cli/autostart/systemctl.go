@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// systemctlTimeout is longer than systemd's own for starting a unit, 90 s.
+// systemctlTimeout is longer than systemd's 90 s timeout for starting a unit.
 const systemctlTimeout = 2 * time.Minute
 
 // User is a user's service manager.
@@ -67,14 +67,14 @@ func (u User) run(ctx context.Context, commands ...[]string) error {
 // Reachable returns an error with advice if the user has no service manager.
 func (u User) Reachable(ctx context.Context) error {
 	if _, err := u.Systemctl(ctx, "show", "--property=Version"); err != nil {
-		return fmt.Errorf("no systemd user manager answers (%w). If this machine has systemd, log in as the user, not through su or sudo; otherwise use kuberelay run, which starts a shell in which kubectl is just as fast", err)
+		return fmt.Errorf("no systemd user manager responds (%w). If this machine has systemd, log in as the user, not through su or sudo; otherwise use kuberelay run, which starts a shell in which kubectl is just as fast", err)
 	}
 	return nil
 }
 
-// loaded returns an error unless systemd has read p's socket unit from our file. It would
+// checkLoaded returns an error unless systemd has read p's socket unit from our file. It would
 // otherwise fall back to the packages' template, with another port and context.
-func (u User) loaded(ctx context.Context, p Proxy) error {
+func (u User) checkLoaded(ctx context.Context, p Proxy) error {
 	path, err := u.Systemctl(ctx, "show", "--value", "--property=FragmentPath", p.socket())
 	if err == nil && !sameFile(path, filepath.Join(u.Units, p.socket())) {
 		err = fmt.Errorf("systemd does not read units from %s: run this command with the XDG_CONFIG_HOME of your login, usually none", u.Units)

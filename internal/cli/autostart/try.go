@@ -13,8 +13,8 @@ import (
 // tryTimeout is enough for a slow exec plugin, and short enough to wait for.
 const tryTimeout = 10 * time.Second
 
-// Try sends a request through the proxy, and returns an error if kubectl would not reach the
-// cluster now. A 403 is none: the user's policy may allow next to nothing.
+// Try sends a request through the proxy, and returns an error if kubectl would not reach the cluster now.
+// A 403 counts as success, because the user's policy may allow very little.
 func (p Proxy) Try(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
@@ -24,7 +24,8 @@ func (p Proxy) Try(ctx context.Context) error {
 	}
 	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %v. If the context's exec plugin waits for a login, log in with kubectl --context=%q version", tryTimeout, p.Original)
+		return fmt.Errorf("no response within %v. If the context's exec plugin waits for a login, log in with kubectl --context=%q version",
+			tryTimeout, p.Original)
 	}
 	if err != nil {
 		return err

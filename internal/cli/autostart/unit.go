@@ -25,8 +25,8 @@ const (
 	notice       = "# kuberelay autostart replaces this file. Change it with systemctl --user edit.\n\n"
 )
 
-// inherited are the variables that the unit takes over from the command: those with
-// which the proxy finds exec plugins, saved logins and the way to the servers.
+// inherited are the environment variables that are copied into the unit. The proxy needs them to find exec
+// plugins and saved logins, and to reach the API servers.
 var inherited = []string{
 	"PATH", "KUBERC", "SSL_CERT_FILE", "SSL_CERT_DIR",
 	"XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME",
@@ -43,7 +43,7 @@ func socketUnit(p Proxy) []byte {
 		strings.Replace(socketTemplate, "=127.0.0.1:8001", "="+p.Address(), 1))
 }
 
-// serviceUnit returns the text of p's service unit. files are the kubeconfig's.
+// serviceUnit returns the text of p's service unit. files are the paths of the kubeconfig files.
 func serviceUnit(p Proxy, program string, files []string) []byte {
 	var environment strings.Builder
 	for _, name := range inherited {
@@ -68,7 +68,7 @@ func serviceUnit(p Proxy, program string, files []string) []byte {
 	).Replace(serviceTemplate))
 }
 
-// quote makes text one word of a setting, without specifiers: see systemd.syntax(7).
+// quote quotes text as one word of a unit setting, and escapes % specifiers: see systemd.syntax(7).
 func quote(text string) string {
 	var b strings.Builder
 	for _, c := range []byte(text) {

@@ -22,12 +22,13 @@ func (u *User) Do(f func() error) (err error) {
 	}
 	defer func() {
 		setEnvironment(environment)
-		if back := errors.Join(syscall.Setresuid(uid, 0, 0), syscall.Setresgid(gid, egid, egid), syscall.Setgroups(groups)); err == nil {
-			err = back
+		restoreErr := errors.Join(syscall.Setresuid(uid, 0, 0), syscall.Setresgid(gid, egid, egid), syscall.Setgroups(groups))
+		if err == nil {
+			err = restoreErr
 		}
 	}()
 	if err := u.become(); err != nil {
-		return fmt.Errorf("cannot act as the user %s, as which kuberelay runs: %w: run this command as that user", u.Name, err)
+		return fmt.Errorf("cannot switch to the user %s: %w: run this command as that user", u.Name, err)
 	}
 	setEnvironment(u.environment(environment))
 	return f()
@@ -43,9 +44,12 @@ func (u *User) become() error {
 	return syscall.Setresuid(u.UID, u.UID, 0)
 }
 
-// inherited begin the variables that say how this host finds programs and reaches the network.
-// Root's others may hold credentials, which the daemon does not have and its user must not get.
-var inherited = []string{"PATH=", "LANG=", "LC_", "TZ=", "SSL_CERT_", "HTTP_PROXY=", "HTTPS_PROXY=", "NO_PROXY=", "KUBERNETES_SERVICE_", "CREDENTIALS_DIRECTORY="}
+// inherited are the prefixes of the variables that are kept, to find programs and reach the network.
+// Root's other variables may hold credentials, which the daemon does not have and its user must not get.
+var inherited = []string{
+	"PATH=", "LANG=", "LC_", "TZ=", "SSL_CERT_", "HTTP_PROXY=", "HTTPS_PROXY=", "NO_PROXY=", "KUBERNETES_SERVICE_",
+	"CREDENTIALS_DIRECTORY=",
+}
 
 // environment returns the user's environment, given root's.
 func (u *User) environment(root []string) []string {

@@ -2,5 +2,5 @@
 
 package daemonuser
 
-// Do calls f as the current user: only on Linux does a process act as another user for a while.
+// Do calls f as the current user. Switching users temporarily is supported only on Linux.
 func (u *User) Do(f func() error) error { return f() }

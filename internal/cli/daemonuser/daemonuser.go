@@ -24,15 +24,15 @@ var (
 	lookUpID          = user.LookupId
 )
 
-// User is the account that a daemon runs as.
+// User is the account that a daemon runs as, or that a file is read as.
 type User struct {
 	Name, Home string
 	UID, GID   int
 	Groups     []int
 }
 
-// Of returns the user whose daemon a configuration file belongs to. It returns nil if that is root,
-// or if this process is not root's and so cannot act as another user.
+// Of returns the user that the daemon of a configuration file runs as. It returns nil if that is root, or
+// if this process does not run as root and so cannot switch users.
 func Of(file string) *User {
 	if os.Geteuid() != 0 {
 		return nil
@@ -48,10 +48,10 @@ func Of(file string) *User {
 	for _, path := range slices.Clone(written) {
 		written = append(written, filepath.Dir(path))
 	}
-	// Whoever merely owns a directory must not be taken for the daemon's user: the advice would be
-	// to give them the secrets.
+	// Require that the user also owns a secret. If the mere owner of a directory counted as the daemon's user,
+	// error messages would advise giving that user the secrets.
 	for _, path := range written {
-		if u := ownerOf(path); u != nil && slices.ContainsFunc(secrets, u.owns) {
+		if u := OwnerOf(path); u != nil && slices.ContainsFunc(secrets, u.owns) {
 			return u
 		}
 	}
@@ -66,8 +66,8 @@ func Of(file string) *User {
 	return nil
 }
 
-// filesOf returns the files that the daemon of a configuration creates, and its main secrets. It
-// reads only these fields, because a configuration with a mistake belongs to the same daemon.
+// filesOf returns the files that the daemon of a configuration creates, and its main secrets. It parses
+// only these fields, so that it also works for an invalid configuration.
 func filesOf(file string) (written, secrets []string) {
 	var c struct {
 		HostFile  string `yaml:"hostFile"`
@@ -96,10 +96,11 @@ func filesOf(file string) (written, secrets []string) {
 	for _, credential := range c.Credentials {
 		secrets = append(secrets, credential.TokenFile)
 	}
-	return slices.DeleteFunc([]string{c.Admin.ControlSocket, c.StateFile, c.Audit.File}, func(path string) bool { return !filepath.IsAbs(path) }), secrets
+	written = []string{c.Admin.ControlSocket, c.StateFile, c.Audit.File}
+	return slices.DeleteFunc(written, func(path string) bool { return !filepath.IsAbs(path) }), secrets
 }
 
-// ranAsRoot reports whether the first of a daemon's files that exists is root's, in a directory of root's.
+// ranAsRoot reports whether root owns the first existing file in written, and that file's directory.
 func ranAsRoot(written []string) bool {
 	root := &User{}
 	for _, path := range written {
@@ -115,8 +116,8 @@ func (u *User) owns(path string) bool {
 	return ok && uid == u.UID
 }
 
-// ownerOf returns the owner of a file; nil if that is root, or if there is no such file.
-func ownerOf(path string) *User {
+// OwnerOf returns the owner of a file; nil if that is root, or if there is no such file.
+func OwnerOf(path string) *User {
 	uid, gid, ok := fileperm.Owner(path)
 	if !ok || uid == 0 {
 		return nil
@@ -124,7 +125,7 @@ func ownerOf(path string) *User {
 	if account, err := lookUpID(strconv.Itoa(uid)); err == nil {
 		return userOf(account)
 	}
-	if gid == 0 { // only the owner was changed, and root's group has rights that the daemon lacks
+	if gid == 0 { // only the owner was changed, and root's group has permissions that the daemon lacks
 		gid = uid
 	}
 	return &User{Name: strconv.Itoa(uid), Home: "/", UID: uid, GID: gid}
@@ -134,7 +135,7 @@ func userOf(account *user.User) *User {
 	u := &User{Name: account.Username, Home: account.HomeDir}
 	u.UID, _ = strconv.Atoi(account.Uid)
 	u.GID, _ = strconv.Atoi(account.Gid)
-	groups, _ := account.GroupIds() // without them, the user has fewer rights
+	groups, _ := account.GroupIds() // on an error, the user only has fewer permissions
 	for _, group := range groups {
 		if gid, err := strconv.Atoi(group); err == nil {
 			u.Groups = append(u.Groups, gid)
@@ -143,8 +144,8 @@ func userOf(account *user.User) *User {
 	return u
 }
 
-// isEmptyState reports whether a file is the state as kuberelay init writes it, whose owner does not
-// show who runs the daemon.
+// isEmptyState reports whether a file looks like the empty state file that kuberelay init writes. That
+// file's owner does not show who runs the daemon.
 func isEmptyState(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Size() == int64(len(decision.EmptyState))

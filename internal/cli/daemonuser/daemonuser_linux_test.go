@@ -125,12 +125,51 @@ func TestActingAsTheUser(t *testing.T) {
 		return own
 	})
 	if os.Getuid() != 0 {
-		if err == nil || !strings.Contains(err.Error(), "cannot act as the user relay") {
+		if err == nil || !strings.Contains(err.Error(), "cannot switch to the user relay") {
 			t.Errorf("%v, want that only root can", err)
 		}
 		return
 	}
 	if _, denied := os.ReadFile(secret); err != own || denied != nil || os.Getegid() == other || os.Getenv("CLOUD_SECRET") == "" {
 		t.Errorf("afterwards: %v, %v, group %d, want the function's error, and root again", err, denied, os.Getegid())
+	}
+}
+
+func TestNamed(t *testing.T) {
+	for _, path := range []string{os.Getenv("PATH"), ""} { // with and without id(1)
+		t.Setenv("PATH", path)
+		if u, err := Named(t.Context(), "root"); err != nil || u.UID != 0 || u.Name != "root" {
+			t.Errorf("with PATH=%q, root is %+v: %v", path, u, err)
+		}
+		if u, err := Named(t.Context(), "--help"); err == nil {
+			t.Errorf("with PATH=%q, an unknown user is %+v", path, u)
+		}
+	}
+}
+
+func TestWhoNeedsRoot(t *testing.T) {
+	if err := NeedsRoot(install(t, nil)); err != nil {
+		t.Errorf("the owner of the files: %v", err)
+	}
+	if os.Geteuid() != 0 {
+		return // only root can switch to another user
+	}
+	readable := install(t, nil)
+	os.Chmod(filepath.Join(filepath.Dir(readable), "kubeconfig"), 0o644)
+	os.Chmod(filepath.Dir(filepath.Dir(readable)), 0o755)
+	cases := map[string]bool{
+		install(t, nil): true, readable: false, os.DevNull: false,
+		install(t, map[string]int{"state": other, "state/state.json": other}): false,
+	}
+	err := (&User{Name: "other", UID: other, GID: other}).Do(func() error {
+		for file, want := range cases {
+			if err := NeedsRoot(file); (err != nil) != want {
+				t.Errorf("%s: %v, want an error: %t", file, err, want)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -33,13 +33,13 @@ func TestEachAddressOfANameIsExamined(t *testing.T) {
 func TestServersThatAreNotRememberedAreFoundThroughOneAlone(t *testing.T) {
 	s := fakeapi.New(t, fakeapi.Options{})
 	s.SetEndpoints(s.Addr, "127.0.0.1:1")
-	for _, forgets := range []bool{true, false} {
-		d := &doctor{options: Options{Timeout: plenty}, now: time.Now, forgets: forgets}
+	for _, stateless := range []bool{true, false} {
+		d := &doctor{options: Options{Timeout: plenty}, now: time.Now, stateless: stateless}
 		found, site := d.cluster(t.Context(), served(s, nil))
 		site.kubeconfig.Close()
 		warns := slices.ContainsFunc(found, func(f Finding) bool { return strings.Contains(f.Text, "cannot start serving while that is down") })
-		if warns != forgets {
-			t.Errorf("without a state file: %t, and the findings are\n%s", forgets, short(found))
+		if warns != stateless {
+			t.Errorf("without a state file: %t, and the findings are\n%s", stateless, short(found))
 		}
 	}
 }

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -21,16 +23,17 @@ const (
 	packagedFile      = packagedDirectory + "/config.yaml"
 )
 
-// command matches the commands in advice that take --config. With "there", one is for another host.
-var command = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain)|kubeconfig|rbac|reload|renew|revoke|serve|status)\b( there)?`)
+// commandWithConfig matches the commands in advice that take --config. A command followed by "there" is
+// meant for another host.
+var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain)|kubeconfig|rbac|reload|renew|revoke|serve|status|users add)\b( there)?`)
 
-// forThisFile makes the commands in advice address the configuration that was examined.
-func (d *doctor) forThisFile(found []Finding) []Finding {
+// withConfigFlag adds --config to the commands in advice, unless the default file was examined.
+func (d *doctor) withConfigFlag(found []Finding) []Finding {
 	if d.options.File == packagedFile {
 		return found
 	}
 	for i := range found {
-		found[i].Do = command.ReplaceAllStringFunc(found[i].Do, func(words string) string {
+		found[i].Do = commandWithConfig.ReplaceAllStringFunc(found[i].Do, func(words string) string {
 			if strings.HasSuffix(words, " there") {
 				return words
 			}
@@ -89,20 +92,27 @@ func (d *doctor) howToRenew(certFile string) string {
 	case len(chain) == 0 || !slices.ContainsFunc(authorities, issued):
 		return "renew it with the CA that issued it, and replace " + certFile + ": kuberelay reads it again by itself"
 	case noKey != nil && d.own != nil:
-		return "renew it: on the host that has " + authority.KeyFile + ", run kuberelay hosts add --replace " + d.own.Name + " > BUNDLE; here, run kuberelay renew BUNDLE"
+		return "renew it: on the host that has " + authority.KeyFile +
+			", run kuberelay hosts add --replace " + d.own.Name + " > BUNDLE; here, run kuberelay renew BUNDLE"
 	}
 	return "renew it: run kuberelay renew"
 }
 
-// howToRenew says how a token of kuberelay's own setup is renewed.
-const howToRenew = "if init or join wrote it, run kuberelay renew --kubeconfig=ADMIN_KUBECONFIG"
+// howToRenew is the advice for a token that init or join wrote.
+const howToRenew = "if init or join wrote it, run kuberelay renew --kubeconfig="
 
-// howToRenewCredential adds to advice about a credential what applies on a host of the service.
-func (d *doctor) howToRenewCredential(do string) string {
-	if d.options.File == "" {
+// howToRenewCredential appends the renewal command to the advice do, if a configuration file is examined.
+// kubeconfig is the path of the credential's kubeconfig, if it has one.
+func (d *doctor) howToRenewCredential(do, kubeconfig string) string {
+	switch cluster, client, stored := usercred.Parse(kubeconfig); {
+	case d.options.File == "":
 		return do
+	case stored:
+		return do + "; run " + usercred.RenewCommand(cluster, client)
+	case kubecred.LoadForHealthChecks(kubeconfig) != nil: // this one should not be an administrator's
+		return do + "; " + howToRenew + "KUBECONFIG"
 	}
-	return do + "; " + howToRenew
+	return do + "; " + howToRenew + "ADMIN_KUBECONFIG"
 }
 
 // applyRoles is the advice if a cluster's roles do not fit the configuration.

@@ -19,7 +19,7 @@ func TestAdviceAddressesTheProcessThatWasExamined(t *testing.T) {
 	} {
 		d := &doctor{options: Options{File: file}}
 		do := strings.Join([]string{d.howToStart(), d.howToRestart(), d.whereItLogs(), "kuberelay reload; kuberelay reload there"}, "; ")
-		if got := d.forThisFile([]Finding{{Do: do}})[0].Do; !strings.HasSuffix(got, want) {
+		if got := d.withConfigFlag([]Finding{{Do: do}})[0].Do; !strings.HasSuffix(got, want) {
 			t.Errorf("%s:\n%s, want\n%s", file, got, want)
 		}
 	}

@@ -75,7 +75,7 @@ func TestTroubleWithAServer(t *testing.T) {
 	}{
 		"its process has ended":                         {trouble: func(_ *testing.T, s *fakeapi.Server) { s.Down() }, check: "tcp", verdict: Failed, text: "connection refused", do: "nothing listens there"},
 		"no other server is named":                      {trouble: func(_ *testing.T, s *fakeapi.Server) { s.Down() }, check: "servers", verdict: Warning, text: "discovered through this one", do: "name another one: --servers=URL"},
-		"it is frozen":                                  {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetFault(fakeapi.HangHandshake) }, check: "readyz", verdict: Failed, text: "no answer", do: "frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout", within: 2 * time.Second},
+		"it is frozen":                                  {trouble: func(_ *testing.T, s *fakeapi.Server) { s.SetFault(fakeapi.HangHandshake) }, check: "readyz", verdict: Failed, text: "no response", do: "frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout", within: 2 * time.Second},
 		"its certificate is of another authority":       {trouble: certificate(fakeapi.OtherCA), check: "tls", verdict: Failed, text: "cannot be verified", do: "is it a server of this cluster?"},
 		"its certificate is for another name":           {trouble: certificate(fakeapi.WrongName), check: "tls", verdict: Failed, text: "is for another name", do: "use one of its names ("},
 		"its certificate has expired":                   {trouble: certificate(fakeapi.Expired), check: "tls", verdict: Failed, text: "is not valid now", do: "renew it"},
@@ -192,7 +192,7 @@ func TestACertificateThatLasts(t *testing.T) {
 	}
 	defer c.Close()
 	state := c.(*tls.Conn).ConnectionState()
-	d.certificate(f, &site{endpoint: &auth.Endpoint{}}, &server{id: s.Addr}, &state)
+	d.certificate(f, &clusterState{endpoint: &auth.Endpoint{}}, &server{id: s.Addr}, &state)
 	if f.list[0].Verdict != OK || !strings.Contains(f.list[0].Text, "expires in 3") {
 		t.Errorf("%+v, want that it lasts", f.list)
 	}
@@ -201,7 +201,7 @@ func TestACertificateThatLasts(t *testing.T) {
 func FuzzFailing(f *testing.F) {
 	f.Add([]byte("[+]ping ok\n[-]etcd failed: reason withheld\n[-]é"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if text := failing(body); len(text) > 1000 || !utf8.ValidString(text) && utf8.Valid(body) || strings.ContainsAny(text, "\n") {
+		if text := failingChecks(body); len(text) > 1000 || !utf8.ValidString(text) && utf8.Valid(body) || strings.ContainsAny(text, "\n") {
 			t.Errorf("%q", text)
 		}
 	})

@@ -14,8 +14,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 
@@ -23,9 +25,9 @@ import (
 // which may itself make requests.
 const credentialTimeout = 25 * time.Second
 
-// describe names the kinds of credential in a lease, without their values; ""
+// credentialKind names the kinds of credential in a lease, without their values; ""
 // if there are none.
-func describe(l *auth.Lease) string {
+func credentialKind(l *auth.Lease) string {
 	switch certificate := l.Certificate() != nil; {
 	case !l.Authorization().IsEmpty() && certificate:
 		return "a token and a client certificate"
@@ -37,17 +39,20 @@ func describe(l *auth.Lease) string {
 	return ""
 }
 
-// opened are the credentials of a configuration, and the clusters they are for.
-type opened struct {
-	d     *doctor
-	sites map[string]*site
-	live  map[string]*auth.Credential
+// credentialSet holds a configuration's opened credentials, and the clusters that they are for.
+type credentialSet struct {
+	d      *doctor
+	states map[string]*clusterState
+	live   map[string]*auth.Credential
+	users  identities
 }
 
 // openCredentials opens all credentials. It also returns the errors of those that
 // cannot be opened.
-func (d *doctor) openCredentials(cfg *config.Configuration, sites map[string]*site) (*opened, map[string]error) {
-	o := &opened{d: d, sites: sites, live: make(map[string]*auth.Credential)}
+func (d *doctor) openCredentials(
+	cfg *config.Configuration, states map[string]*clusterState,
+) (*credentialSet, map[string]error) {
+	o := &credentialSet{d: d, states: states, live: make(map[string]*auth.Credential)}
 	broken := make(map[string]error)
 	for _, c := range cfg.Credentials {
 		live, err := auth.OpenCredential(auth.CredentialOptions{Config: c, Post: o.post})
@@ -60,7 +65,7 @@ func (d *doctor) openCredentials(cfg *config.Configuration, sites map[string]*si
 	return o, broken
 }
 
-func (o *opened) close() {
+func (o *credentialSet) close() {
 	for _, live := range o.live {
 		live.Close()
 	}
@@ -68,16 +73,16 @@ func (o *opened) close() {
 
 // credentials examines the credentials that grants name: whether they can be
 // obtained, and whether the cluster allows what the grants need.
-func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sites map[string]*site) []Finding {
-	o, broken := d.openCredentials(cfg, sites)
+func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, states map[string]*clusterState) []Finding {
+	o, broken := d.openCredentials(cfg, states)
 	defer o.close()
-	found := each(cfg.Clusters, func(c config.Cluster) []Finding {
-		if s := sites[c.Name]; s != nil {
-			return prober(ctx, cfg, s)
+	found := inParallel(cfg.Clusters, func(c config.Cluster) []Finding {
+		if s := states[c.Name]; s != nil {
+			return checkProbeUser(ctx, cfg, s)
 		}
 		return nil
 	})
-	return append(found, each(cfg.Credentials, func(c auth.CredentialConfig) []Finding {
+	found = append(found, inParallel(cfg.Credentials, func(c auth.CredentialConfig) []Finding {
 		f := &findings{of: "credential " + c.Name}
 		if c.Caller {
 			f.ok("credential", "is each client's own token")
@@ -92,16 +97,28 @@ func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sit
 			return f.list
 		}
 		for _, needs := range rbac.Of(cfg, c.Name) {
-			if s := sites[needs.Cluster]; s != nil {
-				o.checkRights(ctx, f, s, lease, needs, rbac.ActingVerbs(cfg, needs, "default"))
+			if s := states[needs.Cluster]; s != nil {
+				o.checkPermissions(ctx, f, reviewer{s, f.of, lease}, cfg, needs, kubeconfigOf(c))
 			}
 		}
 		return f.list
 	})...)
+	for i := range cfg.Clusters {
+		found = append(found, o.users.shared(cfg, cfg.Clusters[i].Name)...)
+	}
+	return found
+}
+
+// kubeconfigOf returns the path of a credential's kubeconfig; "" if it has none.
+func kubeconfigOf(c auth.CredentialConfig) string {
+	if c.Kubeconfig == nil {
+		return ""
+	}
+	return c.Kubeconfig.Path
 }
 
 // lease gets the credential as the daemon would.
-func (o *opened) lease(ctx context.Context, f *findings, c auth.CredentialConfig) *auth.Lease {
+func (o *credentialSet) lease(ctx context.Context, f *findings, c auth.CredentialConfig) *auth.Lease {
 	timeout := credentialTimeout
 	if c.Exec != nil && c.Exec.Timeout > 0 {
 		timeout = c.Exec.Timeout + time.Second
@@ -112,32 +129,37 @@ func (o *opened) lease(ctx context.Context, f *findings, c auth.CredentialConfig
 	if err != nil {
 		do := "check the content of its files"
 		switch {
+		case usercred.IsFile(kubeconfigOf(c)):
+			do = o.d.howToRenewCredential("renew it", kubeconfigOf(c))
 		case c.Exec != nil:
 			do = "run the plugin by hand, as kuberelay's user and with its environment"
 		case c.ServiceAccountToken != nil:
-			do = fmt.Sprintf("does the service account exist, and may credential %s create tokens for it (verb create on serviceaccounts/token)?", c.ServiceAccountToken.Credential)
+			do = fmt.Sprintf("does the service account exist, and may credential %s create tokens for it (verb create on serviceaccounts/token)?",
+				c.ServiceAccountToken.Credential)
 		}
 		f.fail("credential", do, "it cannot be obtained: %v", err)
 		return nil
 	}
-	what, expires := describe(lease), lease.Expiry()
+	what, expires := credentialKind(lease), lease.Expiry()
 	if leaf := leaf(lease); leaf != nil && expires.IsZero() {
 		expires = leaf.NotAfter
 	}
-	o.d.validity(f, what, expires, lasting(c, expires))
+	o.d.validity(f, what, expires, needsManualRenewal(c, expires), kubeconfigOf(c))
 	return lease
 }
 
-// validity reports a credential's kind and expiry. A lasting one is not renewed
-// automatically.
-func (d *doctor) validity(f *findings, what string, expires time.Time, lasting bool) {
+// validity reports a credential's kind and expiry. manual means that it is not renewed automatically.
+// kubeconfig is the path of the credential's kubeconfig, if it has one.
+func (d *doctor) validity(f *findings, what string, expires time.Time, manual bool, kubeconfig string) {
 	switch left := expires.Sub(d.now()); {
 	case expires.IsZero():
 		f.ok("credential", "%s", what)
 	case left < 0:
-		f.fail("credential", d.howToRenewCredential("renew it: API servers refuse it"), "%s, %s", what, d.until(expires))
-	case left < expiry.Soon && lasting:
-		f.warn("credential", d.howToRenewCredential("renew it in time: this does not happen automatically"), "%s, %s", what, d.until(expires))
+		f.fail("credential", d.howToRenewCredential("renew it: API servers refuse it", kubeconfig),
+			"%s, %s", what, d.until(expires))
+	case left < expiry.Soon && manual:
+		f.warn("credential", d.howToRenewCredential("renew it in time: this does not happen automatically", kubeconfig),
+			"%s, %s", what, d.until(expires))
 	default:
 		f.ok("credential", "%s, %s", what, d.until(expires))
 	}
@@ -155,21 +177,24 @@ func leaf(l *auth.Lease) *x509.Certificate {
 	return parsed
 }
 
-// lasting reports whether nothing renews a credential: no plugin, not the
+// needsManualRenewal reports whether nothing renews a credential: no plugin, not the
 // cluster, and no job that rewrites its file every few days.
-func lasting(c auth.CredentialConfig, expires time.Time) bool {
+func needsManualRenewal(c auth.CredentialConfig, expires time.Time) bool {
 	path := c.TokenFile
 	if c.ClientCertificate != nil {
 		path = c.ClientCertificate.CertFile
 	}
-	return path != "" && old(path, expires)
+	return path != "" && isLongLived(path, expires) || usercred.IsFile(kubeconfigOf(c))
 }
 
-// lasting is the same for the kubeconfig's user.
-func (s *site) lasting(expires time.Time) bool {
+// needsManualRenewal reports whether nothing renews the credential of the kubeconfig's user.
+func (s *clusterState) needsManualRenewal(expires time.Time) bool {
 	c, err := s.config.Connection.Load()
 	if err != nil || c.ExecProvider != nil || c.AuthProvider != nil {
 		return false
+	}
+	if kubecred.LoadForHealthChecks(s.config.Kubeconfig.Path) != nil {
+		return true
 	}
 	var files []string
 	switch {
@@ -180,21 +205,21 @@ func (s *site) lasting(expires time.Time) bool {
 	case s.config.Connection.Files != nil:
 		files = s.config.Connection.Files()
 	}
-	return len(files) == 0 || slices.ContainsFunc(files, func(path string) bool { return old(path, expires) })
+	return len(files) == 0 || slices.ContainsFunc(files, func(path string) bool { return isLongLived(path, expires) })
 }
 
 // shortLived is the longest lifetime of a credential that a job is assumed to renew.
 const shortLived = 14 * 24 * time.Hour
 
-// old reports whether a file was written long before its content expires.
-func old(path string, expires time.Time) bool {
+// isLongLived reports whether a file was written long before its content expires.
+func isLongLived(path string, expires time.Time) bool {
 	info, err := os.Stat(path)
 	return err == nil && expires.Sub(info.ModTime()) > shortLived
 }
 
-// post sends a request for one credential with another.
-func (o *opened) post(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
-	s, with := o.sites[cluster], o.live[credential]
+// post requests a credential, and authenticates the request with another one.
+func (o *credentialSet) post(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
+	s, with := o.states[cluster], o.live[credential]
 	switch {
 	case s == nil:
 		return source.Answer{}, fmt.Errorf("cannot send requests to cluster %s", cluster)
@@ -205,13 +230,13 @@ func (o *opened) post(ctx context.Context, cluster, credential, path string, bod
 	if err != nil {
 		return source.Answer{}, err
 	}
-	a, err := s.ask(ctx, lease, http.MethodPost, path, body)
+	a, err := s.request(ctx, lease, http.MethodPost, path, body)
 	return source.Answer{Body: a.body, Status: a.code, Generation: s.endpoint.Generation}, err
 }
 
-// whoami returns the user that the cluster identifies a credential as, "" if
+// whoami returns the user that the cluster authenticates a credential as, "" if
 // unknown. Only a refused credential is an error.
-func (s *site) whoami(ctx context.Context, lease *auth.Lease) (string, error) {
+func (s *clusterState) whoami(ctx context.Context, lease *auth.Lease) (string, error) {
 	name, err := s.poster(ctx, lease).User(nil)
 	if errors.Is(err, whoami.ErrUnknown) {
 		return "", nil
@@ -220,11 +245,11 @@ func (s *site) whoami(ctx context.Context, lease *auth.Lease) (string, error) {
 }
 
 // poster returns a func that sends requests with a credential, as any user.
-func (s *site) poster(ctx context.Context, lease *auth.Lease) whoami.Post {
+func (s *clusterState) poster(ctx context.Context, lease *auth.Lease) whoami.Post {
 	return func(as *header.As, path string, body []byte) (int, []byte, error) {
 		impersonating := *s
 		impersonating.as = as
-		a, err := impersonating.ask(ctx, lease, http.MethodPost, path, body)
+		a, err := impersonating.request(ctx, lease, http.MethodPost, path, body)
 		return a.code, a.body, err
 	}
 }

@@ -267,7 +267,7 @@ func TestRenewedCredentialsAreNotReportedAsExpiring(t *testing.T) {
 		if err := os.Chtimes(path, tc.written, tc.written); err != nil {
 			t.Fatal(err)
 		}
-		if got := lasting(tc.c, tc.expires); got != tc.want {
+		if got := needsManualRenewal(tc.c, tc.expires); got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -16,45 +14,45 @@ import (
 
 // discovery looks for more API servers, and returns those that are not configured. If it finds
 // none, the check "failover" says why.
-func (d *doctor) discovery(ctx context.Context, f *findings, s *site, known []*server) (more []*server) {
+func (d *doctor) discovery(ctx context.Context, f *findings, s *clusterState, known []*server) (more []*server) {
 	if s.failover.Discovery, s.failover.Listed = s.listServers(ctx, f); s.failover.Discovery != endpoints.Listed {
 		return nil
 	}
 	addresses := s.failover.Listed
-	own := endpoints.Server{URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy, Lookup: d.resolver(s, s.endpoint.URL)}
-	listed := own.IsListed(ctx, addresses)
-	if !listed && own.Foreign(ctx, addresses) {
+	primary := endpoints.Server{
+		URL: s.endpoint.URL, TLS: s.endpoint.TLS, Proxy: s.endpoint.Proxy, Lookup: d.resolver(s, s.endpoint.URL),
+	}
+	// If the cluster lists the kubeconfig's server, that is an API server and not a load balancer or proxy.
+	primaryListed := s.cached.PerNode || primary.IsListed(ctx, addresses)
+	if !primaryListed && primary.Foreign(ctx, addresses, false) {
 		s.failover.Discovery = endpoints.BehindProxy
-		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it", s.endpoint.URL.Host, message.Count(len(addresses), "API server"))
+		f.ok("discovery", "%s is a proxy: requests go to it, and not to the %s behind it",
+			s.endpoint.URL.Host, message.Count(len(addresses), "API server"))
 		return nil
 	}
 	named := fmt.Sprintf("the cluster has %s: %s", message.Count(len(addresses), "API server"), strings.Join(addresses, ", "))
-	if d.forgets && len(known) == 1 && len(addresses) > 1 && listed {
-		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers", "%s; but kuberelay can discover them only through %s, and cannot start serving while that is down", named, known[0].id)
+	if d.stateless && len(known) == 1 && len(addresses) > 1 && primaryListed {
+		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers",
+			"%s; but kuberelay can discover them only through %s, and cannot start serving while that is down",
+			named, known[0].id)
 	} else {
 		f.ok("discovery", "%s", named)
 	}
-	for _, address := range addresses {
-		if !slices.ContainsFunc(known, func(k *server) bool { return k.id == address }) {
-			u := &url.URL{Scheme: s.endpoint.URL.Scheme, Host: address, Path: s.endpoint.URL.Path, RawPath: s.endpoint.URL.RawPath}
-			more = append(more, &server{id: address, url: u, serverName: s.endpoint.URL.Hostname(), discovered: true, perNode: listed})
-		}
-	}
-	return more
+	return s.discovered(addresses, primaryListed, known)
 }
 
 // listServers reads the addresses that the cluster lists.
-func (s *site) listServers(ctx context.Context, f *findings) (endpoints.Discovery, []string) {
+func (s *clusterState) listServers(ctx context.Context, f *findings) (endpoints.Discovery, []string) {
 	switch {
-	case s.service:
+	case s.viaHosts:
 		return endpoints.Hosts, nil
 	case s.config.Discovery.Mode != config.DiscoverEndpoints:
 		return endpoints.Disabled, nil
 	case s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify:
 		return endpoints.Insecure, nil
 	}
-	const do = "let the kubeconfig's user list endpointslices in the namespace default, or set discovery.mode to none and name all servers"
-	a, err := s.ask(ctx, nil, http.MethodGet, endpoints.Path, nil)
+	const do = "check the API servers and etcd, or set discovery.mode to none and name all servers"
+	a, err := s.request(ctx, nil, http.MethodGet, endpoints.Path, nil)
 	addresses, invalid := endpoints.Parse(a.body)
 	switch {
 	case err != nil:
@@ -78,8 +76,8 @@ func (s *site) listServers(ctx context.Context, f *findings) (endpoints.Discover
 }
 
 // groups reads the cluster's API groups, which label the metrics.
-func (d *doctor) groups(ctx context.Context, f *findings, s *site) {
-	a, err := s.ask(ctx, nil, http.MethodGet, "/apis", nil)
+func (d *doctor) groups(ctx context.Context, f *findings, s *clusterState) {
+	a, err := s.request(ctx, nil, http.MethodGet, "/apis", nil)
 	var list struct {
 		Groups []struct {
 			Name string `json:"name"`
@@ -94,7 +92,7 @@ func (d *doctor) groups(ctx context.Context, f *findings, s *site) {
 	case a.code != http.StatusOK:
 		f.warn("api-groups", do, "the kubeconfig's user may not list them (%d)", a.code)
 	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:
-		f.warn("api-groups", "is it an API server?", "the answer to /apis is not a list of groups")
+		f.warn("api-groups", "is it an API server?", "the response to /apis is not a list of groups")
 	default:
 		f.ok("api-groups", "%s besides the core group", message.Count(len(list.Groups), "group"))
 	}

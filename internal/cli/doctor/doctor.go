@@ -26,72 +26,74 @@ type Options struct {
 	// Config is a configuration from a command line, without a file. Only its
 	// clusters are examined.
 	Config *config.Configuration
-	// Fallback says what Config uses because there is no kubeconfig. Empty: there
-	// is one.
+	// Fallback describes the default connection that Config uses when no kubeconfig was found. It is empty if
+	// there is a kubeconfig.
 	Fallback string
-	// CacheDirectory is where kuberelay proxy remembers the hosts of services. Empty: nowhere.
+	// CacheDirectory is where kuberelay proxy caches hosts and API servers. Empty: nowhere.
 	CacheDirectory string
-	// Version is this program's, for its User-Agent, and to compare with that
-	// of the running process.
+	// Version is this program's version. It is sent in the User-Agent, and compared with the running process's
+	// version.
 	Version string
 	// Timeout bounds each step of a check that uses the network. Zero means
 	// DefaultTimeout.
 	Timeout time.Duration
 }
 
-// doctor is one examination.
+// doctor holds the state of one run.
 type doctor struct {
-	options Options
-	now     func() time.Time
-	lookup  func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: the system's
-	own     *config.Host                                                          // nil without a host file
-	forgets bool                                                                  // discovered servers are not remembered
-	running admin.Status                                                          // of the running process; set by process
+	options   Options
+	now       func() time.Time
+	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: the system's
+	own       *config.Host                                                          // nil without a host file
+	stateless bool                                                                  // discovered servers are not remembered
+	running   admin.Status                                                          // of the running process; set by process
 
-	serversOnly bool // of a cluster, only its servers are examined
+	serversOnly bool // skip the checks of API groups and watch progress
 }
 
 var examiningHost = guard.At("doctor of the host")
 
 // Run examines everything, and returns its findings in an order that depends
 // only on the configuration. When ctx ends, so do the checks, as if there had
-// been no answer.
+// been no response.
 func Run(ctx context.Context, o Options) []Finding {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
 	}
 	d := &doctor{options: o, now: time.Now}
 	if o.File == "" {
-		found, sites := d.clusters(ctx, o.Config.Clusters)
-		closeAll(sites)
+		found, states := d.clusters(ctx, o.Config.Clusters)
+		closeAll(states)
 		return found
 	}
 	found, cfg := d.file()
 	if cfg == nil {
-		return d.forThisFile(found)
+		return d.withConfigFlag(found)
 	}
-	d.forgets, d.own = cfg.StateFile == "", cfg.Host
+	d.useCacheOf(cfg)
+	d.stateless, d.own = cfg.StateFile == "", cfg.Host
 	host := make(chan []Finding, 1)
-	onHost := faulty
+	onHost := panicFindings
 	examiningHost.Go(func() { onHost = d.host(ctx, cfg) }, func() { host <- onHost })
-	clusters, sites := d.clusters(ctx, cfg.Clusters)
-	defer closeAll(sites)
-	credentials := d.credentials(ctx, cfg, sites)
+	clusters, states := d.clusters(ctx, cfg.Clusters)
+	defer closeAll(states)
+	credentials := d.credentials(ctx, cfg, states)
 	found = append(found, clusters...)
 	found = append(found, credentials...)
 	found = append(found, <-host...)
-	d.compareNetworkPaths(found, sites)
-	return d.forThisFile(found)
+	d.compareNetworkPaths(found, states)
+	return d.withConfigFlag(found)
 }
 
-// file reads the configuration file. If the file itself is valid but names
-// unusable files, it returns the configuration for the other checks, with these
-// problems.
+// file loads the configuration file. If the file is valid but refers to unusable files, it reports them
+// and still returns the configuration, so that the other checks can run.
 func (d *doctor) file() ([]Finding, *config.Configuration) {
 	f := &findings{of: "configuration " + d.options.File}
 	cfg, err := config.Load(d.options.File)
 	if err == nil {
-		f.ok("configuration", "is valid: %s, %s, %s", message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"), message.Count(len(cfg.Listeners), "listener"))
+		f.ok("configuration", "is valid: %s, %s, %s",
+			message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
+			message.Count(len(cfg.Listeners), "listener"))
 		for _, warning := range cfg.Warnings(d.now()) {
 			f.warn("configuration", "change it, unless it is intended", "%s", warning)
 		}
@@ -135,8 +137,8 @@ func (d *doctor) step(ctx context.Context) (context.Context, context.CancelFunc)
 	return context.WithTimeout(ctx, d.options.Timeout)
 }
 
-// ask requests the status of the running process.
-func ask(ctx context.Context, socket string) (admin.Status, error) {
+// fetchStatus requests the status of the running process.
+func fetchStatus(ctx context.Context, socket string) (admin.Status, error) {
 	client := admin.NewClient(socket)
 	defer client.Close()
 	return client.Status(ctx)

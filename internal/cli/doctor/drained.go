@@ -4,7 +4,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// drainedHosts warns of each host that is drained: the end of a maintenance is easily forgotten.
+// drainedHosts warns of each drained host, because it is easy to forget to undrain a host after maintenance.
 func drainedHosts(s admin.Status) (all []Finding) {
 	const check, text = "drained", "an operator has drained it, so proxies and load balancers avoid it"
 	if !s.DrainedSince.IsZero() {

@@ -12,24 +12,26 @@ import (
 
 const addSuccessor = "add its successor to the file"
 
-// expiries examines the certificates that no other check covers: the relay's, and the authorities
-// of the relay, of clusters and of issuers. A file that cannot be read is a finding of the
-// configuration.
+// expiries checks the expiry of the certificates that no other check covers: the relay certificate, and
+// the CAs of the relay, the clusters and the issuers. Unreadable files are skipped, because the
+// configuration check reports them.
 func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 	read := func(path string) []byte {
 		text, _ := textfile.Read(path)
 		return text
 	}
-	add := func(of, check, do, what string, expires time.Time) {
+	caExpiry := func(pem []byte) time.Time { return expiry.Last(crl.Authorities(pem)) }
+	add := func(subject, check, advice, what string, expires time.Time) {
 		if !expires.IsZero() {
-			f := &findings{of: of}
-			d.expires(f, check, do, what, expires)
+			f := &findings{of: subject}
+			d.expires(f, check, advice, what, expires)
 			all = append(all, f.list...)
 		}
 	}
 	if relay := cfg.Gossip.Relay; relay.Enabled() {
-		add("relay", "certificate", d.howToRenew(relay.CertFile), relay.CertFile, expiry.First(crl.Authorities(read(relay.CertFile))))
-		add("relay", "authority", addSuccessor, relay.CAFile, expiry.Last(crl.Authorities(read(relay.CAFile))))
+		add("relay", "certificate", d.howToRenew(relay.CertFile), relay.CertFile,
+			expiry.First(crl.Authorities(read(relay.CertFile))))
+		add("relay", "authority", addSuccessor, relay.CAFile, caExpiry(read(relay.CAFile)))
 	}
 	for i := range cfg.Clusters {
 		if c, err := cfg.Clusters[i].Connection.Load(); err == nil {
@@ -37,22 +39,23 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 			if len(text) == 0 {
 				text = read(c.CAFile)
 			}
-			add("cluster "+cfg.Clusters[i].Name, "authority", "put the cluster's next CA certificate into its kubeconfig", "the kubeconfig's CA", expiry.Last(crl.Authorities(text)))
+			add("cluster "+cfg.Clusters[i].Name, "authority",
+				"put the cluster's next CA certificate into its kubeconfig", "the kubeconfig's CA", caExpiry(text))
 		}
 	}
 	for _, path := range configdiff.IssuerCAFiles(cfg) {
-		add("issuers", "authority", addSuccessor+", then run kuberelay reload", path, expiry.Last(crl.Authorities(read(path))))
+		add("issuers", "authority", addSuccessor+", then run kuberelay reload", path, caExpiry(read(path)))
 	}
 	return all
 }
 
-// expires reports when a certificate expires: as a failure once it has, and as a warning before.
-func (d *doctor) expires(f *findings, check, do, what string, at time.Time) {
+// expires adds a finding for a certificate: a failure if it has expired, and a warning if it expires soon.
+func (d *doctor) expires(f *findings, check, advice, what string, at time.Time) {
 	switch left := at.Sub(d.now()); {
 	case left <= 0:
-		f.fail(check, do, "%s %s", what, d.until(at))
+		f.fail(check, advice, "%s %s", what, d.until(at))
 	case left < expiry.Soon:
-		f.warn(check, do, "%s %s", what, d.until(at))
+		f.warn(check, advice, "%s %s", what, d.until(at))
 	default:
 		f.ok(check, "%s %s", what, d.until(at))
 	}

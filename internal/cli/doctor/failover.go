@@ -11,8 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
-// failoverTimeout bounds each step of [Failover]. A person waits for it, and a managed cluster's
-// addresses never respond.
+// failoverTimeout bounds each step of [Failover]. It is short because a user is waiting, and the private
+// addresses of a managed cluster always time out.
 const failoverTimeout = 3 * time.Second
 
 // Failover says whether a connection gets failover, in the line that a running proxy logs. The line
@@ -29,25 +29,36 @@ func Failover(ctx context.Context, o Options, connection config.Connection) stri
 	return line
 }
 
-// failover reports whether the examined servers give failover. One address is no reason to warn.
-func (d *doctor) failover(ctx context.Context, f *findings, s *site, examined []*server) {
+// failover reports whether the examined servers give failover. It warns of lost redundancy, but not of a
+// cluster that never had any.
+func (d *doctor) failover(ctx context.Context, f *findings, s *clusterState, examined []*server) {
 	s.failover.Flags = d.options.File == ""
 	if found := s.failover.Discovery; (found == endpoints.Forbidden || found == endpoints.Failed) && s.isKuberelay(ctx) {
 		s.failover.Discovery = endpoints.Hosts
 	}
 	for _, target := range examined {
-		address := endpoints.Address{ID: target.id, Discovered: target.discovered, Works: target.ready, WrongName: target.wrongName}
+		address := endpoints.Address{
+			ID: target.id, Discovered: target.discovered, Works: target.ready, WrongName: target.wrongName,
+		}
+		reachable := !target.discovered || target.perNode || slices.Contains(s.cached.Unlisted, target.id)
+		address.Expected = reachable && !target.wrongName
 		s.failover.Addresses = append(s.failover.Addresses, address)
 	}
+	s.failover.Listed = slices.Concat(s.failover.Listed, s.cached.Unlisted)
 	line, _ := s.failover.Describe()
+	if usable, total := s.failover.Redundancy(); usable < total {
+		f.warn("failover", "restore the failed API servers. If one is gone for good, remove it where you have "+
+			"named it. A discovered one is dropped after 24 hours, or under serve with kuberelay drain", "%s", line)
+		return
+	}
 	f.ok("failover", "%s", line)
 }
 
 // isKuberelay reports whether the server is a kuberelay, which chooses among the API servers itself.
-func (s *site) isKuberelay(ctx context.Context) bool {
-	target := *s.answers[0]
+func (s *clusterState) isKuberelay(ctx context.Context) bool {
+	target := *s.responsive[0]
 	target.accept = hosts.Accept
-	a, err := s.askOne(ctx, &target, nil, http.MethodGet, "/readyz", nil)
+	a, err := s.requestAt(ctx, &target, nil, http.MethodGet, "/readyz", nil)
 	return err == nil && hosts.ParseReport(a.body) != nil
 }
 

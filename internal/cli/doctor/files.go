@@ -65,13 +65,14 @@ func socketDirectory(f *findings, check, socket string) {
 	case !info.IsDir():
 		f.fail(check, "name a path in a directory", "%s is not a directory", directory)
 	case info.Mode().Perm()&0o002 != 0 && info.Mode()&fs.ModeSticky == 0 && !fileperm.InPod(): // as in fileperm.Kept
-		f.fail(check, "run chmod o-w "+message.ShellWord(directory), "any user can replace the socket %s: its directory is world-writable (mode %04o)", socket, info.Mode().Perm())
+		f.fail(check, "run chmod o-w "+message.ShellWord(directory),
+			"any user can replace the socket %s: its directory is world-writable (mode %04o)", socket, info.Mode().Perm())
 	default:
 		f.ok(check, "other users cannot replace a socket in %s", directory)
 	}
 }
 
-// writable examines whether a file can be written, or created.
+// writable checks that a file can be written or created. otherwise describes what happens if it cannot.
 func writable(f *findings, check, path, otherwise string) {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err == nil {
@@ -88,7 +89,8 @@ func writable(f *findings, check, path, otherwise string) {
 	// It does not exist, or is replaced as a whole.
 	switch err := fileperm.Creatable(path); {
 	case errors.Is(err, fs.ErrNotExist):
-		f.fail(check, createDirectory(filepath.Dir(path), "0700", "LogsDirectory=, StateDirectory=")+": "+otherwise, "%s cannot be created: %v", path, err)
+		f.fail(check, createDirectory(filepath.Dir(path), "0700", "LogsDirectory=, StateDirectory=")+": "+otherwise,
+			"%s cannot be created: %v", path, err)
 	case err != nil:
 		f.fail(check, "let kuberelay's user write the directory: "+otherwise, "%s cannot be created: %v", path, err)
 	default:
@@ -96,9 +98,10 @@ func writable(f *findings, check, path, otherwise string) {
 	}
 }
 
-// createDirectory is the advice if a directory is missing that a setting of systemd could provide.
+// createDirectory is the advice for a missing directory. setting is the systemd option that would create it.
 func createDirectory(dir, mode, setting string) string {
-	return fmt.Sprintf("run install -d -m %s -o %s %s, or have systemd create it (%s)", mode, fileperm.Self(), message.ShellWord(dir), setting)
+	return fmt.Sprintf("run install -d -m %s -o %s %s, or have systemd create it (%s)",
+		mode, fileperm.Self(), message.ShellWord(dir), setting)
 }
 
 // unixPath is the path of a Unix socket's address; "" if it is not a file.

@@ -51,23 +51,22 @@ func (f *findings) fail(check, do, format string, args ...any) {
 
 var examining = guard.At("doctor")
 
-// faulty is the finding of a check that panicked.
-var faulty = []Finding{{
+// panicFindings is the finding of a check that panicked.
+var panicFindings = []Finding{{
 	Of: "kuberelay doctor", Check: "panic", Verdict: Failed, Text: guard.ErrPanicked.Error(),
 	Do: "report it to the project, with the output",
 }}
 
-// maxAtOnce bounds how many things are examined at once.
-const maxAtOnce = 16
+// maxConcurrent bounds how many things are examined at once.
+const maxConcurrent = 16
 
-// each examines several things at once, and returns what was found in their
-// order.
-func each[T any](things []T, examine func(T) []Finding) []Finding {
+// inParallel calls examine for all things concurrently, and returns the findings in the order of things.
+func inParallel[T any](things []T, examine func(T) []Finding) []Finding {
 	found := make([][]Finding, len(things))
-	slots := make(chan struct{}, maxAtOnce)
+	slots := make(chan struct{}, maxConcurrent)
 	var work sync.WaitGroup
 	for i, thing := range things {
-		found[i] = faulty
+		found[i] = panicFindings
 		examining.Join(&work, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()

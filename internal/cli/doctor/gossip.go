@@ -8,22 +8,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
-// gossipPort is the default one.
+// gossipPort is the default port for gossip.
 const gossipPort = "7946"
 
-// gossip examines what gossip needs while no process has its port: that it is
-// free, for TCP and UDP, and that peers with a plain address answer over TCP.
-// Only a running process can tell whether UDP gets through in both directions;
-// see peers.
+// gossip runs when kuberelay is not running. It checks that the gossip port is free for TCP and UDP, and
+// that peers with a plain address accept TCP connections. Only a running process can tell whether UDP gets
+// through in both directions; see [doctor.peers].
 func (d *doctor) gossip(ctx context.Context, bind string, peers []string) []Finding {
 	var all []Finding
 	if address, ok := withPort(bind); ok {
 		f := &findings{of: "gossip"}
 		d.port(ctx, f, address)
-		d.datagrams(ctx, f, address)
+		d.checkUDPPort(ctx, f, address)
 		all = f.list
 	}
-	return append(all, each(peers, func(peer string) []Finding {
+	return append(all, inParallel(peers, func(peer string) []Finding {
 		address, ok := withPort(peer)
 		if !ok {
 			return nil
@@ -53,8 +52,8 @@ func withPort(address string) (string, bool) {
 	return net.JoinHostPort(strings.Trim(address, "[]"), gossipPort), true
 }
 
-// datagrams checks whether UDP packets can be received at an address.
-func (d *doctor) datagrams(ctx context.Context, f *findings, address string) {
+// checkUDPPort checks whether UDP packets can be received at an address.
+func (d *doctor) checkUDPPort(ctx context.Context, f *findings, address string) {
 	c, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address)
 	if err == nil {
 		_ = c.Close() // nothing was received

@@ -45,7 +45,7 @@ func TestAUDPPortInUse(t *testing.T) {
 	}
 	defer taken.Close()
 	f := &findings{of: "gossip"}
-	new(doctor).datagrams(t.Context(), f, taken.LocalAddr().String())
+	new(doctor).checkUDPPort(t.Context(), f, taken.LocalAddr().String())
 	if got := f.list[0]; got.Verdict != Failed || !strings.Contains(got.Do, "ss -lunp") {
 		t.Errorf("%+v, want that it is in use", got)
 	}

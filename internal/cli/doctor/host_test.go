@@ -29,6 +29,7 @@ ok readyz of cluster prod, A
 ok discovery of cluster prod
 ok failover of cluster prod
 ok api-groups of cluster prod
+ok probe-user of cluster prod
 ok credential of credential broker
 ok identity of credential broker
 ok impersonation of credential broker

@@ -13,21 +13,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// directory recognises clients as the daemon does. Its fetches end with done.
-func directory(cfg *config.Configuration) (d *identify.Directory, done func(), err error) {
+// clientDirectory returns a Directory that authenticates clients as the daemon does. done stops its JWKS fetches.
+func clientDirectory(cfg *config.Configuration) (d *identify.Directory, done func(), err error) {
 	keys := identify.NewIssuers(nil)
 	d, err = identify.NewDirectory(cfg.Identities(), identify.Options{Issuers: cfg.Issuers, OIDC: keys})
 	return d, keys.Close, err
 }
 
-// issuers examines the OpenID Connect issuers that clients have.
+// issuers examines the OpenID Connect issuers that clients use.
 func (d *doctor) issuers(ctx context.Context, cfg *config.Configuration) []Finding {
-	clients, done, err := directory(cfg)
+	clients, done, err := clientDirectory(cfg)
 	defer done()
 	if err != nil {
-		return nil // a finding of the configuration
+		return nil // the configuration check reports it
 	}
-	return each(clients.Issuers(), func(i *identify.Issuer) []Finding {
+	return inParallel(clients.Issuers(), func(i *identify.Issuer) []Finding {
 		ctx, cancel := context.WithTimeout(ctx, 2*d.options.Timeout) // for discovery, and for the keys
 		defer cancel()
 		return issuerFindings(i.Fetch(ctx))
@@ -40,7 +40,7 @@ func issuerFindings(s identify.IssuerState) []Finding {
 		f.fail("keys", issuerAdvice(oidcclient.Cause(s.Err), s.Err.Error()), "%v", s.Err)
 		return f.list
 	}
-	f.ok("discovery", "it answers, and has exactly this name")
+	f.ok("discovery", "it responds, and has exactly this name")
 	f.ok("keys", "%s for signatures", message.Count(s.Keys, "key"))
 	if s.Ahead == nil {
 		return f.list
@@ -50,7 +50,9 @@ func issuerFindings(s identify.IssuerState) []Finding {
 	case ahead > oidcclient.ClockSkew:
 		f.fail("clock", do, "its clock is %s ahead of this host's: new tokens with an nbf claim are refused", by)
 	case ahead > skewWarns:
-		f.warn("clock", do, "its clock is %s ahead of this host's: from %s on, new tokens can be refused", by, duration.HumanDuration(oidcclient.ClockSkew))
+		f.warn("clock", do,
+			"its clock is %s ahead of this host's: from %s on, new tokens can be refused",
+			by, duration.HumanDuration(oidcclient.ClockSkew))
 	case ahead < -skewWarns-time.Second:
 		f.warn("clock", do, "its clock is %s behind this host's: its tokens expire that much earlier", by)
 	default:

@@ -34,7 +34,7 @@ func TestIssuersAreExamined(t *testing.T) {
 	for url, want := range map[string]string{
 		i.URL:                 "ok 1 key for signatures",
 		i.URL + "/":           `failed discovery: the issuer calls itself "` + i.URL + `"`,
-		i.URL + "/realm":      "answered 404 Not Found correct the issuer's URL",
+		i.URL + "/realm":      "returned 404 Not Found correct the issuer's URL",
 		"https://127.0.0.1:1": "connection refused check that the issuer is up",
 	} {
 		got := first(t, f.examine(f.withTeam(i, url)...), "keys")

@@ -51,7 +51,8 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 
 // port checks whether an address can be listened on.
 func (d *doctor) port(ctx context.Context, f *findings, address string) {
-	if _, _, err := net.SplitHostPort(address); err != nil || len(address) > 8 && address[:8] == "systemd:" {
+	fromSystemd := len(address) > 8 && address[:8] == "systemd:"
+	if _, _, err := net.SplitHostPort(address); err != nil || fromSystemd {
 		return // a socket from systemd, or in the abstract namespace
 	}
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
@@ -76,7 +77,7 @@ func (d *doctor) port(ctx context.Context, f *findings, address string) {
 	f.fail("port", do, "%v", err)
 }
 
-// fileWith returns the file from which one of this host's addresses comes.
+// fileWith returns the file that sets an address: the host file or the configuration file.
 func (d *doctor) fileWith(address string) string {
 	if host, _, _ := net.SplitHostPort(address); d.own != nil && host == d.own.Address {
 		return d.own.Path
@@ -88,15 +89,18 @@ func (d *doctor) fileWith(address string) string {
 func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
 	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
 	if err != nil {
-		f.fail("certificate", "configure a certificate and its matching key, both in PEM", "%s with %s: %v", l.TLS.CertFile, l.TLS.KeyFile, err)
+		f.fail("certificate", "configure a certificate and its matching key, both in PEM",
+			"%s with %s: %v", l.TLS.CertFile, l.TLS.KeyFile, err)
 		return
 	}
-	d.expires(f, "certificate", d.howToRenew(l.TLS.CertFile), l.TLS.CertFile+" matches its key, and", expiry.Chain(pair.Certificate))
-	if host := clientsCall(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
-		f.warn("certificate", "issue one for that name, as kuberelay renew does, or set tls-server-name for clients", "%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
+	d.expires(f, "certificate", d.howToRenew(l.TLS.CertFile), l.TLS.CertFile+" matches its key, and",
+		expiry.Chain(pair.Certificate))
+	if host := clientFacingHost(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
+		f.warn("certificate", "issue one for that name, as kuberelay renew does, or set tls-server-name for clients",
+			"%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
 	}
 	if l.TLS.ClientCAFile != "" {
-		d.clientAuthority(f, l.TLS.ClientCAFile)
+		d.clientCAs(f, l.TLS.ClientCAFile)
 	}
 	if l.TLS.ClientCRLFile != "" {
 		d.revocations(f, l.TLS)
@@ -109,7 +113,7 @@ func (d *doctor) advertised(ctx context.Context, f *findings, l *config.Listener
 	u, invalid := url.Parse(l.AdvertiseURL)
 	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
 	if invalid != nil || err != nil {
-		return // findings of their own
+		return // other checks report these errors
 	}
 	own := x509.NewCertPool()
 	own.AddCert(pair.Leaf)
@@ -123,16 +127,16 @@ func (d *doctor) advertised(ctx context.Context, f *findings, l *config.Listener
 			do += ", or proxyProtocol.from lists this host's own address"
 		}
 		f.warn("advertise-url", do,
-			"%s does not answer with the certificate in %s: %v", l.AdvertiseURL, l.TLS.CertFile, err)
+			"%s does not present the certificate in %s: %v", l.AdvertiseURL, l.TLS.CertFile, err)
 		return
 	}
 	c.Close()
-	f.ok("advertise-url", "%s answers with this listener's certificate", l.AdvertiseURL)
+	f.ok("advertise-url", "%s presents this listener's certificate", l.AdvertiseURL)
 }
 
-// clientsCall is the host name that clients use for a listener, as far as the
+// clientFacingHost is the host name that clients use for a listener, as far as the
 // configuration shows.
-func clientsCall(l *config.Listener) string {
+func clientFacingHost(l *config.Listener) string {
 	if l.SharedName != "" {
 		return hosts.SharedHost(l.SharedName)
 	}
@@ -151,7 +155,7 @@ func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 	const renew = "have the CA publish it again, and replace the file: kuberelay reads it by itself"
 	authorities, err := textfile.Read(t.ClientCAFile)
 	if err != nil {
-		return // a finding of its own
+		return // clientCAs reports it
 	}
 	lists, err := crl.Read(t.ClientCRLFile, crl.Authorities(authorities))
 	if err != nil {
@@ -161,17 +165,22 @@ func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 	for _, list := range lists.All {
 		switch left := list.Expires.Sub(d.now()); {
 		case left <= 0:
-			f.fail("client-crl", renew, "the revocation list of %s in %s %s: its certificates are refused", list.Issuer, t.ClientCRLFile, d.until(list.Expires))
+			f.fail("client-crl", renew,
+				"the revocation list of %s in %s %s: its certificates are refused",
+				list.Issuer, t.ClientCRLFile, d.until(list.Expires))
 		case left < crl.Soon:
-			f.warn("client-crl", renew, "the revocation list of %s in %s %s; then its certificates are refused", list.Issuer, t.ClientCRLFile, d.until(list.Expires))
+			f.warn("client-crl", renew,
+				"the revocation list of %s in %s %s; then its certificates are refused",
+				list.Issuer, t.ClientCRLFile, d.until(list.Expires))
 		default:
-			f.ok("client-crl", "the revocation list of %s names %s, and %s", list.Issuer, message.Count(list.Revoked(), "certificate"), d.until(list.Expires))
+			f.ok("client-crl", "the revocation list of %s names %s, and %s",
+				list.Issuer, message.Count(list.Revoked(), "certificate"), d.until(list.Expires))
 		}
 	}
 }
 
-// clientAuthority examines the authorities of client certificates.
-func (d *doctor) clientAuthority(f *findings, path string) {
+// clientCAs examines the CAs of client certificates.
+func (d *doctor) clientCAs(f *findings, path string) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		f.fail("client-ca", "configure a PEM file with certificates", "%v", err)
@@ -184,9 +193,11 @@ func (d *doctor) clientAuthority(f *findings, path string) {
 	}
 	for _, c := range all {
 		if c.NotAfter.Sub(d.now()) < expiry.Soon {
-			f.warn("client-ca", addSuccessor+", and remove it once no client needs it", "the CA %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
+			f.warn("client-ca", addSuccessor+", and remove it once no client needs it",
+				"the CA %s in %s %s", c.Subject.CommonName, path, d.until(c.NotAfter))
 			return
 		}
 	}
-	f.ok("client-ca", "%s in %s; the first %s", message.Count(len(all), "client CA certificate"), path, d.until(expiry.First(all)))
+	f.ok("client-ca", "%s in %s; the first %s",
+		message.Count(len(all), "client CA certificate"), path, d.until(expiry.First(all)))
 }

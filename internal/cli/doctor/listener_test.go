@@ -30,7 +30,7 @@ func TestTheAdvertisedURLMustLeadToTheListenersCertificate(t *testing.T) {
 		url, text string
 		want      Verdict
 	}{
-		{own.URL, "answers with this listener's certificate", OK},
+		{own.URL, "presents this listener's certificate", OK},
 		{"https://" + ports.Reserve(t), "refused", Warning},
 		{other.URL, "failed to verify certificate", Warning},
 	} {

@@ -13,7 +13,7 @@ import (
 func TestDoctorSaysWhatOnlyItCanReach(t *testing.T) {
 	const issuer = "https://127.0.0.1:1"
 	proxy, _ := url.Parse("http://ann:canary@proxy:3128")
-	reached := &site{endpoint: &auth.Endpoint{Proxy: http.ProxyURL(proxy)}, answers: []*server{{}}}
+	reached := &clusterState{endpoint: &auth.Endpoint{Proxy: http.ProxyURL(proxy)}, responsive: []*server{{}}}
 	d := &doctor{running: admin.Status{Issuers: []admin.IssuerStatus{{URL: issuer}}}}
 	f := &findings{of: "issuer " + issuer}
 	for _, c := range [][2]string{{"prod", "DOWN"}, {"gone", "DOWN"}, {"refusing", "MISCONFIGURED"}} {
@@ -22,7 +22,7 @@ func TestDoctorSaysWhatOnlyItCanReach(t *testing.T) {
 	}
 	f.fail("issuers", "unchanged", "it cannot fetch the keys of %s: timeout", issuer)
 	f.ok("keys", "1 key")
-	d.compareNetworkPaths(f.list, map[string]*site{"prod": reached, "gone": {}, "refusing": reached})
+	d.compareNetworkPaths(f.list, map[string]*clusterState{"prod": reached, "gone": {}, "refusing": reached})
 	for i, want := range []string{"doctor can, through the proxy http://proxy:3128:", "unchanged", "unchanged", "doctor can, without a proxy"} {
 		if !strings.Contains(f.list[i].Do, want) {
 			t.Errorf("%+v, want %q", f.list[i], want)

@@ -24,12 +24,13 @@ import (
 func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (running bool, all []Finding) {
 	f := &findings{of: "process"}
 	if cfg.Admin.ControlSocket == "" {
-		f.warn("process", "set admin.controlSocket: drain, revoke and reload need it, too", "the configuration has no control socket, so a running process cannot be examined")
+		f.warn("process", "set admin.controlSocket: drain, revoke and reload need it, too",
+			"the configuration has no control socket, so a running process cannot be examined")
 		return false, f.list
 	}
 	ctx, cancel := d.step(ctx)
 	defer cancel()
-	s, err := ask(ctx, cfg.Admin.ControlSocket)
+	s, err := fetchStatus(ctx, cfg.Admin.ControlSocket)
 	if errors.Is(err, admin.ErrNotRunning) {
 		if found, lost := withoutControlSocket(ctx, cfg.Admin); lost {
 			s, err = found, nil
@@ -43,12 +44,14 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 		f.fail("process", d.whereItLogs(), "%v", err)
 		return true, f.list
 	}
-	f.ok("process", "kuberelay %s has run for %s", s.Version, duration.HumanDuration(time.Duration(s.UptimeSeconds)*time.Second))
+	f.ok("process", "kuberelay %s has run for %s",
+		s.Version, duration.HumanDuration(time.Duration(s.UptimeSeconds)*time.Second))
 	if s.Version != d.options.Version && d.options.Version != "" {
-		f.warn("process", "to complete the upgrade, "+d.howToRestart(), "it runs version %s, but this program is %s", s.Version, d.options.Version)
+		f.warn("process", "to complete the upgrade, "+d.howToRestart(),
+			"it runs version %s, but this program is %s", s.Version, d.options.Version)
 	}
 	d.running = s
-	d.inForce(f, cfg, s)
+	d.checkConfigInEffect(f, cfg, s)
 	for _, c := range s.Clusters {
 		if !c.Ready {
 			f.fail("served", "see the findings of the cluster", "cluster %s: %s", c.Name, c.Reason)
@@ -65,23 +68,27 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 		}
 	}
 	if s.Audit != nil && s.Audit.Error != "" {
-		f.fail("recording", "free some space, or make the file system writable: it resumes by itself", "audit events cannot be written: %s", s.Audit.Error)
+		f.fail("recording", "free some space, or make the file system writable: it resumes by itself",
+			"audit events cannot be written: %s", s.Audit.Error)
 	}
-	recordedShells(f, s.Recording)
+	checkRecording(f, s.Recording)
+	decisions(f, s)
 	if s.StateLost != "" {
 		f.warn("state", "see docs/changes.md#back-up-and-restore", "%s", s.StateLost)
 	}
 	if s.WebhookError != "" {
-		f.warn("webhook", "repair the receiver, or correct its address; kuberelay requests has what approvers have missed", "the latest notice was not accepted: %s", s.WebhookError)
+		f.warn("webhook", "repair the receiver, or correct its address; kuberelay requests has what approvers have missed",
+			"the latest notice was not accepted: %s", s.WebhookError)
 	}
 	for _, file := range s.Files {
-		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before", "the %s %s cannot be used: %s", file.What, file.Path, file.Error)
+		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before",
+			"the %s %s cannot be used: %s", file.What, file.Path, file.Error)
 	}
 	return true, slices.Concat(f.list, drainedHosts(s), d.peers(s), relay(s))
 }
 
 // withoutControlSocket returns the status of a process that has lost its control socket, but
-// still answers at its admin address.
+// still responds at its admin address.
 func withoutControlSocket(ctx context.Context, c admin.Config) (s admin.Status, lost bool) {
 	client, err := admin.NewAddressClient(c.Address)
 	if err != nil {
@@ -92,13 +99,14 @@ func withoutControlSocket(ctx context.Context, c admin.Config) (s admin.Status, 
 	return s, err == nil && slices.ContainsFunc(s.Files, func(f admin.FileStatus) bool { return f.Path == c.ControlSocket })
 }
 
-// inForce compares the file with the configuration that the process uses.
-func (d *doctor) inForce(f *findings, cfg *config.Configuration, s admin.Status) {
+// checkConfigInEffect compares the file with the configuration that the process uses.
+func (d *doctor) checkConfigInEffect(f *findings, cfg *config.Configuration, s admin.Status) {
 	if s.Config == nil {
 		return
 	}
 	if r := s.Config.LastReload; r != nil && !r.OK {
-		f.fail("in-force", "correct it, then run kuberelay reload", "the last reload was refused: %s", strings.Join(strings.Split(strings.TrimSpace(r.Error), "\n"), "; "))
+		f.fail("in-force", "correct it, then run kuberelay reload",
+			"the last reload was refused: %s", strings.Join(strings.Split(strings.TrimSpace(r.Error), "\n"), "; "))
 		return
 	}
 	same := s.Config.Hash == cfg.Hash()
@@ -119,7 +127,8 @@ func (d *doctor) inForce(f *findings, cfg *config.Configuration, s admin.Status)
 		return
 	}
 	if waiting := s.Config.NeedRestart; len(waiting) > 0 {
-		f.warn("in-force", "to apply them, "+d.howToRestart(), "%s is in effect, except for changes that wait for a restart: %s", d.options.File, strings.Join(waiting, ", "))
+		f.warn("in-force", "to apply them, "+d.howToRestart(),
+			"%s is in effect, except for changes that wait for a restart: %s", d.options.File, strings.Join(waiting, ", "))
 		return
 	}
 	f.ok("in-force", "%s is in effect", d.options.File)

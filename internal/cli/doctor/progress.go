@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// cachedPath reads the version of an API server's cache of a resource that rarely changes.
+	// cachedPath lists a rarely changing resource from the watch cache, to get the cache's resourceVersion.
 	cachedPath = "/apis/apiregistration.k8s.io/v1/apiservices?resourceVersion=0&fieldSelector=metadata.name%3Dv1."
-	// progressPolls is how often that version is read, and progressPause the longest time
-	// between two reads: together longer than the interval that kubeadm sets.
+	// progressPolls is how many times that version is read, at most progressPause apart. Together they exceed
+	// the progress notification interval that kubeadm sets for etcd.
 	progressPolls = 15
 	progressPause = 500 * time.Millisecond
 )
 
-// progress examines whether the bookmarks of a quiet watch advance. If they do not, the watch
-// is too old for each API server that has restarted since its last event. From Kubernetes
-// 1.34 on, API servers ask etcd for its progress themselves.
-func (d *doctor) progress(ctx context.Context, f *findings, s *site) {
+// progress checks that the bookmarks of an idle watch advance. If they do not, an API server that has
+// restarted since the watch's last event rejects its resourceVersion as too old. From Kubernetes 1.34 on,
+// API servers ask etcd for its progress themselves.
+func (d *doctor) progress(ctx context.Context, f *findings, s *clusterState) {
 	var info json.RawMessage
 	s.read(ctx, "/version", &info)
 	if v := kubeversion.Parse(info); v.Major == 0 || v.AtLeast(1, 34) {
@@ -49,11 +49,13 @@ func (d *doctor) progress(ctx context.Context, f *findings, s *site) {
 			return
 		}
 	}
-	f.warn(check, do, "etcd has not reported its progress for %v: a rolling restart of the API servers can end watches of resources that rarely change, with 410", progressPolls*pause)
+	f.warn(check, do,
+		"etcd has not reported its progress for %v: a rolling restart of the API servers can end watches of resources that rarely change, with 410",
+		progressPolls*pause)
 }
 
 // listVersion returns the resource version of a list; 0 if it cannot be read.
-func (s *site) listVersion(ctx context.Context, path string) uint64 {
+func (s *clusterState) listVersion(ctx context.Context, path string) uint64 {
 	var list struct {
 		Metadata struct{ ResourceVersion string }
 	}
@@ -62,9 +64,9 @@ func (s *site) listVersion(ctx context.Context, path string) uint64 {
 	return n
 }
 
-// read decodes the answer to a GET, and leaves into as it is without a 200.
-func (s *site) read(ctx context.Context, path string, into any) {
-	if a, err := s.ask(ctx, nil, http.MethodGet, path, nil); err == nil && a.code == http.StatusOK {
-		_ = json.Unmarshal(a.body, into) // as without an answer
+// read decodes the response to a GET. It leaves into unchanged unless the status is 200.
+func (s *clusterState) read(ctx context.Context, path string, into any) {
+	if a, err := s.request(ctx, nil, http.MethodGet, path, nil); err == nil && a.code == http.StatusOK {
+		_ = json.Unmarshal(a.body, into) // invalid JSON counts as no response
 	}
 }

@@ -8,49 +8,83 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 )
 
 // maxReviews bounds the number of reviews for one credential on one cluster.
 const maxReviews = 100
 
-// checkRights checks whether a cluster lets the credential do what the grants need.
-func (o *opened) checkRights(ctx context.Context, f *findings, s *site, lease *auth.Lease, u rbac.Needs, verbs []string) {
-	name, err := s.whoami(ctx, lease)
+// checkPermissions checks whether a cluster lets the credential do what the grants need. kubeconfig is
+// the path of the credential's kubeconfig, if it has one.
+func (o *credentialSet) checkPermissions(
+	ctx context.Context, f *findings, r reviewer, cfg *config.Configuration, u rbac.Needs, kubeconfig string,
+) {
+	name, err := r.whoami(ctx, r.lease)
 	if errors.Is(err, errNoServer) {
 		return // reported for the cluster
 	}
 	if err != nil {
-		f.fail("identity", o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for"), "on cluster %s: %v", u.Cluster, err)
+		f.fail("identity", o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig),
+			"on cluster %s: %v", u.Cluster, err)
 		return
 	}
 	if name != "" {
 		f.ok("identity", "cluster %s identifies it as %s", u.Cluster, name)
+		o.users.set(u.Credential, u.Cluster, name)
 	}
-	r := reviewer{s, f.of, lease}
-	r.excess(ctx, f, u)
-	whom := slices.SortedFunc(maps.Keys(u.Whom), func(a, b rbac.Attributes) int { return strings.Compare(a.String(), b.String()) })
+	if !usercred.IsFile(kubeconfig) { // a user's own permissions do not come from kuberelay's roles
+		r.checkExcessPermissions(ctx, f, u)
+	}
+	constrained := r.checkImpersonation(ctx, f, u, rbac.ActingVerbs(cfg, u, "default"))
+	printed, _ := rbac.WithoutUnsafeGrants(cfg, u.Cluster, map[string]string{u.Credential: name})
+	r.checkNamespaces(ctx, f, rbac.NamespaceSamples(printed, u.Cluster, u.Credential, constrained))
+}
+
+// checkNamespaces reviews one sample permission per namespace, and reports the denied ones. That is only a
+// warning, because a policy may name a namespace that does not exist yet.
+func (r reviewer) checkNamespaces(ctx context.Context, f *findings, samples []rbac.Attributes) {
+	allowed, _ := r.allowed(ctx, samples) // a review that fails says nothing about a Role
+	for _, a := range samples {
+		if !allowed[a] {
+			f.warn("roles", "create the namespace unless it exists, and "+applyRoles(r.config.Name),
+				"on cluster %s, its Role in the namespace %s is missing or outdated, so clients get 403 there",
+				r.config.Name, a.Namespace)
+		}
+	}
+}
+
+// checkImpersonation checks whom the credential may impersonate, and reports whether that relies on
+// constrained impersonation.
+func (r reviewer) checkImpersonation(ctx context.Context, f *findings, u rbac.Needs, verbs []string) bool {
+	whom := slices.SortedFunc(maps.Keys(u.Whom), func(a, b rbac.Attributes) int {
+		return strings.Compare(a.String(), b.String())
+	})
 	if len(whom) == 0 {
-		return
+		return false
 	}
 	if rest := len(whom) - maxReviews; rest > 0 {
 		whom = whom[:maxReviews]
-		f.warn("impersonation", "check the others with kubectl auth can-i impersonate users/NAME", "only %d of %d impersonations on cluster %s were checked", maxReviews, maxReviews+rest, u.Cluster)
+		f.warn("impersonation", "check the others with kubectl auth can-i impersonate users/NAME",
+			"only %d of %d impersonations on cluster %s were checked", maxReviews, maxReviews+rest, u.Cluster)
 	}
 	before := len(f.list)
-	allowed, trouble := r.allowed(ctx, whom)
-	f.list = append(f.list, trouble...)
+	allowed, failures := r.allowed(ctx, whom)
+	f.list = append(f.list, failures...)
 	constrained := r.constrained(ctx, u, allowed)
 	for _, a := range whom {
-		needs := slices.DeleteFunc(slices.Clone(u.Whom[a]), func(client string) bool { return slices.Contains(constrained, client) })
+		needs := slices.DeleteFunc(slices.Clone(u.Whom[a]), func(client string) bool {
+			return slices.Contains(constrained, client)
+		})
 		if !allowed[a] && len(needs) > 0 {
 			f.fail("impersonation", "allow it: "+applyRoles(u.Cluster),
-				"cluster %s does not let it impersonate %s, which %s %s", u.Cluster, a, strings.Join(needs, ", "), plural(len(needs), "needs", "need"))
+				"cluster %s does not let it impersonate %s, which %s %s",
+				u.Cluster, a, strings.Join(needs, ", "), plural(len(needs), "needs", "need"))
 		}
 	}
-	switch err := s.poster(ctx, lease).Try(u.Users()); {
+	switch err := r.poster(ctx, r.lease).Try(u.Users()); {
 	case errors.Is(err, whoami.ErrIgnored):
 		f.fail("impersonation", whoami.Remedy, "on cluster %s, %v", u.Cluster, err)
 	case err == nil, len(f.list) > before: // the reviews have said what is missing
@@ -58,25 +92,28 @@ func (o *opened) checkRights(ctx context.Context, f *findings, s *site, lease *a
 		f.fail("impersonation", applyRoles(u.Cluster)+"; if the API servers have ConstrainedImpersonation turned off, give kuberelay rbac --impersonation=legacy",
 			"cluster %s has roles that name the users, but refuses a request %v", u.Cluster, err)
 	default:
-		f.warn("impersonation", "send a request through kuberelay, and look up its user in the cluster's audit log", "cannot try it on cluster %s: %v", u.Cluster, err)
+		f.warn("impersonation", "send a request through kuberelay, and look up its user in the cluster's audit log",
+			"cannot try it on cluster %s: %v", u.Cluster, err)
 	}
 	if len(f.list) > before {
-		return
+		return len(constrained) > 0
 	}
 	if len(constrained) == 0 {
-		f.ok("impersonation", "cluster %s lets it impersonate everybody whom the grants name: %s", u.Cluster, list(whom))
-		return
+		f.ok("impersonation", "cluster %s lets it impersonate everybody whom the grants name: %s", u.Cluster, summarize(whom))
+		return false
 	}
 	if missing := r.missing(ctx, verbs); len(missing) > 0 {
 		f.warn("impersonation", applyRoles(u.Cluster),
 			"cluster %s lets it impersonate everybody whom the grants name, but no rule in the namespace default allows %s", u.Cluster, strings.Join(missing, ", "))
-		return
+		return true
 	}
-	f.ok("impersonation", "cluster %s lets it impersonate everybody whom the grants name, limited to the verbs of its impersonate-on:… rules: %s", u.Cluster, list(whom))
+	f.ok("impersonation", "cluster %s lets it impersonate everybody whom the grants name, limited to the verbs of its impersonate-on:… rules: %s",
+		u.Cluster, summarize(whom))
+	return true
 }
 
-// list joins the first six targets, and counts the rest.
-func list(whom []rbac.Attributes) string {
+// summarize joins the first six targets, and counts the rest.
+func summarize(whom []rbac.Attributes) string {
 	const most = 6
 	var all []string
 	for i, a := range whom {

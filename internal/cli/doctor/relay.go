@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// relayPort examines the relay's address while no process has it.
+// relayPort checks that the relay's port is free. It runs when kuberelay is not running.
 func (d *doctor) relayPort(ctx context.Context, address string) []Finding {
 	f := &findings{of: "relay"}
 	if address != "" && !strings.HasPrefix(address, "systemd:") {
@@ -35,7 +35,8 @@ func relay(s admin.Status) []Finding {
 	}
 	for _, p := range s.Relay.Peers {
 		if p.Error != "" {
-			f.fail("relay", "open that TCP port between the hosts, have this host's address in the peer's gossip.allowedCIDRs, and give both hosts certificates from the same CA; the peer's log has its reason", "%s", p.Error)
+			f.fail("relay", "open that TCP port between the hosts, have this host's address in the peer's gossip.allowedCIDRs, and give both hosts certificates from the same CA; the peer's log has its reason",
+				"%s", p.Error)
 		} else {
 			f.ok("relay", "%s at %s accepts this host", p.Name, p.Address)
 		}
@@ -48,7 +49,8 @@ func relay(s admin.Status) []Finding {
 			}
 		}
 		if len(peers) > 0 {
-			f.warn("direct", "check the network between this host and the API servers", "cluster %s is reached through %s", c.Name, strings.Join(peers, ", "))
+			f.warn("direct", "check the network between this host and the API servers",
+				"cluster %s is reached through %s", c.Name, strings.Join(peers, ", "))
 		}
 	}
 	return f.list

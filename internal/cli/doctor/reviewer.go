@@ -17,29 +17,29 @@ import (
 // constrained impersonation (https://kep.k8s.io/5284). One kind must allow everything
 // that a request impersonates.
 type reviewer struct {
-	*site
+	*clusterState
 	of    string // subject of the findings
 	lease *auth.Lease
 }
 
-// allowed asks several questions in parallel. A question without an answer is a finding,
+// allowed sends several access reviews in parallel. A review without a response is a finding,
 // and counts as allowed.
-func (r reviewer) allowed(ctx context.Context, questions []rbac.Attributes) (map[rbac.Attributes]bool, []Finding) {
-	answers := make([]bool, len(questions))
-	numbers := make([]int, len(questions))
+func (r reviewer) allowed(ctx context.Context, reviews []rbac.Attributes) (map[rbac.Attributes]bool, []Finding) {
+	results := make([]bool, len(reviews))
+	numbers := make([]int, len(reviews))
 	for i := range numbers {
 		numbers[i] = i
 	}
-	trouble := each(numbers, func(i int) []Finding {
+	failures := inParallel(numbers, func(i int) []Finding {
 		f := &findings{of: r.of}
-		answers[i] = r.review(ctx, f, questions[i])
+		results[i] = r.review(ctx, f, reviews[i])
 		return f.list
 	})
-	allowed := make(map[rbac.Attributes]bool, len(questions))
-	for i, a := range questions {
-		allowed[a] = answers[i]
+	allowed := make(map[rbac.Attributes]bool, len(reviews))
+	for i, a := range reviews {
+		allowed[a] = results[i]
 	}
-	return allowed, trouble
+	return allowed, failures
 }
 
 func (r reviewer) review(ctx context.Context, f *findings, a rbac.Attributes) (allowed bool) {
@@ -52,28 +52,30 @@ func (r reviewer) review(ctx context.Context, f *findings, a rbac.Attributes) (a
 	code, err := r.create(ctx, "SelfSubjectAccessReview", map[string]any{"resourceAttributes": a}, &review)
 	switch {
 	case err != nil:
-		f.fail("impersonation", "see the findings of the cluster", "cannot check on cluster %s whether it may impersonate %s: %v", r.config.Name, a, err)
+		f.fail("impersonation", "see the findings of the cluster",
+			"cannot check on cluster %s whether it may impersonate %s: %v", r.config.Name, a, err)
 	case code >= 300 || review.Kind != "SelfSubjectAccessReview":
-		f.warn("impersonation", "bind it to the ClusterRole system:basic-user, so that it may check its permissions", "cannot check on cluster %s whether it may impersonate %s (%d)", r.config.Name, a, code)
+		f.warn("impersonation", "bind it to the ClusterRole system:basic-user, so that it may check its permissions",
+			"cannot check on cluster %s whether it may impersonate %s (%d)", r.config.Name, a, code)
 	default:
 		return review.Status.Allowed
 	}
 	return true
 }
 
-// create posts a review of the credential's own rights. It leaves into unchanged if the
-// answer is not JSON.
+// create posts a review of the credential's own permissions. It leaves into unchanged if the
+// response is not JSON.
 func (r reviewer) create(ctx context.Context, kind string, spec, into any) (code int, err error) {
 	body, err := json.Marshal(map[string]any{"apiVersion": "authorization.k8s.io/v1", "kind": kind, "spec": spec})
 	if err != nil {
 		return 0, err
 	}
-	answer, err := r.ask(ctx, r.lease, http.MethodPost, "/apis/authorization.k8s.io/v1/"+strings.ToLower(kind)+"s", body)
+	resp, err := r.request(ctx, r.lease, http.MethodPost, "/apis/authorization.k8s.io/v1/"+strings.ToLower(kind)+"s", body)
 	if err != nil {
 		return 0, err
 	}
-	_ = json.Unmarshal(answer.body, into)
-	return answer.code, nil
+	_ = json.Unmarshal(resp.body, into)
+	return resp.code, nil
 }
 
 // constrained returns the clients that are denied something by the verb impersonate, but
@@ -84,25 +86,27 @@ func (r reviewer) constrained(ctx context.Context, u rbac.Needs, allowed map[rba
 			clients = append(clients, u.Whom[a]...)
 		}
 	}
-	var questions []rbac.Attributes
+	var reviews []rbac.Attributes
 	needs := make(map[string][]rbac.Attributes)
 	for a, of := range u.Whom {
 		for _, client := range of {
 			if slices.Contains(clients, client) {
 				needs[client] = append(needs[client], a.Constrained())
-				questions = append(questions, a.Constrained())
+				reviews = append(reviews, a.Constrained())
 			}
 		}
 	}
-	slices.SortFunc(questions, func(a, b rbac.Attributes) int { return strings.Compare(a.String(), b.String()) })
-	questions = slices.Compact(questions)
-	narrowly, trouble := r.allowed(ctx, questions[:min(len(questions), maxReviews)])
-	if len(trouble) > 0 {
+	slices.SortFunc(reviews, func(a, b rbac.Attributes) int { return strings.Compare(a.String(), b.String()) })
+	reviews = slices.Compact(reviews)
+	narrowly, failures := r.allowed(ctx, reviews[:min(len(reviews), maxReviews)])
+	if len(failures) > 0 {
 		return nil
 	}
 	slices.Sort(clients)
 	return slices.DeleteFunc(slices.Compact(clients), func(client string) bool {
-		return slices.Contains(u.Unconstrained, client) || slices.ContainsFunc(needs[client], func(a rbac.Attributes) bool { return !narrowly[a] })
+		return slices.Contains(u.Unconstrained, client) || slices.ContainsFunc(needs[client], func(a rbac.Attributes) bool {
+			return !narrowly[a]
+		})
 	})
 }
 
@@ -135,28 +139,35 @@ func (r reviewer) missing(ctx context.Context, verbs []string) []string {
 
 // mayImpersonateMasters reports whether the credential may impersonate system:masters, as administrators may.
 func (r reviewer) mayImpersonateMasters(ctx context.Context) bool {
-	allowed, trouble := r.allowed(ctx, []rbac.Attributes{rbac.Masters})
-	return allowed[rbac.Masters] && len(trouble) == 0 // trouble is reported for what grants need
+	allowed, failures := r.allowed(ctx, []rbac.Attributes{rbac.Masters})
+	return allowed[rbac.Masters] && len(failures) == 0 // checkImpersonation reports failed reviews
 }
 
-// excess warns if the credential could do everything in the cluster. The advice depends on
+// checkExcessPermissions warns if the credential could do everything in the cluster. The advice depends on
 // whether the roles that kuberelay rbac prints allow that, too.
-func (r reviewer) excess(ctx context.Context, f *findings, u rbac.Needs) {
-	constrained, _ := r.site.constrained(ctx) // a cluster that does not say counts as an old one
+func (r reviewer) checkExcessPermissions(ctx context.Context, f *findings, u rbac.Needs) {
+	constrained, _ := r.clusterState.constrained(ctx) // if the version is unknown, assume an old cluster
 	why, remedy, needed := u.Escalation(constrained)
 	switch {
 	case !needed && r.mayImpersonateMasters(ctx):
 		f.warn("excess", applyRoles(u.Cluster)+", and delete the wider ones",
 			"cluster %s lets it impersonate the group system:masters, which no grant needs: anyone who steals it can do everything", u.Cluster)
 	case why != "":
-		f.warn("excess", remedy, "on cluster %s it has to %s: anyone who steals it can impersonate an administrator", u.Cluster, why)
+		f.warn("excess", remedy,
+			"on cluster %s it has to %s: anyone who steals it can impersonate an administrator", u.Cluster, why)
 	}
 }
 
-// prober warns if a cluster's kubeconfig is an administrator's, although only health checks use it.
-func prober(ctx context.Context, cfg *config.Configuration, s *site) []Finding {
+// checkProbeUser names the user of a cluster's kubeconfig. It warns if that is an administrator, although only
+// health checks use the kubeconfig.
+func checkProbeUser(ctx context.Context, cfg *config.Configuration, s *clusterState) []Finding {
 	f := &findings{of: "cluster " + s.config.Name}
-	single := slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Cluster == s.config.Name && l.Mode == config.Single })
+	if name, _ := s.whoami(ctx, nil); name != "" { // a refusal is reported for each server
+		f.ok("probe-user", "health checks and discovery authenticate as %s", name)
+	}
+	single := slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool {
+		return l.Cluster == s.config.Name && l.Mode == config.Single
+	})
 	if !single && (reviewer{s, f.of, nil}).mayImpersonateMasters(ctx) {
 		f.warn("excess", "give it a user of its own, and "+applyRoles(s.config.Name),
 			"the user of its kubeconfig may impersonate the group system:masters, which health checks do not need: anyone who steals it can do everything")

@@ -23,8 +23,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Clock skew beyond these is a warning, and a failure: the validity of tokens
-// and certificates depends on the time.
+// The clock skews above which the check warns and fails. The validity of tokens and certificates depends
+// on the time.
 const (
 	skewWarns = 5 * time.Second
 	skewFails = time.Minute
@@ -32,7 +32,7 @@ const (
 
 // server examines one API server, step by step until one fails. A failure of a
 // discovered server does no harm: it is not used.
-func (d *doctor) server(ctx context.Context, s *site, target *server) []Finding {
+func (d *doctor) server(ctx context.Context, s *clusterState, target *server) []Finding {
 	f := &findings{of: "cluster " + s.config.Name + ", " + target.id}
 	d.steps(ctx, f, s, target)
 	if target.discovered {
@@ -45,7 +45,7 @@ func (d *doctor) server(ctx context.Context, s *site, target *server) []Finding 
 	return f.list
 }
 
-func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server) {
+func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target *server) {
 	dialed, host := target.id, target.url.Hostname()
 	via, err := s.endpoint.Proxy(&http.Request{URL: target.url, Header: http.Header{}})
 	if err != nil {
@@ -62,28 +62,34 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *site, target *server
 		return
 	}
 	if !d.connect(ctx, f, dialed) {
-		if via == nil && !s.service && !target.discovered && target.address == "" && len(s.config.Servers) == 0 && s.config.Discovery.Mode == config.DiscoverEndpoints && d.options.Fallback == "" {
-			f.warn("servers", "until it is back, name another one: "+d.serversSetting(), "no other API server is named: unless kuberelay remembers the cluster's others from an earlier run, they are discovered through this one")
+		direct := via == nil && !s.viaHosts
+		fromKubeconfig := !target.discovered && target.address == "" && d.options.Fallback == ""
+		onlyKnown := len(s.config.Servers) == 0 && len(s.cached.Listed) == 0
+		if direct && fromKubeconfig && onlyKnown && s.config.Discovery.Mode == config.DiscoverEndpoints {
+			f.warn("servers", "until it is back, name another one: "+d.serversSetting(),
+				"no other API server is named or cached: the others are discovered through this one")
 		}
 		return
 	}
-	asked := d.now()
+	sent := d.now()
 	path := s.config.HealthCheck.Path
 	if path == "" {
 		path = "/readyz"
 	}
-	a, err := s.askOne(ctx, target, nil, http.MethodGet, path, nil)
+	a, err := s.requestAt(ctx, target, nil, http.MethodGet, path, nil)
 	target.responds = err == nil || errors.As(err, new(*tls.CertificateVerificationError))
 	target.wrongName = errors.As(err, new(x509.HostnameError))
 	if err != nil {
-		d.refusal(f, target, err)
+		d.reportRequestError(f, target, err)
 		return
 	}
 	if a.tls != nil {
 		d.certificate(f, s, target, a.tls)
 	}
-	d.clock(f, a.date, asked, d.now())
-	target.ready = admitted(f, a) && readiness(f, path, a, s.lease != nil && describe(s.lease) != "")
+	d.clock(f, a.date, sent, d.now())
+	renew := d.howToRenewCredential("renew the credential of the kubeconfig's user", s.config.Kubeconfig.Path)
+	target.ready = checkAccess(f, a) && readiness(f, path, a, s.lease != nil && credentialKind(s.lease) != "", renew)
+	target.failing = a.code >= http.StatusInternalServerError
 }
 
 // serversSetting is where further API servers are named. Others cannot be discovered while
@@ -95,9 +101,10 @@ func (d *doctor) serversSetting() string {
 	return "servers in the configuration"
 }
 
-// addresses returns those of a server's name if it has several, each of which is a server of
-// its own. Of IPv4 and IPv6, a family to which this host has no route is left out.
-func (d *doctor) addresses(ctx context.Context, s *site, u *url.URL) []string {
+// addresses returns the IP:port addresses of a server's name if it resolves to several; each is examined
+// as a separate server. If there are IPv4 and IPv6 addresses, a family to which this host has no route is
+// left out.
+func (d *doctor) addresses(ctx context.Context, s *clusterState, u *url.URL) []string {
 	lookup := d.resolver(s, u)
 	if lookup == nil {
 		return nil
@@ -119,7 +126,7 @@ func (d *doctor) addresses(ctx context.Context, s *site, u *url.URL) []string {
 }
 
 // resolver returns how a server's name is resolved; nil if an egress proxy does that.
-func (d *doctor) resolver(s *site, u *url.URL) cluster.LookupFunc {
+func (d *doctor) resolver(s *clusterState, u *url.URL) cluster.LookupFunc {
 	if via, err := s.endpoint.Proxy(&http.Request{URL: u, Header: http.Header{}}); err != nil || via != nil {
 		return nil
 	}
@@ -147,7 +154,8 @@ func (d *doctor) name(ctx context.Context, f *findings, host string) bool {
 	defer cancel()
 	addresses, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {
-		f.fail("dns", "check the name, and this host's resolver (/etc/resolv.conf, resolvectl)", "%s cannot be resolved: %v", host, err)
+		f.fail("dns", "check the name, and this host's resolver (/etc/resolv.conf, resolvectl)",
+			"%s cannot be resolved: %v", host, err)
 		return false
 	}
 	slices.Sort(addresses)
@@ -176,7 +184,7 @@ func (d *doctor) connect(ctx context.Context, f *findings, address string) bool 
 	}
 	took := d.now().Sub(begin)
 	c.Close()
-	f.ok("tcp", "%s answers after %v", address, took.Round(100*time.Microsecond))
+	f.ok("tcp", "%s responds after %v", address, took.Round(100*time.Microsecond))
 	return true
 }
 
@@ -185,21 +193,24 @@ func timedOut(err error) bool {
 	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)
 }
 
-// refusal reports why there was no answer over an open connection.
-func (d *doctor) refusal(f *findings, target *server, err error) {
+// reportRequestError explains a request that failed although a TCP connection could be opened.
+func (d *doctor) reportRequestError(f *findings, target *server, err error) {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		f.fail("tls", "renew it (kubeadm certs renew all), and check both clocks", "the certificate of %s is not valid now: %v", target.id, err)
+		f.fail("tls", "renew it (kubeadm certs renew all), and check both clocks",
+			"the certificate of %s is not valid now: %v", target.id, err)
 		return
 	}
 	if name, ok := errors.AsType[x509.HostnameError](err); ok {
-		f.fail("tls", fmt.Sprintf("use one of its names (%s), or set it as tls-server-name in the kubeconfig", names(name.Certificate)), "the certificate of %s is for another name: %v", target.id, err)
+		f.fail("tls", fmt.Sprintf("use one of its names (%s), or set it as tls-server-name in the kubeconfig", names(name.Certificate)),
+			"the certificate of %s is for another name: %v", target.id, err)
 		return
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		f.fail("tls", "is it a server of this cluster? The kubeconfig's certificate-authority must be the one that signed it", "the certificate of %s cannot be verified: %v", target.id, err)
+		f.fail("tls", "is it a server of this cluster? The kubeconfig's certificate-authority must be the one that signed it",
+			"the certificate of %s cannot be verified: %v", target.id, err)
 		return
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
@@ -212,26 +223,27 @@ func (d *doctor) refusal(f *findings, target *server, err error) {
 	}
 	do := "see the API server's own log"
 	if timedOut(err) {
-		do = "it accepts connections but does not answer: it may be frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout"
+		do = "it accepts connections but does not respond: it may be frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout"
 	}
-	f.fail("readyz", do, "no answer: %v", err)
+	f.fail("readyz", do, "no response: %v", err)
 }
 
 // certificate examines the server's certificate, which has been verified.
-func (d *doctor) certificate(f *findings, s *site, target *server, state *tls.ConnectionState) {
+func (d *doctor) certificate(f *findings, s *clusterState, target *server, state *tls.ConnectionState) {
 	expires := expiry.First(state.PeerCertificates)
 	verified := "is verified"
 	if s.endpoint.TLS != nil && s.endpoint.TLS.InsecureSkipVerify {
 		verified = "is not verified"
 	}
 	if expires.Sub(d.now()) < expiry.Soon {
-		f.warn("tls", "renew it: kubeadm certs renew all, or the usual way for this cluster", "the certificate of %s %s, and %s", target.id, verified, d.until(expires))
+		f.warn("tls", "renew it: kubeadm certs renew all, or the usual way for this cluster",
+			"the certificate of %s %s, and %s", target.id, verified, d.until(expires))
 		return
 	}
 	f.ok("tls", "its certificate %s, and %s", verified, d.until(expires))
 }
 
-// names are those that a certificate is for.
+// names lists a certificate's subject alternative names.
 func names(c *x509.Certificate) string {
 	if c == nil {
 		return "none"
@@ -246,9 +258,8 @@ func names(c *x509.Certificate) string {
 	return strings.Join(all, ", ")
 }
 
-// clock compares the server's clock with this host's, as far as a header with
-// whole seconds shows it.
-func (d *doctor) clock(f *findings, date string, asked, answered time.Time) {
+// clock compares the server's Date header, which has a resolution of one second, with this host's clock.
+func (d *doctor) clock(f *findings, date string, sent, received time.Time) {
 	theirs, err := http.ParseTime(date)
 	if err != nil {
 		return // a gateway that does not send the time
@@ -256,10 +267,10 @@ func (d *doctor) clock(f *findings, date string, asked, answered time.Time) {
 	var skew time.Duration
 	which := "ahead of"
 	switch {
-	case theirs.After(answered):
-		skew = theirs.Sub(answered)
-	case theirs.Add(time.Second).Before(asked):
-		skew, which = asked.Sub(theirs.Add(time.Second)), "behind"
+	case theirs.After(received):
+		skew = theirs.Sub(received)
+	case theirs.Add(time.Second).Before(sent):
+		skew, which = sent.Sub(theirs.Add(time.Second)), "behind"
 	}
 	const do = "synchronise both clocks with NTP (see timedatectl): the validity of tokens and certificates depends on the time"
 	text := fmt.Sprintf("its clock is %s %s this host's", duration.HumanDuration(skew), which)
@@ -273,34 +284,37 @@ func (d *doctor) clock(f *findings, date string, asked, answered time.Time) {
 	}
 }
 
-// readiness judges the answer to the probe as health checks do, and reports
-// whether the server can be examined further.
-func readiness(f *findings, path string, a answer, credential bool) bool {
+// readiness evaluates the probe's response as health checks do, and reports
+// whether the server can be examined further. renew is the advice if it refuses the credential.
+func readiness(f *findings, path string, a response, credential bool, renew string) bool {
 	check := strings.TrimPrefix(path, "/")
 	switch {
 	case a.code >= 200 && a.code < 300:
 		f.ok(check, "is ready")
 		return true
-	case a.refusal() != nil: // of this one path, see [admitted]
-		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that answers counts as ready", "%s", a.refusal())
+	case a.refusal() != nil: // only this path is refused: see [checkAccess]
+		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready",
+			"%s", a.refusal())
 		return true
 	case a.code == http.StatusUnauthorized && credential:
-		f.fail(check, "renew the credential of the kubeconfig's user", "the server refuses the credential of the kubeconfig's user (401)")
+		f.fail(check, renew, "the server refuses the credential of the kubeconfig's user (401)")
 		return false
 	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
-		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]: until then, any server that answers counts as ready",
+		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]: until then, any server that responds counts as ready",
 			"the kubeconfig's user may not read it (%d)", a.code)
 		return a.code == http.StatusForbidden
 	case a.code == http.StatusNotFound:
-		f.warn(check, "is it a gateway? Set healthCheck.path to a path that it serves", "there is no %s (404): any server that answers counts as ready", path)
+		f.warn(check, "is it a gateway? Set healthCheck.path to a path that it serves",
+			"there is no %s (404): any server that responds counts as ready", path)
 		return true
 	}
-	f.fail(check, "see the API server's own log, and check etcd", "the server is not ready (%d)%s", a.code, failing(a.body))
+	f.fail(check, "see the API server's own log, and check etcd",
+		"the server is not ready (%d)%s", a.code, failingChecks(a.body))
 	return true
 }
 
-// failing are the failing checks in the body of an answer to /readyz.
-func failing(body []byte) string {
+// failingChecks formats the names of the failed checks in a /readyz response, as the suffix of a message.
+func failingChecks(body []byte) string {
 	const most, longest = 10, 60
 	var all []string
 	for line := range strings.Lines(string(body[:min(len(body), 1<<16)])) {

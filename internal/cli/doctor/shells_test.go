@@ -48,7 +48,7 @@ func TestEachFailureToRecordHasItsAdvice(t *testing.T) {
 		{Error: "open /s/.probe: permission denied"}:        "let kuberelay's user write",
 	} {
 		var f findings
-		if recordedShells(&f, &failure); !strings.Contains(f.list[0].Do, want) {
+		if checkRecording(&f, &failure); !strings.Contains(f.list[0].Do, want) {
 			t.Errorf("%+v: %+v, want %q", failure, f.list, want)
 		}
 	}

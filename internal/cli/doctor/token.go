@@ -17,28 +17,30 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Token says whom a bearer token identifies by the configuration in o.File, and as whom the
-// clusters would be called; or why it is refused. No finding has the token.
+// Token reports which client of the configuration in o.File a bearer token authenticates, and which user
+// each cluster would see, or why the token is refused. No finding contains the token.
 func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	d := &doctor{options: o, now: time.Now}
 	found, cfg := d.file()
 	if cfg == nil {
-		return d.forThisFile(found)
+		return d.withConfigFlag(found)
 	}
 	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Verdict != Failed })
-	clients, done, err := directory(cfg)
+	clients, done, err := clientDirectory(cfg)
 	defer done()
 	if err != nil {
-		return found // which say why
+		return found // the configuration's findings have the reason
 	}
 	f := &findings{of: "token", list: found}
 	if strings.HasPrefix(token.Reveal(), "kuberelay-m1.") {
-		f.fail("identity", "as its user, run kubectl auth whoami", "it is a token of kuberelay credential, which only the running process can verify")
+		f.fail("identity", "as its user, run kubectl auth whoami",
+			"it is a token of kuberelay credential, which only the running process can verify")
 		return f.list
 	}
 	r := &http.Request{Header: http.Header{"Authorization": {"Bearer " + token.Reveal()}}}
-	who, err := clients.Identify(ctx, r, &identify.Peer{}, identify.NewAccepted([]identify.Method{identify.Bearer, identify.OIDC}))
+	who, err := clients.Identify(ctx, r, &identify.Peer{},
+		identify.NewAccepted([]identify.Method{identify.Bearer, identify.OIDC}))
 	if err != nil {
 		refused(f, "identity", err)
 		return f.list
@@ -47,7 +49,8 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	if !who.Expires.IsZero() {
 		f.ok("validity", "%s", d.until(who.Expires))
 	}
-	if !slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return who.AcceptedBy(identify.NewAccepted(l.Identify)) }) {
+	accepts := func(l config.Listener) bool { return who.AcceptedBy(identify.NewAccepted(l.Identify)) }
+	if !slices.ContainsFunc(cfg.Listeners, accepts) {
 		f.fail("listeners", "add "+who.Method()+" to the identify of a listener", "no listener accepts it")
 	}
 	client := &cfg.Clients[slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == who.Client })]
@@ -58,24 +61,24 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 		f.fail("grant", "add one to the client", "client %s has no grant", client.Name)
 	}
 	d.revoked(ctx, f, cfg, slices.Concat([]string{who.Client}, who.Names(clients), who.Evidence()))
-	return d.forThisFile(f.list)
+	return d.withConfigFlag(f.list)
 }
 
-// refused adds a refusal as the client gets it, or as the log has it where that says more.
+// refused adds the error that the client gets, or the logged error if that has more detail.
 func refused(f *findings, check string, err error) {
 	what, do, _ := strings.Cut(err.Error(), "; ")
 	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
 		switch cause := r.Err.Error(); {
 		case r.Reason == identify.ReasonIssuerUnavailable:
 			what, do = cause, issuerAdvice(oidcclient.Cause(r.Err), cause)
-		case identify.IsEvidence(cause): // it begins with whose token it is
+		case identify.IsEvidence(cause): // the cause begins with the token's identity
 			what = strings.TrimSuffix(cause, "; "+do)
 		}
 	}
 	f.fail(check, cmp.Or(strings.ReplaceAll(do, "ask an administrator to ", ""), "use another token"), "%s", what)
 }
 
-// granted adds as whom a grant calls its cluster.
+// granted adds the user that a grant's cluster sees.
 func granted(f *findings, g *config.Grant, clients *identify.Directory, who *identify.Identity) {
 	at := "cluster " + g.Cluster + ", policy " + g.Policy
 	if g.OnRequest != nil {
@@ -99,7 +102,8 @@ func granted(f *findings, g *config.Grant, clients *identify.Directory, who *ide
 			return
 		}
 		if user, groups = as.User(), as.Groups(); g.Impersonate.GroupsFrom != nil && len(brought) == 0 {
-			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens, not only to its userinfo endpoint (in oidc-provider: conformIdTokenClaims: false)", "the token has no groups in the claim %s", claim)
+			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens, not only to its userinfo endpoint (in oidc-provider: conformIdTokenClaims: false)",
+				"the token has no groups in the claim %s", claim)
 		}
 	}
 	f.ok("grant", "%s: as user %s, in %s", at, user, cmp.Or(strings.Join(groups, ", "), "no group"))
@@ -109,13 +113,16 @@ func granted(f *findings, g *config.Grant, clients *identify.Directory, who *ide
 func (d *doctor) revoked(ctx context.Context, f *findings, cfg *config.Configuration, names []string) {
 	ctx, cancel := d.step(ctx)
 	defer cancel()
-	s, err := ask(ctx, cfg.Admin.ControlSocket)
+	s, err := fetchStatus(ctx, cfg.Admin.ControlSocket)
 	if err != nil {
-		f.warn("revocation", "run this on a host where kuberelay serves, with access to admin.controlSocket", "no running process can be asked whether it is revoked")
+		f.warn("revocation", "run this on a host where kuberelay serves, with access to admin.controlSocket",
+			"no running process can be asked whether it is revoked")
 		return
 	}
-	if i := slices.IndexFunc(s.Clients, func(c admin.ClientStatus) bool { return c.Revoked && slices.Contains(names, c.Name) }); i >= 0 {
-		f.fail("revocation", "to admit it again, run kuberelay revoke --lift "+message.ShellWord(s.Clients[i].Name), "an operator has revoked %s", s.Clients[i].Name)
+	isRevoked := func(c admin.ClientStatus) bool { return c.Revoked && slices.Contains(names, c.Name) }
+	if i := slices.IndexFunc(s.Clients, isRevoked); i >= 0 {
+		f.fail("revocation", "to admit it again, run kuberelay revoke --lift "+message.ShellWord(s.Clients[i].Name),
+			"an operator has revoked %s", s.Clients[i].Name)
 		return
 	}
 	f.ok("revocation", "it is not revoked")

@@ -30,7 +30,7 @@ func (d *doctor) userCertificates(ctx context.Context, cfg *config.Configuration
 	ctx, cancel := d.step(ctx)
 	defer cancel()
 	var known *admin.Status
-	if status, err := ask(ctx, cfg.Admin.ControlSocket); err == nil {
+	if status, err := fetchStatus(ctx, cfg.Admin.ControlSocket); err == nil {
 		known = &status
 	}
 	issued.Assess(all, cfg, known, d.now())
@@ -43,7 +43,8 @@ func (d *doctor) userCertificates(ctx context.Context, cfg *config.Configuration
 	for _, c := range all {
 		if c.State.MayWork() && c.ExpiresAt.Equal(last[c.CommonName]) && c.ExpiresAt.Sub(d.now()) < expiry.Soon {
 			delete(last, c.CommonName)
-			f.warn(check, fmt.Sprintf("hand out a new kubeconfig: kuberelay kubeconfig --client=%s", c.Client), "the certificate of %s %s", c.Client, d.until(c.ExpiresAt))
+			f.warn(check, fmt.Sprintf("hand out a new kubeconfig: kuberelay kubeconfig --client=%s", c.Client),
+				"the certificate of %s %s", c.Client, d.until(c.ExpiresAt))
 		}
 	}
 	if len(f.list) == 0 {
@@ -52,7 +53,7 @@ func (d *doctor) userCertificates(ctx context.Context, cfg *config.Configuration
 	return f.list
 }
 
-// ownCertificate examines a kubeconfig's certificate if it is from a service's authority, and reports
+// ownCertificate examines a kubeconfig's certificate if it is from an installation's CA, and reports
 // whether it is. Nothing renews such a certificate, however short its lifetime and however new its file.
 func (d *doctor) ownCertificate(f *findings, lease *auth.Lease) bool {
 	c := leaf(lease)
@@ -60,6 +61,6 @@ func (d *doctor) ownCertificate(f *findings, lease *auth.Lease) bool {
 		return false
 	}
 	do := "ask kuberelay's operator for a new kubeconfig, which this prints: kuberelay kubeconfig --client=" + message.OneLine(c.Subject.CommonName)
-	d.expires(f, "credential", do, describe(lease)+",", c.NotAfter)
+	d.expires(f, "credential", do, credentialKind(lease)+",", c.NotAfter)
 	return true
 }

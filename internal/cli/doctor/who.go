@@ -11,10 +11,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 )
 
-// Who is what a cluster says about itself and about those who call it.
+// Who describes a cluster and the users that credentials authenticate as there.
 type Who struct {
-	// Constrained is whether it has constrained impersonation, which is on by default from
-	// Kubernetes 1.36 on.
+	// Constrained is true if the cluster has constrained impersonation, which is on by default since Kubernetes 1.36.
 	Constrained bool
 	// Prober is the name of the kubeconfig's user.
 	Prober string
@@ -24,18 +23,19 @@ type Who struct {
 	Problems map[string]error
 }
 
-// Ask asks a cluster of the configuration who some credentials are. The error says why the
+// Ask looks up the users that credentials authenticate as at a cluster. The error says why the
 // cluster cannot be asked.
 func Ask(ctx context.Context, o Options, cluster config.Cluster, credentials []string) (Who, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
 	}
 	d := &doctor{options: o, now: time.Now}
+	d.useCacheOf(o.Config)
 	found, s := d.cluster(ctx, cluster)
 	if s != nil {
 		defer s.kubeconfig.Close()
 	}
-	if s == nil || len(s.answers) == 0 {
+	if s == nil || len(s.responsive) == 0 {
 		for _, f := range found {
 			if f.Verdict == Failed {
 				return Who{}, fmt.Errorf("%s: %s: %s", f.Of, f.Check, f.Text)
@@ -48,10 +48,10 @@ func Ask(ctx context.Context, o Options, cluster config.Cluster, credentials []s
 	if w.Constrained, err = s.constrained(ctx); err != nil {
 		return Who{}, err
 	}
-	if s.lease != nil && describe(s.lease) != "" {
+	if s.lease != nil && credentialKind(s.lease) != "" {
 		w.Prober, _ = s.whoami(ctx, nil) // without a name, the kubeconfig's user stays unknown
 	}
-	opened, broken := d.openCredentials(o.Config, map[string]*site{cluster.Name: s})
+	opened, broken := d.openCredentials(o.Config, map[string]*clusterState{cluster.Name: s})
 	defer opened.close()
 	for _, name := range credentials {
 		w.Users[name], err = opened.user(ctx, s, name, broken[name])
@@ -63,8 +63,8 @@ func Ask(ctx context.Context, o Options, cluster config.Cluster, credentials []s
 	return w, nil
 }
 
-// user asks a cluster as whom it knows a credential.
-func (o *opened) user(ctx context.Context, s *site, credential string, broken error) (string, error) {
+// user returns the user that a cluster authenticates a credential as.
+func (o *credentialSet) user(ctx context.Context, s *clusterState, credential string, broken error) (string, error) {
 	if broken != nil {
 		return "", broken
 	}
@@ -76,14 +76,14 @@ func (o *opened) user(ctx context.Context, s *site, credential string, broken er
 	}
 	name, err := s.whoami(ctx, lease)
 	if err == nil && name == "" {
-		err = errors.New("the API server does not answer a SelfSubjectReview")
+		err = errors.New("the API server does not respond to a SelfSubjectReview")
 	}
 	return name, err
 }
 
 // constrained reports whether the cluster's version has constrained impersonation.
-func (s *site) constrained(ctx context.Context) (bool, error) {
-	a, err := s.ask(ctx, nil, http.MethodGet, "/version", nil)
+func (s *clusterState) constrained(ctx context.Context) (bool, error) {
+	a, err := s.request(ctx, nil, http.MethodGet, "/version", nil)
 	if err != nil {
 		return false, err
 	}

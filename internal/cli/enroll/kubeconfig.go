@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
@@ -28,7 +29,7 @@ type mark struct {
 
 func markOf(extensions map[string]runtime.Object) (m mark) {
 	if u, ok := extensions[extension].(*runtime.Unknown); ok {
-		_ = json.Unmarshal(u.Raw, &m) // what cannot be read is not ours
+		_ = json.Unmarshal(u.Raw, &m) // an invalid mark counts as no mark
 	}
 	return m
 }
@@ -42,8 +43,8 @@ func (m mark) extensions() map[string]runtime.Object {
 type Kubeconfig struct {
 	// File is the file that has the host's entries, or will get them.
 	File string
-	// Exec is the login that the person has confirmed for the host before; nil if there is none.
-	// Authority verified the host then.
+	// Exec is the login that the person has confirmed for the host before; nil if there is none. Authority is
+	// the CA that was saved with it.
 	Exec      *api.ExecConfig
 	Authority []byte
 
@@ -56,7 +57,7 @@ func Open(files []string, h *Host) (*Kubeconfig, error) {
 	files = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return file == "" })
 	merged, err := (&clientcmd.ClientConfigLoadingRules{Precedence: files}).Load()
 	if err != nil || len(files) == 0 {
-		return nil, fmt.Errorf("cannot read the kubeconfig: %w; correct it, or name another file with --kubeconfig", cmp.Or(err, os.ErrNotExist))
+		return nil, kubecred.ExplainLoadError(cmp.Or(err, os.ErrNotExist))
 	}
 	k := &Kubeconfig{host: h, merged: merged, File: files[0]}
 	if i := slices.IndexFunc(files, func(file string) bool { _, err := os.Stat(file); return err == nil }); i >= 0 {
@@ -79,9 +80,9 @@ func (k *Kubeconfig) owns(extensions map[string]runtime.Object) bool {
 	return markOf(extensions).URL == k.host.URL.String()
 }
 
-// Saved says what has become of a host's contexts.
+// Saved is the result of [Kubeconfig.Save].
 type Saved struct {
-	// Contexts are their names, and Removed those of contexts for clusters that the person has lost.
+	// Contexts names the saved contexts. Removed names the contexts of clusters that the person may no longer use.
 	Contexts, Removed []string
 	// Current is the kubeconfig's current context.
 	Current string
@@ -95,7 +96,9 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 	}
 	_, err = userfile.EditKubeconfig(k.File, func(file *api.Config) {
 		own := mark{URL: k.host.URL.String()}
-		user := nameFor(file.AuthInfos, k.merged.AuthInfos, func(u *api.AuthInfo) bool { return markOf(u.Extensions) == own }, "kuberelay@"+k.host.URL.Host)
+		user := nameFor(file.AuthInfos, k.merged.AuthInfos, func(u *api.AuthInfo) bool {
+			return markOf(u.Extensions) == own
+		}, "kuberelay@"+k.host.URL.Host)
 		file.AuthInfos[user] = &api.AuthInfo{Exec: exec, Extensions: own.extensions()}
 		s.Removed = k.removeOthers(file, targets)
 		for _, t := range targets {
@@ -114,25 +117,31 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 // add adds or updates the cluster and the context of a target, and returns the context's name.
 func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
 	own, qualified := mark{k.host.URL.String(), t.Cluster}, t.Cluster+"@"+k.host.URL.Host
-	cluster := nameFor(file.Clusters, k.merged.Clusters, func(c *api.Cluster) bool { return markOf(c.Extensions) == own }, qualified)
+	cluster := nameFor(file.Clusters, k.merged.Clusters, func(c *api.Cluster) bool {
+		return markOf(c.Extensions) == own
+	}, qualified)
 	entry := cmp.Or(file.Clusters[cluster], &api.Cluster{Extensions: own.extensions()}) // the person may have added a proxy-url
 	entry.Server, entry.CertificateAuthorityData = t.Server, k.host.Authority
 	hosts.ToKubeconfig(entry, t.Hosts)
 	file.Clusters[cluster] = entry
 
-	name := nameFor(file.Contexts, k.merged.Contexts, func(c *api.Context) bool { return markOf(c.Extensions) == own }, t.Cluster, qualified)
+	name := nameFor(file.Contexts, k.merged.Contexts, func(c *api.Context) bool {
+		return markOf(c.Extensions) == own
+	}, t.Cluster, qualified)
 	context := cmp.Or(file.Contexts[name], &api.Context{Extensions: own.extensions()})
 	context.Cluster, context.AuthInfo = cluster, user
 	file.Contexts[name] = context
 	return name
 }
 
-// removeOthers removes the host's entries for other clusters than the targets, whose ports may be
-// given to another cluster one day. It returns the names of the removed contexts. If one of them is
-// the current one, no other takes its place: the next command is not meant for that other cluster.
+// removeOthers removes the host's entries for clusters that are not in targets, because their ports may be
+// reused. It returns the names of the removed contexts. It leaves current-context unchanged, so that the
+// person's next command cannot go to the wrong cluster.
 func (k *Kubeconfig) removeOthers(file *api.Config, targets []Target) (removed []string) {
 	lost := func(extensions map[string]runtime.Object) bool {
-		return k.owns(extensions) && !slices.ContainsFunc(targets, func(t Target) bool { return t.Cluster == markOf(extensions).Cluster })
+		return k.owns(extensions) && !slices.ContainsFunc(targets, func(t Target) bool {
+			return t.Cluster == markOf(extensions).Cluster
+		})
 	}
 	maps.DeleteFunc(file.Clusters, func(_ string, c *api.Cluster) bool { return lost(c.Extensions) })
 	for _, name := range slices.Sorted(maps.Keys(file.Contexts)) {
@@ -144,8 +153,8 @@ func (k *Kubeconfig) removeOthers(file *api.Config, targets []Target) (removed [
 	return removed
 }
 
-// nameFor returns the name of the file's own entry if it has one. Otherwise it returns the first
-// of the wanted names that no file has, or the last with a number.
+// nameFor returns the name of the entry in file for which own is true. If there is none, it returns the
+// first wanted name that is unused, or else the last wanted name with a numeric suffix.
 func nameFor[T any](file, merged map[string]*T, own func(*T) bool, wanted ...string) string {
 	for _, name := range slices.Sorted(maps.Keys(file)) {
 		if own(file[name]) {

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -77,4 +78,14 @@ func TestAnUnusableKubeconfigIsNamed(t *testing.T) {
 	wantError(t, err, file)
 	_, err = k.Save([]Target{prod}, plugin)
 	wantError(t, err, "cannot create the kubeconfig")
+}
+
+func TestMalformedKubeconfigIsExplained(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	if err := os.WriteFile(file, []byte("some text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open([]string{file}, bastion); err == nil || !strings.HasPrefix(err.Error(), file+" is not a valid kubeconfig") {
+		t.Errorf("the error is %v", err)
+	}
 }

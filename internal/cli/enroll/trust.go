@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Hash returns the SHA-256 of a certificate in hexadecimal, by which people name an authority.
+// Hash returns a certificate's SHA-256 fingerprint in hexadecimal, as --authority-sha256 takes it.
 func Hash(c *x509.Certificate) string {
 	sum := sha256.Sum256(c.Raw)
 	return hex.EncodeToString(sum[:])
@@ -28,8 +28,8 @@ func ParseHash(text string) (string, error) {
 	return hash, nil
 }
 
-// Pin makes the authority with a hash the only one that verifies the host. It takes the authority
-// from the host's chain, in a handshake that fails because it trusts no authority yet.
+// Pin sets h.Authority to the CA with the given hash. It takes the CA from the host's chain, in a
+// handshake that trusts no CA and therefore fails.
 func (h *Host) Pin(ctx context.Context, hash string) error {
 	_, err := send(ctx, h.URL.String(), "", &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12})
 	failed, ok := errors.AsType[*tls.CertificateVerificationError](err)
@@ -44,11 +44,11 @@ func (h *Host) Pin(ctx context.Context, hash string) error {
 	}
 	// The hash that was seen is not shown, so that nobody is led to trust it.
 	return fmt.Errorf("%s has no certificate authority with that hash, so nothing was sent to it: compare the URL and --authority-sha256 with the command that kuberelay's operator gave you. "+
-		"If they are the same, tell the operator: another machine may be answering", h.URL)
+		"If they are the same, tell the operator: another machine may be responding", h.URL)
 }
 
-// verifying returns the settings that verify the host.
-func (h *Host) verifying() *tls.Config {
+// tlsConfig returns the settings that verify the host.
+func (h *Host) tlsConfig() *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if h.Authority != nil {
 		c.RootCAs = x509.NewCertPool()
@@ -57,7 +57,7 @@ func (h *Host) verifying() *tls.Config {
 	return c
 }
 
-// unreachable explains why a request to the host has got no answer.
+// unreachable explains why a request to the host has got no response.
 func (h *Host) unreachable(err error) error {
 	advice := "check the URL, and that this machine can reach it, as through a VPN"
 	switch {
@@ -70,5 +70,5 @@ func (h *Host) unreachable(err error) error {
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		advice = "it does not speak TLS, so check the port"
 	}
-	return fmt.Errorf("cannot call %s (%s): %s", h.URL, plain(err.Error()), advice)
+	return fmt.Errorf("cannot call %s (%s): %s", h.URL, sanitize(err.Error()), advice)
 }

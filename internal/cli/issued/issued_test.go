@@ -137,6 +137,7 @@ func TestTheStateOfACertificate(t *testing.T) {
 		"its person is revoked":            {ann, revoked("team/corp:ann", never), ClientRevoked, never},
 		"its client was removed":           {issue(ca, "carol", day), nil, NoClient, never},
 		"the process does not answer":      {alice, nil, Unknown, never},
+		"the status has all revocations":   {alice, &admin.Status{Clients: []admin.ClientStatus{{Name: "x", Revoked: true}}, ClientsTotal: 2000, RevokedTotal: 1}, Valid, never},
 		"the status has only busy clients": {alice, &admin.Status{Clients: []admin.ClientStatus{{Watches: 1}}, ClientsTotal: 2}, Unknown, never},
 	} {
 		all := []Certificate{tc.c}

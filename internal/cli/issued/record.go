@@ -1,7 +1,7 @@
 // Package issued keeps the record of the certificates that kuberelay kubeconfig --client has issued,
 // and finds out which of them still work.
 //
-// The record is a directory beside the service's authority, with one file for each certificate, so
+// The record is a directory beside the installation's CA, with one file for each certificate, so
 // commands that run at the same time need no lock. It contains no key. The daemon reads none of its files:
 // deleting a file revokes nothing.
 package issued
@@ -28,7 +28,7 @@ import (
 // Directory is the name of the record, in the directory of the configuration file.
 const Directory = authority.RecordDirectory
 
-// version is that of the files. They are stored data: every later release must open each version.
+// version is the format version of the files. Every later release must be able to read each version.
 const version = 1
 
 // file is the content of one file of the record.
@@ -36,19 +36,19 @@ type file struct {
 	Version  int       `json:"version"`
 	Client   string    `json:"client"`
 	IssuedAt time.Time `json:"issuedAt"`
-	Chain    string    `json:"chain"` // in PEM: the certificate, and then its authority
+	Chain    string    `json:"chain"` // in PEM: the certificate, and then its CA
 }
 
 // Certificate is a user's certificate that is on record.
 type Certificate struct {
 	// Name is what kuberelay revoke takes, and what the audit log has as kuberelay/auth-id.
 	Name string `json:"name"`
-	// Client is the client that it was issued for or, after [Assess], the one that it identifies now.
+	// Client is the client that the certificate was issued for or, after [Assess], that it now authenticates.
 	Client     string    `json:"client"`
 	CommonName string    `json:"commonName"`
 	IssuedAt   time.Time `json:"issuedAt"`
 	ExpiresAt  time.Time `json:"expiresAt"`
-	// State is set by [Assess], and so is RevokedUntil if a revocation ends by itself.
+	// State and RevokedUntil are set by [Assess]. RevokedUntil is zero unless the revocation is temporary.
 	State        State     `json:"state"`
 	RevokedUntil time.Time `json:"revokedUntil,omitzero"`
 
@@ -57,7 +57,7 @@ type Certificate struct {
 }
 
 // Keep puts a certificate on record. dir is the directory of the configuration file, and chain is
-// the certificate and its authority in PEM.
+// the certificate and its CA in PEM.
 func Keep(dir, client string, chain []byte) (Certificate, error) {
 	f := file{Version: version, Client: client, IssuedAt: time.Now().UTC().Truncate(time.Millisecond), Chain: string(chain)}
 	c, err := f.certificate()
@@ -75,14 +75,15 @@ func Keep(dir, client string, chain []byte) (Certificate, error) {
 		err = fileperm.Write(filepath.Join(dir, c.leaf.SerialNumber.Text(16)+".json"), append(text, '\n'), 0o644)
 	}
 	if err != nil {
-		return c, fmt.Errorf("cannot put the certificate on record, so it is not handed out: %w: make %s a directory that this user can write to", err, dir)
+		return c, fmt.Errorf("cannot put the certificate on record, so it is not handed out: %w: make %s a directory that this user can write to",
+			err, dir)
 	}
 	return c, nil
 }
 
-// Read returns the certificates on record, by client and then from the oldest to the newest. dir is
-// the directory of the configuration file. The error joins one for each file that cannot be read;
-// the other certificates are returned with it.
+// Read returns the recorded certificates, sorted by client and then by issue time. dir is the directory of
+// the configuration file. If some files are unreadable, it returns their joined errors and the other
+// certificates.
 func Read(dir string) ([]Certificate, error) {
 	dir = filepath.Join(dir, Directory)
 	entries, err := os.ReadDir(dir)
@@ -115,13 +116,15 @@ func read(path string) (c Certificate, err error) {
 	}
 	var f file
 	if err = json.Unmarshal(text, &f); f.Version > version {
-		return c, fmt.Errorf("%s has format version %d, and this kuberelay reads up to version %d: upgrade kuberelay", path, f.Version, version)
+		return c, fmt.Errorf("%s has format version %d, and this kuberelay reads up to version %d: upgrade kuberelay",
+			path, f.Version, version)
 	}
 	if err == nil {
 		c, err = f.certificate()
 	}
 	if err != nil {
-		return c, fmt.Errorf("%s is damaged (%w): restore it from your backup, or delete it; the file's name is the certificate's serial number", path, err)
+		return c, fmt.Errorf("%s is damaged (%w): restore it from your backup, or delete it; the file's name is the certificate's serial number",
+			path, err)
 	}
 	return c, nil
 }

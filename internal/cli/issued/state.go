@@ -20,9 +20,9 @@ type State string
 
 // The states of a certificate. If several apply, it has the first.
 const (
-	// Expired means that its time is over.
+	// Expired means that the certificate has expired.
 	Expired State = "expired"
-	// Untrusted means that no listener trusts its authority, as after kuberelay renew --new-authority.
+	// Untrusted means that no listener trusts its CA, as after kuberelay renew --new-authority.
 	Untrusted State = "untrusted"
 	// Revoked means that the certificate itself is revoked, by an operator or in a revocation list.
 	Revoked State = "revoked"
@@ -32,7 +32,7 @@ const (
 	Unknown State = "unknown"
 	// ClientRevoked means that it works again when the revocation of its client or person ends.
 	ClientRevoked State = "client-revoked"
-	// Expiring means that it works, for less than [expiry.Soon].
+	// Expiring means that it works, but expires within [expiry.Soon].
 	Expiring State = "expiring"
 	// Valid means that it works.
 	Valid State = "valid"
@@ -42,7 +42,7 @@ const (
 func (s State) MayWork() bool { return s == Valid || s == Expiring || s == Unknown }
 
 // Assess sets the state of each certificate. status is that of the running process, which knows the
-// revocations; it is nil if the process does not answer.
+// revocations; it is nil if the process does not respond.
 func Assess(all []Certificate, cfg *config.Configuration, status *admin.Status, now time.Time) {
 	a := assessor{now: now, clients: clientsByCommonName(cfg)}
 	a.revocations, a.complete = revocationsIn(status)
@@ -67,13 +67,13 @@ func Assess(all []Certificate, cfg *config.Configuration, status *admin.Status, 
 	}
 }
 
-// assessor has what decides whether certificates work.
+// assessor holds the data that determines a certificate's state.
 type assessor struct {
 	now         time.Time
 	clients     map[string]*config.Client // by common name
 	authorities []*x509.Certificate
 	lists       []*crl.Lists
-	revocations map[string]time.Time // when each ends, by name; the zero time: when it is lifted
+	revocations map[string]time.Time // end times by name; zero: until it is lifted
 	complete    bool                 // there are no other revocations
 }
 
@@ -118,19 +118,21 @@ func (a *assessor) revoked(names ...string) (last time.Time, revoked bool) {
 	return last, revoked
 }
 
-// serial is the certificate's name without its authority.
+// serial is the certificate's name without its CA.
 func (c *Certificate) serial() string {
 	serial, _, _ := strings.Cut(c.Name, "@")
 	return serial
 }
 
-// CoveredBy reports whether the revocation of a name refuses the certificate. [Assess] comes first.
+// CoveredBy reports whether revoking name would block the certificate. Call [Assess] first.
 func (c *Certificate) CoveredBy(name string) bool {
 	return slices.Contains([]string{c.Name, c.serial(), c.Client, c.person}, name)
 }
 
-// revocationsIn returns the revocations in a status. A status of very many clients lists only some:
-// first the busy ones, and then the revoked ones.
+// revocationsIn returns the revocations in a status, and whether the list is complete. With very many
+// clients, the status is truncated: it lists busy clients first, and then revoked ones. So the list is
+// complete if it reaches an idle client that is not revoked. A status that sets RevokedTotal always lists
+// all revocations.
 func revocationsIn(s *admin.Status) (all map[string]time.Time, complete bool) {
 	if s == nil {
 		return nil, false
@@ -143,7 +145,7 @@ func revocationsIn(s *admin.Status) (all map[string]time.Time, complete bool) {
 			complete = true
 		}
 	}
-	return all, complete
+	return all, complete || s.RevokedTotal > 0
 }
 
 // clientsByCommonName returns the client that each common name identifies.

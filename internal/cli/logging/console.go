@@ -25,7 +25,7 @@ func utcTime(t time.Time, enc zapcore.PrimitiveArrayEncoder) {
 type console struct {
 	zapcore.LevelEnabler
 	out     zapcore.WriteSyncer
-	context []zapcore.Field // of With; never changed
+	context []zapcore.Field // added by With; never changed
 }
 
 func newConsole(out zapcore.WriteSyncer, level zapcore.LevelEnabler) *console {
@@ -95,7 +95,7 @@ func text(value any) string {
 	case map[string]any, []any:
 		var b strings.Builder
 		encoder := json.NewEncoder(&b)
-		encoder.SetEscapeHTML(false) // or a field could be six times its bound
+		encoder.SetEscapeHTML(false) // escaping could make a field six times as long as its limit
 		if encoder.Encode(v) == nil {
 			return strings.TrimSuffix(b.String(), "\n")
 		}

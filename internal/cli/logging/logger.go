@@ -37,7 +37,8 @@ func New(f *os.File, level, format string) (*zap.Logger, zap.AtomicLevel, error)
 	case Console:
 		return newLogger(reporting{bounded{newConsole(out, atomic)}, out}), atomic, nil
 	case JSON:
-		return newLogger(reporting{bounded{zapcore.NewCore(zapcore.NewJSONEncoder(jsonEncoding()), out, atomic)}, out}), atomic, nil
+		core := zapcore.NewCore(zapcore.NewJSONEncoder(jsonEncoding()), out, atomic)
+		return newLogger(reporting{bounded{core}, out}), atomic, nil
 	}
 	return nil, zap.AtomicLevel{}, fmt.Errorf("log format %q: want %s, %s or %s", format, Auto, Console, JSON)
 }

@@ -77,7 +77,7 @@ func cutField(f zapcore.Field) (short zapcore.Field, long bool) {
 		if list, ok := f.Interface.(zapcore.ArrayMarshaler); ok {
 			return zap.Array(f.Key, shortList{list}), true
 		}
-	default: // a number, a time or a truth value
+	default: // a number, a time or a bool
 	}
 	if fits(text, limit) {
 		return f, false
@@ -85,8 +85,8 @@ func cutField(f zapcore.Field) (short zapcore.Field, long bool) {
 	return zap.String(f.Key, cut(text, limit)), true
 }
 
-// textOf is the text of an error or a [fmt.Stringer]; zap logs the panic of one that is a
-// nil pointer.
+// textOf returns the text of an error or a [fmt.Stringer]. If that panics, as on a nil pointer, it returns
+// "" and leaves the reporting to zap.
 func textOf(v any) (text string) {
 	defer func() { _ = recover() }()
 	if err, ok := v.(error); ok {
@@ -142,8 +142,8 @@ func fits(s string, limit int) bool {
 	return len(start) == len(s)
 }
 
-// prefix returns as many characters of s as take at most limit bytes when they are
-// escaped for JSON or the console, and the most that they take.
+// prefix returns the longest prefix of s that fits into limit bytes when it is escaped for JSON or the
+// console, and an upper bound of its escaped size.
 func prefix(s string, limit int) (start string, size int) {
 	for i, r := range s {
 		n := utf8.RuneLen(r)

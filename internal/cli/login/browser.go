@@ -7,18 +7,19 @@ import (
 	"runtime"
 )
 
-// Browser returns how to open a page in the browser of the person at this
-// machine. It returns nil if there is none, as in an SSH session. The variable
-// BROWSER names another program.
+// Browser returns a function that opens a URL in the local browser, or nil if there is no browser, as in
+// an SSH session. The variable BROWSER overrides the program.
 func Browser() func(ctx context.Context, url string) error {
 	return browser(runtime.GOOS, os.Getenv, exec.LookPath)
 }
 
-// UnderWSL reports whether this is Linux under Windows. A browser there is usually Windows', and
-// its connections are relayed by another user's process, which a login refuses.
+// UnderWSL reports whether this is Windows Subsystem for Linux. The browser then usually runs on Windows,
+// and a process of another user relays its connections, so the callback refuses them.
 func UnderWSL() bool { return os.Getenv("WSL_DISTRO_NAME")+os.Getenv("WSL_INTEROP") != "" }
 
-func browser(system string, env func(string) string, look func(string) (string, error)) func(ctx context.Context, url string) error {
+func browser(
+	system string, env func(string) string, look func(string) (string, error),
+) func(ctx context.Context, url string) error {
 	var command []string
 	switch {
 	case env("BROWSER") != "":
@@ -36,7 +37,7 @@ func browser(system string, env func(string) string, look func(string) (string, 
 		return nil
 	}
 	return func(ctx context.Context, url string) error {
-		// It outlives the login, and none of its output may get into this process's.
+		// The browser outlives the login, and must not write to this process's output.
 		cmd := exec.CommandContext(context.WithoutCancel(ctx), command[0], append(command[1:], url)...)
 		if err := cmd.Start(); err != nil {
 			return err

@@ -17,13 +17,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// maxFile bounds a login's file: issuers' answers are bounded, too.
+// maxFile bounds a login's file: issuers' responses are bounded, too.
 const maxFile = 4 << 20
 
 // ErrUnusable means that the file of a login cannot be read. [Login.New] replaces it.
 var ErrUnusable = errors.New("the saved login cannot be used")
 
-// entry is the content of a login's file. Only JSON may print it.
+// entry is the content of a login's file. It holds tokens in plain text, and must never be printed or logged.
 type entry struct {
 	Issuer       string    `json:"issuer"`
 	Person       string    `json:"person"`
@@ -32,11 +32,11 @@ type entry struct {
 	Expires      time.Time `json:"expires"`
 	RenewAfter   time.Time `json:"renewAfter"`
 	RefreshToken string    `json:"refreshToken,omitempty"`
-	// Method is how the issuer takes the client's secret, if there is one.
+	// Method is the client authentication method that the issuer accepted, if the client has a secret.
 	Method string `json:"method,omitempty"`
 }
 
-// usable reports whether the ID token is valid for a while.
+// usable reports whether the ID token is valid for longer than leeway.
 func (e *entry) usable(now time.Time) bool {
 	return e.IDToken != "" && now.Add(leeway).Before(e.Expires)
 }
@@ -56,8 +56,7 @@ type file struct {
 	save func(path string, content []byte) error
 }
 
-// open returns the login's file, which need not exist. Its directory does then,
-// and only this user can use it.
+// open returns the login's file, which need not exist. It creates the directory, accessible only to this user.
 func (l *Login) open() (*file, error) {
 	if err := os.MkdirAll(l.Directory, 0o700); err != nil {
 		return nil, fmt.Errorf("the directory for logins: %w", err)
@@ -66,7 +65,7 @@ func (l *Login) open() (*file, error) {
 		return nil, fmt.Errorf("the directory for logins: %w", err)
 	}
 	parts := []any{l.Issuer, l.ClientID, l.Scopes}
-	if len(l.Parameters) > 0 { // which may name another account
+	if len(l.Parameters) > 0 { // they may select another account
 		parts = append(parts, l.Parameters)
 	}
 	key, err := json.Marshal(parts)
@@ -89,7 +88,7 @@ func (f *file) read() (entry, error) {
 		return entry{}, nil
 	}
 	var e entry
-	if err == nil && json.Unmarshal(raw, &e) != nil { // whose error may quote a token
+	if err == nil && json.Unmarshal(raw, &e) != nil { // the JSON error may quote a token
 		err = errors.New(f.path + " is damaged")
 	}
 	if err != nil {
@@ -114,9 +113,9 @@ func (f *file) remove() (existed bool, err error) {
 	return err == nil, err
 }
 
-// tryLock takes the login's lock, without which nobody logs in or uses the
-// refresh token: many issuers accept each only once. The lock ends with the
-// process. Its file stays, so that nobody waits for a deleted one.
+// tryLock takes the lock that serializes logins and refreshes, because many issuers accept a refresh token
+// only once. The lock is released when the process exits. The lock file is never deleted, so that all
+// processes lock the same file.
 func (f *file) tryLock() (unlock func(), err error) {
 	lock, err := os.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -131,8 +130,8 @@ func (f *file) tryLock() (unlock func(), err error) {
 
 const (
 	retryLock = 50 * time.Millisecond
-	// quiet is how often the lock is tried before the person learns why they wait.
-	quiet = 20
+	// attemptsBeforeNotice is how many times the lock is tried before the person is told about the wait.
+	attemptsBeforeNotice = 20
 )
 
 // lock waits for the lock. It calls waiting, once, if that takes more than a
@@ -144,7 +143,7 @@ func (f *file) lock(ctx context.Context, waiting func()) (unlock func(), err err
 		if unlock, err = f.tryLock(); !errors.Is(err, filelock.ErrLocked) {
 			return unlock, err
 		}
-		if n == quiet {
+		if n == attemptsBeforeNotice {
 			waiting()
 		}
 		select {

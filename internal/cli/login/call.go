@@ -18,9 +18,9 @@ const (
 	secretInBody   = "client_secret_post"
 )
 
-// firstMethod returns how to send the secret to an issuer that lists these methods. One that
-// lists none takes it in the header (OpenID Connect Discovery 1.0 §3). The body goes first
-// where both are listed: Dex reads nothing else in its device flow.
+// firstMethod chooses how to send the client secret, given the issuer's supported methods. The default is
+// the header (OpenID Connect Discovery 1.0 §3). If both are listed, the body is preferred, because Dex's
+// device flow reads only the body.
 func firstMethod(supported []string) string {
 	if slices.Contains(supported, secretInBody) {
 		return secretInBody
@@ -28,22 +28,22 @@ func firstMethod(supported []string) string {
 	return secretInHeader
 }
 
-// tokens is the answer of the token endpoint (RFC 6749 §5.1), without the access token, which
+// tokens is the response of the token endpoint (RFC 6749 §5.1), without the access token, which
 // kuberelay does not use.
 type tokens struct {
 	ID      string `json:"id_token"`
 	Refresh string `json:"refresh_token"`
 }
 
-// call posts a form to one of the issuer's endpoints as the client, and decodes the answer into
+// call posts a form to one of the issuer's endpoints as the client, and decodes the response into
 // result, unless that is nil. An error response is a *failure.
 //
-// An issuer may accept only the method that was registered for this client, which its
-// configuration does not tell. So if it refuses the client, the other method is tried: a code or
-// a refresh token is not used up before the client is authenticated.
+// An issuer may accept only the method that was registered for this client, and its discovery document
+// does not say which. So if client authentication fails, the other method is tried. That is safe, because
+// a code or a refresh token is not consumed before the client is authenticated.
 func (i *issuer) call(ctx context.Context, endpoint string, form url.Values, result any) error {
 	err := i.post(ctx, endpoint, form, i.method, result)
-	if i.ClientSecret.IsEmpty() || !failureOf(err).ofClient() {
+	if i.ClientSecret.IsEmpty() || !failureOf(err).clientAuthFailed() {
 		return err
 	}
 	other := secretInBody
@@ -51,7 +51,7 @@ func (i *issuer) call(ctx context.Context, endpoint string, form url.Values, res
 		other = secretInHeader
 	}
 	second := i.post(ctx, endpoint, form, other, result)
-	if failureOf(second).ofClient() {
+	if failureOf(second).clientAuthFailed() {
 		return err
 	}
 	i.method = other
@@ -77,22 +77,22 @@ func (i *issuer) post(ctx context.Context, endpoint string, form url.Values, met
 	if inHeader {
 		r.SetBasicAuth(url.QueryEscape(i.ClientID), url.QueryEscape(i.ClientSecret.Reveal())) // §2.3.1
 	}
-	answer, err := i.http.Do(r)
+	response, err := i.http.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		return &url.Error{Op: "Post", URL: endpoint, Err: err}
 	}
-	return decode(answer.StatusCode, body, result)
+	return decode(response.StatusCode, body, result)
 }
 
-// errGarbled replaces the errors of encoding/json, which may quote a token.
-var errGarbled = errors.New("the answer is not the JSON object that the specification describes")
+// errInvalidJSON replaces the errors of encoding/json, which may quote a token.
+var errInvalidJSON = errors.New("the response is not the JSON object that the specification describes")
 
-// decode reads an answer. Some issuers send an error response with the status 200.
+// decode reads a response. Some issuers send an error response with the status 200.
 func decode(status int, body []byte, result any) error {
 	failed := failure{status: status}
 	_ = json.Unmarshal(body, &failed) // without a code, the status counts
@@ -100,7 +100,7 @@ func decode(status int, body []byte, result any) error {
 	case failed.Code != "" || status/100 != 2:
 		return &failed
 	case result != nil && json.Unmarshal(body, result) != nil:
-		return errGarbled
+		return errInvalidJSON
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func decode(status int, body []byte, result any) error {
 // advice returns what to add to the message about a failed call, or "".
 func (i *issuer) advice(err error) string {
 	switch {
-	case !failureOf(err).ofClient():
+	case !failureOf(err).clientAuthFailed():
 		return ""
 	case i.ClientSecret.IsEmpty():
 		return "; make " + i.ClientID + " a public client there, or give its secret with --client-secret-file"

@@ -94,7 +94,7 @@ func FuzzAnswer(f *testing.F) {
 		if err := decode(status, []byte(body), &d); err != nil && strings.ContainsAny(err.Error(), "\x1b\n\r") {
 			t.Errorf("a control character in %q", err)
 		}
-		if wait := seconds(d.Interval, defaultInterval); wait < time.Second || wait > patience {
+		if wait := seconds(d.Interval, defaultInterval); wait < time.Second || wait > loginTimeout {
 			t.Errorf("an interval of %v", wait)
 		}
 	})

@@ -23,8 +23,8 @@ import (
 // callbackPath is where the issuer redirects the browser.
 const callbackPath = "/callback"
 
-// lastPage is how long the browser may take to get the last page.
-const lastPage = 2 * time.Second
+// shutdownTimeout is how long the callback server may take to send its last page.
+const shutdownTimeout = 2 * time.Second
 
 var receiving = guard.At("login callback")
 
@@ -33,26 +33,28 @@ var receiving = guard.At("login callback")
 func (i *issuer) byBrowser(ctx context.Context) (entry, error) {
 	l, err := loopback(ctx, i.CallbackPort)
 	if err != nil {
-		return entry{}, fmt.Errorf("no port for the browser's answer: %w", err)
+		return entry{}, fmt.Errorf("no port for the browser's redirect: %w", err)
 	}
 	address, port, _ := net.SplitHostPort(l.Addr().String())
-	c := &callback{issuer: i, ctx: ctx, host: net.JoinHostPort(cmp.Or(i.CallbackHost, address), port), done: make(chan result, 1)}
+	c := &callback{
+		issuer: i, ctx: ctx, host: net.JoinHostPort(cmp.Or(i.CallbackHost, address), port), done: make(chan result, 1),
+	}
 	first := c.begin(i.newRequest())
 	if c.sameUser, err = i.userCheck(ctx, l); err != nil {
 		l.Close()
-		return entry{}, fmt.Errorf("the port for the browser's answer: %w", err)
+		return entry{}, fmt.Errorf("the port for the browser's redirect: %w", err)
 	}
 	server := &http.Server{Handler: c, ConnContext: c.connected, ReadHeaderTimeout: callTimeout, MaxHeaderBytes: 64 << 10}
 	served := guard.ErrPanicked // replaced unless Serve panics
 	receiving.Go(func() { served = server.Serve(l) }, func() { c.finish(entry{}, served) })
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastPage)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		defer cancel()
 		if server.Shutdown(ctx) != nil {
 			_ = server.Close()
 		}
 	}()
-	c.invite(ctx, first.page, l.Addr())
+	c.openLoginPage(ctx, first.page, l.Addr())
 	select {
 	case r := <-c.done:
 		if r.err == nil && c.sameUser == nil { // another user's browser may have completed the login
@@ -77,32 +79,34 @@ func loopback(ctx context.Context, port int) (net.Listener, error) {
 	return nil, err
 }
 
-// invite opens the issuer's page, or has the person open it.
-func (c *callback) invite(ctx context.Context, page string, l net.Addr) {
+// openLoginPage opens the issuer's page, or has the person open it.
+func (c *callback) openLoginPage(ctx context.Context, page string, l net.Addr) {
 	// All users of the machine can read the browser's arguments, so these do not have the state.
 	if c.Browser != nil && c.Browser(ctx, "http://"+c.host+"/") == nil {
-		fmt.Fprintf(c.Terminal, "Log in to %s in your browser. If no page has opened, open this one:\n\n  %s\n\n", c.Issuer, page)
-		fmt.Fprintln(c.Terminal, "If that browser cannot reach this machine, press Ctrl-C, and run kuberelay login with --browser=false.")
+		fmt.Fprintf(c.Terminal, "Log in to %s in your browser. If no page has opened, open this one:\n\n  %s\n\n",
+			c.Issuer, page)
+		fmt.Fprintln(c.Terminal,
+			"If that browser cannot reach this machine, press Ctrl-C, and run kuberelay login with --browser=false.")
 		return
 	}
 	_, port, _ := net.SplitHostPort(l.String())
 	fmt.Fprintf(c.Terminal, "To log in, open this page in a browser:\n\n  %s\n\n"+
 		"For a browser on another machine, you can first run there: ssh -L %s:%s THIS-MACHINE\n"+
-		"If the browser ends at a page that it cannot load, %s\n", page, port, l, c.carry())
+		"If the browser ends at a page that it cannot load, %s\n", page, port, l, c.offerPaste())
 }
 
-// callback receives the browser's answers.
+// callback receives the browser's responses.
 type callback struct {
 	*issuer
-	ctx      context.Context      // of the login, which outlives the browser's request
-	host     string               // and port, of the redirect URI
+	ctx      context.Context      // the login's context, which outlives the browser's request
+	host     string               // host:port of the redirect URI
 	sameUser func(net.Conn) error // see userCheck
 	current  atomic.Pointer[visit]
 	done     chan result // has room for the first result
-	reading  sync.Once   // see carry
+	reading  sync.Once   // starts readPasted
 }
 
-// visit is one way of the browser to the issuer's page and back. Its answer counts once.
+// visit is one round trip of the browser to the issuer's page. Its response is accepted once.
 type visit struct {
 	request
 	page                   string
@@ -110,8 +114,7 @@ type visit struct {
 	answered               atomic.Bool
 }
 
-// begin makes an authentication request (OpenID Connect Core 1.0 §3.1.2.1) the one whose answer
-// is awaited.
+// begin creates an authentication request (OpenID Connect Core 1.0 §3.1.2.1), and makes it the current visit.
 func (c *callback) begin(r request) *visit {
 	v := &visit{request: r, state: rand.Text(), nonce: rand.Text(), verifier: oauth2.GenerateVerifier()}
 	q := r.form()
@@ -123,8 +126,8 @@ func (c *callback) begin(r request) *visit {
 	if prompt := r.prompt(); prompt != "" {
 		q.Set("prompt", prompt)
 	}
-	page, _ := url.Parse(c.AuthorizationURL) // which discover has checked
-	for name, values := range page.Query() { // RFC 6749 §3.1: kept, and none twice
+	page, _ := url.Parse(c.AuthorizationURL) // discover has validated it
+	for name, values := range page.Query() { // RFC 6749 §3.1: keep the endpoint's query, without duplicates
 		if !q.Has(name) {
 			q[name] = values
 		}
@@ -149,17 +152,17 @@ func (c *callback) finish(e entry, err error) {
 	}
 }
 
-// ServeHTTP accepts only what belongs to this login, so that another page or
-// program can neither end it nor bring its own.
+// ServeHTTP accepts only requests that belong to this login, so that another page or program can neither
+// abort the login nor inject its own authorization code.
 func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q, v := r.URL.Query(), c.current.Load()
 	otherUser, _ := r.Context().Value(otherUserKey{}).(error)
-	switch why := c.foreign(v, q); {
+	switch why := c.mismatch(v, q); {
 	case r.Method != http.MethodGet || r.Host != c.host || r.URL.Path != callbackPath && r.URL.Path != "/":
 		http.NotFound(w, r)
 		return
 	case otherUser != nil:
-		c.refuse(w, otherUser.Error(), c.relayed(r.URL.Path))
+		c.refuse(w, otherUser.Error(), c.otherUserAdvice(r.URL.Path))
 		return
 	case r.URL.Path == "/":
 		redirect(w, r, v.page)
@@ -184,23 +187,23 @@ func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.finish(e, err)
 }
 
-// foreign says why an answer is not that of a visit; "" if it is.
-func (c *callback) foreign(v *visit, answer url.Values) string {
+// mismatch returns why a response does not belong to a visit, or "" if it does.
+func (c *callback) mismatch(v *visit, response url.Values) string {
 	switch {
-	case subtle.ConstantTimeCompare([]byte(answer.Get("state")), []byte(v.state)) != 1:
+	case subtle.ConstantTimeCompare([]byte(response.Get("state")), []byte(v.state)) != 1:
 		return "the state differs"
-	case answer.Has("iss") && answer.Get("iss") != c.Issuer: // RFC 9207
-		return "it is from issuer " + strconv.Quote(plain(answer.Get("iss")))
+	case response.Has("iss") && response.Get("iss") != c.Issuer: // RFC 9207
+		return "it is from issuer " + strconv.Quote(sanitize(response.Get("iss")))
 	}
 	return ""
 }
 
-// relayed is the advice for a browser that has asked for a path as another user. The person's own
-// does so if the system relays its connections, as for WSL and containers.
-func (c *callback) relayed(path string) string {
-	advice := "If this was your own browser, " + c.carry() + "."
+// otherUserAdvice is the advice for a request that came from another Unix user. That also happens with the
+// person's own browser if the system relays its connections, as for WSL and containers.
+func (c *callback) otherUserAdvice(path string) string {
+	advice := "If this was your own browser, " + c.offerPaste() + "."
 	if path != callbackPath {
-		advice = "If this was your own browser, log in at the page that the terminal shows. When the browser is refused once more, " + c.carry() + "."
+		advice = "If this was your own browser, log in at the page that the terminal shows. When the browser is refused once more, " + c.offerPaste() + "."
 	}
 	if c.Browser != nil && c.DeviceURL != "" {
 		advice += " Or log in with a code: kuberelay login --browser=false"
@@ -209,8 +212,9 @@ func (c *callback) relayed(path string) string {
 }
 
 func (c *callback) refuse(w http.ResponseWriter, why, advice string) {
-	fmt.Fprintf(c.Terminal, "Refused an answer that does not belong to this login: %s. Still waiting for the right one. %s\n", why, advice)
-	show(w, http.StatusBadRequest, "This answer does not belong to the login that is in progress: "+why+". "+advice)
+	fmt.Fprintf(c.Terminal, "Refused a response that does not belong to this login: %s. Still waiting for the right one. %s\n",
+		why, advice)
+	show(w, http.StatusBadRequest, "This response does not belong to the login that is in progress: "+why+". "+advice)
 }
 
 // exchange gets the tokens for the code in an authentication response (RFC 6749 §4.1.2 and §4.1.3).
@@ -220,11 +224,12 @@ func (c *callback) exchange(v *visit, response url.Values) (entry, error) {
 			&failure{Code: code, Description: response.Get("error_description"), Page: response.Get("error_uri")})
 	}
 	if response.Get("code") == "" {
-		return entry{}, fmt.Errorf("the login at %s failed: the answer has neither a code nor an error", c.Issuer)
+		return entry{}, fmt.Errorf("the login at %s failed: the response has neither a code nor an error", c.Issuer)
 	}
 	var got tokens
 	err := c.call(c.ctx, c.TokenURL, url.Values{
-		"grant_type": {"authorization_code"}, "code": {response.Get("code")}, "redirect_uri": {c.redirectURI()}, "code_verifier": {v.verifier},
+		"grant_type": {"authorization_code"}, "code": {response.Get("code")},
+		"redirect_uri": {c.redirectURI()}, "code_verifier": {v.verifier},
 	}, &got)
 	if err != nil {
 		return entry{}, fmt.Errorf("%s issues no token for this login: %w%s", c.Issuer, explain(c.ctx, err), c.advice(err))

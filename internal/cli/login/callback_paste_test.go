@@ -70,7 +70,7 @@ func TestAnAnswerCanBePastedFromABrowserElsewhere(t *testing.T) {
 	screen, keys, done := f.withKeyboard()
 	address := f.logInElsewhere(screen.expect(t, "paste its address"))
 	fmt.Fprint(keys, "\nhello\n")
-	screen.expect(t, "not the issuer's answer")
+	screen.expect(t, "not the issuer's response")
 	fmt.Fprintln(keys, strings.Replace(address, "state=", "state=x", 1))
 	screen.expect(t, "belongs to another login")
 	if _, page := f.issuer.Browse(address); !strings.Contains(page, "paste its address") || strings.Contains(page, "--browser=false") {

@@ -9,12 +9,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 )
 
-// otherUserKey is the key under which a connection's context has the reason why it does not
-// count as the person's own.
+// otherUserKey is the context key for the error that says why a connection is not from this user.
 type otherUserKey struct{}
 
-// connected notes who is at the other end of a connection. Another user of this machine could
-// otherwise log in as herself, and send her code here: the person would then work under her name.
+// connected checks the Unix user at the other end of a connection. Otherwise another local user could send
+// their own authorization code here, and the person would then work under that user's identity.
 func (c *callback) connected(ctx context.Context, conn net.Conn) context.Context {
 	if c.sameUser == nil {
 		return ctx
@@ -25,9 +24,9 @@ func (c *callback) connected(ctx context.Context, conn net.Conn) context.Context
 	return ctx
 }
 
-// userCheck returns what refuses connections of other users, or nil where the system does not say
-// whose a connection is. That is found out with a connection of our own: a single one whose user is
-// unknown may be a stranger's who has closed it.
+// userCheck returns a function that rejects other users' connections, or nil if the system does not report
+// a connection's user. It tests for that with its own connection. Deciding per connection would be unsafe,
+// because the user is also unknown if an attacker has already closed the connection.
 func (l *Login) userCheck(ctx context.Context, at net.Listener) (func(net.Conn) error, error) {
 	of := l.peer
 	if of == nil {
@@ -48,7 +47,7 @@ func (l *Login) userCheck(ctx context.Context, at net.Listener) (func(net.Conn) 
 		p := of(accepted)
 		accepted.Close()
 		switch {
-		case !found: // somebody was faster, and has to come again
+		case !found: // another client connected first, and has to retry
 		case p.Known:
 			return func(c net.Conn) error { return sameUser(of(c)) }, nil
 		default:

@@ -21,9 +21,9 @@ var (
 )
 
 const (
-	defaultInterval = 5 * time.Second // between two calls of a device (RFC 8628 §3.2)
+	defaultInterval = 5 * time.Second // between two polls (RFC 8628 §3.2)
 	slowDown        = 5 * time.Second // what slow_down adds (§3.5)
-	maxBackoff      = time.Minute     // up to which failures double the interval
+	maxBackoff      = time.Minute     // caps the exponential backoff after failures
 )
 
 // device is a device authorization response (RFC 8628 §3.2).
@@ -37,16 +37,16 @@ type device struct {
 	Lifetime json.Number `json:"expires_in"`
 	Interval json.Number `json:"interval"`
 
-	verifier string // of PKCE; "": the issuer does not require it
+	verifier string // the PKCE verifier; "" if the issuer requires none
 }
 
-// seconds returns n as a duration that a login can last, or otherwise if n is not positive.
-func seconds(n json.Number, otherwise time.Duration) time.Duration {
+// seconds converts n to a duration between one second and loginTimeout. If n is not positive, it returns fallback.
+func seconds(n json.Number, fallback time.Duration) time.Duration {
 	s, _ := n.Float64()
 	if s <= 0 {
-		return otherwise
+		return fallback
 	}
-	return time.Duration(min(max(s, 1), patience.Seconds()) * float64(time.Second))
+	return time.Duration(min(max(s, 1), loginTimeout.Seconds()) * float64(time.Second))
 }
 
 // byDevice has the person log in on any device, with a code (RFC 8628).
@@ -71,13 +71,14 @@ func (i *issuer) byCode(ctx context.Context, r request) (entry, error) {
 	if err != nil {
 		return entry{}, fmt.Errorf("%w: %w", errNoDeviceFlow, err)
 	}
-	fmt.Fprintf(i.Terminal, "To log in, open this page on any device, and enter the code %s:\n\n  %s\n\n", plain(d.UserCode), d.Page)
+	fmt.Fprintf(i.Terminal, "To log in, open this page on any device, and enter the code %s:\n\n  %s\n\n",
+		sanitize(d.UserCode), d.Page)
 	if isSecure(d.FullPage) { // §3.3.1
 		fmt.Fprintf(i.Terminal, "Or open this one, and check that it shows the same code:\n\n  %s\n\n", d.FullPage)
 	}
 	got, err := i.poll(ctx, d)
 	if failureOf(err).is("invalid_client", "unauthorized_client", "unsupported_grant_type", "invalid_request") {
-		return entry{}, fmt.Errorf("%w: %w", errNoDeviceFlow, err) // which some issuers say only now
+		return entry{}, fmt.Errorf("%w: %w", errNoDeviceFlow, err) // some issuers report that only when polled
 	}
 	if err != nil {
 		return entry{}, fmt.Errorf("the login at %s failed: %w", i.Issuer, err)
@@ -96,15 +97,15 @@ func (i *issuer) authorizeDevice(ctx context.Context, r request) (*device, error
 		err = i.call(ctx, i.DeviceURL, form, d)
 	}
 	if d.Page = cmp.Or(d.Page, d.OldPage); err == nil && (!isSecure(d.Page) || d.UserCode == "" || d.Code == "") {
-		err = errors.New("the answer has no code with an https page")
+		err = errors.New("the response has no code with an https page")
 	}
 	return d, err
 }
 
 // poll asks for the tokens until the person has logged in (RFC 8628 §3.4 and §3.5). The interval
-// counts from the previous answer, and never shrinks.
+// counts from the previous response, and never shrinks.
 func (i *issuer) poll(ctx context.Context, d *device) (tokens, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, seconds(d.Lifetime, patience), errCodeExpired)
+	ctx, cancel := context.WithTimeoutCause(ctx, seconds(d.Lifetime, loginTimeout), errCodeExpired)
 	defer cancel()
 	form := url.Values{"grant_type": {"urn:ietf:params:oauth:grant-type:device_code"}, "device_code": {d.Code}}
 	if d.verifier != "" {

@@ -68,7 +68,7 @@ func TestAnswersThatAreRefused(t *testing.T) {
 		"a person who declines": {func(f *fixture) {
 			f.issuer.Redirect = func(q url.Values) { q.Del("code"); q.Set("error", "access_denied") }
 		}, "failed: access_denied"},
-		"no port for the redirect": {func(f *fixture) { f.CallbackPort = f.taken() }, "no port for the browser's answer"},
+		"no port for the redirect": {func(f *fixture) { f.CallbackPort = f.taken() }, "no port for the browser's redirect"},
 		"a device flow over http":  {func(f *fixture) { f.Browser = nil; configured("device_authorization_endpoint", "http://x")(f) }, "device_authorization_endpoint"},
 		"a device flow that is down": {func(f *fixture) {
 			f.Browser = nil

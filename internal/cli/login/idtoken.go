@@ -15,14 +15,16 @@ import (
 
 var errNoIDToken = errors.New("there is no ID token")
 
-// verify verifies the ID token of an answer (OpenID Connect Core 1.0 §3.1.3.7).
+// verify verifies the ID token of a response (OpenID Connect Core 1.0 §3.1.3.7).
 // Without a nonce, none is compared: the device flow and renewals have none.
 func (i *issuer) verify(ctx context.Context, got tokens, nonce string) (entry, error) {
 	if got.ID == "" {
-		return entry{}, fmt.Errorf("the answer of issuer %s: %w: allow client %s the scope openid there", i.Issuer, errNoIDToken, i.ClientID)
+		return entry{}, fmt.Errorf("the response from issuer %s: %w: allow client %s the scope openid there",
+			i.Issuer, errNoIDToken, i.ClientID)
 	}
 	// The times are checked below, against a clock that may be wrong.
-	verifier := i.provider.VerifierContext(oidc.ClientContext(ctx, i.http), &oidc.Config{ClientID: i.ClientID, SkipExpiryCheck: true})
+	verifier := i.provider.VerifierContext(oidc.ClientContext(ctx, i.http),
+		&oidc.Config{ClientID: i.ClientID, SkipExpiryCheck: true})
 	token, err := verifier.Verify(ctx, got.ID)
 	var claims struct {
 		NotBefore json.Number `json:"nbf"`
@@ -37,11 +39,13 @@ func (i *issuer) verify(ctx context.Context, got tokens, nonce string) (entry, e
 	case err != nil:
 		return entry{}, fmt.Errorf("cannot verify the ID token of issuer %s: %w", i.Issuer, explain(ctx, err))
 	case token.Subject == "" || token.Expiry.IsZero():
-		return entry{}, fmt.Errorf("the ID token of issuer %s lacks the claim sub or exp: have the issuer include both", i.Issuer)
+		return entry{}, fmt.Errorf("the ID token of issuer %s lacks the claim sub or exp: have the issuer include both",
+			i.Issuer)
 	case nonce != "" && token.Nonce != nonce:
-		return entry{}, fmt.Errorf("the ID token of issuer %s belongs to another login (its nonce differs): log in again", i.Issuer)
+		return entry{}, fmt.Errorf("the ID token of issuer %s belongs to another login (its nonce differs): log in again",
+			i.Issuer)
 	}
-	// These are the checks of kuberelay serve. None is of iat, which Entra ID dates back by five minutes.
+	// kuberelay serve makes the same checks. iat is not checked, because Entra ID backdates it by five minutes.
 	now, expires := i.clock(), token.Expiry
 	nbf, _ := claims.NotBefore.Float64()
 	if nbf > float64(now.Add(oidcclient.ClockSkew).Unix()) || !now.Before(expires) {
@@ -54,7 +58,7 @@ func (i *issuer) verify(ctx context.Context, got tokens, nonce string) (entry, e
 	email, _ := claims.Email.(string)
 	name, _ := claims.Name.(string)
 	return entry{
-		Issuer: i.Issuer, Subject: token.Subject, Person: plain(cmp.Or(email, name, token.Subject)), Method: i.method,
+		Issuer: i.Issuer, Subject: token.Subject, Person: sanitize(cmp.Or(email, name, token.Subject)), Method: i.method,
 		IDToken: got.ID, Expires: expires, RenewAfter: now.Add(expires.Sub(now) / 2), RefreshToken: got.Refresh,
 	}, nil
 }

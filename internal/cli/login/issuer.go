@@ -24,7 +24,7 @@ type issuer struct {
 	metadata
 	provider *oidc.Provider
 	http     *http.Client
-	method   string // by which the client's secret is sent
+	method   string // how the client secret is sent
 }
 
 // metadata is an issuer's configuration (OpenID Connect Discovery 1.0 §3). All but the first
@@ -56,7 +56,8 @@ func (m *metadata) check() error {
 		case e.url == "" && e.required:
 			return fmt.Errorf("there is no %s, so people cannot log in there: use the issuer of your company's accounts", e.name)
 		case e.url != "" && !isSecure(e.url):
-			return fmt.Errorf("%s is %q, and must be an https URL without a user name or control characters", e.name, plain(e.url))
+			return fmt.Errorf("%s is %q, and must be an https URL without a user name or control characters",
+				e.name, sanitize(e.url))
 		}
 	}
 	return nil
@@ -72,7 +73,8 @@ func (l *Login) discover(ctx context.Context, method string) (*issuer, error) {
 	var err error
 	i.provider, err = oidc.NewProvider(oidc.ClientContext(ctx, i.http), l.Issuer)
 	if mismatch, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok {
-		return nil, fmt.Errorf("the issuer at %s calls itself %q: if that is the right one, configure exactly this URL", l.Issuer, plain(mismatch.Discovered))
+		return nil, fmt.Errorf("the issuer at %s calls itself %q: if that is the right one, configure exactly this URL",
+			l.Issuer, sanitize(mismatch.Discovered))
 	}
 	if err == nil {
 		err = i.provider.Claims(&i.metadata)
@@ -89,7 +91,7 @@ func (l *Login) discover(ctx context.Context, method string) (*issuer, error) {
 	return i, nil
 }
 
-// CheckIssuer returns an error unless the issuer answers, and has what a login needs.
+// CheckIssuer returns an error unless the issuer responds, and has what a login needs.
 func (l *Login) CheckIssuer(ctx context.Context) error {
 	_, err := l.discover(ctx, "")
 	return err
@@ -106,7 +108,8 @@ func (l *Login) httpClient() *http.Client {
 // a password, and without characters that control the terminal.
 func isSecure(text string) bool {
 	u, err := url.Parse(text)
-	return err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	return err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil && !strings.ContainsFunc(text, unprintable)
 }
 
 // logIn has the person log in: in this machine's browser if there is one,

@@ -23,7 +23,7 @@ const (
 	// After a 401, client-go runs the plugin again. So a second call from one process is a
 	// reason for an earlier check, which waits as long as kuberelay serve waits for an issuer.
 	repeatInterval, repeatTimeout = 10 * time.Second, 5 * time.Second
-	// failureBackoff multiplies the interval after a check without an answer.
+	// failureBackoff multiplies the interval after a check without a response.
 	failureBackoff = 10
 )
 
@@ -37,7 +37,7 @@ type keyChecks struct {
 }
 
 // withdrawn reports whether the issuer publishes keys, and none of them has signed the token.
-// It returns false if no check is due, or if the issuer does not answer in time.
+// It returns false if no check is due, or if the issuer does not respond in time.
 func (l *Login) withdrawn(ctx context.Context, f *file, token string) bool {
 	path := f.path + ".keys"
 	var checks keyChecks
@@ -72,7 +72,7 @@ func (l *Login) withdrawn(ctx context.Context, f *file, token string) bool {
 	return err != nil
 }
 
-// fetchKeys returns the issuer's public keys (RFC 7517 §5); an answer without any is an error.
+// fetchKeys returns the issuer's public keys (RFC 7517 §5); a response without any is an error.
 // It saves their URL in checks, so that the next check takes only one request.
 func (l *Login) fetchKeys(ctx context.Context, checks *keyChecks) (*oidc.StaticKeySet, error) {
 	if checks.KeysURL == "" {
@@ -86,19 +86,19 @@ func (l *Login) fetchKeys(ctx context.Context, checks *keyChecks) (*oidc.StaticK
 	if err != nil {
 		return nil, err
 	}
-	answer, err := l.httpClient().Do(r)
+	response, err := l.httpClient().Do(r)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		return nil, err
 	}
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := decode(answer.StatusCode, body, &set); err != nil {
+	if err := decode(response.StatusCode, body, &set); err != nil {
 		return nil, err
 	}
 	keys := &oidc.StaticKeySet{}

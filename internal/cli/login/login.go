@@ -17,15 +17,13 @@ import (
 )
 
 const (
-	// patience is how long a person may take to log in, and how long another
+	// loginTimeout is how long a person may take to log in, and how long another
 	// process waits for that.
-	patience = 10 * time.Minute
-	// leeway is how long before its expiry a token is of no use any more: it must
-	// still be valid on arrival.
+	loginTimeout = 10 * time.Minute
+	// leeway is how long before its expiry a token is no longer used, so that it is still valid on arrival.
 	leeway = 30 * time.Second
-	// pause is the time after which an issuer that did not renew a token is asked
-	// again, while the token is valid.
-	pause = time.Minute
+	// renewRetryDelay is the wait after a failed renewal, as long as the old token is valid.
+	renewRetryDelay = time.Minute
 )
 
 // Login is a person's login as one client of an issuer.
@@ -37,7 +35,7 @@ type Login struct {
 	// audience.
 	ClientID string
 
-	// ClientSecret is for issuers that give even public clients one.
+	// ClientSecret is for issuers that require a secret even from public clients.
 	ClientSecret secret.String
 
 	// Scopes are requested besides openid and offline_access.
@@ -47,8 +45,8 @@ type Login struct {
 	// Scopes has it, or as long as the issuer lists it and does not refuse it.
 	OfflineAccess *bool
 
-	// Prompt is the parameter prompt of a login in the browser; "": none is sent. If
-	// offline_access needs it, consent is the default, and is added to login and select_account.
+	// Prompt is the "prompt" parameter of a browser login; if it is "", none is sent. If offline_access
+	// requires consent, "consent" is the default, and is added to "login" and "select_account".
 	Prompt *string
 
 	// Parameters are added to the request for a login; see [Parameters].
@@ -68,7 +66,7 @@ type Login struct {
 	// Directory is where logins are kept. It is created if it is missing.
 	Directory string
 
-	// Person says that somebody reads Terminal and can log in.
+	// Person is true if the session is interactive: somebody reads Terminal and can log in.
 	Person bool
 
 	// Caller is the ID of the process that asks for the token; 0: unknown.
@@ -81,11 +79,10 @@ type Login struct {
 	// machine.
 	Browser func(ctx context.Context, url string) error
 
-	// NoCode rules out a login with a code on another device, even without a Browser.
+	// NoCode disables the device flow, even without a Browser.
 	NoCode bool
 
-	// Keyboard is where the person can paste the address at which a browser has ended that
-	// cannot reach this process; nil: nowhere.
+	// Keyboard is where the person can paste the redirect URL if the browser cannot reach this process. It may be nil.
 	Keyboard io.Reader
 
 	// For tests; by default time.Now, a client with Roots, peercred.Of and fileperm.WriteSecret.
@@ -102,7 +99,7 @@ type Token struct {
 	Person  string // as the token names them, for display
 }
 
-// NobodyError means that a person must log in and that none is there.
+// NobodyError means that a login is needed, but the session is not interactive.
 type NobodyError struct {
 	Issuer string
 	Ended  error // why the previous login cannot be used; nil: there is none
@@ -149,7 +146,7 @@ func (l *Login) Token(ctx context.Context) (Token, error) {
 	defer unlock()
 	if kept, err = f.read(); withdrawn != "" && kept.IDToken == withdrawn {
 		kept.IDToken = ""
-		l.keep(f, kept)
+		l.store(f, kept)
 	}
 	if err != nil || kept.fresh(l.clock()) {
 		return kept.token(), err
@@ -184,7 +181,7 @@ func (l *Login) New(ctx context.Context) (Token, error) {
 		return Token{}, err
 	}
 	defer unlock()
-	return l.logIn(ctx, f, entry{}) // the caller says who it is
+	return l.logIn(ctx, f, entry{}) // no previous entry: the caller reports who has logged in
 }
 
 // End deletes the login, and has the issuer revoke its refresh token. It
@@ -209,9 +206,10 @@ func (l *Login) End(ctx context.Context) (ended bool, err error) {
 	return true, nil
 }
 
-// logIn has the person log in, and says so if that is another one than before.
+// logIn runs an interactive login, and prints a notice if the subject differs from the previous login's.
 func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("nobody has logged in to %s within %v", l.Issuer, patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, fmt.Errorf("nobody has logged in to %s within %v",
+		l.Issuer, loginTimeout))
 	defer cancel()
 	i, err := l.discover(ctx, before.Method)
 	if err != nil {
@@ -222,19 +220,19 @@ func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error)
 		return Token{}, err
 	}
 	if before.Subject != "" && before.Subject != next.Subject {
-		fmt.Fprintf(l.Terminal, "You are now logged in to %s as %s, and no longer as %s.\n", l.Issuer, next.Person, before.Person)
+		fmt.Fprintf(l.Terminal, "You are now logged in to %s as %s, and no longer as %s.\n",
+			l.Issuer, next.Person, before.Person)
 	}
 	if next.RefreshToken == "" {
 		fmt.Fprintf(l.Terminal, "note: the issuer gave no refresh token, so you must log in again at %s. To avoid that, %s.\n",
 			next.Expires.Local().Format("15:04"), i.newRequest().refreshAdvice())
 	}
-	l.keep(f, next)
+	l.store(f, next)
 	return next.token(), nil
 }
 
-// keep writes the login to its file. If that fails, the token is good all the
-// same.
-func (l *Login) keep(f *file, e entry) {
+// store writes the login to its file. A failure is only a warning, because the token is still valid.
+func (l *Login) store(f *file, e entry) {
 	if err := f.write(e); err != nil {
 		fmt.Fprintf(l.Terminal, "warning: the login cannot be saved, so it will be needed again: %v\n", err)
 	}
@@ -242,7 +240,8 @@ func (l *Login) keep(f *file, e entry) {
 
 // wait waits until no other process logs in.
 func (l *Login) wait(ctx context.Context, f *file) (unlock func(), err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("another process has been logging in to %s for %v", l.Issuer, patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, fmt.Errorf("another process has been logging in to %s for %v",
+		l.Issuer, loginTimeout))
 	defer cancel()
 	return f.lock(ctx, func() {
 		fmt.Fprintf(l.Terminal, "Waiting for another process that is logging in to %s.\n", l.Issuer)

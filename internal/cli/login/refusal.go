@@ -12,25 +12,25 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// failure is an issuer's error response (RFC 6749 §4.1.2.1 and §5.2). Answers may contain
+// failure is an issuer's error response (RFC 6749 §4.1.2.1 and §5.2). Responses may contain
 // tokens, so only these fields are quoted.
 type failure struct {
 	Code        string `json:"error"`
 	Description string `json:"error_description"`
 	Page        string `json:"error_uri"`
-	status      int    // of HTTP; 0: the response came through the browser
+	status      int    // the HTTP status; 0 if the response came through the browser
 }
 
 func (f *failure) Error() string {
-	text := plain(f.Code)
+	text := sanitize(f.Code)
 	if text == "" {
 		text = fmt.Sprintf("HTTP status %d", f.status)
 	}
 	if f.Description != "" {
-		text += ": " + plain(f.Description)
+		text += ": " + sanitize(f.Description)
 	}
 	if isSecure(f.Page) {
-		text += " (see " + plain(f.Page) + ")"
+		text += " (see " + sanitize(f.Page) + ")"
 	}
 	return text
 }
@@ -46,24 +46,24 @@ func failureOf(err error) *failure {
 // is reports whether the error code is one of codes.
 func (f *failure) is(codes ...string) bool { return slices.Contains(codes, f.Code) }
 
-// mentions reports whether the description has a word, which is in lower case.
+// mentions reports whether the description contains word, ignoring case. word must be in lower case.
 func (f *failure) mentions(word string) bool {
 	return strings.Contains(strings.ToLower(f.Description), word)
 }
 
-// ofClient reports whether the issuer could not authenticate the client. RFC 6749 §5.2 has
+// clientAuthFailed reports whether the issuer could not authenticate the client. RFC 6749 §5.2 has
 // invalid_client for that, but not all issuers use it.
-func (f *failure) ofClient() bool {
+func (f *failure) clientAuthFailed() bool {
 	return f.is("invalid_client") || f.is("invalid_request") && f.mentions("client") ||
 		f.is("", "unauthorized_client") && f.status == http.StatusUnauthorized
 }
 
-// refusal is an answer that cannot be used, and stays the same if the issuer is asked again.
+// refusal is a response that cannot be used, and stays the same if the issuer is asked again.
 type refusal struct{ text string }
 
 func (r *refusal) Error() string { return r.text }
 
-// isRefusal reports whether it is of no use to ask the issuer again.
+// isRefusal reports whether an error is permanent, so that a retry would not help.
 func isRefusal(err error) bool {
 	return errors.As(err, new(*refusal)) || errors.As(err, new(*failure)) && !isTemporary(err)
 }
@@ -76,7 +76,7 @@ func isTemporary(err error) bool {
 		f.status >= 500 || f.status == http.StatusTooManyRequests || f.status == http.StatusRequestTimeout
 }
 
-// explain returns the error of a call for a person.
+// explain turns the error of a call into a message for the terminal.
 func explain(ctx context.Context, err error) error {
 	if errors.As(err, new(*failure)) {
 		return err
@@ -86,16 +86,16 @@ func explain(ctx context.Context, err error) error {
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		if u.Timeout() {
-			return fmt.Errorf("no answer within %v", callTimeout)
+			return fmt.Errorf("no response within %v", callTimeout)
 		}
 		err = u.Err
 	}
-	return errors.New(plain(err.Error()))
+	return errors.New(sanitize(err.Error()))
 }
 
-// longest is how much of an issuer's text is shown.
-const longest = 300
+// maxShownText is how much of an issuer's text is shown.
+const maxShownText = 300
 
-// plain makes an issuer's text fit for a terminal: one short line without control
+// sanitize makes an issuer's text fit for a terminal: one short line without control
 // characters.
-func plain(text string) string { return message.Cut(message.OneLine(text), longest) }
+func sanitize(text string) string { return message.Cut(message.OneLine(text), maxShownText) }

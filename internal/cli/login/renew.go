@@ -33,11 +33,11 @@ func (l *Login) Renewed(ctx context.Context) (Token, error) {
 // renew gets a new ID token with the refresh token (OpenID Connect Core 1.0 §12). It returns the
 // login as it is afterwards, also with an error.
 //
-// Many issuers accept a refresh token once, and send the next one in their answer (RFC 6749 §6).
+// Many issuers accept a refresh token once, and send the next one in their response (RFC 6749 §6).
 // So the request is made only if the file can be written, is not canceled, and the next refresh
 // token is saved before anything else can fail.
 func (l *Login) renew(ctx context.Context, f *file, kept entry) (entry, error) {
-	kept.RenewAfter = l.clock().Add(pause)
+	kept.RenewAfter = l.clock().Add(renewRetryDelay)
 	if err := f.write(kept); err != nil {
 		return kept, &refusal{fmt.Sprintf("it is not renewed while it cannot be saved: %v", err)}
 	}
@@ -46,10 +46,12 @@ func (l *Login) renew(ctx context.Context, f *file, kept entry) (entry, error) {
 		return kept, err
 	}
 	var got tokens
-	err = i.call(context.WithoutCancel(ctx), i.TokenURL, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {kept.RefreshToken}}, &got)
+	err = i.call(context.WithoutCancel(ctx), i.TokenURL, url.Values{
+		"grant_type": {"refresh_token"}, "refresh_token": {kept.RefreshToken},
+	}, &got)
 	if got.Refresh = cmp.Or(got.Refresh, kept.RefreshToken); got.Refresh != kept.RefreshToken {
 		kept.RefreshToken = got.Refresh
-		l.keep(f, kept)
+		l.store(f, kept)
 	}
 	if err != nil {
 		return kept, fmt.Errorf("%s does not renew the token: %w%s", i.Issuer, explain(ctx, err), i.advice(err))
@@ -63,7 +65,7 @@ func (l *Login) renew(ctx context.Context, f *file, kept entry) (entry, error) {
 	case next.Subject != kept.Subject:
 		return kept, &refusal{i.Issuer + " has renewed the token for another person"}
 	}
-	l.keep(f, next)
+	l.store(f, next)
 	return next, nil
 }
 
@@ -73,7 +75,8 @@ func (l *Login) revoke(ctx context.Context, kept entry) error {
 	if err != nil || i.RevocationURL == "" {
 		return err
 	}
-	if err := i.call(ctx, i.RevocationURL, url.Values{"token": {kept.RefreshToken}, "token_type_hint": {"refresh_token"}}, nil); err != nil {
+	form := url.Values{"token": {kept.RefreshToken}, "token_type_hint": {"refresh_token"}}
+	if err := i.call(ctx, i.RevocationURL, form, nil); err != nil {
 		return explain(ctx, err)
 	}
 	return nil

@@ -15,13 +15,13 @@ import (
 type request struct {
 	*Login
 	scopes []string
-	// offline and consent are what kuberelay adds by itself, and leaves out if the issuer
-	// refuses it: the scope offline_access, and prompt=consent.
+	// offline adds the scope offline_access, and consent adds prompt=consent. kuberelay sets both on its own,
+	// and drops them if the issuer refuses them.
 	offline, consent bool
 }
 
-// newRequest returns the first request of a login. Some issuers refuse scopes that they do not
-// know. So groups, which no standard defines, is left out if the issuer has a list without it.
+// newRequest returns the first request of a login. Some issuers refuse unknown scopes, so the non-standard
+// scope "groups" is left out if the issuer lists its scopes and that one is missing.
 func (i *issuer) newRequest() request {
 	r := request{Login: i.Login, scopes: []string{oidc.ScopeOpenID}}
 	wanted := strings.Fields(strings.Join(i.Scopes, " "))
@@ -40,14 +40,14 @@ func (i *issuer) newRequest() request {
 	}
 	r.offline = !asked && i.OfflineAccess == nil && slices.Contains(i.KnownScopes, oidc.ScopeOfflineAccess)
 	// An issuer may ignore offline_access without prompt=consent (OpenID Connect Core 1.0 §11).
-	// Entra ID does not, and answers that prompt with "Need admin approval" in tenants
+	// Entra ID does not, and responds to that prompt with "Need admin approval" in tenants
 	// whose users may not consent, even after an administrator has.
 	r.consent = (asked || r.offline) && i.EntraCloud == nil && (i.Prompt == nil || allowsConsent(*i.Prompt))
 	return r
 }
 
-// allowsConsent reports whether consent can be added to a prompt that the person has chosen.
-// An empty one asks for no prompt, and none must stand alone (OpenID Connect Core 1.0 §3.1.2.1).
+// allowsConsent reports whether "consent" can be added to a prompt that the person has chosen. An empty
+// value means that no prompt is sent, and "none" must stand alone (OpenID Connect Core 1.0 §3.1.2.1).
 func allowsConsent(prompt string) bool {
 	values := strings.Fields(prompt)
 	return len(values) > 0 && !slices.Contains(values, "none") && !slices.Contains(values, "consent")
@@ -64,7 +64,7 @@ func (r request) form() url.Values {
 	return form
 }
 
-// prompt returns the parameter of that name; "": none is sent.
+// prompt returns the value of the "prompt" parameter, or "" to omit it.
 func (r request) prompt() string {
 	switch {
 	case r.Prompt != nil && r.consent:
@@ -89,13 +89,13 @@ func (r request) refreshAdvice() string {
 	return allow
 }
 
-// reduced returns the request to make next if err may be the refusal of something that kuberelay
-// has added. Keycloak lists offline_access for the whole realm, and refuses it to people without
-// that role only after they have logged in.
+// reduced returns the request without offline_access or prompt=consent, if kuberelay added it and err
+// suggests that the issuer refused it. Keycloak lists offline_access for the whole realm, and refuses it
+// to people without that role only after they have logged in.
 func (r request) reduced(err error) (next request, ok bool) {
 	switch f := failureOf(err); {
 	case r.offline && (f.is("invalid_scope") || f.mentions("offline")):
-		fmt.Fprintf(r.Terminal, "Asking again without the scope offline_access, after the answer %v. The flag --offline-access=false leaves it out at once.\n", f)
+		fmt.Fprintf(r.Terminal, "Asking again without the scope offline_access, after the response %v. The flag --offline-access=false leaves it out at once.\n", f)
 		r.offline, r.consent = false, false
 	case r.consent && f.status == 0 && f.is("invalid_request", "consent_required"):
 		r.consent = false

@@ -22,8 +22,7 @@ import (
 )
 
 const (
-	// The pace of requests stays below a shared listener's default limits: 50 a second, and
-	// 40 in flight.
+	// The request rate stays below a shared listener's default limits: 50 a second, and 40 in flight.
 	requestsPerSecond = 30
 	requestBurst      = 30
 
@@ -37,14 +36,14 @@ type api struct {
 	dial      func(context.Context) (net.Conn, error)
 	namespace string
 	userAgent string
-	pace      *rate.Limiter
+	limiter   *rate.Limiter
 	transport *http.Transport
-	throttled atomic.Pointer[throttling] // nil: no lookup was answered with 429
+	throttled atomic.Pointer[throttling] // nil until a lookup gets a 429
 
-	checkTimeout time.Duration // of the sessions
+	checkTimeout time.Duration // see session.check
 }
 
-// throttling is a 429, which stands for the answer to all lookups until its Retry-After has passed.
+// throttling is a 429 response, which all lookups return until its Retry-After has passed.
 type throttling struct {
 	refusal error
 	until   time.Time
@@ -54,7 +53,7 @@ func newAPI(o Options) *api {
 	return &api{
 		dial: o.Dial, namespace: o.Namespace, userAgent: o.UserAgent,
 		checkTimeout: cmp.Or(o.checkTimeout, defaultCheckTimeout),
-		pace:         rate.NewLimiter(requestsPerSecond, requestBurst),
+		limiter:      rate.NewLimiter(requestsPerSecond, requestBurst),
 		transport: &http.Transport{
 			DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return o.Dial(ctx) },
 			IdleConnTimeout: 30 * time.Second,
@@ -62,7 +61,7 @@ func newAPI(o Options) *api {
 	}
 }
 
-// url is that of a collection, or of what the further segments name in it.
+// url returns the URL of a collection or, with segments, of an object or subresource.
 func (a *api) url(k *kind, segments ...string) *url.URL {
 	path := append([]string{k.api, "namespaces", a.namespace, k.names[1]}, segments...)
 	return &url.URL{Scheme: "http", Host: "localhost", Path: strings.Join(path, "/")}
@@ -76,7 +75,7 @@ func (a *api) get(ctx context.Context, u *url.URL, into any) error {
 	if t := a.throttled.Load(); t != nil && time.Now().Before(t.until) {
 		return t.refusal
 	}
-	if err := a.pace.Wait(ctx); err != nil {
+	if err := a.limiter.Wait(ctx); err != nil {
 		return err
 	}
 	req := a.request(ctx, http.MethodGet, u)
@@ -113,7 +112,9 @@ func (e *StatusError) Error() string {
 
 func refusal(resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // a part of the text is better than none
-	e := &StatusError{resp.StatusCode, strings.ReplaceAll(http.StatusText(resp.StatusCode), " ", ""), strings.TrimSpace(string(body))}
+	e := &StatusError{
+		resp.StatusCode, strings.ReplaceAll(http.StatusText(resp.StatusCode), " ", ""), strings.TrimSpace(string(body)),
+	}
 	var status metav1.Status
 	if json.Unmarshal(body, &status) == nil && status.Message != "" {
 		e.message = status.Message
@@ -129,8 +130,8 @@ func hasCode(err error, code int) bool {
 	return ok && e.code == code
 }
 
-// unanswered reports whether a lookup has failed in a way that says nothing about its target.
-func unanswered(err error) bool {
+// isInconclusive reports whether a lookup has failed in a way that says nothing about its target.
+func isInconclusive(err error) bool {
 	e, ok := errors.AsType[*StatusError](err)
 	return errors.Is(err, context.DeadlineExceeded) ||
 		ok && (e.code == http.StatusUnauthorized || e.code == http.StatusTooManyRequests || e.code >= http.StatusInternalServerError)

@@ -40,8 +40,8 @@ func Types() []string {
 	return names
 }
 
-// kindOf accepts deploy, Deployment, deployments.apps and deployments.v1.apps. As with kubectl,
-// the group may be abbreviated, and that of "pods.v1." is empty.
+// kindOf accepts deploy, Deployment, deployments.apps and deployments.v1.apps. As with kubectl, the group
+// may be abbreviated, and "pods.v1." names the core group.
 func kindOf(word string) (*kind, error) {
 	resource, qualifier, _ := strings.Cut(strings.ToLower(word), ".")
 	for _, k := range kinds {

@@ -15,10 +15,10 @@ import (
 //
 // client-go therefore closes the session after any failure. That also ends healthy connections,
 // for example whenever PostgreSQL resets one. Here the session is checked first, and closed only
-// if a worker does not answer.
+// if a worker does not respond.
 const (
 	nodeWorkers = 5
-	// checkAfter lets failures share a check, and spares it if the session closes meanwhile.
+	// checkAfter delays a check, so that several failures share it, and a session that closes meanwhile needs none.
 	checkAfter          = time.Second
 	defaultCheckTimeout = 10 * time.Second
 )
@@ -45,7 +45,7 @@ func (s *session) check() {
 	if s.lost() {
 		return
 	}
-	if s.heldUp() { // the answers would wait behind the data for a slow client
+	if s.heldUp() { // the replies would wait behind the data for a slow client
 		s.scheduleCheck()
 		return
 	}

@@ -111,12 +111,12 @@ func TestWhichPodFollows(t *testing.T) {
 			for _, step := range test.steps {
 				states, later := strings.CutPrefix(step, "later ")
 				if later {
-					tracked.podless = tracked.podless.Add(-o.PodTimeout)
+					tracked.noPodSince = tracked.noPodSince.Add(-o.PodTimeout)
 				}
 				words := strings.Fields(states)
 				c.setState("db-0", words[0])
 				c.setState("db-1", words[1])
-				tracked.doubt()
+				tracked.invalidate()
 				got := "-"
 				if to, err := tracked.destination(t.Context()); err == nil {
 					got = to.pod

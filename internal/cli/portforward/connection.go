@@ -12,11 +12,11 @@ import (
 
 const (
 	retryAfter = 200 * time.Millisecond
-	// firstPatience is how long a session may take to accept a connection before another
-	// session is tried. The time doubles with each attempt, for slow networks. maxPatience is
-	// below the 30 seconds for which a node waits for a connection's second stream.
-	firstPatience = 2 * time.Second
-	maxPatience   = 16 * time.Second
+	// firstOpenTimeout is how long a session may take to accept a connection before another session is tried.
+	// The timeout doubles with each attempt, for slow networks. maxOpenTimeout is below the 30 seconds for
+	// which a node waits for a connection's second stream.
+	firstOpenTimeout = 2 * time.Second
+	maxOpenTimeout   = 16 * time.Second
 )
 
 var interrupting = guard.At("forward: end of a connection")
@@ -28,8 +28,8 @@ type link struct {
 	pod, uid string
 }
 
-// serve forwards a client's connection to the target's i-th port. Unless the pod ends the
-// connection in order, the client gets a reset: it must not take a part for the whole.
+// serve forwards a client's connection to the target's i-th port. Unless the pod closes the connection
+// cleanly, the client gets a reset, so that it cannot mistake truncated data for a complete response.
 func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	_ = client.SetLinger(0)
 	l, err := f.connect(t, i)
@@ -43,22 +43,22 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	defer stop()
 
 	c := &transfer{link: l, client: client}
-	inOrder := false
+	clean := false
 	defer func() {
 		f.pool.release(l.entry, err != nil) // first, so that the client's next attempt finds no suspect session
-		c.finish(inOrder)
+		c.finish(clean)
 	}()
 	switch err = c.run(); {
 	case f.ctx.Err() != nil:
 	case err == nil:
-		inOrder = !c.clientGone.Load()
+		clean = !c.clientGone.Load()
 	case errors.Is(err, errLost) || errors.Is(err, errBlocked):
 		f.pool.retire(l.entry)
 		l.entry.reported.Do(func() { f.say("%s: %v %s; its open connections were reset", t.Target, err, l.pod) })
 	default:
-		// The answer may be complete. Where a reset would cut it, the connection ends as with kubectl.
-		inOrder = !resetKeepsData && c.delivered
-		t.doubt()
+		// The response may be complete. On systems where a reset discards data, close cleanly, as kubectl does.
+		clean = !resetKeepsData && c.delivered
+		t.invalidate()
 		f.say("%s: a connection to pod %s was reset: %v", t.Target, l.pod, err)
 	}
 }
@@ -66,11 +66,11 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 // connect tries until ConnectTimeout has passed. The client's bytes wait in its socket. Time in which
 // other clients hold up the pod's sessions does not count, because nothing has failed then.
 func (f *forwarder) connect(t *tracker, i int) (link, error) {
-	deadline, patience := time.Now().Add(f.ConnectTimeout), f.patience
+	deadline, openTimeout := time.Now().Add(f.ConnectTimeout), f.openTimeout
 	for attempt := 0; ; attempt++ {
-		l, err := f.attempt(deadline, t, i, patience)
+		l, err := f.attempt(deadline, t, i, openTimeout)
 		if errors.Is(err, errStalled) && l.entry != nil {
-			patience = backoff.Next(patience, f.patience, maxPatience)
+			openTimeout = backoff.Next(openTimeout, f.openTimeout, maxOpenTimeout)
 		}
 		switch {
 		case f.ctx.Err() != nil && err != nil:
@@ -91,8 +91,8 @@ func (f *forwarder) connect(t *tracker, i int) (link, error) {
 	}
 }
 
-// attempt returns, after an error, as much of the link as it has found.
-func (f *forwarder) attempt(deadline time.Time, t *tracker, i int, patience time.Duration) (l link, err error) {
+// attempt tries once to connect to the pod. On an error, l has the fields that were set before the failure.
+func (f *forwarder) attempt(deadline time.Time, t *tracker, i int, openTimeout time.Duration) (l link, err error) {
 	ctx, cancel := context.WithDeadline(f.ctx, deadline)
 	defer cancel()
 	to, err := t.destination(ctx)
@@ -102,11 +102,11 @@ func (f *forwarder) attempt(deadline time.Time, t *tracker, i int, patience time
 	l.pod, l.uid = to.pod, to.uid
 	if l.entry, err = f.pool.acquire(ctx, to); err != nil {
 		if !errors.Is(err, errStalled) {
-			t.doubt()
+			t.invalidate()
 		}
 		return l, err
 	}
-	l.streams, err = l.entry.open(f.ctx, to.podPorts[i], patience)
+	l.streams, err = l.entry.open(f.ctx, to.podPorts[i], openTimeout)
 	switch {
 	case err == nil:
 		return l, nil
@@ -119,7 +119,7 @@ func (f *forwarder) attempt(deadline time.Time, t *tracker, i int, patience time
 	return l, err
 }
 
-// pause waits before another attempt, and reports whether there is time for one.
+// pause waits before another attempt. It returns false if ctx ends first.
 func pause(ctx context.Context) bool {
 	select {
 	case <-time.After(retryAfter):

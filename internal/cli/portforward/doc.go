@@ -1,12 +1,12 @@
-// Package portforward is the work behind kuberelay forward: local ports that lead to pods
-// and stay open while API servers and pods come and go.
+// Package portforward implements kuberelay forward: local ports that lead to pods, and stay open while API
+// servers and pods come and go.
 //
 // It speaks kubectl's protocol with client-go's libraries: k8s.io/streaming, moby/spdystream and
 // gorilla/websocket. client-go's tools/portforward is not imported: it links k8s.io/api,
 // can only dial TCP, and closes its ports and its session when one connection fails.
 //
 // A [Target] says where to look for a pod (lookup.go), kubectl's rules choose the pod and
-// the port (pods.go, ports.go), and the target's tracker remembers the answer for a second
+// the port (pods.go, ports.go), and the target's tracker remembers the response for a second
 // (tracker.go). All connections to a pod share one session, or a few while clients are slow
 // (session.go, pool.go).
 //
@@ -25,10 +25,10 @@
 //     session after a connection has failed. To detect that, five streams that name no port are
 //     opened after a failure, at most once a second. The node rejects these streams and may log
 //     that; they do not reach the pod.
-//   - When a pod answers and then resets the connection, the client gets the whole answer first,
+//   - When a pod responds and then resets the connection, the client gets the whole response first,
 //     unless it reads nothing for a minute. On Linux, the client then gets a reset. On other
 //     systems a reset could discard data, so the connection ends normally, as with kubectl.
 //
-// make suite NAME=forward causes faults for three minutes, and counts the connections that are
-// answered through kuberelay forward and through kubectl port-forward.
+// make suite NAME=forward injects faults for three minutes, and counts the connections that succeed
+// through kuberelay forward and through kubectl port-forward.
 package portforward

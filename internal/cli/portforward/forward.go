@@ -37,9 +37,11 @@ type Options struct {
 	Out io.Writer
 	// Say gets a line of printable text for each chosen pod and each later event, from any goroutine.
 	Say func(string)
+	// Inform, if set, replaces Say for the lines that report no problem, such as the chosen pod.
+	Inform func(string)
 
-	// For tests. Zero means defaultCheckTimeout and firstPatience.
-	checkTimeout, patience time.Duration
+	// For tests. Zero means defaultCheckTimeout and firstOpenTimeout.
+	checkTimeout, openTimeout time.Duration
 }
 
 type forwarder struct {
@@ -59,7 +61,7 @@ var (
 // The error's text is printable.
 func Run(ctx context.Context, o Options) error {
 	o.ConnectTimeout = cmp.Or(o.ConnectTimeout, defaultConnectTimeout)
-	o.patience = cmp.Or(o.patience, firstPatience)
+	o.openTimeout = cmp.Or(o.openTimeout, firstOpenTimeout)
 	running, cancel := context.WithCancel(ctx)
 	f := &forwarder{Options: o, ctx: running, api: newAPI(o)}
 	f.pool = &pool{ctx: running, work: &f.work, api: f.api, byPod: map[string][]*entry{}}
@@ -93,7 +95,8 @@ func (f *forwarder) run() error {
 		if err != nil {
 			return err
 		}
-		if line := fmt.Sprintf("%s: forwarding to pod %s%s", target, to.pod, to.remark); t.kind != pods && !slices.Contains(chosen, line) {
+		line := fmt.Sprintf("%s: forwarding to pod %s%s", target, to.pod, to.remark)
+		if t.kind != pods && !slices.Contains(chosen, line) {
 			chosen = append(chosen, line)
 		}
 		for i, p := range t.ports {
@@ -114,16 +117,16 @@ func (f *forwarder) run() error {
 	if _, err := io.WriteString(f.Out, lines.String()); err != nil {
 		return err
 	}
-	for _, line := range chosen { // afterwards: scripts read the first line, also after 2>&1
-		f.say("%s", line)
+	for _, line := range chosen { // last, because scripts parse the first line, even with 2>&1
+		f.inform("%s", line)
 	}
 	<-f.ctx.Done()
 	return nil
 }
 
-// await returns the target's first destination, after opening a session there: only that
-// shows whether the user may forward. It waits for a ready pod, and for a limit to allow it.
-// An API server that is lost during that wait does not end it.
+// await returns the target's first destination. It opens a session to the pod, because only that shows
+// whether the user may forward. It retries while no pod is ready, and after a 429. Once it is waiting, it
+// also retries if an API server is unavailable.
 func (f *forwarder) await(t *tracker) (*destination, error) {
 	var deadline time.Time
 	for began := false; ; began = true {
@@ -136,7 +139,8 @@ func (f *forwarder) await(t *tracker) (*destination, error) {
 				return to, nil
 			}
 		}
-		lost := hasCode(err, http.StatusBadGateway) || hasCode(err, http.StatusServiceUnavailable) || hasCode(err, http.StatusGatewayTimeout)
+		lost := hasCode(err, http.StatusBadGateway) || hasCode(err, http.StatusServiceUnavailable) ||
+			hasCode(err, http.StatusGatewayTimeout)
 		if waits := errors.Is(err, errNoPod) || hasCode(err, http.StatusTooManyRequests) || began && lost; !waits {
 			return nil, err
 		}
@@ -160,6 +164,14 @@ func (f *forwarder) accept(l *net.TCPListener, t *tracker, i int) {
 		}
 		failing = err != nil
 	}
+}
+
+func (f *forwarder) inform(format string, args ...any) {
+	report := f.Inform
+	if report == nil {
+		report = f.Say
+	}
+	report(message.OneLine(fmt.Sprintf(format, args...)))
 }
 
 func (f *forwarder) say(format string, args ...any) {

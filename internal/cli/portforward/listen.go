@@ -11,8 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
-// address is a local address. Those that localhost stands for are optional: a host may lack
-// one of IPv4 and IPv6.
+// address is a local address. The two addresses of localhost are optional, because a host may lack IPv4 or IPv6.
 type address struct {
 	ip       netip.Addr
 	optional bool
@@ -65,7 +64,8 @@ func listen(ctx context.Context, addresses []address, port int) (opened []*net.T
 		}
 	}
 	if len(opened) == 0 {
-		return nil, fmt.Errorf("unable to listen on port %d: %w (choose another local port, or :REMOTE for any free one)", port, err)
+		return nil, fmt.Errorf("unable to listen on port %d: %w (choose another local port, or :REMOTE for any free one)",
+			port, err)
 	}
 	return opened, nil
 }

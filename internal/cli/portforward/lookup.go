@@ -57,9 +57,9 @@ type destination struct {
 }
 
 // lookup finds the target's destination. last is the previous one, or the zero value. If
-// patient is set, lookup returns errNoPod rather than change to a pod that is not serving.
-// Its requests are among those of kubectl port-forward, so that the same rights suffice.
-func (a *api) lookup(ctx context.Context, t Target, last destination, patient bool) (*destination, error) {
+// waitForReady is set, lookup returns errNoPod rather than change to a pod that is not serving. It sends
+// only requests that kubectl port-forward also sends, so that the same permissions suffice.
+func (a *api) lookup(ctx context.Context, t Target, last destination, waitForReady bool) (*destination, error) {
 	var o owner
 	if t.kind != nil && t.kind != pods {
 		if err := a.get(ctx, a.url(t.kind, t.name), &o); err != nil {
@@ -68,7 +68,7 @@ func (a *api) lookup(ctx context.Context, t Target, last destination, patient bo
 	}
 	d := &destination{}
 	wanted := slices.Clone(t.ports)
-	if t.kind == services { // before the pod, so that a wrong port is not waited for
+	if t.kind == services { // first, so that a wrong port fails without waiting for a pod
 		for i, want := range t.ports {
 			found, err := o.servicePort(want, t.name)
 			if err != nil {
@@ -77,7 +77,7 @@ func (a *api) lookup(ctx context.Context, t Target, last destination, patient bo
 			d.numbers, wanted[i] = append(d.numbers, found.Port), o.targetPort(found)
 		}
 	}
-	p, err := a.findPod(ctx, t, &o, last, patient)
+	p, err := a.findPod(ctx, t, &o, last, waitForReady)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (a *api) lookup(ctx context.Context, t Target, last destination, patient bo
 	return d, nil
 }
 
-func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination, patient bool) (*pod, error) {
+func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination, waitForReady bool) (*pod, error) {
 	if t.kind == pods {
 		return a.namedPod(ctx, t.name)
 	}
@@ -109,7 +109,7 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination,
 	if err != nil {
 		return nil, err
 	}
-	if last.pod != "" { // spares the list of a large workload
+	if last.pod != "" { // try the previous pod first, to avoid listing a large workload
 		var current pod
 		var candidates []*pod
 		switch err := a.get(ctx, a.url(pods, last.pod), &current); {
@@ -120,7 +120,7 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination,
 		}
 		// The members of a stateful set are not interchangeable: db-1 may be a read-only replica.
 		pinned := t.kind == statefulSets && !o.scaledAway(last.pod)
-		if p := o.choose(candidates, last.uid, patient); p != nil && (pinned || o.serving(p)) {
+		if p := o.choose(candidates, last.uid, waitForReady); p != nil && (pinned || o.serving(p)) {
 			return p, nil
 		}
 		if pinned {
@@ -135,7 +135,7 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination,
 	}
 	candidates := slices.DeleteFunc(list.Items, func(p *pod) bool { return p == nil })
 	slices.SortFunc(candidates, kubectlOrder)
-	if p := o.choose(candidates, last.uid, patient); p != nil {
+	if p := o.choose(candidates, last.uid, waitForReady); p != nil {
 		return p, nil
 	}
 	return nil, fmt.Errorf("%w (of %d with the labels %s)", errNoPod, len(candidates), message.OneLine(selector.String()))
@@ -143,11 +143,11 @@ func (a *api) findPod(ctx context.Context, t Target, o *owner, last destination,
 
 // choose returns the first serving pod. If there is none, it stays with the current pod unless
 // that is terminating, or else takes the first running pod, as kubectl does. It may return nil.
-func (o *owner) choose(candidates []*pod, currentUID string, patient bool) *pod {
+func (o *owner) choose(candidates []*pod, currentUID string, waitForReady bool) *pod {
 	for _, suitable := range []func(*pod) bool{
 		o.serving,
 		func(p *pod) bool { return p.Metadata.UID == currentUID && p.running() && !p.terminating() },
-		func(p *pod) bool { return p.running() && !patient },
+		func(p *pod) bool { return p.running() && !waitForReady },
 	} {
 		if i := slices.IndexFunc(candidates, suitable); i >= 0 {
 			return candidates[i]

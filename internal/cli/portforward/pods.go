@@ -57,7 +57,8 @@ func (p *pod) restarts() (regular, sidecars int) {
 		regular = max(regular, s.RestartCount)
 	}
 	for _, s := range p.Status.InitContainerStatuses {
-		if slices.ContainsFunc(p.Spec.InitContainers, func(c container) bool { return c.Name == s.Name && c.RestartPolicy == "Always" }) {
+		isSidecar := func(c container) bool { return c.Name == s.Name && c.RestartPolicy == "Always" }
+		if slices.ContainsFunc(p.Spec.InitContainers, isSidecar) {
 			sidecars = max(sidecars, s.RestartCount)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// Sessions without connections are kept for the next one, but few and not for long: a shared
-// listener allows a client ten upgrades by default, its shells included.
+// A few idle sessions are kept briefly for reuse. The limits are low because a shared listener allows a
+// client ten upgraded connections by default, including its exec sessions.
 const (
 	maxIdle = 3
 	idleFor = 30 * time.Second
@@ -34,7 +34,7 @@ type pool struct {
 	api  *api
 
 	mu    sync.Mutex
-	byPod map[string][]*entry // by UID: where new connections go, preferably to the last
+	byPod map[string][]*entry // sessions for new connections, by pod UID; the last is preferred
 	idle  []*entry            // the oldest first
 }
 
@@ -79,8 +79,8 @@ func (p *pool) acquire(ctx context.Context, to *destination) (*entry, error) {
 	return e, nil
 }
 
-// choose returns the session for a new connection, or nil if all that the pod may have are stalled.
-// The caller holds mu.
+// choose returns the session for a new connection, or nil if the pod has maxPerPod sessions and all are
+// stalled. The caller holds mu.
 func (p *pool) choose(to *destination) *entry {
 	for _, e := range slices.Backward(p.byPod[to.uid]) {
 		if s := e.opened(); s == nil || s.overdue.Load() == 0 {
@@ -157,7 +157,8 @@ func (p *pool) retire(e *entry) {
 	p.forget(e)
 }
 
-// release ends a use. After a failed one, the session may lead to a sandbox that is gone.
+// release undoes acquire. If failed is set, the session is closed once idle, because the pod's sandbox may
+// be gone.
 func (p *pool) release(e *entry, failed bool) {
 	p.mu.Lock()
 	e.suspect = e.suspect || failed

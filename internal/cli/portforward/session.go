@@ -40,8 +40,8 @@ type session struct {
 	raw      net.Conn
 	spdy     *spdystream.Connection
 	requests atomic.Int64
-	overdue  atomic.Int32 // new streams that the node has not accepted in time, and not since
-	reported sync.Once    // its loss
+	overdue  atomic.Int32 // new streams that have timed out and still await the node's reply
+	reported sync.Once    // reports the loss of the session
 
 	// See blocked.go.
 	checkTimeout time.Duration
@@ -64,8 +64,10 @@ func (a *api) upgrade(ctx context.Context, pod string) (*session, error) {
 // dialFunc returns the connection that a handshake is to use, the same one each time.
 type dialFunc = func(context.Context, string, string) (net.Conn, error)
 
-func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request, dialFunc) (net.Conn, error)) (*session, error) {
-	if err := a.pace.Wait(ctx); err != nil {
+func (a *api) handshake(
+	ctx context.Context, pod string, over func(*http.Request, dialFunc) (net.Conn, error),
+) (*session, error) {
+	if err := a.limiter.Wait(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -100,7 +102,9 @@ func (a *api) handshake(ctx context.Context, pod string, over func(*http.Request
 
 func overWebSocket(req *http.Request, dial dialFunc) (net.Conn, error) {
 	const frame = 33 << 10 // holds what io.Copy writes at once, with SPDY's header
-	dialer := websocket.Dialer{NetDialContext: dial, Subprotocols: []string{tunnelProtocol}, ReadBufferSize: frame, WriteBufferSize: frame}
+	dialer := websocket.Dialer{
+		NetDialContext: dial, Subprotocols: []string{tunnelProtocol}, ReadBufferSize: frame, WriteBufferSize: frame,
+	}
 	req.URL.Scheme = "ws"
 	ws, resp, err := dialer.DialContext(req.Context(), req.URL.String(), req.Header)
 	if resp != nil {
@@ -169,7 +173,7 @@ func (t *tunnel) Write(p []byte) (int, error) {
 // read hands the frames to their streams until the connection ends, and then ends the streams.
 func (s *session) read() { s.spdy.Serve(func(unasked *spdystream.Stream) { _ = unasked.Refuse() }) }
 
-// close omits SPDY's farewell, which would wait for a frozen server.
+// close closes the connection without SPDY's GOAWAY, which would block on a frozen server.
 func (s *session) close() { _ = s.raw.Close() }
 
 func (s *session) lost() bool {

@@ -10,7 +10,7 @@ import (
 func TestSlowReadersCostFewSessionsAndNoSecondConnectionAtThePod(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	f := c.forward("web-1 :7 :19", func(o *Options) { o.patience = 20 * time.Millisecond })
+	f := c.forward("web-1 :7 :19", func(o *Options) { o.openTimeout = 20 * time.Millisecond })
 	const rounds = maxPerPod + 2
 	var kept []client
 	downloads := make(chan client, rounds)

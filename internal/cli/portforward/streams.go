@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// dataPatience is how long a node may take to accept a data stream while no client is slow. It
+	// dataStreamTimeout is how long a node may take to accept a data stream while no client is slow. It
 	// is as long as kubectl waits.
-	dataPatience = 30 * time.Second
+	dataStreamTimeout = 30 * time.Second
 	// lossPoll is how often a wait for the node's reply checks that the session still exists.
 	lossPoll = 200 * time.Millisecond
 )
 
 var (
-	errStalled = errors.New("the pod's node does not answer")
+	errStalled = errors.New("the pod's node does not respond")
 
 	openingStreams = guard.At("forward: new streams")
 )
 
-// streams are those of one forwarded connection. The node reports a failure on errors.
+// streams is the stream pair of one forwarded connection. The node reports a failure on the errors stream.
 type streams struct{ data, errors *spdystream.Stream }
 
 // discard ends the streams. Data that nobody reads would hold up the session.
@@ -38,28 +38,28 @@ func (p streams) discard() {
 	}
 }
 
-// heldUp reports whether a write to a client is under way. What the node sends waits behind it.
+// heldUp reports whether a write to a client is in progress. Further frames from the node queue behind it.
 func (s *session) heldUp() bool { return s.delivering.Load() > 0 }
 
 // open returns once the pod's node has accepted a connection to the port.
 //
-// A node connects to the pod when it has both streams. So the attempt can be given up without a
-// trace while it waits for the error stream. After that it waits for as long as a slow client can
-// explain the delay, because another attempt would be a second connection at the pod.
-func (s *session) open(ctx context.Context, port int, patience time.Duration) (p streams, err error) {
+// A node connects to the pod once it has both streams. So open can time out on the error stream without
+// the pod noticing. For the data stream, it waits as long as a slow client can explain the delay, because
+// a retry would open a second connection to the pod.
+func (s *session) open(ctx context.Context, port int, openTimeout time.Duration) (p streams, err error) {
 	id := s.nextRequestID()
 	header := func(streamType string) http.Header {
 		return http.Header{"Streamtype": {streamType}, "Port": {strconv.Itoa(port)}, "Requestid": {id}}
 	}
-	if p.errors, err = s.await(ctx, header("error"), patience, func() bool { return false }); err != nil {
+	if p.errors, err = s.await(ctx, header("error"), openTimeout, func() bool { return false }); err != nil {
 		return streams{}, err
 	}
 	explained := time.Now()
-	p.data, err = s.await(ctx, header("data"), patience, func() bool {
+	p.data, err = s.await(ctx, header("data"), openTimeout, func() bool {
 		if s.heldUp() {
 			explained = time.Now()
 		}
-		return time.Since(explained) < dataPatience
+		return time.Since(explained) < dataStreamTimeout
 	})
 	if err != nil {
 		openingStreams.Go(p.discard) // waits if the session is blocked
@@ -68,9 +68,11 @@ func (s *session) open(ctx context.Context, port int, patience time.Duration) (p
 	return p, nil
 }
 
-// await creates a stream. Each time that patience has passed, it gives up unless goOn returns true.
-// The session is overdue from the first such time until the node replies.
-func (s *session) await(ctx context.Context, header http.Header, patience time.Duration, goOn func() bool) (*spdystream.Stream, error) {
+// await creates a stream. After each openTimeout, it gives up unless keepWaiting returns true. The session
+// counts as overdue from the first timeout until the node replies.
+func (s *session) await(
+	ctx context.Context, header http.Header, openTimeout time.Duration, keepWaiting func() bool,
+) (*spdystream.Stream, error) {
 	var stream *spdystream.Stream
 	err := guard.ErrPanicked
 	abandoned, overdue := true, false // the goroutine reads them once returned is closed
@@ -86,7 +88,7 @@ func (s *session) await(ctx context.Context, header http.Header, patience time.D
 			streams{data: stream}.discard()
 		}
 	})
-	for tick := time.Tick(patience); ; {
+	for tick := time.Tick(openTimeout); ; {
 		select {
 		case <-done:
 			abandoned = err != nil
@@ -104,7 +106,7 @@ func (s *session) await(ctx context.Context, header http.Header, patience time.D
 		if s.checked.Load() {
 			s.scheduleCheck()
 		}
-		if !goOn() {
+		if !keepWaiting() {
 			return nil, errStalled
 		}
 	}

@@ -10,13 +10,12 @@ import (
 )
 
 const (
-	// freshFor is how long a destination is used without another look. Pods are looked up
-	// when connections come, not watched: that needs no right to watch, and an idle port
-	// costs the cluster nothing.
+	// freshFor is how long a destination is cached. Pods are looked up when connections arrive, not watched,
+	// so no watch permission is needed, and an idle port costs the cluster nothing.
 	freshFor = time.Second
-	// The last destination is used while lookups get no answer, because kubectl port-forward needs
-	// none. A connection waits slowLookup for the answer if that destination is younger than
-	// recentFor, and otherwise stalledLookup.
+	// While lookups get no response, the last destination is used: kubectl port-forward, which looks up only
+	// once, would keep working too. A connection waits slowLookup for the response if that destination is
+	// younger than recentFor, and otherwise stalledLookup.
 	recentFor     = 5 * time.Second
 	slowLookup    = 500 * time.Millisecond
 	stalledLookup = 3 * time.Second
@@ -26,18 +25,18 @@ const (
 
 var lookingUp = guard.At("forward: pod lookup")
 
-// tracker knows where a target leads. Concurrent connections share one lookup.
+// tracker caches a target's destination. Concurrent connections share one lookup.
 type tracker struct {
 	Target
 	f *forwarder
 
-	mu      sync.Mutex
-	last    *destination // nil until the first success
-	usable  bool         // the latest lookup that was answered has found last
-	checked time.Time    // when last was looked up; zero if it is in doubt
-	podless time.Time    // since when lookups have found no pod; zero after a success
-	running *lookupCall
-	waiting bool // a failure has been reported, and no success since
+	mu         sync.Mutex
+	last       *destination // nil until the first success
+	usable     bool         // the latest conclusive lookup succeeded
+	checked    time.Time    // when last was looked up; zero forces a new lookup
+	noPodSince time.Time    // since when lookups have found no pod; zero after a success
+	running    *lookupCall
+	waiting    bool // a failure has been reported, and no success since
 }
 
 // lookupCall's result may be read once done is closed.
@@ -79,27 +78,27 @@ func (t *tracker) destination(ctx context.Context) (*destination, error) {
 // begin starts a lookup, which outlives the connection that asked for it. The caller holds mu.
 func (t *tracker) begin() *lookupCall {
 	call := &lookupCall{done: make(chan struct{}), err: guard.ErrPanicked}
-	last, timeout, patient := destination{}, firstLookupTimeout, t.patient()
+	last, timeout, waitForReady := destination{}, firstLookupTimeout, t.waitForReady()
 	if t.last != nil {
 		last, timeout = *t.last, requestTimeout
 	}
 	lookingUp.Join(&t.f.work, func() {
 		ctx, cancel := context.WithTimeout(t.f.ctx, timeout)
 		defer cancel()
-		call.to, call.err = t.f.api.lookup(ctx, t.Target, last, patient)
+		call.to, call.err = t.f.api.lookup(ctx, t.Target, last, waitForReady)
 		if call.err == nil && last.pod != "" && call.to.uid != last.uid {
-			t.f.say("%s: now forwarding to pod %s%s", t.Target, call.to.pod, call.to.remark)
+			t.f.inform("%s: now forwarding to pod %s%s", t.Target, call.to.pod, call.to.remark)
 		}
 	}, func() {
 		t.mu.Lock()
 		t.running, t.checked = nil, time.Time{}
 		switch {
 		case call.err == nil:
-			t.last, t.checked, t.podless, t.usable = call.to, time.Now(), time.Time{}, true
-		case t.usable && unanswered(call.err):
+			t.last, t.checked, t.noPodSince, t.usable = call.to, time.Now(), time.Time{}, true
+		case t.usable && isInconclusive(call.err):
 			call.to, call.err, t.checked = t.last, nil, time.Now()
-		case errors.Is(call.err, errNoPod) && t.podless.IsZero():
-			t.podless, t.usable = time.Now(), false
+		case errors.Is(call.err, errNoPod) && t.noPodSince.IsZero():
+			t.noPodSince, t.usable = time.Now(), false
 		default:
 			t.usable = false
 		}
@@ -109,24 +108,24 @@ func (t *tracker) begin() *lookupCall {
 	return call
 }
 
-// patient reports whether to wait for a serving pod rather than take one that merely runs. A pod
+// waitForReady reports whether to wait for a serving pod rather than take one that merely runs. A pod
 // that is starting, or that replaces a serving one, gets PodTimeout to become ready. The caller
 // holds mu.
-func (t *tracker) patient() bool {
-	if t.podless.IsZero() {
+func (t *tracker) waitForReady() bool {
+	if t.noPodSince.IsZero() {
 		return t.last != nil && t.last.serving
 	}
-	return (t.last == nil || t.last.serving) && time.Since(t.podless) < t.f.PodTimeout
+	return (t.last == nil || t.last.serving) && time.Since(t.noPodSince) < t.f.PodTimeout
 }
 
-// doubt makes the next connection look the destination up.
-func (t *tracker) doubt() {
+// invalidate makes the next connection look the destination up.
+func (t *tracker) invalidate() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.checked = time.Time{}
 }
 
-// report says when the target stops being reachable (err), and when it is again (nil).
+// report tells the user when the target becomes unreachable (err is set) or reachable again (err is nil).
 func (t *tracker) report(err error) {
 	t.mu.Lock()
 	changed := t.waiting != (err != nil)
@@ -136,6 +135,6 @@ func (t *tracker) report(err error) {
 	case changed && err != nil:
 		t.f.say("%s: %v; each new connection waits up to %v", t.Target, err, t.f.ConnectTimeout)
 	case changed:
-		t.f.say("%s: reachable again", t.Target)
+		t.f.inform("%s: reachable again", t.Target)
 	}
 }

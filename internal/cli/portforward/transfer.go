@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// verdictWithin bounds the wait for the error stream after the data has ended.
-	verdictWithin = 5 * time.Second
-	// flushPatience is how long a client may read nothing after the pod's side has ended.
-	flushPatience = time.Minute
-	flushPoll     = 20 * time.Millisecond
+	// errorStreamTimeout bounds the wait for the error stream after the data has ended.
+	errorStreamTimeout = 5 * time.Second
+	// flushTimeout is how long a client may read nothing after the pod's side has ended.
+	flushTimeout = time.Minute
+	flushPoll    = 20 * time.Millisecond
 	// resetKeepsData is true where a client can read all data that was sent before a reset. Other
 	// systems do not tell when the client has all data, and Windows discards even received data.
 	resetKeepsData = runtime.GOOS == "linux"
@@ -27,8 +27,8 @@ const (
 var errAborted = errors.New("the pod's node gave no reason")
 
 var (
-	sending        = guard.At("forward: to the pod")
-	readingVerdict = guard.At("forward: error stream")
+	sending            = guard.At("forward: to the pod")
+	readingErrorStream = guard.At("forward: error stream")
 )
 
 // A transfer copies between a client and the streams of its link.
@@ -41,33 +41,34 @@ type transfer struct {
 	clientClosed atomic.Bool // the client has sent all of its data
 	clientGone   atomic.Bool // the client's connection has failed
 	podEnded     atomic.Bool // the node has ended the data stream
-	unanswered   atomic.Bool // the client's data is more recent than the pod's
+	awaitingPod  atomic.Bool // the client's data is more recent than the pod's
 }
 
 // run copies in both directions until the pod or the client ends the connection. A client
 // that leaves is no error.
 func (c *transfer) run() error {
 	defer c.streams.discard()
-	verdict := make(chan []byte, 1)
-	readingVerdict.Join(&c.work, func() {
+	nodeError := make(chan []byte, 1)
+	readingErrorStream.Join(&c.work, func() {
 		message, _ := io.ReadAll(io.LimitReader(c.errors, maxErrorBytes)) // a stream's only error is EOF
-		verdict <- message
+		nodeError <- message
 		_ = c.errors.Reset()
-	}, func() { close(verdict) })
+	}, func() { close(nodeError) })
 	sending.Join(&c.work, c.send)
 
 	if _, err := io.Copy(writerFunc(c.toClient), c.data); err != nil {
 		sending.Join(&c.work, c.abandon) // waits if the session is blocked
 	}
 	c.podEnded.Store(true)
-	// A stream reads the same after an orderly end, a reset and the loss of its session.
+	// The data stream returns EOF after a clean close, a reset and a lost session alike, so check the error stream.
 	var message []byte
 	select {
-	case message = <-verdict:
-	case <-time.After(verdictWithin):
+	case message = <-nodeError:
+	case <-time.After(errorStreamTimeout):
 	}
-	// A node also stops reading after an orderly end, which matters if the client was sending.
-	if len(message) > 0 || c.unanswered.Load() && !c.clientClosed.Load() && !c.clientGone.Load() {
+	// A node also stops reading after a clean close, which matters if the client was sending.
+	stillSending := c.awaitingPod.Load() && !c.clientClosed.Load() && !c.clientGone.Load()
+	if len(message) > 0 || stillSending {
 		c.entry.scheduleCheck()
 	}
 	switch {
@@ -80,8 +81,8 @@ func (c *transfer) run() error {
 	case c.entry.lost():
 		return errLost
 	}
-	// Only the node's reset finishes a stream that was not ended here. A node that closes
-	// a session resets its streams first.
+	// If the stream is finished although this side has not closed it, the node has reset it. A node that
+	// closes a session resets its streams first.
 	if c.data.IsFinished() && !c.clientClosed.Load() && !c.clientGone.Load() {
 		return errAborted
 	}
@@ -108,7 +109,7 @@ func (c *transfer) abandon() {
 // when they have written everything.
 func (c *transfer) toPod(p []byte) (int, error) {
 	if !c.podEnded.Load() {
-		c.unanswered.Store(true)
+		c.awaitingPod.Store(true)
 		_, _ = c.data.Write(p) // the other direction reports a lost session
 	}
 	return len(p), nil
@@ -116,21 +117,21 @@ func (c *transfer) toPod(p []byte) (int, error) {
 
 func (c *transfer) toClient(p []byte) (int, error) {
 	c.delivered = true
-	c.unanswered.Store(false)
+	c.awaitingPod.Store(false)
 	c.entry.delivering.Add(1)
 	defer c.entry.delivering.Add(-1)
 	return c.client.Write(p)
 }
 
-// finish closes the client's connection, in order or with a reset, once the client has received
+// finish closes the client's connection, cleanly or with a reset, once the client has received
 // all data: a reset discards what the kernel has not sent yet. Closing a socket to which the
 // client still writes causes a reset, too.
-func (c *transfer) finish(inOrder bool) {
-	if inOrder {
+func (c *transfer) finish(clean bool) {
+	if clean {
 		_ = c.client.SetLinger(-1)
 		_ = c.client.CloseWrite()
 	}
-	for last, progress := 0, time.Now(); time.Since(progress) < flushPatience; time.Sleep(flushPoll) {
+	for last, progress := 0, time.Now(); time.Since(progress) < flushTimeout; time.Sleep(flushPoll) {
 		n := duplex.Unsent(c.client)
 		if n == 0 {
 			break

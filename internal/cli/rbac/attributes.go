@@ -7,7 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 )
 
-// Attributes are those of a SelfSubjectAccessReview about impersonating one user, group,
+// Attributes are the resourceAttributes of a SelfSubjectAccessReview for impersonating one user, group,
 // UID or extra. See
 // https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation
 type Attributes struct {
@@ -36,8 +36,8 @@ func (a Attributes) String() string {
 	return kind + " " + a.Name
 }
 
-// How a cluster is called as a user: by a mode of constrained impersonation, each with verbs
-// of its own; by the verb impersonate; or as the credential's own user.
+// The impersonation modes. The first three belong to constrained impersonation, and each has its own
+// verbs. legacy uses the verb impersonate. With itself, requests run as the credential's own user.
 const (
 	userInfo       = "user-info"
 	serviceAccount = "serviceaccount"
@@ -48,7 +48,7 @@ const (
 
 const authentication = "authentication.k8s.io"
 
-// Constrained returns the equivalent question for constrained impersonation.
+// Constrained returns the equivalent attributes for constrained impersonation.
 func (a Attributes) Constrained() Attributes {
 	mode := userInfo
 	switch node, isNode := strings.CutPrefix(a.Name, nodePrefix); {
@@ -61,7 +61,7 @@ func (a Attributes) Constrained() Attributes {
 	return a
 }
 
-// Masters is whether the group that may do everything can be impersonated.
+// Masters is the permission to impersonate the group system:masters.
 var Masters = Attributes{Verb: "impersonate", Resource: "groups", Name: masters}
 
 const (
@@ -78,8 +78,8 @@ func account(user string) (namespace, name string, ok bool) {
 	return "", "", false
 }
 
-// modeOf returns how a user can be impersonated. Service accounts and nodes have modes that
-// allow the name alone; system:masters has none.
+// modeOf returns the impersonation mode for a user. The modes for service accounts and nodes allow no
+// groups, UID or extras, and no constrained mode allows system:masters.
 func modeOf(as auth.Impersonation) string {
 	if as.User == "" {
 		return itself
@@ -96,28 +96,29 @@ func modeOf(as auth.Impersonation) string {
 	return mode
 }
 
-// attributes are the questions that the API server asks about a user, with the verb
-// impersonate.
+// attributes returns the authorization checks that the API server makes for legacy impersonation of a user.
 func attributes(as auth.Impersonation) (all []Attributes) {
 	if namespace, name, ok := account(as.User); ok {
 		all = append(all, Attributes{Resource: "serviceaccounts", Namespace: namespace, Name: name})
 	} else if as.User != "" {
-		all = append(all, Attributes{Resource: "users", Name: known(as.User, header.PersonMark)})
+		all = append(all, Attributes{Resource: "users", Name: nameOrAny(as.User, header.PersonMark)})
 	}
 	for _, group := range as.Groups {
 		all = append(all, Attributes{Resource: "groups", Name: group})
 	}
 	if from := as.GroupsFrom; from != nil {
 		for _, pattern := range from.Allow {
-			all = append(all, Attributes{Resource: "groups", Name: known(from.Prefix+pattern, "*")})
+			all = append(all, Attributes{Resource: "groups", Name: nameOrAny(from.Prefix+pattern, "*")})
 		}
 	}
 	if as.UID != "" {
 		all = append(all, Attributes{Group: authentication, Resource: "uids", Name: as.UID})
 	}
 	for key, values := range as.Extra {
-		for _, value := range values { // a header's name keeps no upper case
-			all = append(all, Attributes{Group: authentication, Resource: "userextras", Subresource: strings.ToLower(key), Name: value})
+		for _, value := range values { // keys travel in header names, and so arrive in lower case
+			all = append(all, Attributes{
+				Group: authentication, Resource: "userextras", Subresource: strings.ToLower(key), Name: value,
+			})
 		}
 	}
 	for i := range all {
@@ -126,8 +127,8 @@ func attributes(as auth.Impersonation) (all []Attributes) {
 	return all
 }
 
-// known returns a name, or "" for any if it stands for many.
-func known(name, mark string) string {
+// nameOrAny returns name, or "" (any name) if it contains the wildcard or placeholder mark.
+func nameOrAny(name, mark string) string {
 	if strings.Contains(name, mark) {
 		return ""
 	}

@@ -42,7 +42,10 @@ func (o object) write(b *bytes.Buffer) error {
 
 // Binding returns a ClusterRoleBinding of users and groups to a ClusterRole, as a YAML document.
 func Binding(name, clusterRole string, users []string, groups ...string) ([]byte, error) {
-	o := object{Kind: "ClusterRoleBinding", Metadata: metadata{Name: name, Labels: ManagedBy}, RoleRef: &roleRef{rbacGroup, "ClusterRole", clusterRole}}
+	o := object{
+		Kind: "ClusterRoleBinding", Metadata: metadata{Name: name, Labels: ManagedBy},
+		RoleRef: &roleRef{rbacGroup, "ClusterRole", clusterRole},
+	}
 	for _, user := range users {
 		o.Subjects = append(o.Subjects, SubjectOf(user))
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Needs are what grants need of a credential on a cluster.
+// Needs are the permissions that a credential needs on a cluster, for the grants that use it.
 type Needs struct {
 	Cluster, Credential string
 	// Whom the credential must be able to impersonate, each with the clients that need it.
 	Whom map[Attributes][]string
-	// Unconstrained are the clients whose users only the verb impersonate can allow.
+	// Unconstrained are the clients that need the legacy verb impersonate.
 	Unconstrained []string
 
 	uses []use
@@ -24,7 +24,7 @@ type Needs struct {
 	listsNamespaces bool
 }
 
-// use is a user that a client may be, and what it may do.
+// use is an identity under which a client reaches the cluster, with the policy that applies.
 type use struct {
 	client string
 	as     auth.Impersonation // none: the credential's own user
@@ -121,16 +121,18 @@ func (n *Needs) Escalation(constrained bool) (why, remedy string, masters bool) 
 	case anyMasters:
 		return "impersonate any group, system:masters included, as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups, true
 	case len(anyUser) > 0:
-		return "impersonate any user, administrators and the control plane included" + limit + ", as names are not known in advance for " + message.List(anyUser),
+		return "impersonate any user, administrators and the control plane included" + limit +
+				", as names are not known in advance for " + message.List(anyUser),
 			"make each person a client, or pass on their own tokens with a credential that has caller: true", false
 	case len(anyGroup) > 0:
-		return "impersonate groups of administrators" + limit + ", as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups, false
+		return "impersonate groups of administrators" + limit +
+			", as RBAC has no patterns and groupsFrom.allow has one for " + message.List(anyGroup), listGroups, false
 	}
 	return "", "", false
 }
 
-// people reports whether some of the users to impersonate have no name that is known here.
-func (n *Needs) people() bool {
+// impersonatesAnyName reports whether some users or groups to impersonate are not known by name in advance.
+func (n *Needs) impersonatesAnyName() bool {
 	for a := range n.Whom {
 		if a.Name == "" {
 			return true

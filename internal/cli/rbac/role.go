@@ -12,15 +12,15 @@ import (
 
 // Role is what one user needs on a cluster.
 type Role struct {
-	// Credential is the name of the credential whose user it is; empty for the user of the
-	// cluster's kubeconfig, who probes.
+	// Credential names the credential that needs the role. It is empty for the role of the cluster's
+	// kubeconfig user, which health checks use.
 	Credential string
 	// Warning says that the role makes an administrator of anyone who has the credential, and how
 	// to prevent that; "" if it does not.
 	Warning string
 
 	name  string
-	about []string // comment
+	about []string // the paragraphs of the manifest's comment
 	rules ruleSet
 }
 
@@ -33,20 +33,19 @@ func Name(cfg *config.Configuration, name string) string {
 	return name + ":" + cfg.Installation
 }
 
-// Roles returns what each credential needs on a cluster, in the order of the configuration, and
-// at last what the kubeconfig's user needs. Constrained is whether the cluster has constrained
-// impersonation.
+// Roles returns the role of each credential on a cluster, in the order of the configuration, followed by
+// the role of the kubeconfig's user. constrained says whether the cluster has constrained impersonation.
 func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []Role) {
 	for i := range cfg.Credentials {
 		name := cfg.Credentials[i].Name
 		if cfg.Credentials[i].Caller {
-			continue // its users have rights of their own
+			continue // its users have their own permissions
 		}
 		r := Role{Credential: name, name: Name(cfg, "kuberelay:"+name), rules: ruleSet{},
 			about: []string{fmt.Sprintf("What credential %s needs on cluster %s.", name, cluster)}}
 		for _, n := range Of(cfg, name) {
 			if n.Cluster == cluster {
-				r.impersonate(cfg, n, constrained)
+				r.addNeeds(cfg, n, constrained)
 			}
 		}
 		r.requestTokens(cfg, cluster)
@@ -62,10 +61,10 @@ func Roles(cfg *config.Configuration, cluster string, constrained bool) (all []R
 	return all
 }
 
-// impersonate adds what grants need.
-func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool) {
+// addNeeds adds the rules, comments and warning for a credential's grants.
+func (r *Role) addNeeds(cfg *config.Configuration, n Needs, constrained bool) {
 	for _, u := range n.uses {
-		r.whom(u, constrained && u.mode != legacy)
+		r.allowImpersonating(u, constrained && u.mode != legacy)
 	}
 	if n.listsNamespaces {
 		r.rules.allow(policy.NamespaceListRule(), "")
@@ -80,7 +79,7 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 		case u.mode == legacy || !constrained:
 			continue
 		default:
-			r.rules.allowOwnRights(prefix)
+			r.rules.allowSelfReviews(prefix)
 		}
 		for i := range cfg.Policies {
 			if cfg.Policies[i].Name == u.policy {
@@ -88,30 +87,35 @@ func (r *Role) impersonate(cfg *config.Configuration, n Needs, constrained bool)
 					r.rules.allow(rule, prefix)
 					r.rules.allowLookups(rule, prefix)
 					excepts = excepts || len(rule.Except) > 0
-					patterns = union(patterns, slices.DeleteFunc(slices.Clone(rule.Namespaces), func(namespace string) bool { return namespace == every || !isPattern(namespace) }))
+					notPattern := func(namespace string) bool { return namespace == wildcard || !isPattern(namespace) }
+					patterns = union(patterns, slices.DeleteFunc(slices.Clone(rule.Namespaces), notPattern))
 				}
 			}
 		}
 	}
 	if len(patterns) > 0 {
-		r.about = append(r.about, wrapped("RBAC has no patterns: the rules for "+message.List(patterns)+" are in the ClusterRole, and so apply to the whole cluster."))
+		r.about = append(r.about,
+			wrapped("RBAC has no patterns: the rules for "+message.List(patterns)+" are in the ClusterRole, and so apply to the whole cluster."))
 	}
 	if excepts {
 		r.about = append(r.about, "RBAC has no exceptions: a rule with * also covers what a policy excepts from it.")
 	}
 	if why, remedy, _ := n.Escalation(constrained); why != "" {
-		r.Warning = fmt.Sprintf("anyone who has credential %s can become an administrator of cluster %s: it may %s. To prevent that, %s.", n.Credential, n.Cluster, why, remedy)
+		r.Warning = fmt.Sprintf("anyone who has credential %s can become an administrator of cluster %s: it may %s. To prevent that, %s.",
+			n.Credential, n.Cluster, why, remedy)
 		r.about = append(r.about, wrapped("WARNING: "+r.Warning))
 	}
-	if n.people() {
-		r.about = append(r.about, "A rule without resourceNames allows any user or group, because people's names are not\nknown in advance.")
+	if n.impersonatesAnyName() {
+		r.about = append(r.about,
+			"A rule without resourceNames allows any user or group, because people's names are not\nknown in advance.")
 	}
 	const unlimited = "WARNING: with the verb impersonate, the credential can do everything that these users\nand groups may do, whatever the policies say."
 	switch {
 	case !constrained && len(n.Whom) > 0:
 		r.about = append(r.about, unlimited, "Kubernetes 1.36 and later can limit it to the policies.")
 	case len(n.Unconstrained) > 0:
-		r.about = append(r.about, unlimited, fmt.Sprintf("Needed for %s: service accounts and nodes with groups, a UID or extras,\nextras without a domain, and system:masters cannot be impersonated in any other way.", strings.Join(n.Unconstrained, ", ")))
+		r.about = append(r.about, unlimited, fmt.Sprintf("Needed for %s: service accounts and nodes with groups, a UID or extras,\nextras without a domain, and system:masters cannot be impersonated in any other way.",
+			strings.Join(n.Unconstrained, ", ")))
 	}
 }
 
@@ -128,8 +132,8 @@ func wrapped(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// whom allows to impersonate one user.
-func (r *Role) whom(u use, constrained bool) {
+// allowImpersonating adds the rules for impersonating one user, with its groups, UID and extras.
+func (r *Role) allowImpersonating(u use, constrained bool) {
 	for _, a := range attributes(u.as) {
 		if constrained {
 			a = a.Constrained()
@@ -146,46 +150,84 @@ func (r *Role) whom(u use, constrained bool) {
 	}
 }
 
-// requestTokens lets the credential request the tokens of others.
+// requestTokens adds the rules for the service account tokens that are requested with this credential.
 func (r *Role) requestTokens(cfg *config.Configuration, cluster string) {
 	for i := range cfg.Credentials {
 		if t := cfg.Credentials[i].ServiceAccountToken; t != nil && t.Credential == r.Credential && t.Cluster == cluster {
-			r.rules.add(t.Namespace, Rule{Groups: []string{""}, Resources: []string{"serviceaccounts/token"}, Names: []string{t.ServiceAccount}, Verbs: []string{"create"}})
+			r.rules.add(t.Namespace, Rule{
+				Groups: []string{""}, Resources: []string{"serviceaccounts/token"}, Names: []string{t.ServiceAccount},
+				Verbs: []string{"create"},
+			})
 		}
 	}
 }
 
-// probes returns what health checks and discovery ask for as the kubeconfig's user.
+// probes returns the role that the kubeconfig's user needs for health checks and discovery.
 func probes(cfg *config.Configuration, c *config.Cluster) Role {
 	r := Role{name: Name(cfg, "kuberelay-probes"), rules: ruleSet{}, about: []string{
 		fmt.Sprintf("What health checks and discovery need on cluster %s, as the user of its kubeconfig.", c.Name),
 	}}
 	for i := range cfg.Listeners {
 		if l := &cfg.Listeners[i]; l.Cluster == c.Name && l.Mode == config.Single {
-			r.about = append(r.about, fmt.Sprintf("Clients of the listener %s are this user, too: what they need is not included.", l.Name))
+			r.about = append(r.about, fmt.Sprintf("Clients of the listener %s are this user, too: what they need is not included.",
+				l.Name))
 		}
 	}
 	path, _, _ := strings.Cut(c.HealthCheck.Path, "?")
 	urls := union([]string{path}, []string{"/livez", "/livez/ping", "/api", "/apis"})
 	r.rules.add("", Rule{URLs: urls, Verbs: []string{"get"}})
-	r.rules.add("", Rule{Groups: []string{""}, Resources: []string{"namespaces"}, Names: []string{"kube-system"}, Verbs: []string{"get"}})
-	r.rules.add("", Rule{Groups: []string{"apiregistration.k8s.io"}, Resources: []string{"apiservices"}, Verbs: []string{"list"}})
+	r.rules.add("", Rule{
+		Groups: []string{""}, Resources: []string{"namespaces"}, Names: []string{"kube-system"}, Verbs: []string{"get"},
+	})
+	r.rules.add("", Rule{
+		Groups: []string{"apiregistration.k8s.io"}, Resources: []string{"apiservices"}, Verbs: []string{"list"},
+	})
 	if c.Discovery.Mode == config.DiscoverEndpoints {
-		r.rules.add("default", Rule{Groups: []string{"discovery.k8s.io"}, Resources: []string{"endpointslices"}, Verbs: []string{"list"}})
+		r.rules.add("default", Rule{
+			Groups: []string{"discovery.k8s.io"}, Resources: []string{"endpointslices"}, Verbs: []string{"list"},
+		})
 	}
 	return r
 }
 
-// ActingVerbs returns the verbs of constrained impersonation that say for which requests a
-// credential may impersonate users, as far as they are needed in a namespace.
+// ActingVerbs returns the impersonate-on:… verbs of constrained impersonation that a credential needs in a
+// namespace.
 func ActingVerbs(cfg *config.Configuration, n Needs, namespace string) (verbs []string) {
 	r := Role{rules: ruleSet{}}
-	r.impersonate(cfg, n, true)
+	r.addNeeds(cfg, n, true)
 	for _, in := range []string{"", namespace} {
 		for _, rule := range r.rules[in] {
-			verbs = union(verbs, slices.DeleteFunc(slices.Clone(rule.Verbs), func(verb string) bool { return !strings.HasPrefix(verb, "impersonate-on:") }))
+			otherVerb := func(verb string) bool { return !strings.HasPrefix(verb, "impersonate-on:") }
+			verbs = union(verbs, slices.DeleteFunc(slices.Clone(rule.Verbs), otherVerb))
 		}
 	}
 	slices.Sort(verbs)
 	return verbs
+}
+
+// NamespaceSamples returns one permission for each namespace in which a credential's policies need a
+// Role. A cluster that denies the permission lacks that Role.
+func NamespaceSamples(cfg *config.Configuration, cluster, credential string, constrained bool) (all []Attributes) {
+	r := Role{rules: ruleSet{}}
+	for _, n := range Of(cfg, credential) {
+		if n.Cluster == cluster {
+			r.addNeeds(cfg, n, constrained)
+		}
+	}
+	for _, namespace := range r.rules.namespaces() {
+		rules := r.rules[namespace]
+		rule := rules[len(rules)-1] // the policies' rules come last
+		if namespace == "" || len(rule.Groups) == 0 || len(rule.Resources) == 0 {
+			continue
+		}
+		a := Attributes{Namespace: namespace, Verb: rule.Verbs[len(rule.Verbs)-1], Group: rule.Groups[0]}
+		a.Resource, a.Subresource, _ = strings.Cut(rule.Resources[0], "/")
+		if len(rule.Names) > 0 {
+			a.Name = rule.Names[0]
+		}
+		if verb, _, _ := strings.Cut(a.Verb, ":"); verb != "impersonate" { // [Needs.Whom] covers impersonation rules
+			all = append(all, a)
+		}
+	}
+	return all
 }

@@ -59,5 +59,5 @@ func union(a, b []string) []string {
 	return all
 }
 
-// namespaces returns those with rules, the whole cluster first.
+// namespaces returns the sorted namespaces that have rules; "" (cluster-wide) comes first.
 func (s ruleSet) namespaces() []string { return slices.Sorted(maps.Keys(s)) }

@@ -7,10 +7,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/kubeversion"
 )
 
-// Constrained reports whether a cluster has constrained impersonation, by its answer to GET
+// Constrained reports whether a cluster has constrained impersonation, by its response to GET
 // /version. It is on by default from Kubernetes 1.36 on.
-func Constrained(code int, answer []byte) (bool, error) {
-	v := kubeversion.Parse(answer)
+func Constrained(code int, body []byte) (bool, error) {
+	v := kubeversion.Parse(body)
 	if code != http.StatusOK || v == (kubeversion.Version{}) {
 		return false, fmt.Errorf("the API server does not say its version (%d)", code)
 	}

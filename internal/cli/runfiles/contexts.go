@@ -17,9 +17,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// The user's other contexts are in the command's kubeconfig too. If they were missing, a script
-// would go on in the current context after kubectl config use-context has failed. They have a port
-// of their own, behind which there is no cluster, since some clients drop the path of a server's URL.
+// The command's kubeconfig also has the user's other contexts. If they were missing, a script would
+// continue in the current context after kubectl config use-context has failed. They point at a separate
+// port that refuses every request; a separate path would not do, because some clients drop the path of a
+// server's URL.
 
 var refusingContexts = guard.At("other contexts")
 
@@ -37,25 +38,30 @@ func (d *Directory) refuseContexts(others []string) (address string, err error) 
 		return "", err
 	}
 	server := &http.Server{
-		Handler:           refusingContexts.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.refuseContext(w, r, others) })),
+		Handler: refusingContexts.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			d.refuseContext(w, r, others)
+		})),
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       time.Minute,
 		ErrorLog:          log.New(io.Discard, "", 0), // the terminal is the command's
 	}
 	d.refuser = server
-	secure := tls.NewListener(refusingContexts.Listener(l), &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12})
+	secure := tls.NewListener(refusingContexts.Listener(l), &tls.Config{
+		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12,
+	})
 	refusingContexts.Join(&d.refusing, func() { _ = server.Serve(secure) }) // until Remove
 	return l.Addr().String(), nil
 }
 
-// refuseContext answers a request. Other users of the machine do not have the token, and learn no
-// names.
+// refuseContext rejects a request. It names the contexts only if the request has the token, so that other
+// local users cannot learn them.
 func (d *Directory) refuseContext(w http.ResponseWriter, r *http.Request, others []string) {
 	text := "kuberelay run serves only the context that it was started with: for another one, use kuberelay run --context=NAME"
 	index, rest, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, contextPath), "/")
 	if i, err := strconv.Atoi(index); err == nil && i >= 0 && i < len(others) && d.hasToken(r) {
-		text = fmt.Sprintf("kuberelay run serves only the context %q: for this one, use kuberelay run --context=%s", d.context, others[i])
-		r.URL.Path = "/" + rest // so that a request for discovery is known as one
+		text = fmt.Sprintf("kuberelay run serves only the context %q: for this one, use kuberelay run --context=%s",
+			d.context, others[i])
+		r.URL.Path = "/" + rest // so that a discovery request is recognized
 	}
 	answer.Forbidden("Context", text).To(r).Write(w, answer.NewAuditID())
 }

@@ -11,9 +11,9 @@ import (
 // Variable is the variable by which a prompt can show the context and the limits.
 const Variable = "KUBERELAY_RUN"
 
-// elsewhere are the variables that name a server or a kubeconfig, and take precedence over
+// serverOverrides are the variables that name a server or a kubeconfig, and take precedence over
 // KUBECONFIG in some client.
-var elsewhere = []string{
+var serverOverrides = []string{
 	"HELM_KUBEAPISERVER",
 	"KUBE_HOST",                            // Terraform's providers
 	"KUBERNETES_MASTER",                    // Fabric8's Java client
@@ -22,12 +22,12 @@ var elsewhere = []string{
 	"KUBE_CONFIG_PATH", "KUBE_CONFIG_PATHS", // Terraform's providers, which do not read KUBECONFIG
 }
 
-// inTheWay are the further variables that lead a client past the port, or replace the token, the
-// authority or the route by which it reaches the port.
+// connectionOverrides are further variables that make a client bypass the local port, or that replace the
+// token, the CA or the proxy with which it connects.
 //
-// Variables that choose a context or a user to impersonate, such as HELM_KUBECONTEXT, are not among
-// them. They lead to a refusal, and without them the command would act where it was not meant to.
-var inTheWay = strings.Fields(`
+// Variables that choose a context or a user to impersonate, such as HELM_KUBECONTEXT, are kept. Such
+// requests are refused, whereas removing the variables would run the command in an unintended context.
+var connectionOverrides = strings.Fields(`
 	KUBERNETES_SERVICE_HOST KUBERNETES_SERVICE_PORT KUBERNETES_SERVICE_PORT_HTTPS
 
 	HELM_KUBETOKEN HELM_KUBECAFILE HELM_KUBETLS_SERVER_NAME HELM_KUBEINSECURE_SKIP_TLS_VERIFY
@@ -61,19 +61,19 @@ type Environment struct {
 	others  []string // entries that are not NAME=VALUE, such as Windows' =C:=C:\
 }
 
-// Limits are what the environment depends on, besides the directory.
+// Limits describe the restrictions and the connection of a run.
 type Limits struct {
 	// Description is the context's name, followed by the narrowing flags.
 	Description string
 	// Narrowed is true if there are such flags. Otherwise nothing is removed, because a command may
 	// rely on reaching a cluster in its own way.
 	Narrowed bool
-	// InUse are the server's URL and the kubeconfig files from which kuberelay has it.
+	// InUse has the server's URL, and the paths of the kubeconfig files that kuberelay has read.
 	InUse []string
 }
 
-// Environment returns the inherited entries of the form NAME=VALUE, changed so that they lead
-// clients to the port. system is a value of GOOS.
+// Environment returns the inherited NAME=VALUE entries, changed so that clients use the local port. system
+// is a value of GOOS.
 func (d *Directory) Environment(inherited []string, system string, l Limits) *Environment {
 	e := &Environment{
 		system: system, values: make(map[string]string), spellings: make(map[string]string),
@@ -87,12 +87,12 @@ func (d *Directory) Environment(inherited []string, system string, l Limits) *En
 		}
 	}
 	if l.Narrowed {
-		for _, name := range elsewhere {
+		for _, name := range serverOverrides {
 			if value := e.values[name]; value != "" && !slices.Contains(l.InUse, strings.TrimSuffix(value, "/")) {
 				e.Ignored = append(e.Ignored, name)
 			}
 		}
-		for _, name := range slices.Concat(elsewhere, inTheWay) {
+		for _, name := range slices.Concat(serverOverrides, connectionOverrides) {
 			delete(e.values, name)
 			e.guarded = append(e.guarded, name)
 		}
@@ -102,13 +102,14 @@ func (d *Directory) Environment(inherited []string, system string, l Limits) *En
 	}
 	delete(e.spellings, "KUBECONFIG") // scripts of Git's bash find only the usual spelling
 	// kubectl and Helm keep a cache for each host:port. In the home directory, every run would
-	// leave one behind, and a later run on the same port could find that of another cluster.
-	e.values["KUBECONFIG"], e.values["KUBECACHEDIR"], e.values[Variable] = d.kubeconfig(), filepath.Join(d.path, "cache"), l.Description
+	// leave one behind, and a later run on the same port could find another cluster's cache.
+	e.values["KUBECACHEDIR"] = filepath.Join(d.path, "cache")
+	e.values["KUBECONFIG"], e.values[Variable] = d.kubeconfig(), l.Description
 	e.bypassProxies()
 	return e
 }
 
-// canonical returns a name in the spelling by which the system tells variables apart.
+// canonical returns a variable's name in upper case on Windows, where names are case-insensitive.
 func (e *Environment) canonical(name string) string {
 	if e.system == "windows" {
 		return strings.ToUpper(name)
@@ -120,9 +121,9 @@ func (e *Environment) hasAny(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { _, found := e.values[name]; return found })
 }
 
-// bypassProxies exempts the port from an HTTP proxy. Go does that for loopback addresses, but
-// Python, Java and curl do not. Programs differ in which spelling they prefer, so a spelling that
-// is new gets the other one's list.
+// bypassProxies exempts the port from an HTTP proxy. Go does that for loopback addresses, but Python, Java
+// and curl do not. Some programs read NO_PROXY and others no_proxy, so if one is unset, it gets the
+// other's list.
 func (e *Environment) bypassProxies() {
 	if !e.hasAny("HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY", "all_proxy") {
 		return

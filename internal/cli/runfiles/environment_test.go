@@ -61,7 +61,7 @@ func TestOnWindowsAVariableKeepsItsSpelling(t *testing.T) {
 func TestTheManualListsEveryVariable(t *testing.T) {
 	manual, err := os.ReadFile("../../../docs/run.md")
 	check(t, err)
-	for _, name := range slices.Concat(elsewhere, inTheWay) {
+	for _, name := range slices.Concat(serverOverrides, connectionOverrides) {
 		if !strings.Contains(string(manual), "`"+name+"`") {
 			t.Errorf("docs/run.md does not have %s", name)
 		}

@@ -1,7 +1,7 @@
 // Package runfiles keeps the files of one kuberelay run in a private temporary directory: the
 // listener's certificate, the command's kubeconfig, and kubectl's cache. None of them contains a
-// credential for the cluster. The package also leads the command to them, by its environment and
-// by a start-up file for a shell, and refuses the requests of the user's other contexts.
+// credential for the cluster. The package also points the command at these files, through its environment
+// and a shell start-up file, and refuses requests for the user's other contexts.
 package runfiles
 
 import (
@@ -32,10 +32,10 @@ type Directory struct {
 	CertFile, KeyFile string
 
 	path      string
-	authority []byte // the certificate in PEM; its key is stored nowhere
+	authority []byte // the CA certificate in PEM; its key is stored nowhere
 
 	context, token string       // of the kubeconfig, once that is written
-	refuser        *http.Server // of the other contexts; nil if there are none
+	refuser        *http.Server // refuses requests for the other contexts; nil if there are none
 	refusing       sync.WaitGroup
 }
 
@@ -54,8 +54,12 @@ func Create() (*Directory, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary directory: %w; set TMPDIR to a directory that you can write", err)
 	}
-	d := &Directory{CertFile: filepath.Join(path, "tls.crt"), KeyFile: filepath.Join(path, "tls.key"), path: path, authority: issuer.Pair().Certificate}
-	if err := errors.Join(os.WriteFile(d.CertFile, listener.Certificate, 0o600), os.WriteFile(d.KeyFile, listener.Key, 0o600)); err != nil {
+	d := &Directory{
+		CertFile: filepath.Join(path, "tls.crt"), KeyFile: filepath.Join(path, "tls.key"), path: path,
+		authority: issuer.Pair().Certificate,
+	}
+	err = errors.Join(os.WriteFile(d.CertFile, listener.Certificate, 0o600), os.WriteFile(d.KeyFile, listener.Key, 0o600))
+	if err != nil {
 		return nil, errors.Join(err, d.Remove())
 	}
 	return d, nil
@@ -64,7 +68,7 @@ func Create() (*Directory, error) {
 // Remove deletes the directory with all that is in it, and stops the server of the other contexts.
 func (d *Directory) Remove() error {
 	if d.refuser != nil {
-		_ = d.refuser.Close() // nobody waits for its answers
+		_ = d.refuser.Close() // nobody waits for its responses
 		d.refusing.Wait()
 	}
 	return os.RemoveAll(d.path)
@@ -88,15 +92,19 @@ const Unnamed = "default"
 // WriteKubeconfig writes the command's kubeconfig. If the user has other contexts, it starts a
 // server that refuses their requests.
 func (d *Directory) WriteKubeconfig(a Access) error {
-	name, cluster, user := cmp.Or(a.ContextName, Unnamed), cmp.Or(a.Context.Cluster, Unnamed), cmp.Or(a.Context.AuthInfo, Unnamed)
+	name := cmp.Or(a.ContextName, Unnamed)
+	cluster, user := cmp.Or(a.Context.Cluster, Unnamed), cmp.Or(a.Context.AuthInfo, Unnamed)
 	d.context, d.token = name, a.Token
 	k := api.Config{
 		CurrentContext: name,
 		Contexts:       map[string]*api.Context{name: {Cluster: cluster, AuthInfo: user, Namespace: a.Context.Namespace}},
-		Clusters:       map[string]*api.Cluster{cluster: {Server: "https://" + a.Address, CertificateAuthorityData: d.authority}},
-		AuthInfos:      map[string]*api.AuthInfo{user: {Token: a.Token}},
+		Clusters: map[string]*api.Cluster{cluster: {
+			Server: "https://" + a.Address, CertificateAuthorityData: d.authority,
+		}},
+		AuthInfos: map[string]*api.AuthInfo{user: {Token: a.Token}},
 	}
-	if others := slices.DeleteFunc(slices.Clone(a.Contexts), func(other string) bool { return other == name }); len(others) > 0 {
+	others := slices.DeleteFunc(slices.Clone(a.Contexts), func(other string) bool { return other == name })
+	if len(others) > 0 {
 		address, err := d.refuseContexts(others)
 		if err != nil {
 			return fmt.Errorf("cannot listen for the other contexts: %w", err)
@@ -104,7 +112,9 @@ func (d *Directory) WriteKubeconfig(a Access) error {
 		for i, other := range others {
 			refused := "refused-by-kuberelay-run/" + other
 			k.Contexts[other] = &api.Context{Cluster: refused, AuthInfo: user}
-			k.Clusters[refused] = &api.Cluster{Server: "https://" + address + contextPath + strconv.Itoa(i), CertificateAuthorityData: d.authority}
+			k.Clusters[refused] = &api.Cluster{
+				Server: "https://" + address + contextPath + strconv.Itoa(i), CertificateAuthorityData: d.authority,
+			}
 		}
 	}
 	return clientcmd.WriteToFile(k, d.kubeconfig())

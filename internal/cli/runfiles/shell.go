@@ -12,12 +12,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
-// A shell's start-up files often set KUBECONFIG. So the shell gets a further one, which sets the
-// guarded variables again after the user's own have run. Before each prompt, it also checks that
-// KUBECONFIG is unchanged, and removes KUBERELAY_RUN for as long as it is not.
+// A shell's start-up files often set KUBECONFIG. So the shell gets an extra start-up file, which restores
+// the guarded variables after the user's files have run. It also checks KUBECONFIG before each prompt, and
+// unsets KUBERELAY_RUN while KUBECONFIG points elsewhere.
 
-// leftGuard is what a shell says when KUBECONFIG is changed later, as by direnv.
-const leftGuard = "warning: KUBECONFIG has changed: commands no longer go through kuberelay run"
+// changedWarning is what a shell says when KUBECONFIG is changed later, as by direnv.
+const changedWarning = "warning: KUBECONFIG has changed: commands no longer go through kuberelay run"
 
 // The scripts' arguments are the commands that restore the variables, the kubeconfig's path, the
 // value of KUBERELAY_RUN, and the warning.
@@ -58,7 +58,8 @@ end
 
 // IsShell reports whether a command line starts a shell that reads its commands from the user.
 func IsShell(args []string) bool {
-	return slices.Contains([]string{"bash", "zsh", "fish", "sh", "dash", "ksh", "cmd", "powershell", "pwsh"}, subprocess.Name(args[0])) &&
+	shells := []string{"bash", "zsh", "fish", "sh", "dash", "ksh", "cmd", "powershell", "pwsh"}
+	return slices.Contains(shells, subprocess.Name(args[0])) &&
 		!slices.ContainsFunc(args[1:], func(arg string) bool {
 			return !slices.Contains([]string{"-i", "-l", "-il", "-li", "--login", "--interactive"}, arg)
 		})
@@ -71,42 +72,48 @@ func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string,
 	home, path := e.values["HOME"], filepath.Join(d.path, "shellrc")
 	var script, own string
 	switch name := subprocess.Name(args[0]); {
-	case name == "bash" && !slices.ContainsFunc(args[1:], func(arg string) bool { return arg != "-i" }): // a login shell ignores --rcfile
+	case name == "bash" && !slices.ContainsFunc(args[1:], func(arg string) bool { return arg != "-i" }):
+		// Only -i is allowed, because a login shell ignores --rcfile.
 		script, own = e.script(bashScript, posix), filepath.Join(home, ".bashrc")
 		guarded = slices.Insert(slices.Clone(args), 1, "--rcfile", path)
 	case name == "zsh":
-		script, own = e.command("ZDOTDIR", posix)+"\n"+e.script(zshScript, posix), filepath.Join(cmp.Or(e.values["ZDOTDIR"], home), ".zshrc")
+		script = e.command("ZDOTDIR", posix) + "\n" + e.script(zshScript, posix)
+		own = filepath.Join(cmp.Or(e.values["ZDOTDIR"], home), ".zshrc")
 		guarded, path, e.values["ZDOTDIR"] = args, filepath.Join(d.path, ".zshenv"), d.path
 	case name == "fish":
-		script, own = e.script(fishScript, fish), filepath.Join(cmp.Or(e.values["XDG_CONFIG_HOME"], filepath.Join(home, ".config")), "fish", "config.fish")
+		script = e.script(fishScript, fish)
+		own = filepath.Join(cmp.Or(e.values["XDG_CONFIG_HOME"], filepath.Join(home, ".config")), "fish", "config.fish")
 		guarded = slices.Insert(slices.Clone(args), 1, "--init-command", "source "+fish.quote(path))
 	default:
 		return args, "if this shell's start-up files set KUBECONFIG, its commands do not go through kuberelay run", nil
 	}
-	if text, err := os.ReadFile(own); err == nil && handsOver.Match(text) {
+	if text, err := os.ReadFile(own); err == nil && execsAnotherShell.Match(text) {
 		warning = own + " may replace the shell with another program: if KUBECONFIG is set there or later, commands do not go through kuberelay run"
 	}
 	return guarded, warning, os.WriteFile(path, []byte(script), 0o600)
 }
 
-// handsOver matches a line of a start-up file after which no further line would run.
-var handsOver = regexp.MustCompile(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
+// execsAnotherShell matches a line of a start-up file that replaces the shell, so that no later line runs.
+var execsAnotherShell = regexp.MustCompile(`(?m)^[^#\n]*\bexec\s+\S*\b(bash|zsh|fish|nu|tmux|screen|zellij)\b`)
 
-// syntax is how a shell writes what the scripts need.
+// syntax describes how a shell sets, unsets and quotes variables.
 type syntax struct {
-	set, unset string // formats for a name and a value; for a name
+	set, unset string // format strings: set takes a name and a value, unset a name
 	escapes    *strings.Replacer
 }
 
 var (
 	posix = syntax{"export %s=%s", "unset %s", strings.NewReplacer(`'`, `'\''`)}
 	// Erasing a universal variable of fish would erase it for good. An empty global one hides it.
-	fish = syntax{"set -gx %s %s", "if set -qU %[1]s; set -gx %[1]s ''; else; set -eg %[1]s; end", strings.NewReplacer(`'`, `\'`, `\`, `\\`)}
+	fish = syntax{
+		"set -gx %s %s", "if set -qU %[1]s; set -gx %[1]s ''; else; set -eg %[1]s; end",
+		strings.NewReplacer(`'`, `\'`, `\`, `\\`),
+	}
 )
 
 func (s syntax) quote(text string) string { return "'" + s.escapes.Replace(text) + "'" }
 
-// command returns the command that makes a variable what it is in the environment.
+// command returns the shell command that sets a variable to its value in e, or unsets it if e lacks it.
 func (e *Environment) command(name string, s syntax) string {
 	if value, found := e.values[name]; found {
 		return fmt.Sprintf(s.set, name, s.quote(value))
@@ -119,5 +126,6 @@ func (e *Environment) script(format string, s syntax) string {
 	for _, name := range e.guarded {
 		restore = append(restore, e.command(name, s))
 	}
-	return fmt.Sprintf(format, strings.Join(restore, "\n"), s.quote(e.values["KUBECONFIG"]), s.quote(e.values[Variable]), s.quote(leftGuard))
+	return fmt.Sprintf(format, strings.Join(restore, "\n"), s.quote(e.values["KUBECONFIG"]),
+		s.quote(e.values[Variable]), s.quote(changedWarning))
 }

@@ -15,7 +15,7 @@ func TestWhatIsAShell(t *testing.T) {
 	}
 }
 
-// test/clients runs the three shells in a terminal.
+// test/lab/clients runs the three shells in a terminal.
 func TestAShellIsGuardedOrGetsAWarning(t *testing.T) {
 	for _, c := range []struct{ line, bashrc, file, script, warning string }{
 		{line: "bash", bashrc: "# exec zsh\nexec 2>log", file: "shellrc", script: `export KUBERELAY_RUN='it'\''s $(prod)'`},

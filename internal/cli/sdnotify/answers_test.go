@@ -78,7 +78,7 @@ func TestAnswersFailsForAnythingElse(t *testing.T) {
 		address net.Addr
 		want    string
 	}{
-		{"nobody accepts", silent.Addr(), "no answer in time"},
+		{"nobody accepts", silent.Addr(), "no response in time"},
 		{"nobody listens", gone, "refused"},
 		{"it hangs up", listen(func(c net.Conn) { c.Close() }), "reset|EOF"},
 		{"it is no HTTP", listen(func(c net.Conn) { c.Write([]byte("220 smtp.example.org")); c.(*net.TCPConn).CloseWrite() }), "not HTTP"},

@@ -69,7 +69,7 @@ func (m *Manager) send(lines ...string) error {
 	if m == nil {
 		return nil
 	}
-	// A name that begins with @ is an abstract one for package net, too.
+	// Package net also treats a leading @ as an abstract socket.
 	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: m.socket, Net: "unixgram"})
 	if err != nil {
 		if errors.Is(err, os.ErrNotExist) || refused(err) {
@@ -77,9 +77,8 @@ func (m *Manager) send(lines ...string) error {
 		}
 		return fmt.Errorf("notify the service manager: %w", err)
 	}
-	defer func() { _ = c.Close() }() // the datagram has been sent or not
-	// The socket's queue may be full: the message is then late, or repeated by
-	// the next one.
+	defer func() { _ = c.Close() }() // closing cannot affect a datagram that was sent
+	// Do not block for long if the socket's queue is full: the next message makes up for a lost one.
 	if err := c.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
 		return fmt.Errorf("notify the service manager: %w", err)
 	}

@@ -16,10 +16,9 @@ type Watch struct {
 	// Awake, unless it is nil, returns a channel that is closed as soon as the
 	// status can change again.
 	Awake func() <-chan struct{}
-	// Check returns an error if the data path does not answer. While it does,
-	// the watchdog is not notified, and when the watchdog's time is up, the
-	// manager kills and restarts the process. Check may take a third of that
-	// time.
+	// Check returns an error if the data path does not respond. While Check fails, the watchdog is not
+	// notified, so the manager kills and restarts the process after the watchdog's timeout. Check may take a
+	// third of that timeout.
 	Check func(context.Context) error
 	// Failed is called with the error of Check when it begins to fail, and with
 	// nil when it has recovered.
@@ -28,7 +27,7 @@ type Watch struct {
 
 // Run reports w to the manager until ctx ends. Without a manager it returns at
 // once; without a watchdog, Check is not called. Status is called on the same
-// goroutine as Check, so what hangs in one of them starves the watchdog, too.
+// goroutine as Check, so a hang in either one triggers the watchdog.
 func (m *Manager) Run(ctx context.Context, w Watch) {
 	if m == nil {
 		return
@@ -42,13 +41,13 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 		defer ticker.Stop()
 		feed = ticker.C
 	}
-	told, failing := m.tell(w, ""), error(nil)
+	sent, failing := m.sendStatus(w, ""), error(nil)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-status:
-			told = m.tell(w, told)
+			sent = m.sendStatus(w, sent)
 			if status = time.After(statusInterval); w.Awake != nil {
 				status, awake = nil, w.Awake()
 			}
@@ -60,9 +59,9 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 	}
 }
 
-// tell sends the status if it has changed. If a message is lost, the next one
+// sendStatus sends the status if it has changed. If a message is lost, the next one
 // corrects it.
-func (m *Manager) tell(w Watch, before string) string {
+func (m *Manager) sendStatus(w Watch, before string) string {
 	now := w.Status()
 	if now != before && m.Status(now) != nil {
 		return before

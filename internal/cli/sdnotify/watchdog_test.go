@@ -80,7 +80,7 @@ func TestTellSendsOnlyChanges(t *testing.T) {
 	m := &Manager{socket: manager.Socket}
 	told := ""
 	for _, s := range []string{"1/3", "1/3", "2/3"} {
-		told = m.tell(Watch{Status: func() string { return s }}, told)
+		told = m.sendStatus(Watch{Status: func() string { return s }}, told)
 	}
 	if d := cmp.Diff([]string{"STATUS=1/3", "STATUS=2/3"}, []string{manager.Next(), manager.Next()}); d != "" {
 		t.Error(d)

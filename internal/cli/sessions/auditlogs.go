@@ -31,7 +31,7 @@ func OpenAuditLogs(paths []string) (*AuditLogs, error) {
 			logs.Close()
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		parts = append(parts, named{events, path}, strings.NewReader("\n")) // its last line may be torn
+		parts = append(parts, named{events, path}, strings.NewReader("\n")) // the file's last line may be incomplete
 	}
 	logs.Reader = io.MultiReader(parts...)
 	return logs, nil

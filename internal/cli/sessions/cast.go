@@ -32,14 +32,14 @@ const (
 	codeBinary = "b"
 )
 
-// tornNote is the note about a last line without its end.
-const tornNote = "the last line is incomplete: the session is still running, or its host has crashed"
+// incompleteNote is the note about a truncated last line.
+const incompleteNote = "the last line is incomplete: the session is still running, or its host has crashed"
 
 // Cast reads a recording in the format asciicast v2, one event at a time.
 type Cast struct {
 	lines  *bufio.Reader
-	line   []byte // the current one, without its end
-	number int    // of line
+	line   []byte // the current line, without its line feed
+	number int    // the current line's number
 	header map[string]json.RawMessage
 	size   size // in the header
 	tty    bool
@@ -50,10 +50,10 @@ type Cast struct {
 	started time.Time
 	scratch []byte // see parseOwnEvent
 
-	input bool   // is recorded
+	input bool   // input was recorded
 	name  string // the ID or the file, for hints
 	notes []string
-	err   error // why the events have ended before the recording's end
+	err   error // the error that stopped reading before the recording's end
 }
 
 type size struct{ width, height int }
@@ -80,7 +80,8 @@ func Read(r io.Reader) (*Cast, error) {
 	case json.Unmarshal(c.line, &c.header) != nil || json.Unmarshal(c.line, &header) != nil || header.Version != 2:
 		return nil, errors.New("this is not a recording: its first line is not a header of asciicast v2")
 	case header.Kuberelay.Version > recording.FormatVersion:
-		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one", header.Kuberelay.Version)
+		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one",
+			header.Kuberelay.Version)
 	}
 	c.size, c.tty, c.input = size{header.Width, header.Height}, header.Kuberelay.TTY, header.Kuberelay.Input
 	c.own, c.command, c.started = header.Kuberelay.Version > 0, header.Command, header.Kuberelay.Started
@@ -93,7 +94,7 @@ func Read(r io.Reader) (*Cast, error) {
 // hasTerminal reports whether the output was written to a terminal of a known size. Other programs record only terminals.
 func (c *Cast) hasTerminal() bool { return (c.tty || !c.own) && c.size.width > 0 && c.size.height > 0 }
 
-// note keeps the first notes and the last one, which says how the shell ended.
+// note adds a note. Beyond maxNotes it overwrites the last one, because the final note says how the session ended.
 func (c *Cast) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(c.notes, text) {
 		c.notes = append(c.notes[:min(len(c.notes), maxNotes-1)], text)
@@ -119,12 +120,12 @@ func (c *Cast) readLine() (last bool, err error) {
 	}
 }
 
-// events yields the events; c.line is the JSON of each. Afterwards, c.err says whether they were all.
+// events yields the events, with each event's JSON in c.line. Afterwards, c.err is set if reading failed.
 func (c *Cast) events(yield func(event) bool) {
 	for last := false; !last; {
 		if last, c.err = c.readLine(); errors.Is(c.err, recording.ErrTorn) {
 			c.err = nil
-			c.note(tornNote)
+			c.note(incompleteNote)
 			return
 		} else if c.err != nil {
 			return
@@ -145,7 +146,7 @@ func (c *Cast) events(yield func(event) bool) {
 				return
 			}
 		case last:
-			c.note(tornNote)
+			c.note(incompleteNote)
 		default:
 			c.err = fmt.Errorf("line %d of the recording is not an event: the file is damaged; check it with kuberelay sessions verify", c.number)
 			return
@@ -164,11 +165,12 @@ func (e event) size() (s size, ok bool) {
 	return s, s.width > 0 && s.height > 0
 }
 
-// noteBinary says that an event has something which is not shown.
+// noteBinary adds a note on how to export a binary event's stream, which is not shown.
 func (c *Cast) noteBinary(e event) {
 	if e.code == codeBinary {
 		stream, _, _ := strings.Cut(e.data, ":")
 		c.binary = true
-		c.note("to get the start of %.10s: kuberelay sessions export %s --format=binary --stream=%.10[1]s", stream, terminal.Quote([]string{c.name}))
+		c.note("to get the start of %.10s: kuberelay sessions export %s --format=binary --stream=%.10[1]s",
+			stream, terminal.Quote([]string{c.name}))
 	}
 }

@@ -1,3 +1,4 @@
-// Package sessions decrypts, plays, searches and exports recordings of shells, for kuberelay sessions. A recording is
-// a stranger's text: nothing of it reaches the output unfiltered, except with [ExportBinary].
+// Package sessions decrypts, plays, searches and exports recordings of exec sessions, for kuberelay
+// sessions. A recording is untrusted input: it reaches the output only after filtering, except with
+// [ExportBinary].
 package sessions

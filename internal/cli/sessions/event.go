@@ -13,7 +13,7 @@ type event struct {
 	code, data string
 }
 
-// at returns the event's time, which a damaged file cannot make overflow.
+// at returns the event's time, clamped so that a damaged file cannot cause an overflow.
 func (e event) at() time.Duration {
 	return time.Duration(min(max(e.seconds, 0), longestPause.Seconds()) * float64(time.Second))
 }
@@ -31,7 +31,8 @@ func parseOwnEvent(line []byte, scratch *[]byte) (e event, ok bool) {
 	number, rest, _ := bytes.Cut(line, []byte(`,"`))
 	number, opened := bytes.CutPrefix(number, []byte("["))
 	rest, closed := bytes.CutSuffix(rest, []byte(`"]`))
-	if !opened || !closed || !isDecimal(number) || len(rest) < 4 || rest[0] < 'a' || rest[0] > 'z' || string(rest[1:4]) != `","` {
+	hasCode := len(rest) >= 4 && 'a' <= rest[0] && rest[0] <= 'z' && string(rest[1:4]) == `","`
+	if !opened || !closed || !isDecimal(number) || !hasCode {
 		return e, false
 	}
 	text, ok := appendUnescaped((*scratch)[:0], rest[4:])

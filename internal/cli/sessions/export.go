@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
-// maxHeld bounds the events that wait for the header while the terminal's size is not known.
+// maxHeld bounds the bytes of events that are buffered until the terminal's size is known for the header.
 const maxHeld = 1 << 20
 
 // ExportAsciicast writes a recording with all its events, in JSON that is safe to print. The header
@@ -61,7 +61,7 @@ func (c *Cast) headerLine() []byte {
 
 // appendJSON appends a valid document as a line.
 func appendJSON(to, document []byte) []byte {
-	if bytes.ContainsAny(document, "\r\t") { // between its values
+	if bytes.ContainsAny(document, "\r\t") { // whitespace between JSON values
 		var compact bytes.Buffer
 		_ = json.Compact(&compact, document) // it is valid
 		document = compact.Bytes()

@@ -77,7 +77,7 @@ func TestEncryptedRecordings(t *testing.T) {
 	}{
 		{"the second key", strings.NewReader(file), []age.Identity{newKey(t), key}, "one\ntwo\n[] <nil>"},
 		{"a plain file", strings.NewReader(header), []age.Identity{key}, "[] <nil>"},
-		{"a torn line", strings.NewReader(torn), []age.Identity{key}, "one\n[" + tornNote + "] <nil>"},
+		{"a torn line", strings.NewReader(torn), []age.Identity{key}, "one\n[" + incompleteNote + "] <nil>"},
 		{"a transfer that breaks off", io.MultiReader(strings.NewReader(torn), broken), []age.Identity{key}, "one\n[] broke off"},
 		{"no transfer", broken, nil, "broke off"},
 		{"no key", strings.NewReader(file), nil, "the recording is encrypted"},

@@ -28,7 +28,7 @@ func ReadIdentities(paths []string) (all []age.Identity, err error) {
 			}
 			found, err := age.ParseIdentities(strings.NewReader(line))
 			if err != nil {
-				return nil, fmt.Errorf("%s, line %d: %s", path, i+1, whatInsteadOfAKey(line))
+				return nil, fmt.Errorf("%s, line %d: %s", path, i+1, explainInvalidKey(line))
 			}
 			all = append(all, found...)
 		}
@@ -39,7 +39,7 @@ func ReadIdentities(paths []string) (all []age.Identity, err error) {
 	return all, nil
 }
 
-func whatInsteadOfAKey(line string) string {
+func explainInvalidKey(line string) string {
 	switch {
 	case strings.HasPrefix(line, "age1"):
 		return "this is a public key: want the line of age-keygen that begins with AGE-SECRET-KEY-"
@@ -68,7 +68,7 @@ func Open(r io.Reader, identities []age.Identity) (*Cast, error) {
 	return Read(plaintext{recording.Decrypt(buffered, identities...)})
 }
 
-// plaintext explains a key that does not fit.
+// plaintext wraps a decrypting reader, and rewords the error for a wrong key.
 type plaintext struct{ io.Reader }
 
 func (d plaintext) Read(p []byte) (int, error) {

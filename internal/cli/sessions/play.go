@@ -14,20 +14,21 @@ type Player struct {
 	Speed     float64       // 1: as it happened; more than 0
 	IdleLimit time.Duration // the longest pause, before Speed applies; 0: no limit
 	From      time.Duration // earlier output is written at once
-	// Width and Height are the size of the terminal; 0 if the output is none.
+	// Width and Height are the size of the terminal; 0 if the output is not a terminal.
 	Width, Height int
-	// Early is told that the terminal is too small, if that is known before any output; nil: only a note says so.
+	// Early receives a warning if the terminal is known to be too small before any output. If Early is nil,
+	// the warning becomes a note.
 	Early io.Writer
 }
 
 // longestPause keeps the time of a damaged event from overflowing.
 const longestPause = 365 * 24 * time.Hour
 
-// Play writes what draws on the screen of a recording's output, at its pace. It returns nil when
-// ctx ends. However it ends, it puts the terminal back into its usual state.
+// Play replays a recording's output with its original timing, and passes only text and sequences that draw
+// on the screen. It returns nil when ctx ends. It always restores the terminal's state.
 func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 	filter := terminal.Filter{KeepColumn: c.tty && p.Width > 0}
-	defer func() { _, _ = out.Write(filter.Restore()) }() // an output that is gone needs nothing
+	defer func() { _, _ = out.Write(filter.Restore()) }() // a closed output needs no restoring
 	margin := terminal.Margin{Width: p.Width}
 	fitted := p.Width > 0 && c.hasTerminal()
 	if fitted {
@@ -68,7 +69,7 @@ func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 		}
 	}
 	select {
-	case <-ctx.Done(): // which has ended the reading, too
+	case <-ctx.Done(): // the cancellation has also interrupted reading, so ignore c.err
 		return nil
 	default:
 		return c.err
@@ -80,7 +81,8 @@ func (p Player) tooSmall(s size) string {
 	if p.Width == 0 || s.width <= p.Width && s.height <= p.Height {
 		return ""
 	}
-	return fmt.Sprintf("the recording has up to %dx%d characters, and this terminal %dx%d: enlarge it to see what the client saw", s.width, s.height, p.Width, p.Height)
+	return fmt.Sprintf("the recording has up to %dx%d characters, and this terminal %dx%d: enlarge it to see what the client saw",
+		s.width, s.height, p.Width, p.Height)
 }
 
 func (p Player) pause(seconds float64) time.Duration {
@@ -90,7 +92,7 @@ func (p Player) pause(seconds float64) time.Duration {
 	return time.Duration(min(max(seconds, 0)/p.Speed, longestPause.Seconds()) * float64(time.Second))
 }
 
-// waitUntil reports whether a time has come before the end of ctx.
+// waitUntil waits until due. It returns false if ctx has ended.
 func waitUntil(ctx context.Context, due time.Time) bool {
 	if wait := time.Until(due); wait > 0 {
 		select {

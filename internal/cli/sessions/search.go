@@ -19,7 +19,7 @@ import (
 
 // The parts of a recording in which a text is found.
 const (
-	InCommand = "command" // the command that started the shell
+	InCommand = "command" // the command that started the session
 	InOutput  = "output"
 	InInput   = "input"
 )
@@ -35,7 +35,7 @@ const (
 type Match struct {
 	Session *recording.Session
 	In      string        // InCommand, InOutput or InInput
-	Offset  time.Duration // since the shell began
+	Offset  time.Duration // since the session began
 	Line    string        // without control characters; a long one is cut around the match
 }
 
@@ -50,7 +50,7 @@ type Search struct {
 	Progress func(done, total recording.BundleHeader)
 
 	pattern    *regexp.Regexp
-	prefix     []byte // of every match
+	prefix     []byte // the literal prefix of every match
 	ignoreCase bool
 }
 
@@ -139,7 +139,7 @@ type searching struct {
 	bytes   int64     // read so far
 	content io.Reader // of the current recording
 	session *recording.Session
-	failed  error // of Found
+	failed  error // the error that Found returned
 }
 
 // Read reads the current recording, and reports the progress.
@@ -186,7 +186,7 @@ func (s *searching) search(entry *recording.BundleEntry) {
 }
 
 func (s *searching) searchLines(c *Cast) error {
-	tails := make(map[string][]byte) // of broken lines, by part
+	tails := make(map[string][]byte) // the ends of split lines, by InOutput or InInput
 	return c.textLines(func(in string, line terminal.Line) error {
 		text := line.Text
 		if len(tails) > 0 {

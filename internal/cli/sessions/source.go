@@ -35,14 +35,15 @@ func (s Source) Use(file io.Reader, use func(*Cast) error) (notes []string, err 
 	case s.Entry == nil:
 		return notes, err
 	case s.Entry.SHA256 == "":
-		return append(notes, indexNotes(s.Entry, "the index has no hash of this recording, as while a session runs: the file is not checked")...), err
+		return append(notes,
+			indexNotes(s.Entry, "the index has no hash of this recording, as while a session runs: the file is not checked")...), err
 	case err != nil && (c == nil || c.err != nil):
-		// The file is damaged. Hash the rest of it, to learn whether it was changed after the shell
+		// The file is damaged. Hash the rest of it, to learn whether it was changed after the session
 		// ended. If this read fails, read.ended stays false.
 		_, _ = io.Copy(io.Discard, read)
 	}
-	// tornNote only guesses why the last line is incomplete; the index says how the shell ended.
-	notes = slices.DeleteFunc(notes, func(note string) bool { return note == tornNote })
+	// incompleteNote only guesses why the last line is incomplete; the index says how the session ended.
+	notes = slices.DeleteFunc(notes, func(note string) bool { return note == incompleteNote })
 	switch sum := hex.EncodeToString(read.hash.Sum(nil)); {
 	case !read.ended && read.bytes < s.Entry.Bytes:
 		notes = append(notes, "the file was not read to its end, so it is not checked")

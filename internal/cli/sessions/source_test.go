@@ -70,7 +70,7 @@ func TestNotesOfTheIndex(t *testing.T) {
 		"recorded input":            {"", func(s *recording.Session) { s.Streams, s.Input = piped, true }, ""},
 		"typed input":               {"", func(s *recording.Session) { s.Streams, s.TTY = piped, true }, ""},
 		"a running shell": {`[0,"o`, func(s *recording.Session) { *s = recording.Session{} },
-			tornNote + "; the index has no hash of this recording, as while a session runs: the file is not checked"},
+			incompleteNote + "; the index has no hash of this recording, as while a session runs: the file is not checked"},
 		"a binary stream": {`[0,"b","stdout:AA=="]`, func(*recording.Session) {}, "to get the start of stdout: kuberelay sessions export 3fa9 --format=binary --stream=stdout"},
 	} {
 		entry := entryOf(header + tc.events)

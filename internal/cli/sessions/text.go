@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
 
-// The marks of lines in text. Output is marked only where it could be taken for a marked line.
+// The line prefixes in a text export. Output gets its prefix only if it starts with one of these itself.
 const (
 	inputMark  = "[input]"
 	outputMark = "[output]"
@@ -56,7 +56,7 @@ func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed 
 			}
 		}
 	}
-	screen, input := terminal.Text{Line: pass(InOutput)}, typing{line: pass(InInput)}
+	screen, input := terminal.Text{Line: pass(InOutput)}, inputLines{line: pass(InInput)}
 	if c.hasTerminal() {
 		screen.Resize(c.size.width, c.size.height)
 	}
@@ -81,15 +81,15 @@ func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed 
 	return cmp.Or(failed, c.err)
 }
 
-// typing collects input into lines.
-type typing struct {
+// inputLines collects input into lines.
+type inputLines struct {
 	line func(terminal.Line)
 	keys []byte
 	last rune
 	at   time.Duration
 }
 
-func (t *typing) add(text string, at time.Duration) {
+func (t *inputLines) add(text string, at time.Duration) {
 	t.at = at
 	for _, r := range text {
 		switch {
@@ -107,7 +107,7 @@ func (t *typing) add(text string, at time.Duration) {
 	}
 }
 
-func (t *typing) end(broken bool) {
+func (t *inputLines) end(broken bool) {
 	t.line(terminal.Line{Text: t.keys, At: t.at, Broken: broken})
 	t.keys = t.keys[:0]
 }

@@ -17,12 +17,17 @@ import (
 // secretWait is how long kube-controller-manager may take to put a token into a Secret.
 var secretWait = 20 * time.Second
 
+// replacesAnnotation holds the UID of the deleted service account that this one replaces, so that an
+// interrupted renewal can be run again.
+const replacesAnnotation = "kuberelay/replaces"
+
 // object has the fields that are read from a ServiceAccount, a TokenRequest and a Secret.
 type object struct {
 	Metadata struct {
-		Name   string
-		UID    string
-		Labels map[string]string
+		Name        string
+		UID         string
+		Labels      map[string]string
+		Annotations map[string]string
 	}
 	Status struct {
 		Token               string
@@ -37,19 +42,27 @@ func (c *cluster) account() string { return c.accounts() + "/" + c.ServiceAccoun
 
 func (c *cluster) secrets() string { return "/api/v1/namespaces/" + c.Namespace + "/secrets" }
 
-// request sends a request that concerns the service account. verb says what it does to the account.
+// request sends a request about the service account. verb describes the request in the error message.
 func (c *cluster) request(ctx context.Context, verb, method, path string, body any) (o object, code int, err error) {
-	code, answer, err := c.call(ctx, method, path, body)
+	code, responseBody, err := c.call(ctx, method, path, body)
 	if err != nil {
 		return o, code, err
 	}
 	if code < http.StatusMultipleChoices {
-		err = json.Unmarshal(answer, &o)
+		err = json.Unmarshal(responseBody, &o)
 		return o, code, err
 	}
 	var status struct{ Message string }
-	_ = json.Unmarshal(answer, &status) // without a message, the code says enough
-	return o, code, fmt.Errorf("cannot %s the service account %s/%s: %d %.300q", verb, c.Namespace, c.ServiceAccount, code, status.Message)
+	_ = json.Unmarshal(responseBody, &status) // without a message, the code says enough
+	return o, code, fmt.Errorf("cannot %s the service account %s/%s: %d %.300q",
+		verb, c.Namespace, c.ServiceAccount, code, status.Message)
+}
+
+// withPermissionAdvice adds to a 403 which permissions are needed to renew the service account's token.
+func (c *cluster) withPermissionAdvice(err error) error {
+	return fmt.Errorf("%w\nThe user of %s lacks permissions at %s. With --kubeconfig and --context, choose a user "+
+		"who may get and create serviceaccounts, and create serviceaccounts/token in the namespace %s",
+		err, c.source, c.server.Server, c.Namespace)
 }
 
 func (c *cluster) hasAccount(ctx context.Context) (bool, error) {
@@ -72,30 +85,40 @@ func (c *cluster) chooseAccount(ctx context.Context) error {
 
 // token returns a token of the service account, and creates the account unless it exists.
 func (c *cluster) token(ctx context.Context) (token string, expires time.Time, err error) {
-	o, code, err := c.request(ctx, "create", http.MethodPost, c.accounts(), map[string]any{"metadata": map[string]any{"name": c.ServiceAccount, "labels": rbac.ManagedBy}})
+	metadata := map[string]any{"name": c.ServiceAccount, "labels": rbac.ManagedBy}
+	if c.replaces != "" {
+		metadata["annotations"] = map[string]string{replacesAnnotation: c.replaces}
+	}
+	o, code, err := c.request(ctx, "create", http.MethodPost, c.accounts(), map[string]any{"metadata": metadata})
 	c.created = code == http.StatusCreated
 	if code == http.StatusConflict {
 		o, code, err = c.request(ctx, "get", http.MethodGet, c.account(), nil)
 		maps.DeleteFunc(o.Metadata.Labels, func(key, _ string) bool { return rbac.ManagedBy[key] == "" })
 		if err == nil && !maps.Equal(o.Metadata.Labels, rbac.ManagedBy) {
-			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other permissions: name a new one with --service-account", c.Namespace, c.ServiceAccount)
+			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other permissions: name a new one with --service-account",
+				c.Namespace, c.ServiceAccount)
 		}
 	}
 	if err == nil {
-		o, code, err = c.request(ctx, "request a token of", http.MethodPost, c.account()+"/token", map[string]any{"spec": map[string]any{"expirationSeconds": Lifetime / time.Second}})
+		o, code, err = c.request(ctx, "request a token of", http.MethodPost, c.account()+"/token",
+			map[string]any{"spec": map[string]any{"expirationSeconds": Lifetime / time.Second}})
 	}
 	switch {
+	case code == http.StatusForbidden && c.renewing:
+		err = c.withPermissionAdvice(err)
 	case code == http.StatusForbidden:
-		err = fmt.Errorf("%w\nUse the kubeconfig of somebody who may create serviceaccounts and serviceaccounts/token in the namespace %s, or choose another namespace with --service-account", err, c.Namespace)
+		err = fmt.Errorf("%w\nUse the kubeconfig of somebody who may create serviceaccounts and serviceaccounts/token in the namespace %s, or choose another namespace with --service-account",
+			err, c.Namespace)
 	case err == nil && o.Status.Token == "":
-		err = errors.New("the cluster's answer to the request for a token has none")
+		err = errors.New("the TokenRequest response contains no token")
 	}
+	c.signingKey = claimsOf(o.Status.Token).header.KeyID
 	return o.Status.Token, o.Status.ExpirationTimestamp, err
 }
 
-// lastingToken returns a token of the service account that does not expire, and is valid for as
-// long as its Secret exists. After an error there is no Secret, or the error says so.
-func (c *cluster) lastingToken(ctx context.Context) (string, error) {
+// secretToken creates a token Secret for the service account, and returns its token, which is valid as
+// long as the Secret exists. On an error, it deletes the Secret, or reports that it could not.
+func (c *cluster) secretToken(ctx context.Context) (string, error) {
 	o, _, err := c.request(ctx, "create a Secret for", http.MethodPost, c.secrets(), map[string]any{
 		"type": "kubernetes.io/service-account-token",
 		"metadata": map[string]any{
@@ -125,7 +148,8 @@ func (c *cluster) deleteSecret(ctx context.Context) error {
 		return nil
 	}
 	c.secret = ""
-	if code, _, err := c.call(ctx, http.MethodDelete, c.secrets()+"/"+url.PathEscape(name), nil); err != nil || code >= http.StatusMultipleChoices {
+	code, _, err := c.call(ctx, http.MethodDelete, c.secrets()+"/"+url.PathEscape(name), nil)
+	if err != nil || code >= http.StatusMultipleChoices {
 		return fmt.Errorf("the new Secret is left: kubectl delete secret %s --namespace=%s", name, c.Namespace)
 	}
 	return nil
@@ -138,7 +162,8 @@ func (c *cluster) undo(ctx context.Context) error {
 		return left
 	}
 	if code, _, err := c.call(ctx, http.MethodDelete, c.account(), nil); err != nil || code >= http.StatusMultipleChoices {
-		return errors.Join(left, fmt.Errorf("the new service account is left, without permissions: kubectl delete serviceaccount %s --namespace=%s", c.ServiceAccount, c.Namespace))
+		return errors.Join(left, fmt.Errorf("the new service account is left, without permissions: kubectl delete serviceaccount %s --namespace=%s",
+			c.ServiceAccount, c.Namespace))
 	}
 	return left
 }

@@ -22,12 +22,12 @@ import (
 type AddOptions struct {
 	// Config is the path of this host's configuration file.
 	Config string
-	// Name is the new host's DNS name or IP address, and Address its address for peers; "": that of Name.
+	// Name is the new host's DNS name or IP address. Address is where peers reach it; if empty, Name is resolved.
 	Name, Address string
 	// Replace allows the name of an existing host, which keeps its address unless Address is set.
 	Replace bool
 	// Known has the names of the hosts that the running process knows: true for a member of the
-	// service, and false for a host that was removed.
+	// installation, and false for a host that was removed.
 	Known map[string]bool
 	// Print gets the bundle. If it fails, nothing is changed.
 	Print func([]byte) error
@@ -37,7 +37,7 @@ type AddOptions struct {
 type Added struct {
 	Host     *config.Host
 	Warnings []string
-	// Proxies are those of the kubeconfigs, which the new host uses too.
+	// Proxies are the egress proxies in the clusters' kubeconfigs. The new host uses them too.
 	Proxies []EgressProxy
 }
 
@@ -46,23 +46,23 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if o.Config, err = filepath.Abs(o.Config); err != nil {
 		return r, err
 	}
-	a, err := authorityOf(o.Config)
+	a, err := loadCA(o.Config)
 	if err != nil {
 		return r, err
 	}
-	lock, err := lockAuthority(ctx, filepath.Dir(o.Config))
+	unlock, err := lockClusters(ctx, filepath.Dir(o.Config))
 	if err != nil {
 		return r, err
 	}
-	defer lock.Close()
-	text, cfg, err := readService(o.Config) // again: another command may have added a host meanwhile
+	defer unlock()
+	text, cfg, err := readHostConfiguration(o.Config) // again: another command may have added a host meanwhile
 	if err != nil {
 		return r, err
 	}
 	if r.Host, err = resolveHost(ctx, o.Name, cmp.Or(o.Address, o.earlierAddress(cfg.Host)), false); err != nil {
 		return r, err
 	}
-	others, err := o.others(cfg.Host, r.Host)
+	others, err := o.otherPeers(cfg.Host, r.Host)
 	if err != nil {
 		return r, err
 	}
@@ -70,7 +70,10 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		Name: r.Host.Name, Address: r.Host.Address, Peers: []bundlePeer{{cfg.Host.Name, cfg.Host.Address}},
 		ConfigDirectory: filepath.Dir(o.Config), RunDirectory: directoryOf(cfg.Admin.ControlSocket),
 		LogDirectory: directoryOf(cfg.Audit.File), StateDirectory: directoryOf(cfg.StateFile),
-		Config: bundleFile{Name: filepath.Base(o.Config), Secret: private(o.Config), Content: text}, HostFile: filepath.Base(cfg.HostFile),
+		Config: bundleFile{
+			Name: filepath.Base(o.Config), Secret: private(o.Config), Content: text,
+		},
+		HostFile: filepath.Base(cfg.HostFile),
 	}
 	for _, p := range others {
 		b.Peers = append(b.Peers, bundlePeer(p))
@@ -81,7 +84,8 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	r.Warnings, r.Proxies = b.warnings(), EgressProxies(cfg)
 	if o.Address == "" && o.earlierAddress(cfg.Host) != "" {
 		if now, err := resolveHost(ctx, o.Name, "", false); err == nil && now.Address != r.Host.Address {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("%s keeps the address %s, although its name now leads to %s: if the host has moved, add --address=%[3]s", now.Name, r.Host.Address, now.Address))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s keeps the address %s, although its name now leads to %s: if the host has moved, add --address=%[3]s",
+				now.Name, r.Host.Address, now.Address))
 		}
 	}
 	encoded, err := b.encode()
@@ -99,8 +103,8 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	return r, nil
 }
 
-// readService reads the configuration of a host of a service.
-func readService(path string) ([]byte, *config.Configuration, error) {
+// readHostConfiguration is like readConfiguration, but fails if the configuration has no host file.
+func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {
 	text, cfg, err := readConfiguration(path)
 	if err == nil && cfg.Host == nil {
 		err = fmt.Errorf("%s is for a single machine: prepare it for further hosts with kuberelay init --host=NAME, where NAME is this machine's", path)
@@ -108,20 +112,22 @@ func readService(path string) ([]byte, *config.Configuration, error) {
 	return text, cfg, err
 }
 
-// authorityOf returns the authority beside a configuration file, if that host can add others.
-func authorityOf(path string) (*authority.Authority, error) {
-	_, cfg, err := readService(path)
+// loadCA loads the CA from the configuration file's directory. It fails if this host cannot add hosts.
+func loadCA(path string) (*authority.Authority, error) {
+	_, cfg, err := readHostConfiguration(path)
 	if err != nil {
 		return nil, err
 	}
 	a, err := authority.Load(filepath.Dir(path))
 	switch {
 	case errors.Is(err, authority.ErrNoKey) && len(cfg.Host.Peers) > 0:
-		err = fmt.Errorf("%w: run this command on %s, or wherever kuberelay init was run; if that host is lost, restore the key from your backup", err, cfg.Host.Peers[0].Name)
+		err = fmt.Errorf("%w: run this command on %s, or wherever kuberelay init was run; if that host is lost, restore the key from your backup",
+			err, cfg.Host.Peers[0].Name)
 	case errors.Is(err, authority.ErrNoKey):
 		err = fmt.Errorf("%w: restore it from your backup", err)
 	case err == nil && len(cfg.Host.Directories) > 0:
-		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: add hosts on one that has its files there", cfg.Host.Directories[0].From)
+		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: add hosts on one that has its files there",
+			cfg.Host.Directories[0].From)
 	}
 	return a, err
 }
@@ -136,8 +142,8 @@ func readConfiguration(path string) ([]byte, *config.Configuration, error) {
 	return text, cfg, err
 }
 
-// earlierAddress returns the address with which the host was added before; "" if it was not added,
-// or was removed since. Its name may have another address, such as that of a router.
+// earlierAddress returns the address with which the host was added before, or "" if it is new or was
+// removed. Resolving its name again could give another address, such as a router's.
 func (o *AddOptions) earlierAddress(own *config.Host) string {
 	for _, p := range own.Peers {
 		if p.Name == canonicalName(o.Name) && !o.removed(p) {
@@ -147,19 +153,21 @@ func (o *AddOptions) earlierAddress(own *config.Host) string {
 	return ""
 }
 
-// removed reports whether an operator has removed a peer from the service.
+// removed reports whether an operator has removed a peer from the installation.
 func (o *AddOptions) removed(p config.HostPeer) bool {
 	member, known := o.Known[(&config.Host{Name: p.Name}).Node()]
 	return known && !member
 }
 
-// others returns the peers that stay in the service, or an error if the new host cannot be among them.
-func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) {
+// otherPeers returns this host's peers, without removed hosts and the added one. It fails if the added
+// host's name or address conflicts with an existing host.
+func (o *AddOptions) otherPeers(own, added *config.Host) ([]config.HostPeer, error) {
 	switch {
 	case added.Name == own.Name || added.Node() == own.Node() || added.Address == own.Address:
 		return nil, fmt.Errorf("%s (%s) has the name or address of this host: name the new host", added.Name, added.Address)
 	case isLoopback(added.Address) != isLoopback(own.Address):
-		return nil, fmt.Errorf("%s and this host cannot reach each other at %s and %s: give the new host's address with --address, or correct this host's in %s", added.Name, added.Address, own.Address, own.Path)
+		return nil, fmt.Errorf("%s and this host cannot reach each other at %s and %s: give the new host's address with --address, or correct this host's in %s",
+			added.Name, added.Address, own.Address, own.Path)
 	}
 	var others []config.HostPeer
 	taken := o.Known[added.Node()] || o.Known[added.Name]
@@ -169,7 +177,8 @@ func (o *AddOptions) others(own, added *config.Host) ([]config.HostPeer, error) 
 		case p.Name == added.Name:
 			taken = true
 		case p.Address == added.Address:
-			return nil, fmt.Errorf("%s is the address of the host %s: remove that host first with kuberelay hosts remove, or give another address with --address", p.Address, p.Name)
+			return nil, fmt.Errorf("%s is the address of the host %s: remove that host first with kuberelay hosts remove, or give another address with --address",
+				p.Address, p.Name)
 		default:
 			others = append(others, p)
 		}
@@ -187,26 +196,26 @@ func directoryOf(path string) string {
 	return filepath.Dir(path)
 }
 
-// private reports whether a file is not readable for all users.
+// private reports whether a file is not world-readable.
 func private(path string) bool {
 	info, err := os.Stat(path)
 	return err != nil || info.Mode().Perm()&0o004 == 0
 }
 
-// name returns the name that a file has in the bundle, and whether it can be in the bundle.
+// name returns a file's name in the bundle, and false if the file is outside the configuration's directory.
 func (b *bundle) name(path string) (string, bool) {
 	name, err := filepath.Rel(b.ConfigDirectory, path)
 	return name, err == nil && filepath.IsLocal(name)
 }
 
-// has reports whether a file is in the bundle or among its needs.
+// has reports whether the bundle contains a file, or lists it for the operator to provide.
 func (b *bundle) has(path string) bool {
 	name, _ := b.name(path)
 	return slices.Contains(b.Needs, path) || slices.ContainsFunc(b.Files, func(f bundleFile) bool { return f.Name == name })
 }
 
-// addCertificates issues the new host's certificates. Where this host has a certificate of another
-// authority, the operator provides the new host's.
+// addCertificates issues the new host's certificates. If this host's certificate is from an external CA,
+// its paths go into b.Needs, for the operator to provide.
 func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
 	for _, c := range hostCertificates(cfg) {
 		if b.has(c.certFile) {
@@ -230,7 +239,8 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 		if err != nil {
 			return err
 		}
-		b.Files = append(b.Files, bundleFile{Name: certName, Content: pair.Certificate}, bundleFile{Name: keyName, Secret: true, Content: pair.Key})
+		b.Files = append(b.Files, bundleFile{Name: certName, Content: pair.Certificate},
+			bundleFile{Name: keyName, Secret: true, Content: pair.Key})
 	}
 	return nil
 }
@@ -239,7 +249,7 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
 	keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
 	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
-	if record := filepath.Join(b.ConfigDirectory, portsFile); absent(record) != nil {
+	if record := filepath.Join(b.ConfigDirectory, portsFile); fileExists(record) {
 		paths = append(paths, record)
 	}
 	for _, path := range paths {
@@ -298,7 +308,7 @@ func sharedFiles(cfg *config.Configuration) []string {
 	return all
 }
 
-// kubeconfigFiles returns the path of a kubeconfig, and of the files that it names except programs.
+// kubeconfigFiles returns the path of a kubeconfig, and of the files that it refers to, except exec plugins.
 func kubeconfigFiles(path string) []string {
 	all := []string{path}
 	k, err := clientcmd.LoadFromFile(path)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,14 +25,14 @@ type ClusterOptions struct {
 	Name, ClusterRole string
 	ForClients        func(*config.Configuration) ([]byte, error)
 	Print             func([]byte) error
-	// Namespace and ServiceAccount name the credential's user, which may exist. By default, it has
-	// the name of the first cluster's, and must be new.
+	// Namespace and ServiceAccount name the service account, which may already exist. By default, the account
+	// is named like the first cluster's account, and must not exist yet.
 	Namespace, ServiceAccount string
-	// Port is that of the cluster's listener for kubectl; 0: the next free one.
+	// Port is the port of the cluster's listener for kubectl. Zero selects the next free port.
 	Port int
 	// GrantsLike is the cluster whose grants are copied; "": nobody gets a grant.
 	GrantsLike string
-	// Replace gives a cluster of the configuration a new address, authority and token. It keeps its
+	// Replace gives a cluster of the configuration a new address, CA and token. It keeps its
 	// listeners and grants, so Port and GrantsLike are not used.
 	Replace bool
 }
@@ -41,11 +40,11 @@ type ClusterOptions struct {
 // AddedCluster says what was added. Of its paths, only Config, Kubeconfig and Token are set.
 type AddedCluster struct {
 	Result
-	// Listeners are the cluster's own. The first is for kubectl.
+	// Listeners are the listeners that were added for the cluster. The first is for kubectl.
 	Listeners []NewListener
 	// Granted are the clients that got grants.
 	Granted []string
-	// Former is the account of the token that was replaced; nil if the new token is of the same one.
+	// Former is the service account of the replaced token; nil if the account has not changed.
 	Former *Account
 }
 
@@ -99,7 +98,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
 		}
 	}()
-	if err := c.notServed(ctx, old); err != nil {
+	if err := c.checkNotServed(ctx, old); err != nil {
 		return r, err
 	}
 	if err := r.chooseAccount(ctx, c, old.Installation); err != nil {
@@ -132,20 +131,11 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	return r, d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}}))
 }
 
-// lockClusters waits until no other command changes the clusters of the installation in a directory.
-func lockClusters(ctx context.Context, dir string) (unlock func(), err error) {
-	switch lock, err := lockAuthority(ctx, dir); {
-	case errors.Is(err, fs.ErrNotExist):
-		return func() {}, nil
-	case err != nil:
-		return nil, fmt.Errorf("%w: run this as root", err)
-	default:
-		return func() { lock.Close() }, nil
-	}
-}
-
 func (o *ClusterOptions) connect() (*cluster, error) {
-	return connect(&Options{Admin: o.Admin, Context: o.Context, Name: o.Name, ClusterRole: o.ClusterRole, Namespace: o.Namespace, ServiceAccount: o.ServiceAccount})
+	return connect(&Options{
+		Admin: o.Admin, Context: o.Context, Name: o.Name, ClusterRole: o.ClusterRole, Namespace: o.Namespace,
+		ServiceAccount: o.ServiceAccount,
+	})
 }
 
 func clusterNames(cfg *config.Configuration) (names []string) {
@@ -160,27 +150,30 @@ func (o *ClusterOptions) check(old *config.Configuration, p Paths) error {
 	clusters := clusterNames(old)
 	switch {
 	case old.Host != nil && len(old.Host.Directories) > 0:
-		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: add clusters on one that has its files there", old.Host.Directories[0].From)
+		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: add clusters on one that has its files there",
+			old.Host.Directories[0].From)
 	case slices.Contains(clusters, o.Name):
 		return fmt.Errorf("the name %s is taken by a cluster of the configuration: choose another name, or add --replace if that cluster was rebuilt or has moved", o.Name)
 	case credentialOf(old, o.Name) != nil:
 		return fmt.Errorf("the name %s is taken by a credential of the configuration: choose another name", o.Name)
 	case o.GrantsLike != "" && !slices.Contains(clusters, o.GrantsLike):
-		return fmt.Errorf("--grants-like: there is no cluster %q: the configuration has %s", o.GrantsLike, message.List(clusters))
+		return fmt.Errorf("--grants-like: there is no cluster %q: the configuration has %s",
+			o.GrantsLike, message.List(clusters))
 	}
 	for _, path := range []string{p.Kubeconfig, p.Token} {
-		if absent(path) != nil {
+		if fileExists(path) {
 			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another name for the cluster", path)
 		}
 	}
 	return nil
 }
 
-// chooseAccount names the service account. The names of the roles end in the installation's, which
-// is that of the first cluster's account. If this cluster has that account too, it may also have
-// another installation's roles of the same names.
+// chooseAccount chooses the service account. Role names end in the installation's name, which is the name
+// of the first cluster's service account. If that account already exists in this cluster, another
+// installation may own roles with the same names.
 func (r *AddedCluster) chooseAccount(ctx context.Context, c *cluster, installation string) error {
-	usual := &cluster{Options: &Options{Namespace: "kube-system", ServiceAccount: "kuberelay"}, client: c.client, server: c.server}
+	usual := c.forOtherAccount()
+	usual.Namespace, usual.ServiceAccount = "kube-system", "kuberelay"
 	if namespace, name, ok := strings.Cut(installation, "."); ok {
 		usual.Namespace, usual.ServiceAccount = namespace, name
 	}
@@ -192,7 +185,8 @@ func (r *AddedCluster) chooseAccount(ctx context.Context, c *cluster, installati
 		return fmt.Errorf("the cluster already has the service account %s/%s: %s. If none does, delete the account, or keep it with --service-account=%[1]s/%[2]s",
 			usual.Namespace, usual.ServiceAccount, danger)
 	case exists:
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster already has the service account %s/%s: %s", usual.Namespace, usual.ServiceAccount, danger))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster already has the service account %s/%s: %s",
+			usual.Namespace, usual.ServiceAccount, danger))
 	case c.ServiceAccount == "":
 		c.Namespace, c.ServiceAccount = usual.Namespace, usual.ServiceAccount
 	}

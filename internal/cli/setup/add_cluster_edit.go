@@ -16,16 +16,15 @@ import (
 )
 
 // edit returns the text of a configuration with the cluster, its credential, listener and grants.
-func (r *AddedCluster) edit(ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, text []byte) ([]byte, error) {
+func (r *AddedCluster) edit(
+	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, text []byte,
+) ([]byte, error) {
 	file, err := parseDocument(text)
 	if err != nil {
 		return nil, err
 	}
 	file.root.field("clusters").add(fmt.Sprintf("name: %q\nkubeconfig: {path: %q}", o.Name, r.Kubeconfig))
-	if len(old.Credentials) == 0 {
-		file.root.set("credentials", "[]")
-	}
-	file.root.field("credentials").add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
+	file.root.list("credentials").add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
 	r.copyGrants(o, old, file.root.field("clients"))
 	if err := r.addListeners(ctx, o, old, used, file.root.field("listeners")); err != nil {
 		return nil, err
@@ -35,16 +34,22 @@ func (r *AddedCluster) edit(ctx context.Context, o ClusterOptions, old *config.C
 	}
 	r.Configuration, err = config.Parse(text, r.Config)
 	if problems, ok := errors.AsType[config.Problems](err); ok {
-		return nil, fmt.Errorf("the cluster %q would make the configuration invalid, so nothing was changed: %s: %w", o.Name, problems[0].Path, problems[0].Err)
+		return nil, fmt.Errorf("the cluster %q would make the configuration invalid, so nothing was changed: %s: %w",
+			o.Name, problems[0].Path, problems[0].Err)
 	}
 	return text, err
 }
 
-// copyGrants gives each client the grants for the new cluster that it has for another one.
+// copyGrants copies each client's grants for the cluster o.GrantsLike to the new cluster.
 func (r *AddedCluster) copyGrants(o ClusterOptions, old *config.Configuration, clients node) {
 	for i := range old.Clients {
 		for j, g := range old.Clients[i].Grants {
 			if g.Cluster != o.GrantsLike {
+				continue
+			}
+			if storedFile(old, g.Credential) != "" { // a copy of the grant would make the user kuberelay's service account
+				r.Warnings = append(r.Warnings, fmt.Sprintf("%s has their own credential for %s, so that grant is not copied: "+
+					"run kuberelay users add %[1]s --cluster=%[3]s", old.Clients[i].Name, g.Cluster, o.Name))
 				continue
 			}
 			grants := clients.item(i).field("grants")
@@ -69,10 +74,12 @@ func credentialOf(cfg *config.Configuration, name string) *auth.CredentialConfig
 	return nil
 }
 
-// addListeners gives the cluster a copy of the listener that kubectl uses, and of the other shared
-// ones of that listener's cluster, each at another port. Some clients drop /clusters/NAME from a
-// server's URL, but none drops the port.
-func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, list node) error {
+// addListeners copies the listener that kubectl uses, and the other shared listeners of the same cluster,
+// to new ports for the new cluster. A cluster needs its own port because some clients drop /clusters/NAME
+// from a server's URL.
+func (r *AddedCluster) addListeners(
+	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, list node,
+) error {
 	first := listenerForKubectl(old)
 	if first < 0 {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("no shared listener has a TCP port, so %s has got no port of its own: add a listener with cluster: %[1]s", o.Name))
@@ -86,7 +93,7 @@ func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *
 	}
 	held, wanted := ports(old), o.Port
 	for port, cluster := range used {
-		if returns := port == o.Port && cluster == o.Name; held[port] == "" && !returns {
+		if reclaimed := port == o.Port && cluster == o.Name; held[port] == "" && !reclaimed {
 			held[port] = "every context of the former cluster " + cluster
 		}
 	}
@@ -111,13 +118,16 @@ func (r *AddedCluster) addListeners(ctx context.Context, o ClusterOptions, old *
 		}
 		if shared, _ := hosts.ParseSharedName(model.SharedName); shared.Port != "" {
 			entry.remove("sharedName")
-			r.Warnings = append(r.Warnings, fmt.Sprintf("%s leads only to the listener %s, where %s has the path /clusters/%[3]s: see docs/one-name.md", model.SharedName, model.Name, o.Name))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s leads only to the listener %s, where %s has the path /clusters/%[3]s: see docs/one-name.md",
+				model.SharedName, model.Name, o.Name))
 		} else if shared.Host != "" {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("if %s is a load balancer, have it pass the port %d on as well", shared.Host, port))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("if %s is a load balancer, have it pass the port %d on as well",
+				shared.Host, port))
 		}
 		list.addNode(entry)
 		if own, _ := portOf(model.Address); model.AdvertiseURL != "" && withPort(model.AdvertiseURL, own) != model.AdvertiseURL {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("clients reach the listener %s at another port than its own: pass the port %d on as well, or change the advertiseURL of %s", model.Name, port, name))
+			r.Warnings = append(r.Warnings, fmt.Sprintf("clients reach the listener %s at another port than its own: pass the port %d on as well, or change the advertiseURL of %s",
+				model.Name, port, name))
 		}
 		r.Listeners = append(r.Listeners, NewListener{name, port})
 	}
@@ -146,8 +156,8 @@ func listenerForKubectl(cfg *config.Configuration) int {
 	return -1
 }
 
-// choosePort returns the wanted port if it is free at the host of an address. By default, it
-// returns the first free one after that address's.
+// choosePort returns wanted if that port is free on the host in address. If wanted is zero, it returns the
+// first free port above the port in address. held maps reserved ports to their use.
 func choosePort(ctx context.Context, held map[int]string, address string, wanted int) (int, error) {
 	const most = 100
 	host, _ := splitAddress(address)
@@ -155,11 +165,12 @@ func choosePort(ctx context.Context, held map[int]string, address string, wanted
 		if held[port] != "" {
 			return errors.New(held[port] + " has it")
 		}
-		return bindable(ctx, net.JoinHostPort(host, strconv.Itoa(port)))
+		return checkBindable(ctx, net.JoinHostPort(host, strconv.Itoa(port)))
 	}
 	if wanted != 0 {
 		if err := free(wanted); err != nil {
-			return 0, fmt.Errorf("the port %d is taken (%w): choose another with --port, or leave that out for the next free one", wanted, err)
+			return 0, fmt.Errorf("the port %d is taken (%w): choose another with --port, or leave that out for the next free one",
+				wanted, err)
 		}
 		return wanted, nil
 	}
@@ -172,7 +183,7 @@ func choosePort(ctx context.Context, held map[int]string, address string, wanted
 	return 0, fmt.Errorf("none of the ports after %s is free: choose one with --port", address)
 }
 
-// withPort returns an address or a URL without a path, with another port.
+// withPort sets the port of an address, or of a URL that has no path.
 func withPort(text string, port int) string {
 	text = strings.TrimSuffix(text, "/")
 	if i := strings.LastIndexByte(text, ':'); i >= 0 && strings.Trim(text[i+1:], "0123456789") == "" {

@@ -13,30 +13,33 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 )
 
-// compareTime bounds the question to a served cluster, which may be switched off.
-const compareTime = 5 * time.Second
+// uidTimeout bounds the UID request to a configured cluster, which may be down.
+const uidTimeout = 5 * time.Second
 
-// notServed returns an error if a configuration has the administrator's cluster under another name.
-func (c *cluster) notServed(ctx context.Context, cfg *config.Configuration) error {
+// checkNotServed returns an error if cfg already serves the cluster c under another name.
+func (c *cluster) checkNotServed(ctx context.Context, cfg *config.Configuration) error {
 	uid, err := c.uid(ctx)
 	if err != nil {
 		return err
 	}
 	for i := range cfg.Clusters {
-		if served := &cfg.Clusters[i]; served.Name != c.Name && c.is(ctx, uid, served) {
-			return fmt.Errorf("the kubeconfig leads to %s, which is already served as the cluster %s: choose the new cluster with --kubeconfig and --context", c.server.Server, served.Name)
+		if served := &cfg.Clusters[i]; served.Name != c.Name && c.isSameAs(ctx, uid, served) {
+			return fmt.Errorf("the kubeconfig leads to %s, which is already served as the cluster %s: choose the new cluster with --kubeconfig and --context",
+				c.server.Server, served.Name)
 		}
 	}
 	return nil
 }
 
-// is reports whether a served cluster is the administrator's, whose UID is given. It is if it has
-// the same server, has issued the served cluster's token, or has the same UID.
-func (c *cluster) is(ctx context.Context, uid string, served *config.Cluster) bool {
+// isSameAs reports whether served is the cluster c, whose UID is uid. That is so if they share a server
+// URL, if c issued the served cluster's token, or if their UIDs are equal.
+func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Cluster) bool {
 	rules := &clientcmd.ClientConfigLoadingRules{ExplicitPath: served.Kubeconfig.Path}
-	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: served.Kubeconfig.Context})
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
+		&clientcmd.ConfigOverrides{CurrentContext: served.Kubeconfig.Context})
 	settings, err := kubeconfig.ClientConfig()
 	if err != nil {
 		return false // kuberelay check reports that
@@ -44,16 +47,17 @@ func (c *cluster) is(ctx context.Context, uid string, served *config.Cluster) bo
 	// Behind different proxies or server names, one URL can stand for two clusters.
 	direct := c.server.ProxyURL == "" && settings.Proxy == nil && c.server.TLSServerName == settings.ServerName
 	sameURL := func(url string) bool {
-		return strings.EqualFold(strings.TrimSuffix(url, "/"), strings.TrimSuffix(c.server.Server, "/"))
+		return strings.EqualFold(kubecred.BaseURL(url).String(), c.server.Server)
 	}
 	if direct && (sameURL(settings.Host) || slices.ContainsFunc(served.Servers, sameURL)) {
 		return true
 	}
 	token, _ := os.ReadFile(settings.BearerTokenFile) // without a file, there are no claims
-	if issued, _, _ := (&cluster{Options: new(Options), client: c.client, server: c.server}).issued(ctx, claimsOf(string(token))); issued {
+	issuer := c.forOtherAccount()
+	if issued, _, _ := issuer.issued(ctx, claimsOf(string(token))); issued {
 		return true
 	}
-	if uid == "" || settings.ExecProvider != nil { // the service's plugin is not run as root
+	if uid == "" || settings.ExecProvider != nil { // do not run the daemon's exec plugin as root
 		return false
 	}
 	other, err := connect(&Options{Admin: kubeconfig, Context: served.Kubeconfig.Context})
@@ -61,17 +65,16 @@ func (c *cluster) is(ctx context.Context, uid string, served *config.Cluster) bo
 		return false
 	}
 	defer other.client.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, compareTime)
+	ctx, cancel := context.WithTimeout(ctx, uidTimeout)
 	defer cancel()
-	theirs, _ := other.uid(ctx) // a cluster that does not answer is not the one that just did
+	theirs, _ := other.uid(ctx) // c has just responded, so an unresponsive cluster is a different one
 	return theirs == uid
 }
 
-// uid returns what identifies a cluster, the UID of its namespace kube-system; "" if the cluster
-// does not tell it.
+// uid returns the UID of the namespace kube-system, which identifies the cluster; "" if it is not readable.
 func (c *cluster) uid(ctx context.Context) (string, error) {
-	_, answer, err := c.call(ctx, http.MethodGet, "/api/v1/namespaces/kube-system", nil)
+	_, responseBody, err := c.call(ctx, http.MethodGet, "/api/v1/namespaces/kube-system", nil)
 	var o object
-	_ = json.Unmarshal(answer, &o) // a refusal has no UID
+	_ = json.Unmarshal(responseBody, &o) // a refusal has no UID
 	return o.Metadata.UID, err
 }

@@ -79,7 +79,8 @@ func readBundle(r io.Reader) (*bundle, error) {
 	const begin = "-----BEGIN " + bundleType + "-----"
 	text = bytes.TrimSpace(text)
 	if !bytes.HasPrefix(text, []byte(begin)) {
-		return nil, errors.New("this is not a bundle, or its beginning is missing: name the file that kuberelay hosts add has written")
+		return nil, errors.New("this is not a bundle, or its beginning is missing: " +
+			"name the file that kuberelay hosts add has written, or pass a kubeconfig with renew --kubeconfig")
 	}
 	block, rest := pem.Decode(text)
 	if block == nil || len(rest) > 0 || bytes.Count(text, []byte("-----BEGIN ")) > 1 {
@@ -87,10 +88,12 @@ func readBundle(r io.Reader) (*bundle, error) {
 	}
 	version, err := strconv.Atoi(block.Headers["Version"])
 	if version > bundleVersion {
-		return nil, fmt.Errorf("the bundle has format version %d, and this kuberelay reads up to version %d: install the release that the first host runs", version, bundleVersion)
+		return nil, fmt.Errorf("the bundle has format version %d, and this kuberelay reads up to version %d: install the release that the first host runs",
+			version, bundleVersion)
 	}
 	b := new(bundle)
-	if err != nil || version < 1 || block.Headers["SHA256"] != checksum(block.Bytes) || json.Unmarshal(block.Bytes, b) != nil || !b.confined() {
+	intact := err == nil && version >= 1 && block.Headers["SHA256"] == checksum(block.Bytes)
+	if !intact || json.Unmarshal(block.Bytes, b) != nil || !b.confined() {
 		return nil, errDamaged
 	}
 	return b, nil
@@ -100,7 +103,8 @@ func readBundle(r io.Reader) (*bundle, error) {
 func (b *bundle) confined() bool {
 	outside := func(f bundleFile) bool { return !filepath.IsLocal(f.Name) }
 	relative := func(dir string) bool { return dir != "" && !filepath.IsAbs(dir) }
-	return filepath.IsAbs(b.ConfigDirectory) && filepath.IsLocal(b.HostFile) && !outside(b.Config) && !slices.ContainsFunc(b.Files, outside) &&
+	return filepath.IsAbs(b.ConfigDirectory) && filepath.IsLocal(b.HostFile) && !outside(b.Config) &&
+		!slices.ContainsFunc(b.Files, outside) &&
 		!slices.ContainsFunc([]string{b.RunDirectory, b.LogDirectory, b.StateDirectory}, relative)
 }
 

@@ -15,10 +15,10 @@ import (
 type certificate struct {
 	certFile, keyFile string
 	relay             bool
-	names             []string // that it has on every host; "" is skipped
+	names             []string // the names that it has on every host; "" is skipped
 }
 
-// issue issues the certificate of a host; nil is a machine without peers.
+// issue issues the certificate for host h. h is nil on a single machine.
 func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pair, error) {
 	if c.relay {
 		return a.Relay(h.Node(), Lifetime)
@@ -30,9 +30,9 @@ func (c certificate) issue(a *authority.Authority, h *config.Host) (authority.Pa
 	return a.Listener(slices.DeleteFunc(names, func(name string) bool { return name == "" }), Lifetime)
 }
 
-// commonNames returns the names that the listeners with a certificate have on every host. Those of
-// this host alone, for which {host} and {address} stand, are left out.
-func commonNames(cfg *config.Configuration, certFile string) (names []string) {
+// sharedNames returns the names under which the listeners that use certFile are reached on every host. It
+// omits this host's own name and address, to which {host} and {address} expand.
+func sharedNames(cfg *config.Configuration, certFile string) (names []string) {
 	own := func(name string) bool { return cfg.Host != nil && (name == cfg.Host.Name || name == cfg.Host.Address) }
 	for i := range cfg.Listeners {
 		if l := &cfg.Listeners[i]; l.TLS != nil && l.TLS.CertFile == certFile {
@@ -42,9 +42,9 @@ func commonNames(cfg *config.Configuration, certFile string) (names []string) {
 	return names
 }
 
-// withPresentNames returns a copy of a certificate with the names that this host has now, as a model
-// for the new one. A listener's certificate also keeps its earlier names, which kubeconfigs have.
-func (r *renewal) withPresentNames(c certificate, old *x509.Certificate) *x509.Certificate {
+// withCurrentNames returns a copy of old with this host's current names, as a template for the new
+// certificate. A listener's certificate also keeps its earlier names, because kubeconfigs use them.
+func (r *renewal) withCurrentNames(c certificate, old *x509.Certificate) *x509.Certificate {
 	next, h := *old, r.cfg.Host
 	if c.relay {
 		if node := r.cfg.Gossip.NodeName; node != "" {
@@ -75,9 +75,10 @@ func (r *renewal) withPresentNames(c certificate, old *x509.Certificate) *x509.C
 	return &next
 }
 
-// warnOfLackingNames says which of this host's names a bundle's certificate is not valid for.
-func (r *renewal) warnOfLackingNames(c certificate, bundled *x509.Certificate) {
-	for _, name := range r.withPresentNames(c, bundled).DNSNames[len(bundled.DNSNames):] {
-		r.warn("%s is not valid for the name %s, which its listener has: add the name to the first host's configuration, and write a new bundle", c.certFile, name)
+// warnOfMissingNames says which of this host's names a bundle's certificate is not valid for.
+func (r *renewal) warnOfMissingNames(c certificate, bundled *x509.Certificate) {
+	for _, name := range r.withCurrentNames(c, bundled).DNSNames[len(bundled.DNSNames):] {
+		r.warn("%s is not valid for the name %s, which its listener has: add the name to the first host's configuration, and write a new bundle",
+			c.certFile, name)
 	}
 }

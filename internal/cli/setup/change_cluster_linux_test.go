@@ -50,7 +50,7 @@ func TestARemovedClusterLeavesOnlyTheRecordOfItsPorts(t *testing.T) {
 	edit(t, f.Config, "\npolicies:", "- {name: own, tokenFile: "+own+"}\n"+
 		"- {name: minted, serviceAccountToken: {credential: own, cluster: staging, namespace: n, serviceAccount: a}}\n\npolicies:")
 	r := must(RemoveCluster(t.Context(), f.ClusterOptions))
-	if diff := cmp.Diff(f.first.Configuration.SectionHashes(), must(config.Check(f.Config)).SectionHashes()); diff != "" || *r.Account != (Account{"kube-system", "kuberelay"}) || absent(own) == nil {
+	if diff := cmp.Diff(f.first.Configuration.SectionHashes(), must(config.Check(f.Config)).SectionHashes()); diff != "" || *r.Account != (Account{"kube-system", "kuberelay"}) || !fileExists(own) {
 		t.Errorf("%+v; the configuration is not as before the cluster was added:\n%s", r, diff)
 	}
 	wantText(t, r.Warnings, own+" is no longer used")
@@ -185,11 +185,11 @@ func TestRenewalRefusesAClusterWithANewAuthority(t *testing.T) {
 }
 
 func TestRenewalUsesTheNamesThatAHostHasNow(t *testing.T) {
-	for _, newAuthority := range []bool{false, true} {
+	for _, newCA := range []bool{false, true} {
 		_, first := firstHost(t)
 		write(t, first.HostFile, "{name: renamed.example.org, address: 127.0.0.9}")
 		edit(t, first.Config, "- name: kubectl\n", "- name: kubectl\n  hosts: [all.example.org]\n")
-		must(Renew(t.Context(), RenewOptions{Config: first.Config, NewAuthority: newAuthority}))
+		must(Renew(t.Context(), RenewOptions{Config: first.Config, NewAuthority: newCA}))
 		leaf := func(path string) *x509.Certificate { return must(authority.ReadChain(path))[0] }
 		for _, name := range []string{first.Host.Name, "renamed.example.org", "127.0.0.9", "all.example.org"} {
 			if err := leaf(first.Certificate).VerifyHostname(name); err != nil {
@@ -212,7 +212,7 @@ func TestABundleSaysWhichAddressAndNamesItLeaves(t *testing.T) {
 
 func TestInitPointsFromHalfABackupToTheWholeOne(t *testing.T) {
 	h, first := firstHost(t)
-	if absent(first.State) == nil {
+	if !fileExists(first.State) {
 		t.Error("there is no state file to back up")
 	}
 	os.Remove(first.Config)

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 )
 
 // clusterFiles returns the paths that kuberelay init and clusters add choose for a cluster's files.
@@ -20,9 +21,9 @@ func clusterFiles(dir, name string) (kubeconfig, token string) {
 	return filepath.Join(dir, name+".kubeconfig"), filepath.Join(dir, name+".token")
 }
 
-// writtenServer returns the server in a cluster's kubeconfig; nil unless kuberelay init or clusters
-// add has written that kubeconfig, for a token file.
-func writtenServer(kubeconfig, name, token string) *api.Cluster {
+// generatedServer returns the server entry of a kubeconfig that kuberelay init or clusters add generated
+// for the given token file. It returns nil for any other kubeconfig.
+func generatedServer(kubeconfig, name, token string) *api.Cluster {
 	k, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil || k.AuthInfos[name] == nil || k.AuthInfos[name].TokenFile != token {
 		return nil
@@ -42,20 +43,23 @@ func accountIn(path string) *Account {
 	return nil
 }
 
-// deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters that are
-// gone from the configuration. It keeps the operator's own files, and warns of those with secrets.
-func deleteUnused(dir string, old, next *config.Configuration) (deleted, warnings []string) {
-	named := sharedFiles(next)
+// deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters and users
+// that are gone from a configuration file. It keeps the operator's own files, and warns of secrets in them.
+func deleteUnused(file string, old, next *config.Configuration) (deleted, warnings []string) {
+	dir, named := filepath.Dir(file), sharedFiles(next)
+	deleted, warnings = deleteUserCredentials(file, old, named)
 	needed := func(path string) bool {
 		return slices.ContainsFunc(named, func(other string) bool { return sameFile(path, other) })
 	}
 	used, _ := readUsedPorts(dir, old) // it also has the clusters that an earlier edit has removed
 	for _, name := range slices.AppendSeq(clusterNames(old), maps.Values(used)) {
 		kubeconfig, token := clusterFiles(dir, name)
-		if filepath.Dir(token) != dir || writtenServer(kubeconfig, name, token) == nil {
+		written := generatedServer(kubeconfig, name, token) != nil || kubecred.LoadForHealthChecks(kubeconfig) != nil
+		if filepath.Dir(token) != dir || !written {
 			continue
 		}
 		for _, path := range slices.DeleteFunc([]string{token, kubeconfig}, needed) {
+			_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
 			if err := os.Remove(path); err == nil {
 				deleted = append(deleted, path)
 			} else if !errors.Is(err, fs.ErrNotExist) {
@@ -64,7 +68,7 @@ func deleteUnused(dir string, old, next *config.Configuration) (deleted, warning
 		}
 	}
 	for _, path := range old.SecretFiles() {
-		if absent(path) != nil && !needed(path) && !slices.Contains(next.SecretFiles(), path) {
+		if fileExists(path) && !needed(path) && !slices.Contains(next.SecretFiles(), path) {
 			warnings = append(warnings, path+" is no longer used, and may contain a secret: delete it unless you need it")
 		}
 	}

@@ -13,10 +13,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
-// absent returns an error if one of the files exists.
-func absent(paths ...string) error {
+// fileExists reports whether a path exists, without following a final symlink.
+func fileExists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// checkAbsent returns an error if one of the files exists.
+func checkAbsent(paths ...string) error {
 	for _, path := range paths {
-		if _, err := os.Lstat(path); err == nil {
+		if fileExists(path) {
 			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another directory with --dir", path)
 		}
 	}
@@ -30,7 +36,7 @@ type disk struct {
 	err     error
 }
 
-// directory creates a directory and those above it. One that exists stays as it is.
+// directory creates a directory and its parents, unless it exists. If owned is set, it belongs to d.owner.
 func (d *disk) directory(path string, mode fs.FileMode, owned bool) {
 	if _, err := os.Stat(path); err == nil || path == "" || d.err != nil {
 		return
@@ -39,7 +45,7 @@ func (d *disk) directory(path string, mode fs.FileMode, owned bool) {
 	d.create(path, mode, owned, func() error { return os.Mkdir(path, mode) })
 }
 
-// directories creates those of a layout.
+// directories creates a layout's directories.
 func (d *disk) directories(l Layout) {
 	d.directory(l.Config, 0o755, false)
 	d.directory(l.Run, 0o755, true)
@@ -47,9 +53,9 @@ func (d *disk) directories(l Layout) {
 	d.directory(l.State, 0o700, true)
 }
 
-// newAuthority creates an authority in a directory. Its key does not belong to the service's user,
+// newCA creates a CA in a directory. Its key does not belong to the daemon's user,
 // because kuberelay serve never reads it.
-func (d *disk) newAuthority(dir string) (*authority.Authority, error) {
+func (d *disk) newCA(dir string) (*authority.Authority, error) {
 	a, err := authority.New()
 	if err != nil {
 		return nil, err
@@ -83,12 +89,12 @@ func (d *disk) file(path string, content []byte, mode fs.FileMode, owned bool) {
 	}
 }
 
-// create makes a path, with a mode whatever the umask is.
+// create calls do to create a path, and sets its mode regardless of the umask.
 func (d *disk) create(path string, mode fs.FileMode, owned bool, do func() error) {
 	if d.err != nil {
 		return
 	}
-	if d.err = absent(path); d.err != nil {
+	if d.err = checkAbsent(path); d.err != nil {
 		return
 	}
 	if err := do(); err != nil {
@@ -101,8 +107,8 @@ func (d *disk) create(path string, mode fs.FileMode, owned bool, do func() error
 	}
 }
 
-// failure returns the disk's error for a command that changes an installation. The advice in the
-// error itself is for new ones.
+// failure returns d.err with advice for a command that changes an existing installation. The advice in
+// d.err itself suits only a new installation.
 func (d *disk) failure() error {
 	if d.err == nil {
 		return nil
@@ -110,12 +116,15 @@ func (d *disk) failure() error {
 	return fmt.Errorf("%w: run this as root, and check the directory", cmp.Or(errors.Unwrap(d.err), d.err))
 }
 
-// secretsOwner returns who owns the secrets of an installation, and so must own new ones; nil if
-// it has none.
+// secretsOwner returns the owner of the installation's secret files, who must also own new ones. It
+// returns nil if there are no such files.
 func secretsOwner(cfg *config.Configuration) *Owner {
 	paths := tokenFiles(cfg)
 	for _, c := range hostCertificates(cfg) {
 		paths = append(paths, c.keyFile)
+	}
+	for i := range cfg.Clusters {
+		paths = append(paths, cfg.Clusters[i].Kubeconfig.Path)
 	}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil {

@@ -1,10 +1,13 @@
-// Package setup sets up the hosts of a service.
+// Package setup sets up the hosts of an installation.
 //
 // [Run] is kuberelay init: from an administrator's kubeconfig, it makes a service account without
-// rights, the files that kuberelay serve needs, and the roles to apply. It copies no credential of
+// permissions, the files that kuberelay serve needs, and the roles to apply. It copies no credential of
 // the administrator. [AddCluster] does the same for a further cluster, and [RemoveCluster] undoes that.
+// [AddUser] and [RemoveUser] change the Unix users, and the credentials that are stored for them.
 // [Grow] prepares an existing installation for further hosts, [Add] makes the bundle for one, and
 // [Join] installs a bundle. Each does all of its work or leaves nothing behind.
+//
+// With [Options.OwnCredentials], [Run] instead keeps the kubeconfig's credential for health checks.
 //
 // If several hosts are tried on one machine, each with its own --dir, config.yaml names the first
 // host's directory on all of them. Each host's host.yaml maps that directory to its own.

@@ -28,6 +28,7 @@ func parseDocument(text []byte) (*document, error) {
 // encode returns the document's text. Package yaml drops empty lines, so those between sections are
 // restored.
 func (d *document) encode() ([]byte, error) {
+	d.root.fixEmptyLists()
 	var plain, spaced bytes.Buffer
 	e := yaml.NewEncoder(&plain)
 	e.SetIndent(2)
@@ -43,6 +44,18 @@ func (d *document) encode() ([]byte, error) {
 		spaced.WriteString(line)
 	}
 	return spaced.Bytes(), nil
+}
+
+// fixEmptyLists moves a key's line comment to its value, if the value is an empty list. Package yaml would
+// otherwise write the comment between the two, and the [] at the start of the next line.
+func (n node) fixEmptyLists() {
+	for i, child := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 1 && child.Kind == yaml.SequenceNode && len(child.Content) == 0 {
+			key := n.Content[i-1]
+			key.LineComment, child.LineComment = "", key.LineComment+child.LineComment
+		}
+		node{child}.fixEmptyLists()
+	}
 }
 
 // node is a part of a document. The zero value stands for a missing field.
@@ -78,15 +91,28 @@ func (n node) put(key string, value node) {
 	n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, value.Node)
 }
 
-// set is put for a value in YAML.
+// set is like put, but takes the value as YAML text.
 func (n node) set(key, value string) { n.put(key, literal(value)) }
+
+// list returns the list under key, for appending. A missing or empty list becomes a block-style list.
+func (n node) list(key string) node {
+	if n.index(key) < 0 {
+		n.set(key, "[]")
+	}
+	list, name := n.field(key), n.item(n.index(key))
+	if len(list.Content) == 0 {
+		list.Kind, list.Tag, list.Value, list.Style = yaml.SequenceNode, "", "", 0
+		name.LineComment, list.LineComment = name.LineComment+list.LineComment, ""
+	}
+	return list
+}
 
 // add appends a value in YAML to a list.
 func (n node) add(value string) { n.addNode(literal(value)) }
 
 func (n node) addNode(value node) { n.Content = append(n.Content, value.Node) }
 
-// clone returns a deep copy without comments, which may not be true of the copy.
+// clone returns a deep copy. It drops comments, because they describe the original.
 func (n node) clone() node {
 	c := &yaml.Node{Kind: n.Kind, Style: n.Style, Tag: n.Tag, Value: n.Value}
 	for i := range n.Content {
@@ -114,6 +140,29 @@ func (n node) removeItems(unwanted func(i int) bool) {
 	if len(n.Content) == 0 && n.Kind == yaml.SequenceNode {
 		n.Style = yaml.FlowStyle
 	}
+}
+
+// removeKeepingComments removes an item from the list in a mapping's field. The comment lines above and
+// below the item stay, because they may be a heading, or another item that is commented out.
+func (n node) removeKeepingComments(key string, i int) {
+	list := n.field(key)
+	item, target := list.item(i), &n.item(n.index(key)).HeadComment
+	comments := []string{item.HeadComment}
+	for _, field := range item.Content {
+		comments = append(comments, field.FootComment)
+	}
+	list.removeItems(func(j int) bool { return j == i })
+	switch {
+	case i < len(list.Content):
+		target = &list.item(i).HeadComment
+	case i > 0:
+		last := list.item(i - 1)
+		if target = &last.FootComment; last.Style != yaml.FlowStyle {
+			target = &last.item(len(last.Content) - 2).FootComment // package yaml keeps it at the last key
+		}
+	}
+	comments = append(comments, item.FootComment, *target)
+	*target = strings.Join(slices.DeleteFunc(comments, func(c string) bool { return c == "" }), "\n")
 }
 
 // literal parses YAML that this package has written. If it were invalid, the result would be a

@@ -1,13 +1,11 @@
 package setup
 
 import (
-	"cmp"
 	"net/http"
 	"net/url"
 
 	"golang.org/x/net/http/httpproxy"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
 )
@@ -20,9 +18,10 @@ func environmentProxy(server string) *url.URL {
 		return nil
 	}
 	choose := httpproxy.FromEnvironment().ProxyFunc()
-	proxy, _ := utilnet.NewProxierWithNoProxyCIDR(func(r *http.Request) (*url.URL, error) { return choose(r.URL) })(&http.Request{URL: target}) // it fails only for http, under CGI
+	proxier := utilnet.NewProxierWithNoProxyCIDR(func(r *http.Request) (*url.URL, error) { return choose(r.URL) })
+	proxy, _ := proxier(&http.Request{URL: target}) // it fails only for http, under CGI
 	if proxy != nil && proxy.Scheme == "socks5h" {
-		proxy.Scheme = "socks5" // the same to package http, and the only one that a kubeconfig may have
+		proxy.Scheme = "socks5" // net/http treats both alike, but a kubeconfig allows only socks5
 	}
 	return proxy
 }
@@ -37,15 +36,11 @@ type EgressProxy struct{ Cluster, Kubeconfig, URL string }
 func EgressProxies(cfg *config.Configuration) (all []EgressProxy) {
 	for i := range cfg.Clusters {
 		c := &cfg.Clusters[i]
-		k, err := clientcmd.LoadFromFile(c.Kubeconfig.Path)
+		server, err := serverOf(c)
 		if err != nil {
 			continue // kuberelay check reports that
 		}
-		context := k.Contexts[cmp.Or(c.Kubeconfig.Context, k.CurrentContext)]
-		if context == nil || k.Clusters[context.Cluster] == nil {
-			continue
-		}
-		if proxy, err := url.Parse(k.Clusters[context.Cluster].ProxyURL); err == nil && proxy.Host != "" {
+		if proxy, err := url.Parse(server.ProxyURL); err == nil && proxy.Host != "" {
 			all = append(all, EgressProxy{c.Name, c.Kubeconfig.Path, withoutUser(proxy)})
 		}
 	}

@@ -28,8 +28,8 @@ type Grown struct {
 	Warnings []string
 }
 
-// growth is a configuration that is being prepared for further hosts.
-type growth struct {
+// conversion is the state of [Grow].
+type conversion struct {
 	Grown
 	paths     Paths
 	old       *config.Configuration
@@ -38,19 +38,20 @@ type growth struct {
 	authority *authority.Authority
 }
 
-// Grow prepares the installation in o.Layout for further hosts. It uses only o.Host and o.Address
-// besides. Existing certificates and listeners stay, so every kubeconfig keeps working.
+// Grow prepares the installation in o.Layout for further hosts. The only other options that it uses are
+// Host and Address. Existing certificates and listeners stay, so every kubeconfig keeps working.
 func Grow(ctx context.Context, o Options) (r Grown, err error) {
-	g := &growth{paths: o.paths(), disk: &disk{owner: o.Layout.Owner}}
+	g := &conversion{paths: o.paths(), disk: &disk{owner: o.Layout.Owner}}
 	g.Config, g.Backup = g.paths.Config, g.paths.Config+".before"
 	text, old, err := readConfiguration(g.Config)
 	if err != nil {
 		return r, err
 	}
 	if g.old = old; old.Host != nil {
-		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add", old.Host.Name)
+		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add",
+			old.Host.Name)
 	}
-	if err := g.identify(ctx, o); err != nil {
+	if err := g.determineHost(ctx, o); err != nil {
 		return r, err
 	}
 	g.Warnings = loopbackWarnings(g.Host)
@@ -63,7 +64,7 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		}
 	}()
 	if g.authority, err = authority.Load(o.Layout.Config); errors.Is(err, authority.ErrNoKey) {
-		g.authority, err = g.disk.newAuthority(o.Layout.Config)
+		g.authority, err = g.disk.newCA(o.Layout.Config)
 	}
 	if err != nil {
 		return r, err
@@ -80,7 +81,8 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	if err != nil {
 		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
 	}
-	if g.disk.install(o.Layout.Config, bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: text}); g.disk.err != nil {
+	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: text}
+	if g.disk.install(o.Layout.Config, backup); g.disk.err != nil {
 		return r, g.disk.err
 	}
 	// The file is overwritten, so that it keeps its owner and mode.
@@ -94,8 +96,8 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	return g.Grown, nil
 }
 
-// identify determines the host. One that gossips already keeps its address and node name.
-func (g *growth) identify(ctx context.Context, o Options) (err error) {
+// determineHost sets g.Host. A host that already uses gossip keeps its address and node name.
+func (g *conversion) determineHost(ctx context.Context, o Options) (err error) {
 	c := g.old.Gossip
 	host, _ := splitAddress(cmp.Or(c.AdvertiseAddress, c.BindAddress))
 	if _, err := parseAddress(host); err == nil {
@@ -119,8 +121,8 @@ func splitAddress(address string) (host, port string) {
 	return host, port
 }
 
-// generalize replaces this host's name or address in a value that is host:port or host.
-func (g *growth) generalize(value node) {
+// usePlaceholder replaces this host's name or address with {host} or {address}, in a host:port or host value.
+func (g *conversion) usePlaceholder(value node) {
 	if value.Node == nil {
 		return
 	}
@@ -130,12 +132,13 @@ func (g *growth) generalize(value node) {
 	case strings.EqualFold(host, g.Host.Name):
 		value.setText(strings.TrimSuffix("{host}:"+port, ":"))
 	case net.ParseIP(host).IsGlobalUnicast():
-		g.Warnings = append(g.Warnings, fmt.Sprintf("the configuration has the address %s, which other hosts may not have: check it before you add one", value.Value))
+		g.Warnings = append(g.Warnings, fmt.Sprintf("the configuration has the address %s, which other hosts may not have: check it before you add one",
+			value.Value))
 	}
 }
 
 // editListeners advertises the listeners that clients on other machines can use, or adds one.
-func (g *growth) editListeners() error {
+func (g *conversion) editListeners() error {
 	list, advertised, ports := g.file.root.field("listeners"), false, []string(nil)
 	for i := range g.old.Listeners {
 		l, entry := &g.old.Listeners[i], list.item(i)
@@ -143,18 +146,19 @@ func (g *growth) editListeners() error {
 		if host != "127.0.0.1" || g.Host.Address == host {
 			ports = append(ports, port)
 		}
-		g.generalize(entry.field("address"))
+		g.usePlaceholder(entry.field("address"))
 		for j, name := range l.Hosts {
 			if name == g.Host.Address || strings.EqualFold(name, g.Host.Name) {
-				g.generalize(entry.field("hosts").item(j))
+				g.usePlaceholder(entry.field("hosts").item(j))
 			}
 		}
 		if u, err := url.Parse(l.AdvertiseURL); err == nil && l.AdvertiseURL != "" {
 			if !strings.EqualFold(u.Hostname(), g.Host.Name) {
-				return fmt.Errorf("listener %s advertises the host %s: use --host=%[2]s, or change its advertiseURL", l.Name, u.Hostname())
+				return fmt.Errorf("listener %s advertises the host %s: use --host=%[2]s, or change its advertiseURL",
+					l.Name, u.Hostname())
 			}
 			port = cmp.Or(u.Port(), "443")
-		} else if host == "systemd" || host == "unix" || isLoopback(host) || !g.certified(l) {
+		} else if host == "systemd" || host == "unix" || isLoopback(host) || !g.hasHostCertificate(l) {
 			continue
 		} else {
 			g.Changes = append(g.Changes, "advertiseURL for the listener "+l.Name)
@@ -168,8 +172,8 @@ func (g *growth) editListeners() error {
 	return nil
 }
 
-// certified reports whether a listener has an authority's certificate for this host's name.
-func (g *growth) certified(l *config.Listener) bool {
+// hasHostCertificate reports whether a listener has a CA-issued certificate for this host's name.
+func (g *conversion) hasHostCertificate(l *config.Listener) bool {
 	if l.Mode != config.Shared || l.TLS == nil {
 		return false
 	}
@@ -178,7 +182,7 @@ func (g *growth) certified(l *config.Listener) bool {
 }
 
 // addListener adds a listener for clients on other machines, at the first free port from 8443.
-func (g *growth) addListener(list node, taken []string) {
+func (g *conversion) addListener(list node, taken []string) {
 	port := 8443
 	for slices.Contains(taken, strconv.Itoa(port)) {
 		port++
@@ -193,13 +197,14 @@ address: "{address}:%d"
 advertiseURL: "https://{host}:%[2]d"
 identify: [bearer, certificate]
 tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster, port, c.certFile, c.keyFile, g.paths.Authority))
-	g.Changes = append(g.Changes, fmt.Sprintf("the listener remote at %s, for clients with a token or a certificate", net.JoinHostPort(g.Host.Address, strconv.Itoa(port))))
+	g.Changes = append(g.Changes, fmt.Sprintf("the listener remote at %s, for clients with a token or a certificate",
+		net.JoinHostPort(g.Host.Address, strconv.Itoa(port))))
 }
 
-// editGossip adds gossip and the relay, as far as they are missing.
-func (g *growth) editGossip() error {
-	g.generalize(g.file.root.field("admin").field("address"))
-	g.generalize(g.file.root.field("admin").field("metricsAddress"))
+// editGossip adds the gossip and relay settings that are missing.
+func (g *conversion) editGossip() error {
+	g.usePlaceholder(g.file.root.field("admin").field("address"))
+	g.usePlaceholder(g.file.root.field("admin").field("metricsAddress"))
 	text, err := render("gossip", g.paths)
 	if err != nil {
 		return err
@@ -210,9 +215,9 @@ func (g *growth) editGossip() error {
 	}
 	section := g.file.root.field("gossip")
 	section.remove("nodeName")
-	g.generalize(section.field("bindAddress"))
-	g.generalize(section.field("advertiseAddress"))
-	g.generalize(section.field("relay").field("bindAddress"))
+	g.usePlaceholder(section.field("bindAddress"))
+	g.usePlaceholder(section.field("advertiseAddress"))
+	g.usePlaceholder(section.field("relay").field("bindAddress"))
 	switch {
 	case g.old.Gossip.Relay.Enabled():
 		return nil

@@ -3,11 +3,9 @@ package setup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,9 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
-	"github.com/kuberelay/kuberelay/internal/os/filelock"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -29,15 +25,15 @@ var (
 )
 
 const (
-	lookUpTime = 10 * time.Second
-	maxName    = 128 // as for a gossip node
+	lookupTimeout = 10 * time.Second
+	maxName       = 128 // as for a gossip node
 )
 
 // ownNameAddress is the address that Debian and Ubuntu give a machine's own name in /etc/hosts.
 var ownNameAddress = netip.MustParseAddr("127.0.1.1")
 
-// resolveHost returns the host with a DNS name or IP address. Its address for peers is looked up unless
-// it is given. With local, the host is this machine.
+// resolveHost builds a Host from a DNS name or IP address. If address is empty, it resolves the name. If
+// local is set, the address must belong to this machine.
 func resolveHost(ctx context.Context, name, address string, local bool) (*config.Host, error) {
 	name = canonicalName(name)
 	ip, err := parseAddress(name)
@@ -58,7 +54,8 @@ func resolveHost(ctx context.Context, name, address string, local bool) (*config
 	}
 	h := &config.Host{Name: name, Address: ip.String()}
 	if local && !isLocal(ctx, h.Address) {
-		return nil, fmt.Errorf("%s has the address %s, which is not this machine's: name this machine, or give the address at which the other hosts reach it with --address", name, ip)
+		return nil, fmt.Errorf("%s has the address %s, which is not this machine's: name this machine, or give the address at which the other hosts reach it with --address",
+			name, ip)
 	}
 	return h, nil
 }
@@ -73,13 +70,14 @@ func parseAddress(text string) (netip.Addr, error) {
 	return ip.Unmap(), nil
 }
 
-// resolve returns the one address of a name. IPv4 is preferred.
+// resolve resolves a name, and fails if the result is ambiguous. It prefers global unicast addresses, then IPv4.
 func resolve(ctx context.Context, name string, local bool) (netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookUpTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found, err := lookUp(ctx, "ip", name)
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("the name %s does not resolve (%w): correct it, add it to DNS, or give its IP address with --address", name, err)
+		return netip.Addr{}, fmt.Errorf("the name %s does not resolve (%w): correct it, add it to DNS, or give its IP address with --address",
+			name, err)
 	}
 	for i := range found {
 		found[i] = found[i].Unmap()
@@ -94,7 +92,8 @@ func resolve(ctx context.Context, name string, local bool) (netip.Addr, error) {
 	}
 	slices.SortFunc(found, netip.Addr.Compare)
 	if found = slices.Compact(found); len(found) != 1 {
-		return netip.Addr{}, fmt.Errorf("%s has the addresses %v: give the one at which the other hosts reach it with --address", name, found)
+		return netip.Addr{}, fmt.Errorf("%s has the addresses %v: give the one at which the other hosts reach it with --address",
+			name, found)
 	}
 	return found[0], nil
 }
@@ -116,7 +115,7 @@ func isLocal(ctx context.Context, address string) bool {
 	return err == nil
 }
 
-// loopbackWarnings says what follows if a host, which may be nil, has a loopback address.
+// loopbackWarnings returns a warning if h has a loopback address. h may be nil.
 func loopbackWarnings(h *config.Host) []string {
 	if h == nil || !isLoopback(h.Address) {
 		return nil
@@ -157,34 +156,21 @@ address: %q    # where the other hosts reach it
 // replaceHost replaces a host file atomically.
 func replaceHost(h *config.Host) error { return fileperm.Write(h.Path, encodeHost(h), 0o644) }
 
-// RemovePeer removes a host from the peers in a configuration's host file, and reports whether it
-// was there.
-func RemovePeer(cfg *config.Configuration, name string) (removed bool, err error) {
-	if cfg.Host == nil {
-		return false, nil
+// RemovePeer removes a host from the peers in h, the host file of the configuration at configPath.
+func RemovePeer(ctx context.Context, h *config.Host, configPath, name string) error {
+	isRemoved := func(p config.HostPeer) bool { return p.Name == name || (&config.Host{Name: p.Name}).Node() == name }
+	if !slices.ContainsFunc(h.Peers, isRemoved) {
+		return nil
 	}
-	h := *cfg.Host
-	h.Peers = slices.DeleteFunc(slices.Clone(h.Peers), func(p config.HostPeer) bool {
-		return p.Name == name || (&config.Host{Name: p.Name}).Node() == name
-	})
-	if len(h.Peers) == len(cfg.Host.Peers) {
-		return false, nil
-	}
-	return true, replaceHost(&h)
-}
-
-// lockAuthority waits until no other command adds a host or changes a cluster. The caller closes the file.
-func lockAuthority(ctx context.Context, dir string) (*os.File, error) {
-	f, err := os.Open(filepath.Join(dir, authority.KeyFile))
+	unlock, err := lockClusters(ctx, filepath.Dir(configPath))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for filelock.Try(f) != nil {
-		select {
-		case <-ctx.Done():
-			return nil, errors.Join(errors.New("another kuberelay hosts add or kuberelay clusters is running: try again"), f.Close())
-		case <-time.After(20 * time.Millisecond):
-		}
+	defer unlock()
+	current, err := config.ReadHost(h.Path, configPath) // another command may have changed it meanwhile
+	if err != nil {
+		return err
 	}
-	return f, nil
+	current.Peers = slices.DeleteFunc(current.Peers, isRemoved)
+	return replaceHost(current)
 }

@@ -277,10 +277,21 @@ func TestANameIsFreeAgain(t *testing.T) {
 			t.Errorf("%+v: %v, peers %s", o, err, peers())
 		}
 	}
-	for _, want := range []bool{true, false} {
-		if removed := must(RemovePeer(must(config.Load(first.Config)), "bastion-2")); removed != want || peers() != "[]" {
-			t.Errorf("removed: %v, peers %s", removed, peers())
+	for range 2 {
+		if err := RemovePeer(t.Context(), must(config.Load(first.Config)).Host, first.Config, "bastion-2"); err != nil || peers() != "[]" {
+			t.Errorf("%v, peers %s", err, peers())
 		}
+	}
+}
+
+func TestRemovingAHostKeepsOneThatWasAddedMeanwhile(t *testing.T) {
+	_, first := firstHost(t)
+	bundleFor(t, first.Config, "bastion-2")
+	before := must(config.Load(first.Config)).Host
+	bundleFor(t, first.Config, "bastion-3")
+	err := RemovePeer(t.Context(), before, first.Config, "bastion-2")
+	if peers := must(config.Load(first.Config)).Host.Peers; err != nil || len(peers) != 1 || peers[0].Name != "bastion-3" {
+		t.Errorf("%v, peers %v, want only bastion-3", err, peers)
 	}
 }
 

@@ -19,7 +19,8 @@ type JoinOptions struct {
 	Bundle io.Reader
 	// Dir is the absolute directory for all files; "": the directories of the first host.
 	Dir string
-	// Packaged is the layout of the package, whose owner applies if the configuration goes there.
+	// Packaged is the layout of the distribution package. Its Owner is used if the configuration goes into its
+	// directory.
 	Packaged Layout
 	// ForClients is as in [Options].
 	ForClients func(*config.Configuration) ([]byte, error)
@@ -44,7 +45,8 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	switch {
 	case o.Dir != "":
 		for _, from := range []string{layout.Config, layout.Run, layout.Log, layout.State} {
-			if moved := (config.HostDirectory{From: from, To: o.Dir}); from != "" && from != o.Dir && !slices.Contains(r.Host.Directories, moved) {
+			moved := config.HostDirectory{From: from, To: o.Dir}
+			if from != "" && from != o.Dir && !slices.Contains(r.Host.Directories, moved) {
 				r.Host.Directories = append(r.Host.Directories, moved)
 			}
 		}
@@ -58,10 +60,10 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	for _, f := range b.Files {
 		paths = append(paths, in(f.Name))
 	}
-	if err := absent(paths...); err != nil {
+	if err := checkAbsent(paths...); err != nil {
 		return r, err
 	}
-	if err := b.fits(ctx, r.Host); err != nil {
+	if err := b.checkMachine(ctx, r.Host); err != nil {
 		return r, err
 	}
 
@@ -91,27 +93,27 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	}
 	r.Warnings = append(r.Warnings, cfg.AbsentUsers()...)
 	// Only a configuration that kuberelay init has written has the listener for this kubeconfig.
-	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && absent(in(clientKubeconfig)) == nil {
+	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !fileExists(in(clientKubeconfig)) {
 		d.public(in(clientKubeconfig), forClients)
 	}
 	if d.install(layout.Config, b.Config); d.err != nil { // last, because the package's unit starts only with this file
 		return r, d.err
 	}
-	return r, layout.loads(r.Config)
+	return r, layout.checkLoads(r.Config)
 }
 
-// fits returns an error unless this machine is the one for which the bundle was made, and has the
+// checkMachine returns an error unless this machine is the one for which the bundle was made, and has the
 // files that are not in the bundle.
-func (b *bundle) fits(ctx context.Context, h *config.Host) error {
+func (b *bundle) checkMachine(ctx context.Context, h *config.Host) error {
 	if !isLocal(ctx, h.Address) {
 		return fmt.Errorf("the bundle is for %q at the address %q, which is not this machine's: run kuberelay join there, "+
 			"or write a new bundle with kuberelay hosts add --replace --address=IP", h.Name, h.Address)
 	}
-	return b.provided(h)
+	return b.checkNeededFiles(h)
 }
 
-// provided returns an error unless this machine has the files that are not in the bundle.
-func (b *bundle) provided(h *config.Host) error {
+// checkNeededFiles returns an error unless this machine has the files that are not in the bundle.
+func (b *bundle) checkNeededFiles(h *config.Host) error {
 	var missing []error
 	for _, path := range b.Needs {
 		path = string(h.Expand([]byte(path)))

@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,7 +19,9 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 		return nil, err
 	}
 	var documents [][]byte
-	for _, role := range rbac.Roles(cfg, c.Name, constrained) {
+	safe, omitted := rbac.WithoutUnsafeGrants(cfg, c.Name, nil)
+	r.Warnings = slices.Concat(r.Warnings, omitted, slices.Sorted(maps.Values(rbac.DirectPermissions(safe, c.Name))))
+	for _, role := range rbac.Roles(safe, c.Name, constrained) {
 		document, err := role.Manifest(rbac.Subject{Kind: "ServiceAccount", Namespace: c.Namespace, Name: c.ServiceAccount})
 		if err != nil {
 			return nil, err
@@ -29,21 +32,24 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 		}
 	}
 	if c.ClusterRole != "" {
-		if err := c.hasRole(ctx); err != nil {
+		if err := c.checkRoleExists(ctx); err != nil {
 			return nil, err
 		}
 		r.BoundUsers, r.BoundGroups = impersonated(cfg, c.Name)
-		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+c.Name+":"+c.ClusterRole), c.ClusterRole, r.BoundUsers, r.BoundGroups...)
+		binding, err := rbac.Binding(rbac.Name(cfg, "kuberelay-users:"+c.Name+":"+c.ClusterRole), c.ClusterRole,
+			r.BoundUsers, r.BoundGroups...)
 		if err != nil {
 			return nil, err
 		}
-		documents = append(documents, append([]byte("# The users' permissions. They also apply when these users connect without kuberelay.\n"), binding...))
+		documents = append(documents,
+			append([]byte("# The users' permissions. They also apply when these users connect without kuberelay.\n"), binding...))
 	}
 	return bytes.Join(documents, []byte("---\n")), nil
 }
 
-// impersonated returns as whom a cluster sees the clients: as users or, where a client is many
-// people, as groups. The names of Kubernetes' own are left out, which stand for others, too.
+// impersonated returns the users that grants impersonate on a cluster. For a client that stands for many
+// people, it returns the groups instead. Names with the prefix system: are left out, because they also
+// match other users.
 func impersonated(cfg *config.Configuration, cluster string) (users, groups []string) {
 	add := func(all *[]string, name string) {
 		if name != "" && !strings.HasPrefix(name, "system:") && !strings.Contains(name, "*") && !slices.Contains(*all, name) {

@@ -15,7 +15,7 @@ func portOf(address string) (int, bool) {
 	return port, err == nil && port > 0 && host != "systemd" && host != "unix"
 }
 
-// ports returns the TCP ports of a configuration, each with what has it.
+// ports returns the TCP ports of a configuration, each with a description of its use.
 func ports(cfg *config.Configuration) map[int]string {
 	all := make(map[int]string)
 	add := func(address, owner string) {
@@ -33,8 +33,8 @@ func ports(cfg *config.Configuration) map[int]string {
 	return all
 }
 
-// bindable returns an error unless this machine can listen at a TCP address now.
-func bindable(ctx context.Context, address string) error {
+// checkBindable returns an error unless this machine can listen at a TCP address now.
+func checkBindable(ctx context.Context, address string) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if err != nil {
 		return err

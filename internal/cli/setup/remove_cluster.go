@@ -14,10 +14,10 @@ import (
 
 // RemovedCluster says what was removed.
 type RemovedCluster struct {
-	// Config is the absolute path of the configuration file, and Configuration what it says now.
+	// Config is the absolute path of the configuration file, and Configuration its parsed content.
 	Config        string
 	Configuration *config.Configuration
-	// Account is that of the cluster's token; nil if kuberelay has written none.
+	// Account is the service account of the cluster's token; nil if kuberelay has written no token.
 	Account *Account
 	// Deleted are the paths of the files that were deleted.
 	Deleted  []string
@@ -52,7 +52,8 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	}
 	r.Configuration, err = config.Parse(text, r.Config)
 	if problems, ok := errors.AsType[config.Problems](err); ok {
-		err = fmt.Errorf("the configuration still needs the cluster %s, so nothing was changed: %s: %w. Change that in %s first", o.Name, problems[0].Path, problems[0].Err, r.Config)
+		err = fmt.Errorf("the configuration still needs the cluster %s, so nothing was changed: %s: %w. Change that in %s first",
+			o.Name, problems[0].Path, problems[0].Err, r.Config)
 	}
 	if err != nil {
 		return r, err
@@ -64,12 +65,12 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	}
 	_, token := clusterFiles(dir, o.Name)
 	r.Account = accountIn(token)
-	r.Deleted, r.Warnings = deleteUnused(dir, old, r.Configuration)
+	r.Deleted, r.Warnings = deleteUnused(r.Config, old, r.Configuration)
 	return r, nil
 }
 
-// checkRemovable returns an error unless the service can do without a cluster and its listeners. Only
-// those that [AddCluster] has made are removed: others may also issue tokens, or be where people log in.
+// checkRemovable returns an error unless a cluster and its listeners can be removed. Only listeners that
+// [AddCluster] created are removable, because others may also issue tokens or serve logins.
 func checkRemovable(cfg *config.Configuration, name, file string) error {
 	var needing []string
 	for i := range cfg.Listeners {
@@ -119,6 +120,8 @@ func withoutCluster(text []byte, cfg *config.Configuration, name string) ([]byte
 			note(t.Credential, t.Cluster)
 		}
 	}
-	file.root.field("credentials").removeItems(func(i int) bool { return here[cfg.Credentials[i].Name] && !elsewhere[cfg.Credentials[i].Name] })
+	file.root.field("credentials").removeItems(func(i int) bool {
+		return here[cfg.Credentials[i].Name] && !elsewhere[cfg.Credentials[i].Name]
+	})
 	return file.encode()
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -24,7 +25,7 @@ type RenewOptions struct {
 	// Config is the path of this host's configuration file.
 	Config string
 	// Bundle is what [Add] has printed for this host, and has its new certificates and tokens. If it
-	// is nil, the authority on this host issues the certificates.
+	// is nil, the CA on this host issues the certificates.
 	Bundle io.Reader
 	// WithConfig also takes the configuration from Bundle, and all files that it names.
 	WithConfig bool
@@ -37,8 +38,8 @@ type RenewOptions struct {
 	// SelfSigned allows a listener's self-signed certificate to be replaced, although its clients
 	// then need a new kubeconfig.
 	SelfSigned bool
-	// NewAuthority replaces the service's authority with that of Bundle or, without one, with a new
-	// one on this host. It goes with neither WithConfig nor SelfSigned.
+	// NewAuthority replaces the installation's CA with the CA in Bundle or, if Bundle is nil, with a newly
+	// created CA. It cannot be combined with WithConfig or SelfSigned.
 	NewAuthority bool
 }
 
@@ -50,22 +51,24 @@ type Renewed struct {
 	Warnings []string
 }
 
-// foreign is the warning about a certificate of another authority.
-const foreign = "%s %s, and was not written by kuberelay: renew it with the CA that issued it, and replace the file"
+// externalCAWarning is the warning about a certificate of another CA.
+const externalCAWarning = "%s %s, and was not written by kuberelay: renew it with the CA that issued it, and replace the file"
 
-// renewal collects new files. None of them is in place before all have been written.
+// renewal is the state of [Renew]. It collects the replacements, and commit installs them together.
 type renewal struct {
 	Renewed
 	RenewOptions
-	text    []byte                // of the configuration file, before the renewal
-	old     *config.Configuration // what that text says
-	cfg     *config.Configuration // old, or the one that is taken from a bundle
-	dir     string                // of the configuration file
+	text    []byte                // the configuration file before the renewal
+	old     *config.Configuration // text, parsed
+	cfg     *config.Configuration // old, or the bundle's configuration
+	dir     string                // the configuration file's directory
 	disk    disk
 	files   []replacement
 	created []replacement // the new files of a bundle, which are in place already
+	bundled []string      // the paths of all files of a bundle
 
-	needsBundle bool // this host lacks the key of the authority
+	servers     map[string]*api.Cluster // by cluster name, with the renewed CAs
+	needsBundle bool                    // this host lacks the CA's key
 }
 
 // Renew replaces the certificates and tokens that init or join has written. A running kuberelay
@@ -76,17 +79,15 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return Renewed{}, err
 	}
 	r := &renewal{RenewOptions: o, dir: filepath.Dir(o.Config)}
+	unlock, err := lockClusters(ctx, r.dir)
+	if err != nil {
+		return Renewed{}, err
+	}
+	defer unlock()
 	if r.text, r.old, err = readConfiguration(o.Config); err != nil {
 		return Renewed{}, err
 	}
 	r.cfg = r.old
-	if o.NewAuthority && absent(filepath.Join(r.dir, authority.KeyFile)) != nil {
-		lock, err := lockAuthority(ctx, r.dir)
-		if err != nil {
-			return Renewed{}, fmt.Errorf("cannot replace the CA: %w", err)
-		}
-		defer lock.Close()
-	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.disk.undo())
@@ -96,9 +97,9 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	case o.Bundle != nil:
 		err = r.fromBundle(ctx)
 	case o.NewAuthority:
-		err = r.fromNewAuthority()
+		err = r.fromNewCA()
 	default:
-		err = r.fromAuthority()
+		err = r.fromCA()
 	}
 	if err != nil {
 		return Renewed{}, err
@@ -110,7 +111,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	r.Warnings = append(r.Warnings, untried...)
 	switch {
 	case o.Admin != nil:
-		err = r.withNewTokens(ctx, r.commit)
+		err = r.fromKubeconfig(ctx)
 	case o.Bundle != nil, r.needsBundle: // a bundle has the token, too
 		err = r.commit()
 	default:
@@ -133,10 +134,15 @@ func (r *renewal) commit() error {
 		}
 		return errors.Join(append(reasons, errors.New("nothing was renewed"))...)
 	}
-	if err := r.disk.replace(r.files); err != nil || !r.WithConfig {
+	if err := r.disk.replace(r.files); err != nil || r.Bundle == nil {
 		return err
 	}
-	deleted, warnings := deleteUnused(r.dir, r.old, r.cfg)
+	var deleted, warnings []string
+	if r.WithConfig {
+		deleted, warnings = deleteUnused(r.Config, r.old, r.cfg)
+	} else {
+		deleted, warnings = deleteUserCredentials(r.Config, r.old, append(sharedFiles(r.cfg), r.bundled...))
+	}
 	for _, path := range deleted {
 		r.Changes = append(r.Changes, path+" is deleted")
 	}
@@ -153,7 +159,7 @@ func hostCertificates(cfg *config.Configuration) (all []certificate) {
 	}
 	for i := range cfg.Listeners {
 		if t := cfg.Listeners[i].TLS; t != nil {
-			add(certificate{certFile: t.CertFile, keyFile: t.KeyFile, names: commonNames(cfg, t.CertFile)})
+			add(certificate{certFile: t.CertFile, keyFile: t.KeyFile, names: sharedNames(cfg, t.CertFile)})
 		}
 	}
 	if relay := cfg.Gossip.Relay; relay.Enabled() {
@@ -162,9 +168,9 @@ func hostCertificates(cfg *config.Configuration) (all []certificate) {
 	return all
 }
 
-// fromAuthority renews the certificates with the authority on this host. They keep their keys, so
+// fromCA renews the certificates with the CA on this host. They keep their keys, so
 // a certificate and its key match at every moment.
-func (r *renewal) fromAuthority() error {
+func (r *renewal) fromCA() error {
 	a, err := authority.Load(r.dir)
 	if err != nil && !errors.Is(err, authority.ErrNoKey) {
 		return err
@@ -183,20 +189,21 @@ func (r *renewal) fromAuthority() error {
 		old := chain[0]
 		switch selfSigned := !c.relay && c.certFile != c.keyFile && authority.SelfSigned(old); {
 		case selfSigned && !r.SelfSigned:
-			r.warn("%s is self-signed, and %s. Kubeconfigs trust that very certificate: to replace it, add --replace-self-signed, and hand out new kubeconfigs", c.certFile, until(old.NotAfter))
+			r.warn("%s is self-signed, and %s. Kubeconfigs trust that very certificate: to replace it, add --replace-self-signed, and hand out new kubeconfigs",
+				c.certFile, describeExpiry(old.NotAfter))
 			continue
 		case selfSigned:
 			if a == nil {
-				if a, err = r.disk.newAuthority(r.dir); err != nil {
+				if a, err = r.disk.newCA(r.dir); err != nil {
 					return err
 				}
 			}
-			r.trustAuthority(old, a)
+			r.trustCA(old, a)
 		case a == nil || !a.Issued(old) || c.certFile == c.keyFile:
-			r.warn(foreign, c.certFile, until(old.NotAfter))
+			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
 			continue
 		}
-		renewed, err := a.Renew(r.withPresentNames(c, old), Lifetime)
+		renewed, err := a.Renew(r.withCurrentNames(c, old), Lifetime)
 		if err != nil {
 			return err
 		}
@@ -205,9 +212,9 @@ func (r *renewal) fromAuthority() error {
 	return nil
 }
 
-// trustAuthority makes the users' kubeconfig trust the authority, in addition to a self-signed
+// trustCA makes the users' kubeconfig trust the CA, in addition to a self-signed
 // certificate that is about to be replaced.
-func (r *renewal) trustAuthority(old *x509.Certificate, a *authority.Authority) {
+func (r *renewal) trustCA(old *x509.Certificate, a *authority.Authority) {
 	path := filepath.Join(r.dir, clientKubeconfig)
 	r.warn("copies of %s, and other kubeconfigs that trust the self-signed certificate, no longer work: print new ones with kuberelay kubeconfig, and restart the programs that use them", path)
 	k, err := clientcmd.LoadFromFile(path)
@@ -228,7 +235,7 @@ func (r *renewal) trustAuthority(old *x509.Certificate, a *authority.Authority) 
 
 func (r *renewal) addCertificate(path string, chain []byte) {
 	r.files = append(r.files, replacement{path, chain})
-	r.Changes = append(r.Changes, path+" "+until(leafOf(chain).NotAfter))
+	r.Changes = append(r.Changes, path+" "+describeExpiry(leafOf(chain).NotAfter))
 }
 
 // leafOf returns the first certificate in PEM text, or an empty certificate.
@@ -241,8 +248,8 @@ func leafOf(text []byte) *x509.Certificate {
 	return new(x509.Certificate)
 }
 
-// until describes an expiry; the zero time means never.
-func until(t time.Time) string {
+// describeExpiry describes an expiry; the zero time means never.
+func describeExpiry(t time.Time) string {
 	if t.IsZero() {
 		return "does not expire"
 	}

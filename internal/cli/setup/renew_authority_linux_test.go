@@ -48,7 +48,7 @@ func twoHosts(t *testing.T) (first, second string) {
 	return withLocalKubeconfig(t, r.Config), withLocalKubeconfig(t, joined.Config)
 }
 
-func newAuthority(t *testing.T, file string, bundle []byte) (Renewed, error) {
+func newCA(t *testing.T, file string, bundle []byte) (Renewed, error) {
 	o := RenewOptions{Config: file, NewAuthority: true}
 	if bundle != nil {
 		o.Bundle = bytes.NewReader(bundle)
@@ -81,7 +81,7 @@ func wantOnly(t *testing.T, file string, a *authority.Authority, before map[stri
 func TestANewAuthorityReachesEveryHost(t *testing.T) {
 	first, second := twoHosts(t)
 	before, beforeSecond := contents(first), contents(second)
-	must(newAuthority(t, first, nil))
+	must(newCA(t, first, nil))
 	a := must(authority.Load(filepath.Dir(first)))
 	wantOnly(t, first, a, before)
 
@@ -90,7 +90,7 @@ func TestANewAuthorityReachesEveryHost(t *testing.T) {
 		t.Errorf("without the flag: %v", err)
 	}
 	for range 2 {
-		if r, err := newAuthority(t, second, bundle); err != nil || r.Warnings != nil {
+		if r, err := newCA(t, second, bundle); err != nil || r.Warnings != nil {
 			t.Fatalf("%q, %v", r, err)
 		}
 		wantOnly(t, second, a, beforeSecond)
@@ -102,7 +102,7 @@ func TestANewAuthorityCanBeRepeatedAfterEachFile(t *testing.T) {
 	for done := 1; done < len(authorityFiles); done++ {
 		interrupted := func(file string, bundle []byte) (before map[string]string) {
 			before = contents(file)
-			must(newAuthority(t, file, bundle))
+			must(newCA(t, file, bundle))
 			for _, name := range authorityFiles[done:] {
 				write(t, beside(file, name)+".renewed", "left by the crash")
 				write(t, beside(file, name), before[name])
@@ -113,12 +113,12 @@ func TestANewAuthorityCanBeRepeatedAfterEachFile(t *testing.T) {
 		if _, _, err := add(t, AddOptions{Config: first, Name: "bastion-3"}); err == nil || !strings.Contains(err.Error(), "was interrupted, run it again") {
 			t.Errorf("after %d files, adding a host: %v", done, err)
 		}
-		must(newAuthority(t, first, nil))
+		must(newCA(t, first, nil))
 		wantOnly(t, first, must(authority.Load(filepath.Dir(first))), before)
 
 		before = interrupted(second, newBundle(t, first, "bastion-2"))
-		must(newAuthority(t, first, nil)) // the operator begins anew
-		must(newAuthority(t, second, newBundle(t, first, "bastion-2")))
+		must(newCA(t, first, nil)) // the operator begins anew
+		must(newCA(t, second, newBundle(t, first, "bastion-2")))
 		wantOnly(t, second, must(authority.Load(filepath.Dir(first))), before)
 	}
 }
@@ -127,14 +127,14 @@ func TestANewAuthorityNeedsNoOldKey(t *testing.T) {
 	first, second := twoHosts(t)
 	before := contents(first)
 	os.Remove(beside(first, authority.KeyFile))
-	must(newAuthority(t, first, nil))
+	must(newCA(t, first, nil))
 	wantOnly(t, first, must(authority.Load(filepath.Dir(first))), before)
 
 	write(t, beside(second, authority.KeyFile), before[authority.KeyFile])
-	if r := must(newAuthority(t, second, newBundle(t, first, "bastion-2"))); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "former CA: delete it") {
+	if r := must(newCA(t, second, newBundle(t, first, "bastion-2"))); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "former CA: delete it") {
 		t.Errorf("with the old key on a further host: %q", r.Warnings)
 	}
-	if _, err := newAuthority(t, second, nil); err == nil || !strings.Contains(err.Error(), "cannot write bundles") {
+	if _, err := newCA(t, second, nil); err == nil || !strings.Contains(err.Error(), "cannot write bundles") {
 		t.Errorf("on a host with another directory: %v", err)
 	}
 }
@@ -142,7 +142,7 @@ func TestANewAuthorityNeedsNoOldKey(t *testing.T) {
 func TestABundleDoesNotBringAnOlderAuthorityBack(t *testing.T) {
 	first, second := twoHosts(t)
 	write(t, beside(second, authority.CertFile), string(pki.NewAuthority("later", pki.From(time.Now())).PEM))
-	if _, err := newAuthority(t, second, newBundle(t, first, "bastion-2")); err == nil || !strings.Contains(err.Error(), "may be the stolen one") {
+	if _, err := newCA(t, second, newBundle(t, first, "bastion-2")); err == nil || !strings.Contains(err.Error(), "may be the stolen one") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -155,7 +155,7 @@ func TestANewAuthorityLeavesOtherAuthoritiesAlone(t *testing.T) {
 	own := company.Issue("listener", pki.Server("bastion-1"))
 	write(t, beside(first, "tls.crt"), string(own.PEM)+string(company.PEM))
 
-	r := must(newAuthority(t, first, nil))
+	r := must(newCA(t, first, nil))
 	successor := leafOf(must(authority.Load(filepath.Dir(first))).Pair().Certificate)
 	if got := must(authority.ReadChain(clients)); !slices.EqualFunc(got, []*x509.Certificate{successor, company.Certificate}, (*x509.Certificate).Equal) {
 		t.Errorf("the listener trusts %d authorities, want the new one and the company's", len(got))
@@ -167,7 +167,7 @@ func TestANewAuthorityLeavesOtherAuthoritiesAlone(t *testing.T) {
 
 	before := contents(first)
 	os.Remove(clients)
-	if _, err := newAuthority(t, first, nil); err == nil || contents(first)[authority.KeyFile] != before[authority.KeyFile] {
+	if _, err := newCA(t, first, nil); err == nil || contents(first)[authority.KeyFile] != before[authority.KeyFile] {
 		t.Errorf("with a file that cannot be read: %v", err)
 	}
 }

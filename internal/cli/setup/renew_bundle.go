@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
 
 // fromBundle takes the certificates, the tokens and the missing files from a bundle. With
@@ -22,21 +23,29 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		return err
 	}
 	if r.cfg.Host == nil || r.cfg.Host.Name != b.Name {
-		return fmt.Errorf("the bundle is for the host %q, and %s is not that host's: write one for this host with kuberelay hosts add --replace", b.Name, r.Config)
+		return fmt.Errorf("the bundle is for the host %q, and %s is not that host's: write one for this host with kuberelay hosts add --replace",
+			b.Name, r.Config)
 	}
-	bundled := make(map[string]bundleFile) // by path; a file is deleted once it is dealt with
+	bundled := make(map[string]bundleFile) // by path; entries are removed as they are handled
 	for _, f := range b.Files {
 		f.Content = r.cfg.Host.Expand(f.Content) // a kubeconfig names other files
 		bundled[filepath.Join(r.dir, f.Name)] = f
+		r.bundled = append(r.bundled, filepath.Join(r.dir, f.Name))
 	}
 	r.disk.owner = secretsOwner(r.cfg)
 	if r.NewAuthority {
-		err = r.takeAuthority(bundled)
+		err = r.takeCA(bundled)
 	} else {
-		err = r.takeUnderSameAuthority(ctx, b, bundled)
+		err = r.takeUnderSameCA(ctx, b, bundled)
 	}
 	if err != nil {
 		return err
+	}
+	certificates := len(r.files)
+	for i := range r.cfg.Clusters {
+		if err := r.takeCluster(ctx, &r.cfg.Clusters[i], bundled); err != nil {
+			return err
+		}
 	}
 	var kept []string
 	for _, f := range b.Files {
@@ -45,17 +54,18 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		current, _ := os.ReadFile(path) // a file that cannot be read is reported when it is replaced
 		switch {
 		case !left:
-		case absent(path) == nil:
+		case !fileExists(path):
 			r.put(f)
 			r.created = append(r.created, replacement{path, f.Content})
 			r.Changes = append(r.Changes, path+" is new")
 		case bytes.Equal(current, f.Content):
 		case slices.Contains(tokenFiles(r.cfg), path):
 			r.addToken(path, string(f.Content), false)
-		case r.WithConfig:
+		case r.WithConfig, usercred.IsFile(path):
 			r.put(f)
 			r.Changes = append(r.Changes, path+" is the bundle's")
-		case !slices.ContainsFunc(r.files, func(next replacement) bool { return next.path == path }): // a new authority replaces some
+		case !slices.ContainsFunc(r.files, func(next replacement) bool { return next.path == path }):
+			// The file is not among those that a new CA replaces.
 			kept = append(kept, path)
 		}
 	}
@@ -64,24 +74,34 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	} else if !bytes.Equal(r.text, b.Config.Content) {
 		kept = append(kept, r.Config)
 	}
+	// The certificates mark a bundle as installed. Replace them last, so that an interrupted renewal can be
+	// repeated with the same bundle.
+	r.files = slices.Concat(r.files[certificates:], r.files[:certificates])
 	if len(kept) > 0 {
-		r.warn("these files differ from the bundle's, and are kept: %s. To take them, run kuberelay renew --with-config with a new bundle", strings.Join(kept, ", "))
+		r.warn("these files differ from the bundle's, and are kept: %s. To take them, run kuberelay renew --with-config with a new bundle",
+			strings.Join(kept, ", "))
+	}
+	for _, u := range Users(r.cfg) {
+		if u.File != "" && !r.WithConfig && !slices.Contains(r.bundled, u.File) {
+			r.warn("the bundle lacks the user %s, but without --with-config this host keeps the user and %s", u.Name, u.File)
+		}
 	}
 	if h := r.cfg.Host; h.Address != b.Address {
-		r.warn("the bundle is for the address %s, and %s keeps %s: if this host has moved, change it there, and restart kuberelay", b.Address, h.Path, h.Address)
+		r.warn("the bundle is for the address %s, and %s keeps %s: if this host has moved, change it there, and restart kuberelay",
+			b.Address, h.Path, h.Address)
 	}
 	return r.disk.failure()
 }
 
-// takeUnderSameAuthority takes the certificates of a bundle whose authority this host trusts.
-func (r *renewal) takeUnderSameAuthority(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
-	authorityFile := filepath.Join(r.dir, authority.CertFile)
-	trusted, err := authority.ReadChain(authorityFile)
+// takeUnderSameCA takes the certificates of a bundle whose CA this host trusts.
+func (r *renewal) takeUnderSameCA(ctx context.Context, b *bundle, bundled map[string]bundleFile) error {
+	caFile := filepath.Join(r.dir, authority.CertFile)
+	trusted, err := authority.ReadChain(caFile)
 	if err != nil {
-		return fmt.Errorf("%s: %w", authorityFile, err)
+		return fmt.Errorf("%s: %w", caFile, err)
 	}
-	if !slices.ContainsFunc(trusted, leafOf(bundled[authorityFile].Content).Equal) {
-		return fmt.Errorf("the bundle is from another installation: its CA is not in %s. If you have replaced this installation's CA, add --new-authority", authorityFile)
+	if !slices.ContainsFunc(trusted, leafOf(bundled[caFile].Content).Equal) {
+		return fmt.Errorf("the bundle is from another installation: its CA is not in %s. If you have replaced this installation's CA, add --new-authority", caFile)
 	}
 	if r.WithConfig {
 		if r.cfg, err = r.usableConfiguration(ctx, b); err != nil {
@@ -91,11 +111,13 @@ func (r *renewal) takeUnderSameAuthority(ctx context.Context, b *bundle, bundled
 	return r.takeCertificates(bundled, trusted)
 }
 
-// put creates a file of the configuration's directory at once, or replaces it when all are ready.
+// put creates a new file in the configuration's directory at once. An existing file is replaced by commit.
 func (r *renewal) put(f bundleFile) { r.files = append(r.files, r.disk.put(r.dir, f)...) }
 
-// takeCertificates takes this host's certificates and keys, unless they are of another authority.
+// takeCertificates installs this host's certificates and keys, unless another CA issued them.
 func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x509.Certificate) error {
+	var installed error // returned only if no certificate is new: an interrupted run may have installed some
+	changes := len(r.Changes)
 	for _, c := range hostCertificates(r.cfg) {
 		chain, key := bundled[c.certFile], bundled[c.keyFile]
 		delete(bundled, c.certFile)
@@ -104,15 +126,22 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 		next, old := leafOf(chain.Content), leafOf(current)
 		switch {
 		case chain.Content == nil || key.Content == nil || old.Raw != nil && !issuedBy(old, trusted):
-			r.warn(foreign, c.certFile, until(old.NotAfter))
-		case !r.NewAuthority && (next.Equal(old) || next.NotBefore.Before(old.NotBefore)): // a new authority can be taken again
-			return fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s", c.certFile, r.cfg.Host.Name)
+			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
+		case !r.NewAuthority && (next.Equal(old) || next.NotBefore.Before(old.NotBefore)): // --new-authority may be repeated
+			installed = fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s",
+				c.certFile, r.cfg.Host.Name)
+			if !next.Equal(old) {
+				return installed
+			}
 		default:
 			r.put(key)
 			r.put(chain)
-			r.warnOfLackingNames(c, next)
-			r.Changes = append(r.Changes, c.certFile+" "+until(next.NotAfter))
+			r.warnOfMissingNames(c, next)
+			r.Changes = append(r.Changes, c.certFile+" "+describeExpiry(next.NotAfter))
 		}
+	}
+	if len(r.Changes) == changes {
+		return installed
 	}
 	return nil
 }
@@ -124,15 +153,16 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 	if err != nil {
 		return nil, fmt.Errorf("this kuberelay cannot use the bundle's configuration; if the first host runs a later release, install that release: %w", err)
 	}
-	if err := b.provided(r.cfg.Host); err != nil {
+	if err := b.checkNeededFiles(r.cfg.Host); err != nil {
 		return nil, err
 	}
 	held := ports(r.cfg)
 	for i := range next.Listeners {
 		l := &next.Listeners[i]
 		if port, isTCP := portOf(l.Address); isTCP && held[port] == "" {
-			if err := bindable(ctx, l.Address); err != nil {
-				return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the first host", l.Name, err)
+			if err := checkBindable(ctx, l.Address); err != nil {
+				return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the first host",
+					l.Name, err)
 			}
 		}
 	}

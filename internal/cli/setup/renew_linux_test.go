@@ -217,7 +217,7 @@ func TestRenewalNeverShortensTheToken(t *testing.T) {
 		kept    bool
 		warning string
 	}{
-		"a Secret's token is kept":                    {old: lasting, kept: true, warning: "does not expire, and is kept"},
+		"a Secret's token is kept":                    {old: lasting, secrets: 201, kept: true, warning: "does not expire, and is kept"},
 		"a shortened token is replaced by a Secret's": {old: accountToken("1", time.Minute), secrets: 201, warning: "kubectl delete secret s "},
 		"without a Secret, the longer token is kept":  {old: accountToken("1", 48*time.Hour), secrets: 403, kept: true, warning: "would expire earlier"},
 	} {
@@ -225,8 +225,12 @@ func TestRenewalNeverShortensTheToken(t *testing.T) {
 			h, r := firstHost(t)
 			write(t, r.Token, c.old)
 			h.issues(time.Hour)
+			h.api.Handle("DELETE "+secrets+"/s", fakeapi.Text(200, "{}"))
 			h.api.Handle("POST "+secrets, fakeapi.Text(c.secrets, `{"metadata":{"name":"s"},"data":{"token":"`+base64.StdEncoding.EncodeToString([]byte(lasting))+`"}}`))
 			renewed := must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: h.Admin}))
+			if deleted := len(h.api.Requests("DELETE "+secrets+"/s")) > 0; deleted != (c.old == lasting) {
+				t.Errorf("the new Secret is deleted: %t", deleted)
+			}
 			want := lasting
 			if c.kept {
 				want = c.old

@@ -1,65 +1,23 @@
 package setup
 
 import (
-	"cmp"
 	"context"
-	"crypto/x509"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
-
-// claims are what a service account's token says of itself. They are not verified.
-type claims struct {
-	Subject    string `json:"sub"`
-	Expiry     int64  `json:"exp"`
-	Kubernetes struct {
-		ServiceAccount struct{ UID string }
-	} `json:"kubernetes.io"`
-	SecretsAccountUID string `json:"kubernetes.io/serviceaccount/service-account.uid"` // in a Secret's token
-	Secret            string `json:"kubernetes.io/serviceaccount/secret.name"`
-}
-
-// claimsOf returns the claims of a JWT, and empty claims for any other token.
-func claimsOf(token string) (c claims) {
-	if parts := strings.Split(token, "."); len(parts) == 3 {
-		raw, _ := base64.RawURLEncoding.DecodeString(parts[1])
-		_ = json.Unmarshal(raw, &c)
-	}
-	return c
-}
-
-func (c claims) expires() time.Time {
-	if c.Expiry == 0 {
-		return time.Time{}
-	}
-	return time.Unix(c.Expiry, 0)
-}
-
-// accountUID returns the UID of the token's service account.
-func (c claims) accountUID() string {
-	return cmp.Or(c.Kubernetes.ServiceAccount.UID, c.SecretsAccountUID)
-}
-
-// account returns the token's service account; ok is false if it has none.
-func (c claims) account() (namespace, name string, ok bool) {
-	rest, ok := strings.CutPrefix(c.Subject, "system:serviceaccount:")
-	namespace, name, _ = strings.Cut(rest, ":")
-	return namespace, name, ok && len(content.IsDNS1123Label(namespace))+len(content.IsDNS1123Subdomain(name)) == 0
-}
 
 // tokenFiles returns the token files of the credentials, each once.
 func tokenFiles(cfg *config.Configuration) (paths []string) {
@@ -73,30 +31,37 @@ func tokenFiles(cfg *config.Configuration) (paths []string) {
 
 // warnOfTokens says which tokens expire, when there is no kubeconfig to renew them with.
 func (r *renewal) warnOfTokens() {
+	for i := range r.cfg.Clusters {
+		if c := healthCredential(&r.cfg.Clusters[i]); c != nil && !c.Expires().IsZero() {
+			r.warn("%s %s: to replace it too, add --kubeconfig", r.cfg.Clusters[i].Kubeconfig.Path, describeExpiry(c.Expires()))
+		}
+	}
 	for _, path := range tokenFiles(r.cfg) {
 		current, _ := os.ReadFile(path) // kuberelay check reports a file that cannot be read
 		if c := claimsOf(string(current)); c.Expiry != 0 {
-			r.warn("%s %s: to renew it too, add --kubeconfig with an administrator's kubeconfig", path, until(c.expires()))
+			r.warn("%s %s: to renew it too, add --kubeconfig with an administrator's kubeconfig",
+				path, describeExpiry(c.expires()))
 		}
 	}
 }
 
-// addToken replaces a token, unless the current one is of the same service account, was not revoked,
-// and lasts longer.
+// addToken replaces a token, unless the current one is of the same service account and signing key,
+// was not revoked, and lasts longer.
 func (r *renewal) addToken(path, token string, revoked bool) {
 	current, _ := os.ReadFile(path) // a missing file is reported when it is replaced
 	old, next := claimsOf(string(current)), claimsOf(token)
 	longer := next.Expiry != 0 && (old.Expiry == 0 || old.Expiry > next.Expiry)
-	if longer && !revoked && old.Subject != "" && old.accountUID() == next.accountUID() {
-		r.warn("%s %s, and is kept: the new token would expire earlier", path, until(old.expires()))
+	sameAccount := old.Subject != "" && old.accountUID() == next.accountUID()
+	if longer && !revoked && sameAccount && old.header == next.header {
+		r.warn("%s %s, and is kept: the new token would expire earlier", path, describeExpiry(old.expires()))
 		return
 	}
 	r.files = append(r.files, replacement{path, []byte(token)})
-	r.Changes = append(r.Changes, path+" "+until(next.expires()))
+	r.Changes = append(r.Changes, path+" "+describeExpiry(next.expires()))
 }
 
-// withNewTokens requests a token for each service account of the administrator's cluster whose
-// token expires or was revoked, and then calls commit. After an error, it deletes the Secrets that it has created.
+// withNewTokens renews the token of each service account of the administrator's cluster, and that cluster's
+// CAs, and then calls commit. After an error, it deletes the Secrets that it has created.
 func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err error) {
 	admin, err := connect(&Options{Admin: r.Admin, Context: r.Context})
 	if err != nil {
@@ -112,35 +77,41 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		}
 	}()
 	known := false
-	for _, path := range tokenFiles(r.cfg) {
+	r.servers = map[string]*api.Cluster{}
+	for _, path := range r.ownTokenFilesFirst(admin) {
 		current, err := os.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("%w: run this as root", err)
 		}
 		old := claimsOf(string(current))
-		c := &cluster{Options: new(Options), client: admin.client, server: admin.server}
+		c := admin.forOtherAccount()
+		c.cfg, c.renewing = r.cfg, true
 		accounts = append(accounts, c)
 		issued, revoked, err := c.issued(ctx, old)
 		if err != nil {
 			return err
 		}
-		switch name, same := r.writtenFor(c, path); {
-		case issued && name != "" && !same:
-			r.warn("the cluster %s keeps its address and CA, although the administrator's kubeconfig has others: to take them, run kuberelay clusters add %[1]s --replace", name)
-		case !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount: // only such an account is created again
-			issued = true
-			r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt cluster, apply those of kuberelay rbac --cluster=%s", name)
+		written, same := r.clusterOfToken(c, path)
+		if !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount {
+			issued, c.replaces = true, old.accountUID()
+			r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt "+
+				"cluster, apply those of kuberelay rbac --cluster=%s", written.Name)
 		}
-		known = known || issued
-		switch {
-		case !issued:
+		if !issued {
 			r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", path)
-		case old.Expiry == 0 && !revoked:
-			r.warn("%s does not expire, and is kept", path)
-		default:
-			if err := r.requestToken(ctx, c, path, revoked); err != nil {
-				return err
-			}
+			continue
+		}
+		known = true
+		if written == nil && old.Expiry == 0 && !revoked { // other programs may use its Secret
+			r.warn("%s does not expire, and is kept: after a rotation of the signing key, replace it yourself", path)
+			continue
+		}
+		server, err := r.renewServer(ctx, c, written, path)
+		if err != nil {
+			return err
+		}
+		if err := r.renewToken(ctx, c, server, path, old, revoked || refuses(ctx, server, current)); err != nil {
+			return err
 		}
 	}
 	if !known {
@@ -150,9 +121,23 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 	return commit()
 }
 
-// issued makes a token's service account that of c, and reports whether the cluster has this very
-// account. Another cluster may have one of the same name, but not of the same UID. revoked says that
-// the cluster does not have the account, or the Secret that the token came from.
+// ownTokenFilesFirst orders the token files so that a cluster's CAs are renewed before the operator's
+// other tokens are checked with them.
+func (r *renewal) ownTokenFilesFirst(admin *cluster) []string {
+	var own, others []string
+	for _, path := range tokenFiles(r.cfg) {
+		if written, _ := r.clusterOfToken(admin, path); written != nil {
+			own = append(own, path)
+		} else {
+			others = append(others, path)
+		}
+	}
+	return append(own, others...)
+}
+
+// issued reports whether the cluster issued a token, and sets c's service account to the token's. It
+// compares the account's UID, because another cluster may have an account of the same name. revoked is
+// true if the token's account or Secret no longer exists in the cluster.
 func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, err error) {
 	if c.Namespace, c.ServiceAccount, ok = token.account(); !ok {
 		return false, false, nil
@@ -161,6 +146,12 @@ func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, e
 	if code == http.StatusNotFound {
 		return false, true, nil
 	}
+	if code == http.StatusForbidden {
+		return false, false, c.withPermissionAdvice(err)
+	}
+	if uid := o.Metadata.Annotations[replacesAnnotation]; uid != "" && uid == token.accountUID() {
+		return true, true, err
+	}
 	ok = o.Metadata.UID != "" && o.Metadata.UID == token.accountUID()
 	if ok && token.Secret != "" {
 		code, _, err = c.call(ctx, http.MethodGet, c.secrets()+"/"+url.PathEscape(token.Secret), nil)
@@ -168,36 +159,124 @@ func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, e
 	return ok, code == http.StatusNotFound, err
 }
 
-// writtenFor returns the cluster for which kuberelay has written a token file; "" if there is none.
-// same says that this cluster's kubeconfig has the server and the authority of c.
-func (r *renewal) writtenFor(c *cluster, path string) (name string, same bool) {
+// clusterOfToken returns the configured cluster for which kuberelay generated the token file at path, or
+// nil. same reports whether that cluster's kubeconfig has the same server and CA as c.
+func (r *renewal) clusterOfToken(c *cluster, path string) (_ *config.Cluster, same bool) {
 	for i := range r.cfg.Clusters {
 		name := r.cfg.Clusters[i].Name
-		if server := writtenServer(r.cfg.Clusters[i].Kubeconfig.Path, name, path); server != nil {
-			ours, theirs := authoritiesOf(server), authoritiesOf(c.server)
-			shared := slices.ContainsFunc(ours, func(a *x509.Certificate) bool { return slices.ContainsFunc(theirs, a.Equal) })
-			return name, server.Server == c.server.Server && (shared || len(ours)+len(theirs) == 0)
+		if server := generatedServer(r.cfg.Clusters[i].Kubeconfig.Path, name, path); server != nil {
+			sameCA := sharesCA(server, c.server) || len(trustedCAs(server))+len(trustedCAs(c.server)) == 0
+			return &r.cfg.Clusters[i], sameCA && kubecred.BaseURL(server.Server).String() == c.server.Server
 		}
 	}
-	return "", false
+	return nil, false
 }
 
-func authoritiesOf(server *api.Cluster) []*x509.Certificate {
+func trustedCAs(server *api.Cluster) caBundle {
 	inFile, _ := os.ReadFile(server.CertificateAuthority) // most kubeconfigs name no file
 	return crl.Authorities(slices.Concat(server.CertificateAuthorityData, inFile))
 }
 
-func (r *renewal) requestToken(ctx context.Context, c *cluster, path string, revoked bool) error {
+// renewServer returns the server at which the daemon will use a token file. If kuberelay has written that
+// cluster's kubeconfig, it renews the CAs there.
+func (r *renewal) renewServer(
+	ctx context.Context, c *cluster, written *config.Cluster, path string,
+) (*api.Cluster, error) {
+	served := written
+	for i := 0; served == nil && i < len(r.cfg.Clusters); i++ {
+		if anyGrant(r.cfg, func(g config.Grant) bool {
+			credential := credentialOf(r.cfg, g.Credential)
+			return g.Cluster == r.cfg.Clusters[i].Name && credential != nil && credential.TokenFile == path
+		}) {
+			served = &r.cfg.Clusters[i]
+		}
+	}
+	if served == nil || served.Kubeconfig.Path == "" {
+		return c.server, nil
+	}
+	if renewed := r.servers[served.Name]; renewed != nil {
+		return renewed, nil
+	}
+	stored, err := serverOf(served)
+	if err != nil {
+		return nil, err
+	}
+	r.warnOfOtherCredentials(served.Name)
+	if written == nil {
+		r.warnOfOtherCAs(served, stored, c.server)
+		return stored, nil
+	}
+	if !hasAddress(served, kubecred.BaseURL(c.server.Server)) {
+		r.warn("the cluster %s keeps its address, although the administrator's kubeconfig has another: "+
+			"to take that, run kuberelay clusters add %[1]s --replace", served.Name)
+	}
+	next := r.withCurrentCAs(ctx, served, stored, c.server, c.publishedCAs(ctx))
+	r.servers[served.Name] = next
+	if next == stored {
+		return stored, nil
+	}
+	k, err := clientcmd.LoadFromFile(served.Kubeconfig.Path)
+	if err != nil {
+		return nil, err
+	}
+	return next, r.storeServer(served, k, next)
+}
+
+// warnOfOtherCredentials names a cluster's credentials that only their owners can renew.
+func (r *renewal) warnOfOtherCredentials(cluster string) {
+	var names []string
+	for i := range r.cfg.Credentials {
+		c := &r.cfg.Credentials[i]
+		static := c.TokenFile == "" && c.ServiceAccountToken == nil && c.Exec == nil && !c.Caller
+		if static && anyGrant(r.cfg, func(g config.Grant) bool { return g.Cluster == cluster && g.Credential == c.Name }) {
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) > 0 {
+		r.warn("these credentials are not kuberelay's own, and are kept: %s. After a rotation, replace their files, "+
+			"or run kuberelay users add --replace", message.List(names))
+	}
+}
+
+// renewToken requests a token, and checks it at the server that the daemon will use. It does so even if
+// the old token works and never expires, because only a new token shows whether the signing key has
+// changed.
+func (r *renewal) renewToken(
+	ctx context.Context, c *cluster, server *api.Cluster, path string, old claims, revoked bool,
+) error {
 	var issued Result
 	token, err := issued.requestToken(ctx, c)
 	if err != nil {
 		return err
+	}
+	if err := checkToken(ctx, server, token); err != nil {
+		return fmt.Errorf("nothing was renewed, because the result does not work at the stored address %s: %w. "+
+			"If the cluster has moved, run kuberelay clusters add NAME --replace",
+			kubecred.BaseURL(server.Server), withUntried(err, server, r.cfg))
+	}
+	next := claimsOf(token)
+	if next.header.KeyID != c.signingKey {
+		r.warn("kube-controller-manager and the API server sign tokens with different keys: " +
+			"if the key is being rotated, run this again when both use the new one")
+	}
+	switch lasting := old.Expiry == 0 && !revoked; {
+	case lasting && old.header == next.header:
+		r.warn("%s does not expire, and is kept: the cluster accepts it, and still signs with the same key", path)
+		return c.deleteSecret(ctx)
+	case lasting && next.Expiry != 0 && time.Until(next.expires()) < Lifetime-24*time.Hour:
+		return fmt.Errorf("nothing was renewed: %s has an earlier signing key, but the cluster issues no lasting token. "+
+			"Check that kube-controller-manager runs, and that you may create Secrets in %s", path, c.Namespace)
 	}
 	r.addToken(path, token, revoked)
 	r.Warnings = append(r.Warnings, issued.Warnings...)
 	if issued.Secret != "" {
 		r.warn("the cluster shortens tokens, so the new one comes from a Secret, which everyone who may read that namespace's Secrets can read. "+
 			"To revoke it: kubectl delete secret %s --namespace=%s", issued.Secret, c.Namespace)
+	}
+	if old.Secret != "" {
+		r.warn("when all hosts have the new token, delete the old one: "+
+			"kubectl delete secret %s --namespace=%s --ignore-not-found",
+			message.ShellWord(old.Secret), c.Namespace)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// replace writes a new kubeconfig and token for a cluster of the configuration, which stays as it is.
+// replace writes a new kubeconfig and token for a configured cluster. It does not edit the configuration.
 func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error) {
 	if err := r.checkReplaceable(o.Name); err != nil {
 		return err
@@ -21,6 +21,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error
 	if err != nil {
 		return err
 	}
+	c.cfg = r.Configuration
 	defer c.client.CloseIdleConnections()
 	d := &disk{owner: secretsOwner(r.Configuration)}
 	defer func() {
@@ -28,7 +29,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error
 			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
 		}
 	}()
-	if err := c.notServed(ctx, r.Configuration); err != nil {
+	if err := c.checkNotServed(ctx, r.Configuration); err != nil {
 		return err
 	}
 	if err := r.keepOrChooseAccount(ctx, c); err != nil {
@@ -63,56 +64,68 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error
 	return d.replace(files)
 }
 
-// checkReplaceable returns an error unless new files take effect for a cluster, and for no other. It
+// checkReplaceable checks that kuberelay generated the cluster's files and that no other cluster uses its token. It
 // warns of the settings that may still describe the earlier cluster.
 func (r *AddedCluster) checkReplaceable(name string) error {
 	cfg := r.Configuration
 	i := slices.Index(clusterNames(cfg), name)
 	if i < 0 {
-		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace", name, message.List(clusterNames(cfg)))
+		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace",
+			name, message.List(clusterNames(cfg)))
 	}
 	served := &cfg.Clusters[i]
-	written := absent(r.Kubeconfig) == nil || writtenServer(r.Kubeconfig, name, r.Token) != nil
-	if !written || served.Kubeconfig.Path != r.Kubeconfig {
-		return fmt.Errorf("kuberelay has not written %s, so it does not replace it: put the new address and credential into that file, and apply the roles of kuberelay rbac --cluster=%s", served.Kubeconfig.Path, name)
+	if healthCredential(served) != nil {
+		return fmt.Errorf("the cluster %s has no service account, because its users have their own credentials: "+
+			"put its new address and CA into %s, and run kuberelay renew --kubeconfig=FILE", name, served.Kubeconfig.Path)
+	}
+	generated := !fileExists(r.Kubeconfig) || generatedServer(r.Kubeconfig, name, r.Token) != nil
+	if !generated || served.Kubeconfig.Path != r.Kubeconfig {
+		return fmt.Errorf("kuberelay has not written %s, so it does not replace it: put the new address and credential into that file, and apply the roles of kuberelay rbac --cluster=%s",
+			served.Kubeconfig.Path, name)
 	}
 	if len(served.Servers) > 0 {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster keeps its servers %s: if they have changed, edit %s", message.List(served.Servers), r.Config))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster keeps its servers %s: if they have changed, edit %s",
+			message.List(served.Servers), r.Config))
 	}
-	var kept []string
+	var otherCredentials []string
 	for i := range cfg.Clients {
 		for _, g := range cfg.Clients[i].Grants {
 			switch c := credentialOf(cfg, g.Credential); {
 			case g.Cluster != name && c.TokenFile == r.Token:
-				return fmt.Errorf("client %s also uses %s at the cluster %s: give that grant another credential first", cfg.Clients[i].Name, r.Token, g.Cluster)
-			case g.Cluster == name && c.TokenFile != r.Token && !c.Caller && !slices.Contains(kept, c.Name):
-				kept = append(kept, c.Name)
+				return fmt.Errorf("client %s also uses %s at the cluster %s: give that grant another credential first",
+					cfg.Clients[i].Name, r.Token, g.Cluster)
+			case g.Cluster == name && c.TokenFile != r.Token && !c.Caller && !slices.Contains(otherCredentials, c.Name):
+				otherCredentials = append(otherCredentials, c.Name)
 			}
 		}
 	}
-	if len(kept) > 0 {
-		r.Warnings = append(r.Warnings, "grants for the cluster also use credentials that stay as they are, and that a new cluster may refuse: "+message.List(kept))
+	if len(otherCredentials) > 0 {
+		r.Warnings = append(r.Warnings,
+			"grants for the cluster also use credentials that stay as they are, and that a new cluster may refuse: "+message.List(otherCredentials))
 	}
 	return nil
 }
 
-// keepOrChooseAccount keeps the service account of the present token if the cluster has that very
-// account, as after a move.
+// keepOrChooseAccount reuses the current token's service account if the cluster issued that token, for
+// example when only its address changed. Otherwise it chooses a new account.
 func (r *AddedCluster) keepOrChooseAccount(ctx context.Context, c *cluster) error {
 	token, _ := os.ReadFile(r.Token) // without a file, there are no claims
-	old, own := claimsOf(string(token)), &cluster{Options: new(Options), client: c.client, server: c.server}
-	issued, revoked, err := own.issued(ctx, old)
+	old := claimsOf(string(token))
+	oldAccount := c.forOtherAccount()
+	issued, revoked, err := oldAccount.issued(ctx, old)
 	if err != nil {
 		return err
 	}
-	if !issued || c.ServiceAccount != "" && c.account() != own.account() {
+	otherRequested := issued && c.ServiceAccount != "" && c.account() != oldAccount.account()
+	if !issued || otherRequested {
 		r.Former = accountIn(r.Token)
 		return r.chooseAccount(ctx, c, r.Configuration.Installation)
 	}
-	c.Namespace, c.ServiceAccount = own.Namespace, own.ServiceAccount
-	r.Namespace, r.ServiceAccount = own.Namespace, own.ServiceAccount
+	c.Namespace, c.ServiceAccount = oldAccount.Namespace, oldAccount.ServiceAccount
+	r.Namespace, r.ServiceAccount = oldAccount.Namespace, oldAccount.ServiceAccount
 	if old.Secret != "" && !revoked {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the earlier token does not expire. When all hosts have the new one: kubectl delete secret %s --namespace=%s", message.ShellWord(old.Secret), own.Namespace))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the earlier token does not expire. When all hosts have the new one: kubectl delete secret %s --namespace=%s",
+			message.ShellWord(old.Secret), oldAccount.Namespace))
 	}
 	return nil
 }

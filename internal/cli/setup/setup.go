@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/template"
@@ -16,9 +17,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Options say what to set up.
@@ -26,11 +29,14 @@ type Options struct {
 	// Admin is the administrator's kubeconfig, and Context its context; "": the current one.
 	Admin   clientcmd.ClientConfig
 	Context string
-	// Name is that of the cluster and its credential in the configuration.
+	// OwnCredentials keeps the credential of Admin, who need not be an administrator, for health checks.
+	// There is then no service account, and there are no users yet.
+	OwnCredentials bool
+	// Name names the cluster and its credential in the configuration.
 	Name string
 	// Users are Unix users, who have the same names at the cluster.
 	Users []string
-	// Team is people who log in; the zero value: nobody does.
+	// Team describes the people who log in with OpenID Connect. The zero value disables logins.
 	Team Team
 	// Policy is read-only or everything.
 	Policy string
@@ -40,18 +46,18 @@ type Options struct {
 	Namespace, ServiceAccount string
 	// NewAccount adds a number to ServiceAccount if that exists. Otherwise an existing one is shared.
 	NewAccount bool
-	// Host is the DNS name or IP address of the first host of a service; "": a single machine.
+	// Host is the DNS name or IP address of the first host of an installation; "": a single machine.
 	// Address is where its peers reach it; "": the address of Host.
 	Host, Address string
-	// SharedName is that of the listener for kubectl; "": none.
+	// SharedName is the sharedName of the listener for kubectl; "": none.
 	SharedName string
 	// MetricsAddress is admin.metricsAddress; "": none.
 	MetricsAddress string
 	// Layout says where the files go.
 	Layout Layout
-	// ForClients returns the kubeconfig for the users of the configuration's listener kubectl.
+	// ForClients returns the kubeconfig that local users need for the listener named kubectl.
 	ForClients func(*config.Configuration) ([]byte, error)
-	// Print gets the manifests to apply. If it fails, nothing is left.
+	// Print receives the manifests to apply. If it fails, the setup is rolled back.
 	Print func([]byte) error
 }
 
@@ -70,28 +76,34 @@ type Result struct {
 	Paths
 	// Host is nil for a single machine.
 	Host *config.Host
-	// Configuration is what the configuration file says.
+	// Configuration is the parsed configuration file.
 	Configuration *config.Configuration
 	// Namespace and ServiceAccount are the names that the service account got.
 	Namespace, ServiceAccount string
-	// Expires is when the token does. It is zero for a token that lasts as long as Secret.
+	// Expires is the token's expiry time. It is zero for a token that lasts as long as Secret.
 	Expires time.Time
 	Secret  string
+	// HealthCredential takes the place of the token with [Options.OwnCredentials].
+	HealthCredential *kubecred.Credential
 	// BoundUsers and BoundGroups get the ClusterRole when the manifests are applied.
 	BoundUsers, BoundGroups []string
-	// Warnings are about what works, but may not be meant.
+	// Warnings describe settings that work, but may be unintended.
 	Warnings []string
 }
 
-// Paths are those of the files.
+// Paths locates an installation's files.
 type Paths struct {
-	Config, Kubeconfig, Token, Certificate, Key, ClientKubeconfig, Authority, AuthorityKey string // are written
-	HostFile, GossipKey, RelayCertificate, RelayKey                                        string // are written for a host
-	IssuerAuthority                                                                        string // is written for a team whose issuer has one
-	Socket, ControlSocket, Audit, State                                                    string // are named
+	// Files that init writes.
+	Config, Kubeconfig, Token, Certificate, Key, ClientKubeconfig, Authority, AuthorityKey string
+	// Files that it writes only with [Options.Host].
+	HostFile, GossipKey, RelayCertificate, RelayKey string
+	// IssuerAuthority is written only with [Team.Authority].
+	IssuerAuthority string
+	// Paths that the daemon writes to at run time.
+	Socket, ControlSocket, Audit, State string
 }
 
-// Lifetime is that of the token and of a host's certificates.
+// Lifetime is how long the token and a host's certificates are valid.
 const Lifetime = authority.HostLifetime
 
 // clientKubeconfig is the name of the kubeconfig for a machine's own users.
@@ -104,8 +116,10 @@ func (o *Options) paths() Paths {
 		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, clientKubeconfig),
 		Authority: in(l.Config, authority.CertFile), AuthorityKey: in(l.Config, authority.KeyFile),
 		HostFile: in(l.Config, "host.yaml"), GossipKey: in(l.Config, "gossip.key"),
-		RelayCertificate: in(l.Config, "relay.crt"), RelayKey: in(l.Config, "relay.key"), IssuerAuthority: in(l.Config, "issuer.crt"),
-		Socket: in(l.Run, "api.sock"), ControlSocket: in(l.Run, "admin.sock"), Audit: in(l.Log, "audit.jsonl"), State: in(l.State, "state.json"),
+		RelayCertificate: in(l.Config, "relay.crt"), RelayKey: in(l.Config, "relay.key"),
+		IssuerAuthority: in(l.Config, "issuer.crt"),
+		Socket:          in(l.Run, "api.sock"), ControlSocket: in(l.Run, "admin.sock"),
+		Audit: in(l.Log, "audit.jsonl"), State: in(l.State, "state.json"),
 	}
 }
 
@@ -113,9 +127,9 @@ func (p Paths) relay() certificate {
 	return certificate{certFile: p.RelayCertificate, keyFile: p.RelayKey, relay: true}
 }
 
-// loads returns an error unless kuberelay serve would accept a configuration file. If the secrets
-// belong to another user, only that user can tell.
-func (l Layout) loads(path string) error {
+// checkLoads returns an error unless kuberelay serve would accept a configuration file. The check is
+// skipped if the secrets belong to another user, because it would have to run as that user.
+func (l Layout) checkLoads(path string) error {
 	if l.Owner != nil {
 		return nil
 	}
@@ -128,7 +142,7 @@ func (l Layout) loads(path string) error {
 //go:embed config.yaml.tmpl
 var configText string
 
-// clientName returns the name of a Unix user's client. That cannot have a backslash, so CORP\ann
+// clientName returns the client name for a Unix user. Client names cannot contain a backslash, so CORP\ann
 // becomes ann@CORP.
 func clientName(user string) string {
 	if domain, name, qualified := strings.Cut(user, `\`); qualified {
@@ -147,7 +161,7 @@ func render(name string, data any) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// configuration returns the configuration file, and what it says. The host file must exist.
+// configuration returns the configuration file as text and parsed. The host file must exist.
 func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error) {
 	data := struct {
 		*Options
@@ -156,12 +170,16 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 		Metrics       string
 		GroupClients  []groupClient
 		Local, Public string // the hosts in listeners' addresses
-	}{Options: o, Paths: r.Paths, Installation: o.Namespace + "." + o.ServiceAccount, GroupClients: o.Team.clients(o.Users), Local: "127.0.0.1"}
+	}{
+		Options: o, Paths: r.Paths, Installation: o.Namespace + "." + o.ServiceAccount,
+		GroupClients: o.Team.clients(o.Users), Local: "127.0.0.1",
+	}
 	if r.Host != nil && isLoopback(r.Host.Address) { // so that several hosts can run on this machine
 		data.Local, data.Public = "{address}", "{address}"
 	}
 	data.Metrics = o.MetricsAddress
-	if host, port := splitAddress(o.MetricsAddress); r.Host != nil && port != "" && (host == r.Host.Address || host == r.Host.Name) {
+	host, port := splitAddress(o.MetricsAddress)
+	if r.Host != nil && port != "" && (host == r.Host.Address || host == r.Host.Name) {
 		data.Metrics = "{address}:" + port // further hosts get the same file
 	}
 	text, err := render("", data)
@@ -182,19 +200,30 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 // what is left.
 func Run(ctx context.Context, o Options) (r Result, err error) {
 	r.Paths = o.paths()
-	if absent(r.Config) == nil && absent(r.AuthorityKey) != nil {
-		return r, fmt.Errorf("%s exists without a configuration. To bring an installation back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir", r.AuthorityKey)
+	if fileExists(r.Config) {
+		return r, alreadySetUp(r.Paths)
 	}
-	if err := absent(r.Config, r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
+	if fileExists(r.AuthorityKey) {
+		return r, fmt.Errorf("%s exists without a configuration. To bring an installation back, restore its whole backup (docs/changes.md); for a new one, move the files away, or choose another directory with --dir",
+			r.AuthorityKey)
+	}
+	if err := checkAbsent(r.Kubeconfig, r.Token, r.Certificate, r.Key, r.ClientKubeconfig, r.Authority, r.AuthorityKey); err != nil {
 		return r, err
 	}
 	if o.Host != "" {
 		if r.Host, err = resolveHost(ctx, o.Host, o.Address, true); err == nil {
-			err = absent(r.HostFile, r.GossipKey, r.RelayCertificate, r.RelayKey)
+			err = checkAbsent(r.HostFile, r.GossipKey, r.RelayCertificate, r.RelayKey)
 		}
 		if err != nil {
 			return r, err
 		}
+	}
+	if o.OwnCredentials {
+		// No account is created, but its name is part of the role names. The suffix keeps these roles from
+		// replacing those of an installation that has a service account.
+		o.ServiceAccount += "-own"
+		err = r.setUpWithoutAccount(ctx, &o)
+		return r, err
 	}
 	c, err := connect(&o)
 	if err != nil {
@@ -213,7 +242,11 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		}
 	}
 	r.Namespace, r.ServiceAccount = o.Namespace, o.ServiceAccount
-	text, cfg, err := o.writeHost(d, c, &r) // before the cluster is changed
+	kubeconfig, err := c.kubeconfig(r.Token)
+	if err != nil {
+		return r, err
+	}
+	text, cfg, err := o.writeHost(d, kubeconfig, &r) // before the cluster is changed
 	if err != nil {
 		return r, err
 	}
@@ -221,7 +254,8 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	if err != nil {
 		return r, err
 	}
-	r.Configuration, r.Warnings = cfg, append(r.Warnings, cfg.AbsentUsers()...)
+	r.Configuration = cfg
+	r.Warnings = slices.Concat(r.Warnings, cfg.AbsentUsers(), narrowerThanRole(o.Policy, o.ClusterRole))
 	token, err := r.requestToken(ctx, c)
 	if err != nil {
 		return r, err
@@ -230,7 +264,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	if d.public(r.Config, text); d.err != nil {
 		return r, d.err
 	}
-	if err := o.Layout.loads(r.Config); err != nil {
+	if err := o.Layout.checkLoads(r.Config); err != nil {
 		return r, err
 	}
 	if !c.created {
@@ -239,9 +273,25 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 	}
 	r.Warnings = append(r.Warnings, loopbackWarnings(r.Host)...)
 	if proxy := environmentProxy(o.Team.Issuer); proxy != nil {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the systemd service too (docs/install.md#use-an-egress-proxy)", withoutUser(proxy)))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the issuer was reached through the proxy %s: set HTTPS_PROXY and NO_PROXY for the systemd service too (docs/install.md#use-an-egress-proxy)",
+			withoutUser(proxy)))
 	}
 	return r, o.Print(manifests)
+}
+
+// alreadySetUp returns the error for a second kuberelay init. The shell may already have truncated the
+// file to which the first one printed the roles.
+func alreadySetUp(p Paths) error {
+	cleanup := ""
+	if a := accountIn(p.Token); a != nil {
+		cleanup = fmt.Sprintf(", and delete the service account %s/%s and its roles unless other hosts use them",
+			message.ShellWord(a.Namespace), message.ShellWord(a.Name))
+	}
+	return fmt.Errorf("%s exists: this host is already set up, and nothing was changed. "+
+		"To print the service account's roles again, run kuberelay rbac --config=%s. "+
+		"For a second installation, choose another directory with --dir. "+
+		"To start over, move all of kuberelay's files out of %s%s",
+		p.Config, message.ShellWord(p.Config), filepath.Dir(p.Config), cleanup)
 }
 
 // requestToken returns a token of the service account: one from a Secret, if the cluster shortens
@@ -252,7 +302,7 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 		return "", err
 	}
 	if r.Expires = expires; time.Until(expires) < Lifetime-24*time.Hour {
-		switch lasting, err := c.lastingToken(ctx); {
+		switch lasting, err := c.secretToken(ctx); {
 		case err == nil:
 			token, r.Expires, r.Secret = lasting, time.Time{}, c.secret
 		case ctx.Err() != nil:
@@ -262,23 +312,26 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 				err, expires.UTC().Format(time.RFC3339)))
 		}
 	}
-	untried, err := tryToken(ctx, c.server, token, "if that is a gateway with a login of its own, use a kubeconfig that names an API server")
+	untried, err := tryToken(ctx, c.server, c.cfg, token,
+		"if that is a gateway with a login of its own, use a kubeconfig that names an API server")
 	r.Warnings = append(r.Warnings, untried...)
 	return token, err
 }
 
-// writeHost writes the directories, and the files that need nothing of the cluster. It returns the
-// configuration file, which is written last, and what it says.
-func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Configuration, error) {
+// writeHost creates the directories, and the files that need no request to the cluster. It returns the
+// configuration as text and parsed; the caller writes that file last.
+func (o *Options) writeHost(d *disk, kubeconfig []byte, r *Result) ([]byte, *config.Configuration, error) {
 	d.directories(o.Layout)
-	if absent(r.State) == nil { // from now on, a missing state file is a lost one
-		d.file(r.State, []byte(decision.EmptyState), 0o644, true) // the service may get another user later
+	if !fileExists(r.State) { // from now on, a missing state file means that state was lost
+		d.file(r.State, []byte(decision.EmptyState), 0o644, true) // the daemon may run as another user later
 	}
-	a, err := d.newAuthority(o.Layout.Config)
+	a, err := d.newCA(o.Layout.Config)
 	if err != nil {
 		return nil, nil, err
 	}
-	d.certificate(certificate{certFile: r.Certificate, keyFile: r.Key, names: []string{hosts.SharedHost(o.SharedName)}}, a, r.Host)
+	d.certificate(certificate{
+		certFile: r.Certificate, keyFile: r.Key, names: []string{hosts.SharedHost(o.SharedName)},
+	}, a, r.Host)
 	if r.Host != nil {
 		d.public(r.HostFile, encodeHost(r.Host))
 		d.secret(r.GossipKey, []byte(gossip.NewKey()+"\n"))
@@ -291,10 +344,6 @@ func (o *Options) writeHost(d *disk, c *cluster, r *Result) ([]byte, *config.Con
 		return nil, nil, d.err
 	}
 	text, cfg, err := o.configuration(r)
-	if err != nil {
-		return nil, nil, err
-	}
-	kubeconfig, err := c.kubeconfig(r.Token)
 	if err != nil {
 		return nil, nil, err
 	}

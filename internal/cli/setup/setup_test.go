@@ -198,7 +198,7 @@ func TestAFailureLeavesNothing(t *testing.T) {
 		"who may create serviceaccounts":     {answers("POST "+accounts, 403, `{"message":"no"}`), 0},
 		"cannot request a token of":          {answers("POST "+account+"/token", 403, "{}"), 1},
 		"refuses the new token (401)":        {answers("GET /api", 401, ""), 1},
-		"for a token has none":               {answers("POST "+account+"/token", 201, "{}"), 1},
+		"contains no token":                  {answers("POST "+account+"/token", 201, "{}"), 1},
 		"refuses the kubeconfig's credentia": {answers("GET /version", 401, ""), 0},
 		`has no ClusterRole "view"`:          {answers("GET /apis/rbac.authorization.k8s.io/v1/clusterroles/view", 404, ""), 0},
 		"is not kuberelay's": {func(h *host) {
@@ -212,6 +212,7 @@ func TestAFailureLeavesNothing(t *testing.T) {
 		"is not this machine's":        {func(h *host) { h.Host = "192.0.2.1" }, 0},
 		"cannot reach the cluster":     {func(h *host) { h.admin.Clusters["c"].TLSServerName = "another" }, 0},
 		"does not verify its server":   {func(h *host) { h.admin.Clusters["c"].InsecureSkipTLSVerify = true }, 0},
+		"no current context":           {func(h *host) { h.Context, h.admin.CurrentContext = "", "" }, 0},
 		`has no context "none"`:        {func(h *host) { h.Context = "none" }, 0},
 		`context "c": invalid config`:  {func(h *host) { h.admin.Clusters["c"].CertificateAuthority += "-missing" }, 0},
 		"invalid configuration: ":      {func(h *host) { h.Users = []string{"a\"}]\nstateFile: x"} }, 0},
@@ -238,5 +239,18 @@ func TestAFailureLeavesNothing(t *testing.T) {
 				t.Errorf("the service account was deleted %d times", deletes)
 			}
 		})
+	}
+}
+
+func TestSecondInitExplainsHowToContinue(t *testing.T) {
+	h := newHost(t)
+	if _, err := h.run(t); err != nil {
+		t.Fatal(err)
+	}
+	_, err := h.run(t)
+	for _, want := range []string{"already set up", "kuberelay rbac --config=", "files out of " + h.Layout.Config} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
 }

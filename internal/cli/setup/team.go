@@ -7,29 +7,29 @@ import (
 	"strings"
 )
 
-// Team is people who log in at an OpenID Connect issuer. The cluster knows each by e-mail address,
-// and as a member of those of the groups that they are in.
+// Team describes people who log in at an OpenID Connect issuer. The cluster sees each person's e-mail
+// address as the user name, and the entries of Groups to which the person belongs.
 type Team struct {
 	// Issuer is the issuer's URL, and ClientID kuberelay's ID there.
 	Issuer, ClientID string
-	// Authority has the PEM certificates that verify the issuer's; nil: the system's.
+	// Authority has the issuer's CA certificates in PEM; nil selects the system's CAs.
 	Authority []byte
-	// Groups are the values of the claim groups that admit a person.
+	// Groups are the values of the "groups" claim that give a person access.
 	Groups []string
 }
 
 // groupClient is the client for the people of one group.
 type groupClient struct{ Name, Group string }
 
-// unfitForNames matches what a group's name may have, and a client's may not.
-var unfitForNames = regexp.MustCompile(`[^a-z0-9]+`)
+// invalidInName matches characters that are valid in a group's name, but not in a client's.
+var invalidInName = regexp.MustCompile(`[^a-z0-9]+`)
 
-// clients returns a client for each group. Its name is like the group's, and not among those taken.
+// clients returns a client for each group, with a name that is derived from the group's and is not in taken.
 func (t Team) clients(taken []string) (all []groupClient) {
 	const longest = 50 // leaves room for a number
 	taken = slices.Clone(taken)
 	for _, group := range t.Groups {
-		base := unfitForNames.ReplaceAllString(strings.ToLower(group), "-")
+		base := invalidInName.ReplaceAllString(strings.ToLower(group), "-")
 		if base = strings.Trim(base[:min(len(base), longest)], "-"); base == "" {
 			base = "group"
 		}

@@ -2,11 +2,11 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -14,38 +14,61 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 const (
-	// tryTime bounds the request with which a token is tried.
-	tryTime = 5 * time.Second
-	// spreadTime is how long a new token may take to become known to all API servers.
-	spreadTime = 500 * time.Millisecond
+	// tryTimeout bounds the request with which a token is tried.
+	tryTimeout = 5 * time.Second
+	// propagationDelay is how long a new token may take to become known to all API servers.
+	propagationDelay = 500 * time.Millisecond
 )
 
 // tryToken sends a request with a token that is about to be written. A 401 is an error that ends
-// with the advice, and a cluster that does not answer is a warning.
-func tryToken(ctx context.Context, server *api.Cluster, token, advice string) (warnings []string, err error) {
+// with the advice, and a cluster that does not respond is a warning.
+func tryToken(
+	ctx context.Context, server *api.Cluster, cfg *config.Configuration, token, advice string,
+) (warnings []string, err error) {
+	switch err = checkToken(ctx, server, token); {
+	case errors.Is(err, errTokenRefused):
+		return nil, fmt.Errorf("%s refuses the new token (401): %s", server.Server, advice)
+	case err == nil:
+		return nil, nil
+	}
+	err = withUntried(err, server, cfg)
+	return []string{fmt.Sprintf("cannot try the new token at %s: %v. Run kuberelay doctor when the cluster responds",
+		server.Server, err)}, ctx.Err()
+}
+
+var errTokenRefused = errors.New("the token is refused (401)")
+
+// checkToken returns an error unless a server accepts a token.
+func checkToken(ctx context.Context, server *api.Cluster, token string) error {
 	code, err := statusWith(ctx, server, token)
 	if code == http.StatusUnauthorized {
-		time.Sleep(spreadTime)
+		time.Sleep(propagationDelay)
 		code, err = statusWith(ctx, server, token)
 	}
 	switch {
 	case code == http.StatusUnauthorized:
-		return nil, fmt.Errorf("%s refuses the new token (401): %s", server.Server, advice)
+		return errTokenRefused
 	case code == http.StatusTooManyRequests, code >= http.StatusInternalServerError:
-		err = fmt.Errorf("HTTP %d", code)
-	case err == nil:
-		return nil, nil
+		return fmt.Errorf("HTTP %d", code)
 	}
-	return []string{fmt.Sprintf("cannot try the new token at %s: %v. Run kuberelay doctor when the cluster answers", server.Server, err)}, ctx.Err()
+	return err
 }
 
-// statusWith returns the status of a request that has no credential but the token.
+// refuses reports whether a server responds with 401 to the token in a file's text.
+func refuses(ctx context.Context, server *api.Cluster, text []byte) bool {
+	code, _ := statusWith(ctx, server, textfile.Value(text)) // without a response, the token may be good
+	return code == http.StatusUnauthorized
+}
+
+// statusWith sends GET /api with the token as its only credential, and returns the status code.
 func statusWith(ctx context.Context, server *api.Cluster, token string) (code int, err error) {
-	settings, err := clientcmd.NewDefaultClientConfig(api.Config{}, &clientcmd.ConfigOverrides{ClusterInfo: *server, AuthInfo: api.AuthInfo{Token: token}}).ClientConfig()
+	overrides := &clientcmd.ConfigOverrides{ClusterInfo: *server, AuthInfo: api.AuthInfo{Token: token}}
+	settings, err := clientcmd.NewDefaultClientConfig(api.Config{}, overrides).ClientConfig()
 	if err != nil {
 		return 0, err
 	}
@@ -53,9 +76,10 @@ func statusWith(ctx context.Context, server *api.Cluster, token string) (code in
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, tryTime)
+	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(server.Server, "/")+"/api", http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
+		kubecred.BaseURL(server.Server).String()+"/api", http.NoBody)
 	if err != nil {
 		return 0, err
 	}
@@ -68,7 +92,7 @@ func statusWith(ctx context.Context, server *api.Cluster, token string) (code in
 	return response.StatusCode, nil
 }
 
-// tryBundled tries those of a bundle's files that are the token file of a cluster's kubeconfig.
+// tryBundled calls tryToken for each cluster whose token file is among files.
 func tryBundled(ctx context.Context, cfg *config.Configuration, files []replacement) (warnings []string, err error) {
 	bundled := func(path string) []byte {
 		if i := slices.IndexFunc(files, func(f replacement) bool { return f.path == path }); i >= 0 {
@@ -87,7 +111,8 @@ func tryBundled(ctx context.Context, cfg *config.Configuration, files []replacem
 			continue // not written by kuberelay
 		}
 		if token := bundled(k.AuthInfos[name].TokenFile); token != nil {
-			untried, err := tryToken(ctx, k.Clusters[name], textfile.Value(token), "run kuberelay renew --kubeconfig on the host that wrote the bundle, and write a new bundle there")
+			untried, err := tryToken(ctx, k.Clusters[name], cfg, textfile.Value(token),
+				"run kuberelay renew --kubeconfig on the host that wrote the bundle, and write a new bundle there")
 			if err != nil {
 				return nil, err
 			}

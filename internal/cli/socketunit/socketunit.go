@@ -17,8 +17,9 @@ import (
 // timeout bounds each query of systemd or of the running process.
 const timeout = 5 * time.Second
 
-// Resolve returns a copy of a configuration whose listeners have their sockets' addresses in place
-// of systemd:NAME. It asks the running process, and then systemd. An address that neither knows stays.
+// Resolve returns a copy of a configuration in which each systemd:NAME address is replaced with the
+// socket's real address. It asks the running process, and then systemd. If neither knows it, the address
+// is unchanged.
 func Resolve(ctx context.Context, c *config.Configuration) *config.Configuration {
 	if !slices.ContainsFunc(c.Listeners, IsNamed) {
 		return c
@@ -55,15 +56,16 @@ func runningListeners(ctx context.Context, controlSocket string) []admin.Listene
 	defer cancel()
 	client := admin.NewClient(controlSocket)
 	defer client.Close()
-	s, _ := client.Status(ctx) // no process has to run
+	s, _ := client.Status(ctx) // kuberelay may not be running
 	return s.Listeners
 }
 
-// streams returns the ListenStream= addresses of the units that arguments of systemctl show select.
+// streams returns the ListenStream= addresses of units, which are passed as arguments to systemctl show.
 func streams(ctx context.Context, units ...string) (addresses []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	out, _ := exec.CommandContext(ctx, "systemctl", append([]string{"show", "--property=Listen", "--value"}, units...)...).Output() // there may be no systemd
+	args := append([]string{"show", "--property=Listen", "--value"}, units...)
+	out, _ := exec.CommandContext(ctx, "systemctl", args...).Output() // there may be no systemd
 	for line := range strings.Lines(string(out)) {
 		if address, is := strings.CutSuffix(strings.TrimSpace(line), " (Stream)"); is {
 			addresses = append(addresses, address)
@@ -72,7 +74,7 @@ func streams(ctx context.Context, units ...string) (addresses []string) {
 	return addresses
 }
 
-// listenerAddress returns a socket's address as a configuration has it.
+// listenerAddress converts a socket's address to the configuration's syntax.
 func listenerAddress(bound string) string {
 	if strings.HasPrefix(bound, "/") || strings.HasPrefix(bound, "@") {
 		return listen.Unix(bound)

@@ -40,9 +40,9 @@ type settings struct {
 	headers   secretHeader
 	timeout   time.Duration // of a batch, with its retries
 	gzip      bool
-	ca        string // files; "": the system's, and no client certificate
-	cert, key string
-	propagate bool // pass the trace context to the API server
+	ca        string // a path; "": the system's CAs
+	cert, key string // paths; "": no client certificate
+	propagate bool   // pass the trace context to the API server
 	queue     int
 	batch     int
 	delay     time.Duration
@@ -89,13 +89,14 @@ func environment() (*settings, error) {
 func (s *settings) readProtocol() error {
 	variable, protocol := otlp("PROTOCOL")
 	if protocol != "" && protocol != "http/protobuf" {
-		return fmt.Errorf("%s: %q is not supported: use http/protobuf, and the collector's port for it (4318 by default, not 4317, which is for gRPC)", variable, protocol)
+		return fmt.Errorf("%s: %q is not supported: use http/protobuf, and the collector's port for it (4318 by default, not 4317, which is for gRPC)",
+			variable, protocol)
 	}
 	return nil
 }
 
-// readEndpoint appends the path of traces to the endpoint for all signals, and
-// nothing to the one for traces.
+// readEndpoint reads the collector's URL. It appends /v1/traces unless the URL is from the traces-specific
+// variable.
 func (s *settings) readEndpoint() error {
 	variable, text := otlp("ENDPOINT")
 	if text == "" {

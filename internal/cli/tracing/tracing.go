@@ -20,7 +20,7 @@ const scope = "github.com/kuberelay/kuberelay"
 
 // Options are the settings that do not come from the environment.
 type Options struct {
-	// Version is the program's, for the attribute service.version.
+	// Version is the program's version, for the attribute service.version.
 	Version string
 	// Log receives messages about the export of traces. May be nil.
 	Log *zap.Logger

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kuberelay/kuberelay/internal/testing/polling"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
 )
 
@@ -198,19 +199,7 @@ func TestBatchIsRepeatedWhenTheCollectorAsksForThat(t *testing.T) {
 }
 
 // await looks until something holds.
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	deadline := time.After(20 * time.Second)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !holds() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("no %s", what)
-		}
-	}
-}
+var await = polling.Schedule{Interval: time.Millisecond, Timeout: 20 * time.Second}.UntilTrue
 
 func TestLossIsLoggedOnceAndItsEndToo(t *testing.T) {
 	c := newCollector(t, (*httptest.Server).Start)

@@ -26,10 +26,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// Pauses between attempts of one batch: the first, and the longest.
+// The bounds of the exponential backoff between attempts to send a batch.
 const (
-	firstPause = 500 * time.Millisecond
-	maxPause   = 5 * time.Second
+	minBackoff = 500 * time.Millisecond
+	maxBackoff = 5 * time.Second
 )
 
 // uploader sends batches to the collector. It implements otlptrace.Client.
@@ -39,7 +39,7 @@ type uploader struct {
 	transport *http.Transport
 	log       *zap.Logger
 
-	life     context.Context // of all requests
+	life     context.Context // canceling it aborts all requests
 	cancel   context.CancelFunc
 	stopping chan struct{} // closed: no more retries
 	stopped  chan struct{} // closed: nothing is sent any more
@@ -134,7 +134,7 @@ func (u *uploader) send(ctx context.Context, spans []*tracepb.ResourceSpans) err
 	if err != nil {
 		return err
 	}
-	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, maxPause) {
+	for pause := minBackoff; ; pause = backoff.Next(pause, minBackoff, maxBackoff) {
 		again, after, err := u.post(ctx, body)
 		if err == nil || !again {
 			return err
@@ -186,7 +186,8 @@ func (u *uploader) post(ctx context.Context, body []byte) (again bool, after tim
 	switch code := resp.StatusCode; {
 	case code >= 200 && code < 300:
 		return false, 0, nil
-	case code == http.StatusTooManyRequests, code == http.StatusBadGateway, code == http.StatusServiceUnavailable, code == http.StatusGatewayTimeout:
+	case code == http.StatusTooManyRequests, code == http.StatusBadGateway,
+		code == http.StatusServiceUnavailable, code == http.StatusGatewayTimeout:
 		seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16)
 		return true, time.Duration(seconds) * time.Second, fmt.Errorf("status %d", code)
 	default:

@@ -15,8 +15,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// Replace gives a file new content in one step, and keeps its mode and the links to it.
-// undo restores what was there; it is nil if the file had that content already.
+// Replace atomically replaces a file's content, and keeps its mode and symlinks to it. undo restores the
+// previous state; it is nil if the file had that content already.
 func Replace(path string, content []byte) (undo func() error, err error) {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -35,7 +35,7 @@ func Replace(path string, content []byte) (undo func() error, err error) {
 	if err != nil || bytes.Equal(before, content) {
 		return nil, err
 	}
-	if info.Mode()&0o200 == 0 { // renaming would ignore it
+	if info.Mode()&0o200 == 0 { // a rename would bypass the read-only mode
 		return nil, fmt.Errorf("%s is read-only", path)
 	}
 	if err := fileperm.Write(path, content, info.Mode().Perm()); err != nil {

@@ -18,7 +18,7 @@ var exempt = []string{"/cmd/", "/internal/testing/", "/test/", "/hack/", "/gossi
 
 // coveredByRoot matches the packages with code that only root can test. make suite NAME=root
 // holds them to the floor.
-var coveredByRoot = regexp.MustCompile(`/(config|daemonuser|fileperm|listen|login|peercred|setup)$`)
+var coveredByRoot = regexp.MustCompile(`/(config|daemonuser|fileperm|kubecred|listen|login|peercred|setup)$`)
 
 var coverageLine = regexp.MustCompile(`coverage: ([0-9.]+)% of statements`)
 

@@ -1,4 +1,4 @@
-// Package authority is the certificate authority of a service, which kuberelay init creates.
+// Package authority is an installation's certificate authority (CA), which kuberelay init creates.
 //
 // It issues certificates for three roles, and a certificate is valid for one role only:
 //
@@ -32,7 +32,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// The authority's files, in the directory of the configuration file.
+// The CA's files, in the directory of the configuration file.
 const (
 	CertFile = "authority.crt"
 	KeyFile  = "authority.key"
@@ -41,20 +41,20 @@ const (
 const (
 	year = 365 * 24 * time.Hour
 
-	// Lifetime is that of a new authority.
+	// Lifetime is the validity period of a new CA.
 	Lifetime = 20 * year
 
 	// HostLifetime is the usual lifetime of a listener's or relay's certificate.
 	HostLifetime = 5 * year
 
-	// namePrefix begins the common name of every authority that [New] creates.
+	// namePrefix begins the common name of every CA that [New] creates.
 	namePrefix = "kuberelay authority "
 
 	// backdate makes a new certificate valid on a machine whose clock is behind.
 	backdate = time.Hour
 )
 
-// ErrNoKey means that a directory does not have the authority's key.
+// ErrNoKey means that a directory does not have the CA's key.
 var ErrNoKey = errors.New("the CA key is not on this host")
 
 // Pair is a certificate chain and its private key, in PEM.
@@ -66,7 +66,7 @@ type Authority struct {
 	key         crypto.PrivateKey
 }
 
-// New creates an authority with a new key.
+// New creates a CA with a new key.
 func New() (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -87,11 +87,11 @@ func New() (*Authority, error) {
 	return &Authority{certificate, key}, err
 }
 
-// Generated reports whether a name is that of an authority which [New] has created. Anybody can
+// Generated reports whether a name looks like the name of a CA that [New] has created. Anybody can
 // choose such a name, so this is no reason to trust a certificate.
 func Generated(name pkix.Name) bool { return strings.HasPrefix(name.CommonName, namePrefix) }
 
-// Load reads the authority in a directory. The error is [ErrNoKey] if its key is not there.
+// Load reads the CA in a directory. The error is [ErrNoKey] if its key is not there.
 func Load(dir string) (*Authority, error) {
 	certFile, keyFile := filepath.Join(dir, CertFile), filepath.Join(dir, KeyFile)
 	if _, err := os.Stat(keyFile); errors.Is(err, fs.ErrNotExist) {
@@ -102,7 +102,8 @@ func Load(dir string) (*Authority, error) {
 		return nil, fmt.Errorf("cannot read the installation's CA: %w: run this as root", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s are not a CA certificate and its key: %w; if kuberelay renew --new-authority was interrupted, run it again", certFile, keyFile, err)
+		return nil, fmt.Errorf("%s and %s are not a CA certificate and its key: %w; if kuberelay renew --new-authority was interrupted, run it again",
+			certFile, keyFile, err)
 	}
 	if err := fileperm.Secret(keyFile); err != nil {
 		return nil, err
@@ -110,20 +111,23 @@ func Load(dir string) (*Authority, error) {
 	return &Authority{pair.Leaf, pair.PrivateKey}, nil
 }
 
-// Pair returns the content of the authority's own files.
+// Pair returns the content of the CA's own files.
 func (a *Authority) Pair() Pair { return Pair{encodeCertificate(a.certificate.Raw), encodeKey(a.key)} }
 
-// Expires returns when the authority expires. None of its certificates lasts longer.
+// Expires returns when the CA expires. None of its certificates lasts longer.
 func (a *Authority) Expires() time.Time { return a.certificate.NotAfter }
 
-// Issued reports whether the authority has signed a certificate.
+// Issued reports whether the CA has signed a certificate.
 func (a *Authority) Issued(c *x509.Certificate) bool {
 	return c.CheckSignatureFrom(a.certificate) == nil
 }
 
 // Listener issues a listener's certificate for host names and IP addresses, at least one.
 func (a *Authority) Listener(names []string, lifetime time.Duration) (Pair, error) {
-	role := &x509.Certificate{Subject: pkix.Name{CommonName: "kuberelay listener"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
+	role := &x509.Certificate{
+		Subject:     pkix.Name{CommonName: "kuberelay listener"},
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
 	for i, name := range names {
 		switch ip := net.ParseIP(name); {
 		case slices.Contains(names[:i], name):
@@ -155,9 +159,9 @@ func (a *Authority) Client(commonName string, lifetime time.Duration) (Pair, err
 	}, lifetime)
 }
 
-// Renew returns a chain in PEM whose certificate has the key, names and role of an old one, and a
-// new lifetime. A certificate that the authority has not issued becomes a listener's, whatever it
-// was valid for. The caller decides whether to trust such a certificate; see [Authority.Issued].
+// Renew returns a chain in PEM whose certificate has the key, names and role of old, and a new lifetime.
+// If this CA has not issued old, the result is a listener certificate, whatever old was valid for. The
+// caller decides whether to trust such a certificate; see [Authority.Issued].
 func (a *Authority) Renew(old *x509.Certificate, lifetime time.Duration) ([]byte, error) {
 	role := *old
 	if !a.Issued(old) {
@@ -178,13 +182,13 @@ func (a *Authority) issue(role *x509.Certificate, lifetime time.Duration) (Pair,
 		return Pair{}, err
 	}
 	chain, err := a.sign(role, key.Public(), lifetime)
-	// In SEC 1 form, as kubeadm writes it: Java's Fabric8 client takes every PKCS #8 key for RSA.
+	// Use the SEC 1 form, as kubeadm does: Java's Fabric8 client assumes that every PKCS #8 key is RSA.
 	der, _ := x509.MarshalECPrivateKey(key) // supports this curve
 	return Pair{chain, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})}, err
 }
 
-// sign returns a certificate with the names and uses of role, followed by the authority's own.
-// kuberelay kubeconfig finds the authority at the end of a listener's chain.
+// sign returns a certificate with the names and uses of role, followed by the CA's own.
+// kuberelay kubeconfig finds the CA at the end of a listener's chain.
 func (a *Authority) sign(role *x509.Certificate, key crypto.PublicKey, lifetime time.Duration) ([]byte, error) {
 	now := time.Now()
 	if !now.Before(a.Expires()) {
@@ -239,5 +243,6 @@ func ReadChain(path string) ([]*x509.Certificate, error) {
 
 // SelfSigned reports whether a certificate is signed by its own key.
 func SelfSigned(c *x509.Certificate) bool {
-	return bytes.Equal(c.RawIssuer, c.RawSubject) && c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+	return bytes.Equal(c.RawIssuer, c.RawSubject) &&
+		c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }

@@ -11,43 +11,42 @@ import (
 	"time"
 )
 
-// Lists are the revocation lists of all authorities of a listener. They are immutable.
+// Lists are the revocation lists of all CAs of a listener. They are immutable.
 type Lists struct {
-	All       []*List
-	digest    [sha256.Size]byte   // of the file
-	withdrawn []*x509.Certificate // authorities that another one's list revokes
+	All        []*List
+	digest     [sha256.Size]byte   // of the file
+	revokedCAs []*x509.Certificate // CAs that another CA's list revokes
 }
 
-// List is one authority's.
+// List is the revocation list of one CA.
 type List struct {
-	Issuer  string    // the authority's name, quoted
+	Issuer  string    // the CA's name, quoted
 	Issued  time.Time // thisUpdate
-	Expires time.Time // when there must be a newer list
+	Expires time.Time // nextUpdate
 
-	number    *big.Int // counts the authority's lists; nil: it does not number them
+	number    *big.Int // the CRL number; nil if the list has none
 	authority *x509.Certificate
 	scope     scope
 	revoked   map[string]struct{} // by the bytes of the serial number
 }
 
-// Soon is how long before a list expires there should be a newer one: many are published once
-// a day.
+// Soon is how long before its expiry a list is due for replacement. Many CAs publish one a day.
 const Soon = 6 * time.Hour
 
 // Revoked returns how many certificates the list revokes.
 func (l *List) Revoked() int { return len(l.revoked) }
 
-// Expired reports whether there must be a newer list.
+// Expired reports whether the list is past its nextUpdate.
 func (l *List) Expired(now time.Time) bool { return now.After(l.Expires) }
 
-func (l *List) names(c *x509.Certificate) bool {
+func (l *List) revokes(c *x509.Certificate) bool {
 	_, found := l.revoked[string(c.SerialNumber.Bytes())]
 	return found
 }
 
-// by returns the list of an authority, which may have several certificates for one key;
-// nil if there is none. Different authorities may have the same name, as those of kubeadm do.
-func (l *Lists) by(authority *x509.Certificate) *List {
+// listOf returns the list of a CA, or nil if there is none. It compares name and key, because a CA may have
+// several certificates for one key, and different CAs may have the same name, as kubeadm's do.
+func (l *Lists) listOf(authority *x509.Certificate) *List {
 	for _, list := range l.All {
 		if bytes.Equal(list.authority.RawSubject, authority.RawSubject) &&
 			bytes.Equal(list.authority.RawSubjectPublicKeyInfo, authority.RawSubjectPublicKeyInfo) {
@@ -57,16 +56,16 @@ func (l *Lists) by(authority *x509.Certificate) *List {
 	return nil
 }
 
-// withdraw finds the authorities that are revoked themselves. They are trusted as they are,
-// so no chain says who issued them.
-func (l *Lists) withdraw(authorities []*x509.Certificate) error {
+// findRevokedCAs finds the CAs that are themselves revoked. They are trust anchors, so a verified chain does
+// not include their issuers.
+func (l *Lists) findRevokedCAs(authorities []*x509.Certificate) error {
 	for _, a := range authorities {
 		for _, list := range l.All {
 			switch {
 			case !bytes.Equal(a.RawIssuer, list.authority.RawSubject) || a.CheckSignatureFrom(list.authority) != nil:
-			case list.names(a):
-				l.withdrawn = append(l.withdrawn, a)
-			case !list.scope.covers(a) && l.by(a) != list:
+			case list.revokes(a):
+				l.revokedCAs = append(l.revokedCAs, a)
+			case !list.scope.covers(a) && l.listOf(a) != list:
 				return list.uncovered(a)
 			}
 		}
@@ -79,12 +78,12 @@ func (l *List) uncovered(c *x509.Certificate) error {
 		l.Issuer, nameOf(c.Subject))
 }
 
-// ErrRevoked is of a certificate that its authority has revoked.
+// ErrRevoked means that a certificate's CA has revoked it.
 var ErrRevoked = errors.New("the certificate was revoked by its CA")
 
-// Check returns nil if one of a certificate's verified chains is good: each certificate in
-// it has an authority whose list is current and does not name it. Otherwise it returns
-// [ErrRevoked], or why the lists do not say that the certificate is good.
+// Check returns nil if one of a certificate's verified chains is good: for each certificate in the
+// chain, the issuer's list is current and does not revoke it. Otherwise Check returns [ErrRevoked], or
+// an error that says why the certificate's status is unknown.
 func (l *Lists) Check(chains [][]*x509.Certificate, now time.Time) error {
 	found := errors.New("the certificate has no verified chain")
 	for _, chain := range chains {
@@ -103,32 +102,33 @@ func (l *Lists) Check(chains [][]*x509.Certificate, now time.Time) error {
 }
 
 func (l *Lists) check(chain []*x509.Certificate, now time.Time) (unknown error) {
-	if slices.ContainsFunc(l.withdrawn, chain[len(chain)-1].Equal) {
+	if slices.ContainsFunc(l.revokedCAs, chain[len(chain)-1].Equal) {
 		return ErrRevoked
 	}
 	for n, c := range chain[:len(chain)-1] {
-		switch list := l.by(chain[n+1]); {
+		switch list := l.listOf(chain[n+1]); {
 		case list == nil:
 			unknown = fmt.Errorf("there is no revocation list of the CA %s", nameOf(c.Issuer))
-		case list.names(c):
+		case list.revokes(c):
 			return ErrRevoked
 		case !list.scope.covers(c):
 			unknown = list.uncovered(c)
 		case list.Expired(now):
-			unknown = fmt.Errorf("the revocation list of the CA %s expired at %s", list.Issuer, list.Expires.UTC().Format(time.RFC3339))
+			unknown = fmt.Errorf("the revocation list of the CA %s expired at %s",
+				list.Issuer, list.Expires.UTC().Format(time.RFC3339))
 		}
 	}
 	return unknown
 }
 
-// After returns an error if one of the lists is older than the same authority's in before:
-// somebody may have put it back, to make a revoked certificate valid again. before may be nil.
+// After returns an error if one of the lists is older than the same CA's list in before: somebody may
+// have restored an old list to make a revoked certificate valid again. before may be nil.
 func (l *Lists) After(before *Lists) error {
 	if before == nil {
 		return nil
 	}
 	for _, list := range l.All {
-		if old := before.by(list.authority); old != nil && list.precedes(old) {
+		if old := before.listOf(list.authority); old != nil && list.precedes(old) {
 			return fmt.Errorf("the list of the CA %s is older (%s) than the one in force (%s): get the CA's latest list, or restart kuberelay if this is the right one",
 				list.Issuer, list.edition(), old.edition())
 		}
@@ -136,9 +136,8 @@ func (l *Lists) After(before *Lists) error {
 	return nil
 }
 
-// precedes reports whether l was issued before other. The number decides between two lists of
-// one second, and if the authority's clock was set back. Where the numbers began anew, the time
-// counts.
+// precedes reports whether l was issued before other. The CRL number decides if both were issued in the
+// same second, or if the CA's clock was set back. If the numbering has restarted, the time decides.
 func (l *List) precedes(other *List) bool {
 	order := 0
 	if l.number != nil && other.number != nil {
@@ -166,7 +165,7 @@ func (l *Lists) Revoked() (n int) {
 	return n
 }
 
-// Expires is when the first list expires; the zero time: there is none.
+// Expires returns the earliest expiry of the lists, or the zero time if there is no list.
 func (l *Lists) Expires() (first time.Time) {
 	for _, list := range l.All {
 		if first.IsZero() || list.Expires.Before(first) {

@@ -45,9 +45,8 @@ func Read(path string, authorities []*x509.Certificate) (*Lists, error) {
 	return all, nil
 }
 
-// Parse reads a file with one list for each of the authorities, in PEM or DER. Lists of
-// others are ignored. It is an error if an authority has none: its certificates could not be
-// revoked, and nobody would notice.
+// Parse reads a file with one list for each of the CAs, in PEM or DER. Lists of other CAs are ignored.
+// It is an error if a CA has no list: its certificates could not be revoked, and nobody would notice.
 func Parse(file []byte, authorities []*x509.Certificate) (*Lists, error) {
 	encoded, err := split(file)
 	if err != nil {
@@ -64,11 +63,11 @@ func Parse(file []byte, authorities []*x509.Certificate) (*Lists, error) {
 		}
 	}
 	for _, a := range authorities {
-		if a.IsCA && all.by(a) == nil {
+		if a.IsCA && all.listOf(a) == nil {
 			return nil, fmt.Errorf("there is no list of the CA %s; add its current one, even if that is empty", nameOf(a.Subject))
 		}
 	}
-	if err := all.withdraw(authorities); err != nil {
+	if err := all.findRevokedCAs(authorities); err != nil {
 		return nil, err
 	}
 	return all, nil
@@ -104,18 +103,18 @@ func split(file []byte) (all [][]byte, err error) {
 	return all, nil
 }
 
-// What the critical extensions are that some authorities set and this package does not
-// support.
-var extensions = map[string]string{
+// unsupportedExtensions has an error message, by OID, for the critical extensions that some CAs set and
+// this package does not support.
+var unsupportedExtensions = map[string]string{
 	"2.5.29.27": "it is a delta list, which has only changes; use the complete one",
 	"2.5.29.29": "it also has certificates of other CAs (certificate issuer); use a list for each CA",
 }
 
-// understood refuses what would be wrong if it were ignored.
-func understood(all []pkix.Extension) error {
+// checkExtensions returns an error for an unsupported extension that is not safe to ignore.
+func checkExtensions(all []pkix.Extension) error {
 	for _, e := range all {
 		id := e.Id.String()
-		switch why := extensions[id]; {
+		switch why := unsupportedExtensions[id]; {
 		case why != "":
 			return errors.New(why)
 		case e.Critical && !e.Id.Equal(issuingDistributionPoint):
@@ -125,7 +124,7 @@ func understood(all []pkix.Extension) error {
 	return nil
 }
 
-// add adds a list, unless it is of none of the authorities.
+// add adds a list, unless none of the CAs issued it.
 func (l *Lists) add(parsed *x509.RevocationList, authorities []*x509.Certificate) error {
 	var refused error
 	for _, a := range authorities {
@@ -139,26 +138,26 @@ func (l *Lists) add(parsed *x509.RevocationList, authorities []*x509.Certificate
 			}
 			continue
 		}
-		if l.by(a) != nil {
+		if l.listOf(a) != nil {
 			return errors.New("there is another list of the same CA; keep the latest")
 		}
 		if parsed.NextUpdate.IsZero() {
 			return errors.New("it does not say when there will be a newer one (nextUpdate)")
 		}
-		if err := understood(parsed.Extensions); err != nil {
+		if err := checkExtensions(parsed.Extensions); err != nil {
 			return err
 		}
-		of, err := scopeOf(parsed.Extensions)
+		listScope, err := scopeOf(parsed.Extensions)
 		if err != nil {
 			return err
 		}
 		next := &List{
 			Issuer: nameOf(parsed.Issuer), Issued: parsed.ThisUpdate, Expires: parsed.NextUpdate, number: parsed.Number,
-			authority: a, scope: of, revoked: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)),
+			authority: a, scope: listScope, revoked: make(map[string]struct{}, len(parsed.RevokedCertificateEntries)),
 		}
 		for i := range parsed.RevokedCertificateEntries {
 			entry := &parsed.RevokedCertificateEntries[i]
-			if err := understood(entry.Extensions); err != nil {
+			if err := checkExtensions(entry.Extensions); err != nil {
 				return fmt.Errorf("serial number %x: %w", entry.SerialNumber, err)
 			}
 			next.revoked[string(entry.SerialNumber.Bytes())] = struct{}{}

@@ -14,16 +14,17 @@ var (
 	distributionPoints       = asn1.ObjectIdentifier{2, 5, 29, 31} // of a certificate
 )
 
-// scope is which of an authority's certificates a list is for, according to its issuing
+// scope is which of a CA's certificates a list is for, according to its issuing
 // distribution point (RFC 5280, section 5.2.5). The zero value is all of them.
 type scope struct {
 	names     [][]byte // where the list is published, each in DER
-	usersOnly bool     // it is not for the certificates of authorities
+	usersOnly bool     // the list does not cover CA certificates
 }
 
 var errDamagedScope = errors.New("its issuing distribution point cannot be read")
 
-// scopeOf refuses a list that cannot say of any client's certificate that it is good.
+// scopeOf returns a list's scope. It refuses a list that could not confirm any client certificate as
+// good.
 func scopeOf(extensions []pkix.Extension) (s scope, err error) {
 	at := slices.IndexFunc(extensions, func(e pkix.Extension) bool { return e.Id.Equal(issuingDistributionPoint) })
 	if at < 0 {
@@ -36,7 +37,7 @@ func scopeOf(extensions []pkix.Extension) (s scope, err error) {
 		Reasons         asn1.BitString `asn1:"optional,tag:3"`
 		Indirect        bool           `asn1:"optional,tag:4"`
 		AttributesOnly  bool           `asn1:"optional,tag:5"`
-		Unknown         asn1.RawValue  `asn1:"optional"` // also a field that is out of order
+		Unknown         asn1.RawValue  `asn1:"optional"` // also catches a field that is out of order
 	}
 	switch _, err := asn1.Unmarshal(extensions[at].Value, &point); {
 	case err != nil || point.Unknown.FullBytes != nil:
@@ -54,7 +55,7 @@ func scopeOf(extensions []pkix.Extension) (s scope, err error) {
 	}
 	var names []asn1.RawValue
 	if _, err := asn1.UnmarshalWithParams(point.Name.Bytes, &names, "tag:0"); err != nil {
-		names = []asn1.RawValue{{FullBytes: point.Name.Bytes}} // one name, relative to the authority's
+		names = []asn1.RawValue{{FullBytes: point.Name.Bytes}} // one name, relative to the CA's name
 	}
 	for _, name := range names {
 		s.names = append(s.names, name.FullBytes)
@@ -62,8 +63,8 @@ func scopeOf(extensions []pkix.Extension) (s scope, err error) {
 	return s, nil
 }
 
-// covers reports whether the list would name c if c were revoked. A list does not say whether
-// it is one of several parts, but then each certificate says which part it is in.
+// covers reports whether the list would name c if c were revoked. A list does not say whether it is one
+// partition of several, but in that case each certificate's distribution points name its partition.
 func (s scope) covers(c *x509.Certificate) bool {
 	if s.usersOnly && c.IsCA {
 		return false

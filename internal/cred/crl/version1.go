@@ -11,12 +11,14 @@ import (
 // in having neither the field for the version nor extensions.
 func parseList(der []byte) (*x509.RevocationList, error) {
 	var list struct{ Signed, Algorithm, Signature asn1.RawValue }
-	if _, err := asn1.Unmarshal(der, &list); err != nil || len(list.Signed.Bytes) == 0 || list.Signed.Bytes[0] == asn1.TagInteger {
+	_, err := asn1.Unmarshal(der, &list)
+	isVersion1 := err == nil && len(list.Signed.Bytes) > 0 && list.Signed.Bytes[0] != asn1.TagInteger
+	if !isVersion1 {
 		return x509.ParseRevocationList(der)
 	}
 	signed, version2 := list.Signed.FullBytes, []byte{asn1.TagInteger, 1, 1}
 	list.Signed.FullBytes, list.Signed.Bytes = nil, slices.Concat(version2, list.Signed.Bytes)
-	der, err := asn1.Marshal(list)
+	der, err = asn1.Marshal(list)
 	if err != nil {
 		return nil, err
 	}

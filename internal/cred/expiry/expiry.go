@@ -1,4 +1,4 @@
-// Package expiry finds out when chains and bundles of certificates expire.
+// Package expiry finds out when tokens, and chains and bundles of certificates, expire.
 package expiry
 
 import (
@@ -11,9 +11,18 @@ import (
 // alerts in deploy/prometheus use the same period.
 const Soon = 30 * 24 * time.Hour
 
+// Notice returns how long before its end a client's credential is due for renewal: a tenth of its
+// lifetime, at most [Soon], or 7 days if start is zero.
+func Notice(start, end time.Time) time.Duration {
+	if start.IsZero() {
+		return 7 * 24 * time.Hour
+	}
+	return min(end.Sub(start)/10, Soon)
+}
+
 // Chain returns when the first certificate of a chain in DER expires, as in a tls.Certificate.
 func Chain(der [][]byte) time.Time {
-	chain, _ := x509.ParseCertificates(slices.Concat(der...)) // clients refuse such a chain at any time
+	chain, _ := x509.ParseCertificates(slices.Concat(der...)) // clients refuse an unparsable chain anyway
 	return First(chain)
 }
 
@@ -27,7 +36,7 @@ func First(all []*x509.Certificate) time.Time {
 }
 
 // Last returns the latest expiry, or the zero time if there is no certificate. Use it for the
-// authorities that verify one server: the others may be predecessors, or unrelated.
+// CAs that verify one server: the others may be predecessors, or unrelated.
 func Last(all []*x509.Certificate) time.Time {
 	if len(all) == 0 {
 		return time.Time{}

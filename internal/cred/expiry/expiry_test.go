@@ -26,3 +26,15 @@ func TestExpiryOfSeveralCertificates(t *testing.T) {
 		}
 	}
 }
+
+func TestNotice(t *testing.T) {
+	const day = 24 * time.Hour
+	end := time.Unix(2000000000, 0)
+	for start, want := range map[time.Time]time.Duration{
+		{}: 7 * day, end.Add(-90 * day): 9 * day, end.Add(-365 * day): 30 * day,
+	} {
+		if got := Notice(start, end); got != want {
+			t.Errorf("valid from %v: %v, want %v", start, got, want)
+		}
+	}
+}

@@ -1,5 +1,5 @@
 // Package oidcclient has the HTTP client with which OpenID Connect issuers are
-// called: it bounds their answers, and follows no redirect to another host.
+// called: it bounds their responses, and follows no redirect to another host.
 package oidcclient
 
 import (
@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// MaxDocument bounds the bytes of an answer's body. Reading more is an error.
+	// MaxDocument bounds the bytes of a response's body. Reading more is an error.
 	MaxDocument = 1<<20 - 1
-	// maxRedirects within the issuer's own host are followed.
+	// maxRedirects is how many redirects within the issuer's own host are followed.
 	maxRedirects = 3
 )
 
@@ -41,14 +41,14 @@ func New(roots *x509.CertPool, timeout time.Duration) *http.Client {
 	}
 }
 
-// bounded makes reading more than MaxDocument of an answer's body an error.
+// bounded makes reading more than MaxDocument of a response's body an error.
 type bounded struct{ *http.Transport }
 
-// RoundTrip is the Transport's.
+// RoundTrip implements [http.RoundTripper].
 func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := b.Transport.RoundTrip(r)
+	resp, err := b.Transport.RoundTrip(r)
 	if err == nil {
-		answer.Body = http.MaxBytesReader(nil, answer.Body, MaxDocument)
+		resp.Body = http.MaxBytesReader(nil, resp.Body, MaxDocument)
 	}
-	return answer, err
+	return resp, err
 }

@@ -7,16 +7,16 @@ import (
 
 // known matches the secrets that can be recognised by their form.
 var known = regexp.MustCompile(strings.Join([]string{
-	`kuberelay_[\w-]{20,}`,               // of kuberelay token; see isMetric
-	`kuberelay-m1\.[\w.-]+`,              // of kuberelay credential
+	`kuberelay_[\w-]{20,}`,               // from "kuberelay token"; see isMetric
+	`kuberelay-m1\.[\w.-]+`,              // from "kuberelay credential"
 	`eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*`,     // a JWT: an ID token, or a service account's
-	`(?:^|\s)[A-Za-z0-9+/]{43}=(?:\s|$)`, // of kuberelay gossip-key
+	`(?:^|\s)[A-Za-z0-9+/]{43}=(?:\s|$)`, // from "kuberelay gossip-key"
 	`AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+`,  // for recordings
 	`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`,
 }, "|"))
 
-// isMetric reports whether a text that begins like a token is the name of a metric, or of a
-// file: a token without an upper-case letter is one in five billion.
+// isMetric reports whether a text that begins like a token is the name of a metric or a file. Only one
+// token in five billion has no upper-case letter.
 func isMetric(text string) bool {
 	return strings.HasPrefix(text, "kuberelay_") && text == strings.ToLower(text)
 }
@@ -37,9 +37,9 @@ var (
 	run  = regexp.MustCompile(`[A-Za-z0-9]{16,}|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}`)
 )
 
-// random reports whether a word looks generated: it has a UUID, or a long run of letters and
+// looksGenerated reports whether a word looks generated: it has a UUID, or a long run of letters and
 // digits.
-func random(word string) bool {
+func looksGenerated(word string) bool {
 	for _, r := range run.FindAllString(word, -1) {
 		if strings.ContainsAny(r, "0123456789") && strings.ToLower(r) != strings.ToUpper(r) {
 			return true
@@ -55,7 +55,7 @@ func ScrubTyped(text string, names ...string) string {
 	text = Scrub(text)
 	for _, name := range names {
 		for _, typed := range word.FindAllString(name, -1) {
-			if !random(typed) {
+			if !looksGenerated(typed) {
 				continue
 			}
 			text = word.ReplaceAllStringFunc(text, func(found string) string {

@@ -1,4 +1,4 @@
-// Package signingkey keeps the key that signs the tokens of kuberelay credential across restarts.
+// Package signingkey keeps the key that signs the tokens of "kuberelay credential" across restarts.
 package signingkey
 
 import (
@@ -32,9 +32,11 @@ func Load(path string, log *zap.Logger) (key [size]byte) {
 		reason = "the file was not readable by this user alone"
 	}
 	if err := fileperm.WriteSecret(path, encode(key)); err != nil {
-		log.Warn("cannot store the signing key: tokens of kuberelay credential will not survive a restart", zap.String("path", path), zap.Error(err))
+		log.Warn("cannot store the signing key: tokens of kuberelay credential will not survive a restart",
+			zap.String("path", path), zap.Error(err))
 	} else if !errors.Is(unusable, fs.ErrNotExist) {
-		log.Warn("replaced the signing key: earlier tokens of kuberelay credential are invalid", zap.String("path", path), zap.String("reason", reason))
+		log.Warn("replaced the signing key: earlier tokens of kuberelay credential are invalid",
+			zap.String("path", path), zap.String("reason", reason))
 	}
 	return key
 }

@@ -95,6 +95,9 @@ type Hooks struct {
 	// MoveWatches moves the resumable watches of an upstream to other upstreams, and returns their
 	// number.
 	MoveWatches func(ctx context.Context, upstream string) (watches int)
+	// EndStale resets an upstream's passthrough connections, moves or ends its watches, and returns how
+	// many there were. Other requests continue.
+	EndStale func(ctx context.Context, upstream string) (streams int)
 	// Cut aborts all requests to an upstream.
 	Cut func(ctx context.Context, upstream string)
 	// Drain ends the watches and followed logs at an upstream at their next frame
@@ -155,13 +158,13 @@ func New(o Options) (*Cluster, error) {
 	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
 		return nil, err
 	}
-	c.cache = discoveryCache{o.Directory, c.kubeconfig, c.log}
+	c.cache = discoveryCache{o.Directory, c.log}
 	c.names = resolver{cluster: c, lookup: o.Lookup, wake: newSignal()}
 	if o.Lookup == nil && o.Dial == nil {
 		c.names.lookup = net.DefaultResolver.LookupNetIP
 	}
 	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
-	c.discovery.found.store(c.cache.load())
+	c.discovery.found.store(c.cache.load(c.kubeconfig.Endpoint()))
 	c.discovery.endpoint = c.kubeconfig.Endpoint()
 	c.hosts = hostDiscovery{cluster: c, wake: newSignal(), responded: make(chan struct{})}
 	c.hosts.open()
@@ -191,6 +194,8 @@ func New(o Options) (*Cluster, error) {
 		OnProbe:      c.onProbe,
 		OnSilence:    c.onUnresponsive,
 		OnReplaced:   c.onReplaced,
+		OnStale:      c.onStale,
+		Standby:      func(id string) bool { return c.member(id).onStandby() },
 		Waiting:      c.usage.stalledUpstreams,
 		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
 		Unused:       c.usage.isUnused,

@@ -186,3 +186,13 @@ func TestAFailureThatAllServersShareIsLogged(t *testing.T) {
 		t.Errorf("log %v", c.logs.All())
 	}
 }
+
+// The health group shows a new state before it calls onTransition.
+func TestARequestWaitsUntilTheFirstReadyServerIsInTheBalancer(t *testing.T) {
+	c := run(t, servers(t, 1))
+	c.await("the first transition", func() bool { return c.everReady.Load() && c.member(c.IDs()[0]).probed.Load() })
+	c.everReady.Store(false)
+	if why, wait, _ := c.explainOutage(time.Now()); !wait {
+		t.Errorf("the request fails at once: %s", why)
+	}
+}

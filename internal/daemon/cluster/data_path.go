@@ -68,7 +68,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 
 // readyServers implements [proxy.Cluster.ReadyServers].
 func (c *Cluster) readyServers() (ready []proxy.ReadyServer) {
-	for _, s := range c.group.Snapshot() {
+	for _, s := range c.activeServers() {
 		if m := c.member(s.ID); m != nil && s.State == health.Ready {
 			ready = append(ready, proxy.ReadyServer{Upstream: m.upstream, Restarts: int(m.restarts.Load())})
 		}
@@ -81,6 +81,9 @@ func (c *Cluster) observe(id string, o proxy.Observation, err error) {
 	switch o {
 	case proxy.ObservePass:
 		c.group.ObservePass(id, time.Now().UnixNano())
+		c.outage.end()
+	case proxy.ObserveAlive:
+		c.group.ObserveAlive(id, time.Now().UnixNano())
 		c.outage.end()
 	case proxy.ObserveShuttingDown:
 		c.group.Observe(id, health.ShuttingDown)
@@ -115,30 +118,31 @@ func (c *Cluster) onMismatch(id string) {
 	if !due {
 		return
 	}
-	c.log.Warn("API server answered a request with the response to another; discarded it and closed the connection",
+	c.log.Warn("API server returned the response to another request; discarded it and closed the connection",
 		zap.String("upstream", id), zap.Int("more-since-the-last-line", skipped))
 	c.hooks.Event(admin.Event{Kind: admin.EventMismatch, Cluster: c.name, Upstream: id,
-		Text: "answered a request with the response to another, which was discarded"})
+		Text: "returned the response to another request, which was discarded"})
 }
 
 // explainOutage implements [proxy.Hooks.Outlook]. It returns why no server is usable, whether the request
 // should wait for one, and whether the client should retry. Neither helps if all servers are misconfigured,
 // or if the outage has lasted too long.
 func (c *Cluster) explainOutage(now time.Time) (why string, wait, retry bool) {
-	servers := c.group.Snapshot()
-	misconfigured, unprobed := true, false
+	servers := c.activeServers()
+	misconfigured, unprobed, everReady := true, false, c.everReady.Load()
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
+		everReady = everReady || s.State == health.Ready // onTransition may not have run yet
 		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
 		if m := c.member(s.ID); m != nil && !s.LastProbe.IsZero() && !m.probed.Load() {
 			unprobed = true // it was probed before the primary responded, and will be probed again
 		}
 	}
 	// With a relay, waiting helps even at startup, because a route appears as soon as a peer offers one.
-	mayRecover := c.everReady.Load() || unprobed || c.router.relay != nil
+	mayRecover := everReady || unprobed || c.router.relay != nil
 	wait = !misconfigured && mayRecover && !isLongOutage(servers, now)
 	retry = !misconfigured && !c.outage.outlasts(restartWindow, now)
-	return strings.TrimPrefix(reasons(servers), "; ") + c.failoverHint(), wait, retry
+	return strings.TrimPrefix(reasons(c.group.Snapshot()), "; ") + c.failoverHint(), wait, retry
 }
 
 // isLongOutage reports whether all servers have been unusable for longer than [holdWindow]. An open

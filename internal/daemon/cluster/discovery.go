@@ -40,6 +40,7 @@ type discovery struct {
 
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
+	history  listHistory    // guarded by mu
 }
 
 // serverList is what discovery has found.
@@ -48,7 +49,11 @@ type serverList struct {
 	// primaryListed is true if the kubeconfig's server is among the addresses, or once was. It is never
 	// reset, because the cluster stops listing a dead server just when the other servers are needed.
 	primaryListed bool
+	unlisted      []listChange // the servers that have worked and are no longer listed, oldest first
 }
+
+// all returns the listed addresses, followed by the unlisted ones.
+func (l serverList) all() []string { return slices.Concat(l.addresses, addressesOf(l.unlisted)) }
 
 // setEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
 // the previous cluster's addresses are dropped. A pinned kubeconfig always points to the same cluster.
@@ -60,13 +65,19 @@ func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 		return false
 	}
 	if !d.cluster.usage.followsKubeconfig {
-		primary, addresses := upstream.HostPort(e.URL), d.found.load().addresses
+		primary, list := upstream.HostPort(e.URL), d.found.load()
 		if primary != upstream.HostPort(before.URL) {
-			d.found.store(serverList{addresses, slices.Contains(addresses, primary)})
+			list.primaryListed = slices.Contains(list.addresses, primary)
+			d.found.store(list)
+		}
+		if d.result.load() == endpoints.BehindProxy { // that was found with the previous server and CA
+			d.result.store(endpoints.Pending)
+			d.reconfigured.send()
 		}
 		return false
 	}
-	d.found.store(d.cluster.cache.load())
+	d.found.store(d.cluster.cache.load(e))
+	d.history = listHistory{}
 	d.result.store(endpoints.Pending)
 	d.reconfigured.send()
 	return true
@@ -89,6 +100,7 @@ func (d *discovery) run(ctx context.Context) {
 			d.setResult(endpoints.Disabled)
 			continue
 		}
+		d.dropUnlisted(func(s listChange) bool { return s.expired(time.Now()) })
 		c.hosts.areHosts(ctx) // wait for the first probe, because a host would deny and audit the lookup
 		delay := settings.Interval
 		if err := d.lookup(ctx); err != nil {
@@ -166,7 +178,7 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
 func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c, before := d.cluster, d.found.load()
-	next, behind := serverList{addresses, before.primaryListed}, false
+	next, behind := serverList{addresses: addresses, primaryListed: before.primaryListed}, false
 	same := slices.Equal(addresses, before.addresses)
 	misconfigured := func(id string) bool { return c.group.State(id) == health.Misconfigured }
 	// Check an unchanged list again if it has a MISCONFIGURED server: the last check may have timed out.
@@ -176,7 +188,7 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 			server.Lookup = c.names.lookup
 		}
 		next.primaryListed = server.IsListed(ctx, addresses)
-		behind = !next.primaryListed && server.Foreign(ctx, addresses)
+		behind = !next.primaryListed && server.Foreign(ctx, addresses, d.result.load() == endpoints.BehindProxy)
 	}
 	result := endpoints.Listed
 	switch {
@@ -188,8 +200,10 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 		if result = endpoints.BehindProxy; len(before.addresses) > 0 {
 			err = d.adopt(e, serverList{})
 		}
-	case !same || next.primaryListed != before.primaryListed:
-		c.log.Info("API servers discovered", zap.Strings("addresses", addresses))
+	default:
+		if !same || next.primaryListed != before.primaryListed {
+			c.log.Info("API servers discovered", zap.Strings("addresses", addresses))
+		}
 		err = d.adopt(e, next)
 	}
 	if err == nil {
@@ -198,17 +212,34 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 	return err
 }
 
-// adopt makes the listed addresses upstreams, and caches them for the next start.
+// adopt makes the listed addresses upstreams, and decides which of the previous ones are retained. An
+// empty list retains none.
 func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
+	worked := func(id string) bool { m := d.cluster.member(id); return m != nil && m.worked.Load() }
 	d.mu.Lock()
-	current := d.endpoint.Origin == e.Origin
-	if current {
-		d.found.store(list)
-	}
-	d.mu.Unlock()
-	if !current {
+	if d.endpoint.Origin != e.Origin {
+		d.mu.Unlock()
 		return errKubeconfigChanged
 	}
-	d.cluster.cache.save(e, list)
+	before := d.found.load()
+	if len(list.addresses) > 0 {
+		// Use the wall clock, so that the time of a laptop's suspension counts.
+		list.unlisted = d.history.advance(before, list.addresses, worked, time.Now().Round(0))
+	}
+	changed := !slices.Equal(list.addresses, before.addresses) || !slices.Equal(list.unlisted, before.unlisted) ||
+		list.primaryListed != before.primaryListed
+	if changed {
+		d.store(list)
+	}
+	d.mu.Unlock()
+	if !changed {
+		return nil
+	}
 	return d.cluster.members.update()
+}
+
+// store replaces found, and caches it for the next start. d.mu is held.
+func (d *discovery) store(list serverList) {
+	d.found.store(list)
+	d.cluster.cache.save(d.endpoint, list)
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -24,9 +25,8 @@ import (
 // process finds the cluster while the kubeconfig's server is down. A cached address is verified like a
 // newly discovered one.
 type discoveryCache struct {
-	directory  string // empty if nothing is saved
-	kubeconfig *auth.Kubeconfig
-	log        *zap.Logger
+	directory string // empty if nothing is saved
+	log       *zap.Logger
 }
 
 // maxCacheBytes limits how much of a cache file is read.
@@ -54,25 +54,61 @@ func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, [
 // primaryListedLine encodes [serverList.primaryListed]. Earlier releases skip lines that are not addresses.
 const primaryListedLine = "kubeconfig-server-listed\n"
 
+// unlistedLine encodes an entry of [serverList.unlisted] as its address and Unix time.
+const unlistedLine = "unlisted %s %d\n"
+
 // load returns the servers that were last discovered.
-func (m discoveryCache) load() (list serverList) {
-	e := m.kubeconfig.Endpoint()
+func (m discoveryCache) load(e *auth.Endpoint) (list serverList) {
 	for line := range strings.Lines(string(m.read(serversFile, e.Origin))) {
 		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
 			list.addresses = append(list.addresses, a.String())
+		}
+		if s, ok := parseUnlisted(line); ok && !s.expired(time.Now()) && !slices.Contains(list.all(), s.address) {
+			list.unlisted = lastN(append(list.unlisted, s), maxUnlisted)
 		}
 		list.primaryListed = list.primaryListed || line == primaryListedLine || line == upstream.HostPort(e.URL)+"\n"
 	}
 	return list
 }
 
+func parseUnlisted(line string) (s listChange, ok bool) {
+	var seconds int64
+	if _, err := fmt.Sscanf(line, unlistedLine, &s.address, &seconds); err != nil {
+		return s, false
+	}
+	s.at = time.Unix(min(seconds, time.Now().Unix()), 0)
+	_, err := netip.ParseAddrPort(s.address)
+	return s, err == nil
+}
+
+// CachedServers is what the discovery of a running or earlier process has found, for commands that
+// start no [Cluster].
+type CachedServers struct {
+	Listed, Unlisted []string // IP:port
+	PerNode          bool     // the servers may have per-node certificates: see [endpoints.AcceptNodeCertificate]
+	UID              string   // the cluster's; empty if it is not known
+}
+
+// ReadCache returns the servers that are cached in directory for a kubeconfig.
+func ReadCache(directory string, e *auth.Endpoint) CachedServers {
+	if !verifiesCerts(e) {
+		return CachedServers{}
+	}
+	cache := discoveryCache{directory, zap.NewNop()}
+	list := cache.load(e)
+	return CachedServers{list.addresses, addressesOf(list.unlisted), list.primaryListed, cache.loadUID(e.Origin)}
+}
+
 // save saves the discovered servers.
 func (m discoveryCache) save(e *auth.Endpoint, list serverList) {
-	text := strings.Join(list.addresses, "\n") + "\n"
+	text := []byte(strings.Join(list.addresses, "\n") + "\n")
 	if list.primaryListed && !slices.Contains(list.addresses, upstream.HostPort(e.URL)) {
-		text += primaryListedLine
+		text = append(text, primaryListedLine...)
 	}
-	m.write(serversFile, e.Origin, []byte(text))
+	for _, s := range list.unlisted {
+		text = fmt.Appendf(text, unlistedLine, s.address, s.at.Unix())
+	}
+	m.write(serversFile, e.Origin, text)
 }
 
 // file returns the path of a cache file for an [auth.Endpoint.Origin].

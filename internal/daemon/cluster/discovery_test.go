@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -172,5 +173,19 @@ func TestConnectionParametersThatCannotBeUsed(t *testing.T) {
 	c.awaitCall("reconnected")
 	if n := c.logs.FilterMessageSnippet("keeping the previous ones").Len(); n != 1 || c.IDs()[0] != "192.0.2.1:6443" {
 		t.Errorf("%d lines, upstreams %v", n, c.IDs())
+	}
+}
+
+func TestAnotherServerIsNotAssumedToBeAProxy(t *testing.T) {
+	for _, follows := range []bool{false, true} {
+		c, _ := unstarted(t)
+		c.usage.followsKubeconfig = follows
+		c.discovery.result.store(endpoints.BehindProxy)
+		changed := *c.kubeconfig.Endpoint()
+		changed.Origin = "another server"
+		c.discovery.setEndpoint(&changed)
+		if got := c.discovery.result.load(); got != endpoints.Pending {
+			t.Errorf("follows the kubeconfig: %t: the result is %v, want it pending", follows, got)
+		}
 	}
 }

@@ -247,7 +247,8 @@ func TestDiscoveredServersAreCached(t *testing.T) {
 	next.awaitState(all[2].Addr, "MISCONFIGURED")
 	next.Close()
 
-	if got := run(t, servers(t, 1), discovering).cache.load().addresses; slices.Contains(got, all[1].Addr) {
+	other := run(t, servers(t, 1), discovering)
+	if got := other.cache.load(other.kubeconfig.Endpoint()).addresses; slices.Contains(got, all[1].Addr) {
 		t.Errorf("another cluster has the servers %v", got)
 	}
 	if got := run(t, all[:1], func(o *Options) { o.Directory = dir }).IDs(); len(got) != 1 {
@@ -257,7 +258,7 @@ func TestDiscoveredServersAreCached(t *testing.T) {
 		[]byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := next.cache.load().addresses; !slices.Equal(got, []string{"192.0.2.1:6443"}) {
+	if got := next.cache.load(next.kubeconfig.Endpoint()).addresses; !slices.Equal(got, []string{"192.0.2.1:6443"}) {
 		t.Errorf("of a damaged file, %q is used", got)
 	}
 }

@@ -6,7 +6,7 @@
 // [Hooks].
 //
 // A "member" is an upstream together with its source and state. "Primary" and "host" have the same
-// meaning as in package verify. docs/failover.md describes the behaviour that users see, with its
+// meaning as in package verify. docs/how-failover-works.md describes the behaviour that users see, with its
 // intervals. The sections below add the details.
 //
 // # DNS names

@@ -7,17 +7,23 @@ import (
 
 // SetDrained takes the upstreams that operators have drained out of use, and puts all others back.
 // Watches and followed logs leave the newly drained upstreams. A name stands for all of its
-// addresses. The list may name upstreams that the cluster does not have yet.
+// addresses. The list may name upstreams that the cluster does not have yet. A newly drained server that
+// the cluster no longer lists is dropped.
 func (c *Cluster) SetDrained(upstreams []string) {
+	var drained []string
 	c.members.mu.Lock()
-	defer c.members.mu.Unlock()
 	before := c.members.drained
 	c.members.drained = upstreams
 	c.members.syncDrained()
 	for id, m := range c.members.withByName() {
 		if m.in(upstreams) && !m.in(before) {
-			c.drainStreams(id)
+			drained = append(drained, id)
 		}
+	}
+	c.members.mu.Unlock()
+	for _, id := range drained {
+		c.drainStreams(id)
+		c.DropUnlisted(id)
 	}
 }
 

@@ -47,7 +47,7 @@ func (c *Cluster) failoverHint() string {
 // members count as working. The line is empty until discovery and the first probes have finished.
 func (c *Cluster) describeFailover(works func(*member) bool) (line string, available bool) {
 	f := endpoints.Failover{
-		Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().addresses, Flags: c.personal,
+		Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().all(), Flags: c.personal,
 	}
 	if f.Discovery == endpoints.Pending {
 		return "", false
@@ -61,7 +61,7 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 			return "", false
 		}
 		f.Addresses = append(f.Addresses, endpoints.Address{
-			ID: id, Discovered: m.source == admin.SourceDiscovered, Works: works(m),
+			ID: id, Discovered: m.source == admin.SourceDiscovered, Works: works(m), Expected: m.worked.Load(),
 			WrongName: errors.As(m.lastProbe.load().Err, new(x509.HostnameError)),
 		})
 	}
@@ -81,5 +81,5 @@ func (c *Cluster) recordForFailover(m *member, r health.Result) {
 // worksNow reports whether the latest probe has passed, or found the server running but not ready.
 func (m *member) worksNow() bool {
 	kind := m.lastProbe.load().Kind
-	return kind == health.Pass || kind == health.NotReady
+	return kind == health.Pass || kind == health.NotReady && !m.onStandby()
 }

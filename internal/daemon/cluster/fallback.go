@@ -102,7 +102,8 @@ func (c *Cluster) Connect(ctx context.Context) error {
 	tick := time.NewTicker(connectPoll)
 	defer tick.Stop()
 	responds := func(s health.Status) bool {
-		return s.State == health.Ready || s.State == health.Degraded && s.Cause != health.Timeout
+		up := s.State == health.Ready || s.State == health.Degraded && s.Cause != health.Timeout
+		return up && !c.member(s.ID).onStandby()
 	}
 	undecided := func(s health.Status) bool {
 		m := c.member(s.ID)

@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
 // hostDiscovery handles a cluster whose upstreams are other kuberelay hosts. It learns which hosts
@@ -290,8 +291,10 @@ func (f *hostDiscovery) get(ctx context.Context, path, accept string) (body []by
 	}
 	get := f.cluster.route.Get
 	if strings.HasSuffix(path, "/apiservices") && f.areHosts(ctx) {
-		if body, status, err := get(ctx, hosts.GroupsPath, accept); err == nil && status == http.StatusOK {
-			return body, status, nil
+		// After a transient failure, the 403 of the ordinary path would count as final.
+		body, status, err = get(ctx, hosts.GroupsPath, accept)
+		if err != nil || status == http.StatusOK || forward.Transient(status) {
+			return body, status, err
 		}
 	}
 	return get(ctx, path, accept)
@@ -299,7 +302,7 @@ func (f *hostDiscovery) get(ctx context.Context, path, accept string) (body []by
 
 // Report returns what this host tells its own clients about a cluster, without the list of hosts.
 func (c *Cluster) Report() hosts.Report {
-	r, servers := hosts.Report{Cluster: c.name}, c.group.Snapshot()
+	r, servers := hosts.Report{Cluster: c.name}, c.activeServers()
 	r.UID, r.UIDHidden = c.identity.Load().UID()
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })

@@ -180,3 +180,23 @@ func TestARemovedHostIsNoUpstreamEvenIfItIsTheKubeconfigsServer(t *testing.T) {
 		t.Errorf("commands use %+v, want the other host", known)
 	}
 }
+
+// Few clients may list APIServices. That 403 must not hide that the host will have the list later.
+func TestAHostThatFailsToListGroupsIsAskedAgain(t *testing.T) {
+	const apiServices = "/apis/apiregistration.k8s.io/v1/apiservices"
+	host := servers(t, 1)
+	serveReport(host[0], hosts.Report{Cluster: "prod", UID: "u"}, host...)
+	host[0].Handle(apiServices, fakeapi.Text(http.StatusForbidden, ""))
+	c := run(t, host)
+	c.await("the host's report", c.hosts.upstreams.Any)
+	for status, want := range map[int]int{
+		http.StatusNotFound:        http.StatusForbidden,
+		http.StatusTooManyRequests: http.StatusTooManyRequests,
+		http.StatusGatewayTimeout:  http.StatusGatewayTimeout,
+	} {
+		host[0].Handle(hosts.GroupsPath, fakeapi.Text(status, ""))
+		if _, got, err := c.hosts.get(t.Context(), apiServices, "application/json"); got != want {
+			t.Errorf("after the host's %d: %d, %v; want %d", status, got, err, want)
+		}
+	}
+}

@@ -33,6 +33,7 @@ type member struct {
 	name       string         // the host:port of url, which is the upstream's ID unless address is set
 	address    string         // IP:port, if the name has several addresses
 	unlisted   bool           // the address has left DNS or the list of hosts; not the opposite of listed
+	retained   bool           // it was discovered, but the cluster no longer lists it: see discovery_unlisted.go
 	advertised bool           // it is a kuberelay host that the kubeconfig does not name as its server
 	listed     bool           // the host is in the kubeconfig's list of hosts
 	leaving    bool           // the member gets no new requests, and is removed after its last one
@@ -64,6 +65,7 @@ type memberState struct {
 	probes       atomic.Int64           // how many probes have ended
 	worked       atomic.Bool            // some probe has passed, or found the server running but not ready
 	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
+	endingStale  atomic.Bool            // a call of [Hooks.EndStale] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 
 	// Guarded by memberSet.mu.
@@ -131,11 +133,12 @@ func membersOf(
 		}
 		addNamed(u, admin.SourceFlag)
 	}
-	for _, id := range discovered.addresses {
+	for i, id := range discovered.all() {
 		// Require a certificate for the kubeconfig's server name. A certificate for the IP address alone
 		// does not identify an API server.
 		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
 		members[id].perNode = discovered.primaryListed && members[id].source == admin.SourceDiscovered
+		members[id].retained = i >= len(discovered.addresses) && members[id].source == admin.SourceDiscovered
 	}
 	return members, order, nil
 }
@@ -231,7 +234,7 @@ func (m *member) recordTimeouts(dial h1.DialFunc) h1.DialFunc {
 func (c *Cluster) hasOtherReady(id string) bool {
 	for otherID, other := range c.members.all() {
 		dials := time.Since(other.dialTimedOut.load()) > silence.SlowDial
-		if otherID != id && !other.leaving && dials && c.group.State(otherID) == health.Ready {
+		if otherID != id && !other.leaving && !other.onStandby() && dials && c.group.State(otherID) == health.Ready {
 			return true
 		}
 	}

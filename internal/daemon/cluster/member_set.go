@@ -104,6 +104,8 @@ func (r *memberSet) refresh() error {
 		if now := wanted[id]; now == nil || now.upstream != m.upstream {
 			m.upstream.Close()
 			c.prober.http.Forget(id)
+		} else if now.retained != m.retained {
+			c.group.ProbeNow(id)
 		}
 	}
 	return nil
@@ -141,6 +143,7 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 			}
 		}
 		m.memberState = &memberState{initial: !c.everReady.Load()}
+		m.worked.Store(m.retained || old[id] != nil && old[id].record == m.record && old[id].worked.Load())
 		if err = m.open(c, id, endpoint); err != nil {
 			return nil, nil, err
 		}
@@ -168,7 +171,8 @@ func (r *memberSet) fillPool(order []string) {
 	balanced := func(id string) bool { return r.all()[id].configured() || r.all()[id].advertised }
 	preferPrimary := c.personal && !slices.ContainsFunc(order, balanced)
 	for _, s := range c.group.Snapshot() {
-		m, rank := r.all()[s.ID], class(s.State, s.Cause)
+		m := r.all()[s.ID]
+		rank := m.class(s.State, s.Cause)
 		if rank == balancer.Suspect && !m.probed.Load() && !m.byName() {
 			m.assumed, rank = true, balancer.Degraded
 		}

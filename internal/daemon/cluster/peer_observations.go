@@ -69,7 +69,7 @@ func (c *Cluster) assume(id string, peers gossip.State) {
 	c.members.mu.Lock()
 	defer c.members.mu.Unlock()
 	m := c.members.all()[id]
-	if m == nil || m.probed.Load() || m.announced {
+	if m == nil || m.probed.Load() || m.announced || m.retained {
 		return
 	}
 	if s, ok := c.group.Status(id); ok && s.LastProbe.IsZero() {
@@ -97,8 +97,8 @@ func (c *Cluster) markProbed(id string) {
 		return
 	}
 	m.probed.Store(true)
-	if s, ok := c.group.Status(id); ok && m.assumed {
-		c.pool.SetClass(id, class(s.State, s.Cause))
+	if s, ok := c.group.Status(id); ok && (m.assumed || m.retained) { // the probe may have begun or ended a standby
+		c.pool.SetClass(id, m.class(s.State, s.Cause))
 	}
 	m.assumed = false
 }

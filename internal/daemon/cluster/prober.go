@@ -39,7 +39,10 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
 	}
 	stop := c.router.probeRoute(ctx, t.ID, m)
-	r := c.hosts.onProbe(m, path, began, p.http.Probe(ctx, t, path, fresh))
+	r := p.http.Probe(ctx, t, path, fresh)
+	if !m.retained {
+		r = c.hosts.onProbe(m, path, began, r)
+	}
 	stop()
 	switch {
 	case onlyConnectingFails(ctx, m, r, began):
@@ -55,6 +58,7 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	r = p.verify(ctx, m, check, verify.Probe{
 		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
 		KnownHost: c.hosts.upstreams.Is(t.ID), ListedHost: c.isListedHost(m),
+		LastResort: m.retained && c.onlyRetainedLeft(),
 	})
 	if c.usage.causedByIdle(t.ID, r) {
 		r.Kind, r.Err = health.Local, errIdle
@@ -95,6 +99,8 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 	if throttled && r.Kind == health.Pass && err != nil {
 		r.Code = http.StatusTooManyRequests // so that the failure does not speed the probes up
 	}
+	current := c.member(m.upstream.ID)
+	replaced := current != nil && current.record != m.record // the kubeconfig changed during the probe
 	switch {
 	case errors.As(err, new(verify.ForeignError)):
 		if r.Host != nil {
@@ -102,7 +108,7 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		}
 		r.Kind, r.Err = health.WrongCluster, err
 	case err == nil || r.Kind != health.Pass:
-	case errors.Is(err, verify.ErrAwaitingPrimary):
+	case errors.Is(err, verify.ErrAwaitingPrimary), replaced:
 		r.Kind, r.Err = health.Local, err // this says nothing about the address
 	case !c.personal && m.record.LacksOnlyCredential():
 		r.Kind, r.Err = health.Credential, err // it stays in the pool for passthrough listeners
@@ -144,7 +150,7 @@ func (p *prober) mismatch(m *member, r health.Result) error {
 		return p.cluster.hosts.checkClusterName(m, r.Host)
 	case m.advertised && !m.listed && passedAuthentication(r):
 		return verify.ForeignError{Err: errors.New(
-			"was advertised as a kuberelay host, but does not answer as one: correct that host's advertiseURL")}
+			"was advertised as a kuberelay host, but does not respond as one: correct that host's advertiseURL")}
 	}
 	return nil
 }

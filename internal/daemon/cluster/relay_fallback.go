@@ -53,7 +53,9 @@ type directRoute struct {
 }
 
 // works reports whether the route can take requests, so that no peer is needed.
-func (d directRoute) works() bool { return d.status.State == health.Ready && !d.drained }
+func (d directRoute) works() bool {
+	return d.status.State == health.Ready && !d.drained && !d.onStandby()
+}
 
 // unreachable reports whether the server does not respond over this route. An error response does not
 // count, because the server would return the same error through a peer.

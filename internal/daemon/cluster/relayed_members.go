@@ -90,7 +90,7 @@ func Offer(c *Cluster, id string) (relay.Connect, relay.Refusal) {
 		return nil, relay.NotInPool
 	case m.tls == nil:
 		return nil, relay.Unencrypted
-	case class(s.State, s.Cause) < balancer.Down:
+	case m.class(s.State, s.Cause) < balancer.Down:
 		return m.connect, relay.Accepted
 	}
 	if peer, _ := c.router.bestTo(id); peer != "" {

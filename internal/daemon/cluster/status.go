@@ -30,7 +30,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
 			Reason: st.Reason, Breaker: m.Breaker.String(),
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
-			LastProbe: st.LastProbe, LastError: st.LastError,
+			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,
 			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
 		}
 		c.addMemberStatus(&u)
@@ -47,7 +47,7 @@ func (c *Cluster) addMemberStatus(u *admin.UpstreamStatus) {
 	if m == nil {
 		return
 	}
-	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.members.drained), m.unlisted
+	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.members.drained), m.unlisted || m.retained
 	u.Through = m.through.Name
 	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
 	if m.address != "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
 // class returns the balancer's class for a health state. A server that refuses the probe's
@@ -37,7 +38,7 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 // the requests in flight, and reports it.
 func (c *Cluster) onTransition(t health.Transition) {
 	c.members.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
-	c.pool.SetClass(t.ID, class(t.To, t.Cause))
+	c.pool.SetClass(t.ID, c.member(t.ID).class(t.To, t.Cause))
 	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
 	m := c.members.all()[t.ID]
 	first := m != nil && !m.announced
@@ -47,6 +48,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 		m.record.SetDown(t.To == health.Down)
 	}
 	c.members.mu.Unlock()
+	forward.StateChanged(c.route, t.ID)
 	c.router.wake.send()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
@@ -59,6 +61,9 @@ func (c *Cluster) onTransition(t health.Transition) {
 	}
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
+	}
+	if !m.retained || t.To != health.Ready {
+		c.probeRetained()
 	}
 	if first && m.primary() && t.To == health.Ready {
 		c.pool.ReturnToPreferred() // a cached address may have become READY a moment earlier
@@ -124,14 +129,35 @@ func (c *Cluster) onUnresponsive(id string) {
 		return // a delay does less harm than a wrong 404 from an older version
 	}
 	c.logUnresponsive("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
-	takesWatches := func(m balancer.MemberStatus) bool {
-		return m.ID != id && c.group.State(m.ID) == health.Ready && !m.Draining && !c.pool.Paused(m.ID)
-	}
-	if slices.ContainsFunc(c.pool.Status(), takesWatches) {
+	if c.otherTakesStreams(id) {
 		c.tasks.run(func(ctx context.Context) {
 			c.logUnresponsive("moving its watches to others", id, "watches", c.hooks.MoveWatches(ctx, id))
 		})
 	}
+}
+
+// otherTakesStreams reports whether streams that leave an upstream can continue at another one now.
+func (c *Cluster) otherTakesStreams(id string) bool {
+	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
+		ready := c.group.State(m.ID) == health.Ready && !c.member(m.ID).onStandby()
+		return m.ID != id && ready && m.Breaker != balancer.BreakerOpen && !m.Draining && !c.pool.Paused(m.ID)
+	})
+}
+
+// onStale ends what onUnresponsive could not move off a server that has lost etcd.
+func (c *Cluster) onStale(id string) {
+	m := c.member(id)
+	if m == nil || !c.busy(id) || !c.otherTakesStreams(id) || m.endingStale.Swap(true) {
+		return
+	}
+	c.tasks.run(func(ctx context.Context) {
+		defer m.endingStale.Store(false)
+		c.hooks.Abandon(id)
+		if n := c.hooks.EndStale(ctx, id); n > 0 {
+			c.log.Info("API server seems to have lost etcd; closing its passthrough connections and remaining watches",
+				zap.String("upstream", id), zap.Int("streams", n))
+		}
+	})
 }
 
 // logUnresponsive logs that n requests or watches were moved off an unresponsive server. It is rate-limited.
@@ -140,7 +166,7 @@ func (c *Cluster) logUnresponsive(action, id, kind string, n int) {
 		return
 	}
 	if _, due := c.unresponsiveLog.Due(id+kind, time.Now()); due {
-		c.log.Info("API server has stopped answering; "+action, zap.String("upstream", id), zap.Int(kind, n))
+		c.log.Info("API server has stopped responding; "+action, zap.String("upstream", id), zap.Int(kind, n))
 	}
 }
 
@@ -177,6 +203,15 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	}
 	c.markProbed(id)
 	c.recordForFailover(m, r)
+	if r.Kind != health.Pass && r.Kind != health.Timeout {
+		m.restarts.Add(1)
+	}
+	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Code != 0) {
+		m.upstream.CloseUnpinged()
+	}
+	if m.onStandby() {
+		return
+	}
 	if r.Code != 0 {
 		c.outage.end()
 		c.names.lastAddresses.responded.store(time.Now())
@@ -189,12 +224,6 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {
 			m.upstream.Own().Keep() // connect in advance, so that a failover to this server is fast
 		}
-	}
-	if r.Kind != health.Pass && r.Kind != health.Timeout {
-		m.restarts.Add(1)
-	}
-	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Code != 0) {
-		m.upstream.CloseUnpinged()
 	}
 }
 

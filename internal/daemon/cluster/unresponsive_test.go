@@ -40,7 +40,7 @@ func TestAnUnresponsiveServerIsLoggedOnce(t *testing.T) {
 	for range 10 {
 		c.onUnresponsive(id)
 	}
-	if n := c.logs.FilterMessageSnippet("has stopped answering").Len(); n != 1 {
+	if n := c.logs.FilterMessageSnippet("has stopped responding").Len(); n != 1 {
 		t.Errorf("%d lines", n)
 	}
 }

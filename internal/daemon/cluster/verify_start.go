@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -32,7 +33,8 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 		uid        string // empty if the request has failed
 		credential source.Identity
 	}
-	members := c.members.all()
+	members := maps.Clone(c.members.all())
+	maps.DeleteFunc(members, func(_ string, m *member) bool { return m.retained })
 	responses := make(chan response, len(members))
 	for _, m := range members {
 		r := response{member: m, check: m.record.BeginRead(false)}

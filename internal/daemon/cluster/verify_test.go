@@ -83,7 +83,7 @@ func TestAnUnverifiedAddressGetsNoRequest(t *testing.T) {
 		"of another cluster":   {namespaceWith("other"), "belongs to another cluster"},
 		"that throttles":       {fakeapi.Text(429, ""), "HTTP 429"},
 		"that fails":           {fakeapi.Text(500, ""), "HTTP 500"},
-		"that is a web server": {fakeapi.Text(200, "<html>"), "with a namespace"},
+		"that is a web server": {fakeapi.Text(200, "<html>"), "does not return a namespace"},
 		"that forbids":         {fakeapi.Text(403, ""), "HTTP 403"},
 	} {
 		for _, source := range []string{"flag", "discovery"} {
@@ -248,6 +248,7 @@ func TestTheLastOfSeveralAddressesStillNeedsVerification(t *testing.T) {
 	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{id}}); err != nil {
 		t.Fatal(err)
 	}
+	c.DropUnlisted(all[1].Addr)
 	c.await("the other server is removed", func() bool { return len(c.members.all()) == 1 })
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
@@ -311,7 +312,7 @@ func TestAnAddressMustBeWhatItWasListedAs(t *testing.T) {
 		t.Parallel()
 		all := servers(t, 2)
 		serveReport(all[0], hosts.Report{Cluster: "prod", UID: "fakeapi"}, all...)
-		run(t, all[:1], discovering).wantRefused(all[1].Addr, "does not answer as one")
+		run(t, all[:1], discovering).wantRefused(all[1].Addr, "does not respond as one")
 	})
 	t.Run("a discovered API server that is a host", func(t *testing.T) {
 		t.Parallel()
@@ -395,6 +396,22 @@ func TestAProbeConnectionOfAReplacedMemberStillVerifies(t *testing.T) {
 	r := c.prober.Probe(t.Context(), old.target(), "/readyz", false)
 	if !c.member(id).verified() {
 		t.Errorf("the server is not verified after the probe %+v", r)
+	}
+}
+
+func TestAProbeThatOutlivesItsKubeconfigDoesNotCountAgainstTheServer(t *testing.T) {
+	all := servers(t, 1)
+	c, id := buildWithServers(t, all), all[0].Addr
+	old := c.member(id)
+	c.prober.Probe(t.Context(), old.target(), "/readyz", false)
+	check, _ := old.record.BeginProbe()
+	old.identity.origin = "the previous CA"
+	if err := c.members.refresh(); err != nil || c.member(id).record == old.record {
+		t.Fatalf("the member was not replaced: %v", err)
+	}
+	passed := health.Result{Kind: health.Pass, Code: http.StatusOK, CredentialErr: errKubeconfigChanged}
+	if r := c.prober.verify(t.Context(), old, check, verify.Probe{Result: passed, Regular: true}); r.Kind != health.Local {
+		t.Errorf("the probe's result is %v (%v), want one that says nothing about the server", r.Kind, r.Err)
 	}
 }
 

@@ -45,12 +45,8 @@ func (c *cluster) invalidateAll() {
 // send sends a read or a write over a new connection, which may be one of HTTP/2.
 func (c *cluster) send(id string, write, http2 bool) error {
 	u := c.member(id).upstream
-	do := u.Own().Do
-	if http2 {
-		do = u.Own().Watch
-	}
-	resp, err := do(c.t.Context(), &h1.Request{
-		Method: http.MethodGet, Target: "/api/v1/pods/p", Host: u.URL.Host, Write: write, Fresh: true,
+	resp, err := u.Own().Do(c.t.Context(), &h1.Request{
+		Method: http.MethodGet, Target: "/api/v1/pods/p", Host: u.URL.Host, Write: write, Fresh: true, Shareable: http2,
 	})
 	if err == nil {
 		resp.Body.Close()

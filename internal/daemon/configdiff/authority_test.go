@@ -17,7 +17,7 @@ func TestAuthoritiesAreComparedByTheirCertificates(t *testing.T) {
 		if err := os.WriteFile(c.Gossip.Relay.CAFile, slices.Concat(parts...), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return WithAuthority(map[string]string{}, c)[authority]
+		return WithAuthority(map[string]string{}, c)[caSection]
 	}
 	host, a, b := new(config.Host), pki.NewAuthority("a").PEM, pki.NewAuthority("b").PEM
 	if hash(host, a, b) != hash(host, b, []byte("# a comment\n"), a) || hash(host, a, b) == hash(host, a) || hash(nil, a) != "" {

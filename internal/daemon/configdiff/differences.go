@@ -1,5 +1,5 @@
-// Package configdiff describes for operators how two configurations differ: which parts have
-// changed, whose rights have changed, and which changes need a restart.
+// Package configdiff describes for operators how two configurations differ: which parts have changed, whose
+// permissions have changed, and which changes need a restart.
 package configdiff
 
 import (
@@ -18,8 +18,10 @@ func Changes(old, now *config.Configuration) []string {
 	var found []string
 	found = append(found, compare("client", old.Clients, now.Clients, func(c *config.Client) string { return c.Name })...)
 	found = append(found, compare("policy", old.Policies, now.Policies, func(c *policy.Config) string { return c.Name })...)
-	found = append(found, compare("issuer", old.Issuers, now.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
-	found = append(found, compare("listener", old.Listeners, now.Listeners, func(c *config.Listener) string { return c.Name })...)
+	found = append(found,
+		compare("issuer", old.Issuers, now.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
+	found = append(found,
+		compare("listener", old.Listeners, now.Listeners, func(c *config.Listener) string { return c.Name })...)
 	for _, name := range gone(old.Clusters, now.Clusters, func(c *config.Cluster) string { return c.Name }) {
 		found = append(found, "cluster "+name+" removed")
 	}
@@ -38,10 +40,10 @@ func Changes(old, now *config.Configuration) []string {
 	return append(found, Rights(old, now)...)
 }
 
-// maxNamed is how many parts of a kind are named; the rest are only counted.
+// maxNamed is how many changed entries of one kind are listed; the rest are only counted.
 const maxNamed = 20
 
-// byName finds the parts of a kind.
+// byName indexes configuration entries by name.
 func byName[T any](all []T, name func(*T) string) map[string]*T {
 	found := make(map[string]*T, len(all))
 	for i := range all {
@@ -50,7 +52,7 @@ func byName[T any](all []T, name func(*T) string) map[string]*T {
 	return found
 }
 
-// compare lists which parts of a kind were added, removed or changed.
+// compare lists the configuration entries of one kind that were added, removed or changed.
 func compare[T any](kind string, old, now []T, name func(*T) string) []string {
 	before := byName(old, name)
 	var found []string
@@ -69,7 +71,7 @@ func compare[T any](kind string, old, now []T, name func(*T) string) []string {
 	return shorten(found, "of kind "+kind)
 }
 
-// shorten leaves the first lines, and the number of the others.
+// shorten keeps the first maxNamed lines, and replaces the rest with a count.
 func shorten(lines []string, of string) []string {
 	if len(lines) > maxNamed {
 		lines = append(lines[:maxNamed], fmt.Sprintf("and %d more %s", len(lines)-maxNamed, of))

@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// changedFields names the fields of a part of the configuration that differ, as in the
-// file. Those that the file does not have are not compared.
+// changedFields returns the YAML names of the fields that differ between two configuration structs. Fields
+// without a YAML name are not compared.
 func changedFields[T any](old, now T) (names []string) {
 	before, after := reflect.ValueOf(old), reflect.ValueOf(now)
 	for i := range before.NumField() {
@@ -24,7 +24,8 @@ func changedFields[T any](old, now T) (names []string) {
 // Cluster describes how the configuration of a cluster differs.
 func Cluster(old, now config.Cluster) string {
 	without := func(all, known []string) string {
-		return strings.Join(slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(known, s) }), ", ")
+		rest := slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(known, s) })
+		return strings.Join(rest, ", ")
 	}
 	added, removed, settings := without(now.Servers, old.Servers), without(old.Servers, now.Servers), changedFields(old, now)
 	if added != "" || removed != "" {

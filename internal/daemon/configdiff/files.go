@@ -67,7 +67,7 @@ func IssuerCAFiles(c *config.Configuration) (paths []string) {
 	return slices.Compact(paths)
 }
 
-// Since describes which files had other content at an earlier reading.
+// Since describes the files whose content has changed since old was read.
 func (f Files) Since(old Files) (changes []string) {
 	for _, path := range slices.Sorted(maps.Keys(f)) {
 		if before, known := old[path]; known && before != f[path] {

@@ -15,11 +15,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 )
 
-// authority is the name under which hosts compare their authorities, like a section.
-const authority = "authority"
+// caSection is the name of the pseudo-section under which hosts compare their CAs.
+const caSection = "authority"
 
-// WithAuthority returns the hashes of a configuration's sections. If it has a hostFile, it adds one of
-// the authorities that the listeners and the relay trust, as their files are now.
+// WithAuthority returns the hashes of a configuration's sections. If it has a hostFile, it adds a hash of the CAs
+// that the listeners and the relay trust, read from the current files.
 func WithAuthority(sections map[string]string, c *config.Configuration) map[string]string {
 	if c.Host == nil {
 		return sections
@@ -40,7 +40,7 @@ func WithAuthority(sections map[string]string, c *config.Configuration) map[stri
 	slices.Sort(trusted)
 	sum := sha256.Sum256([]byte(strings.Join(trusted, "")))
 	sections = maps.Clone(sections)
-	sections[authority] = hex.EncodeToString(sum[:8])
+	sections[caSection] = hex.EncodeToString(sum[:8])
 	return sections
 }
 
@@ -57,7 +57,11 @@ func BetweenHosts(s admin.Status, now time.Time) (sentences []string) {
 // FromPeer says in which sections a live peer's configuration differs from this host's, and which
 // of the two changed last. It returns "" if there is no difference.
 func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
-	if p.Self || p.State != admin.PeerAlive || p.ConfigHash == "" || s.Config == nil || s.Config.Hash == "" || p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0 {
+	if p.Self || p.State != admin.PeerAlive {
+		return ""
+	}
+	unknown := p.ConfigHash == "" || s.Config == nil || s.Config.Hash == ""
+	if unknown || p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0 {
 		return ""
 	}
 	text := p.Name + " has a different configuration"
@@ -68,7 +72,7 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 	if names := OtherClusters(p); len(names) > 0 {
 		return text + ": the hosts serve different clusters as " + strings.Join(names, ", ") + ". After kuberelay clusters add --replace, each other host needs a bundle (docs/changes.md)"
 	}
-	if slices.Equal(p.ConfigDiffersIn, []string{authority}) {
+	if slices.Equal(p.ConfigDiffersIn, []string{caSection}) {
 		return text + ": the hosts trust different certificates. After kuberelay renew --new-authority, each other host needs a bundle (docs/hosts.md)"
 	}
 	host, at := p.Name, p.ConfigChangedAt
@@ -81,7 +85,7 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago: copy the right configuration file to the other host"
 }
 
-// OtherClusters returns the names under which a peer serves another cluster than this host.
+// OtherClusters returns the cluster names that refer to different clusters on a peer and on this host.
 func OtherClusters(p admin.PeerStatus) (names []string) {
 	for _, part := range p.ConfigDiffersIn {
 		if name, is := strings.CutPrefix(part, "cluster "); is {

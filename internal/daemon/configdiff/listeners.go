@@ -9,19 +9,20 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// opening is what a listener that identifies nobody lets a network do, or anyone who reaches it.
-type opening struct {
+// anonymousAccess is the access that a listener without authentication gives to one network, or to anyone
+// who reaches the listener.
+type anonymousAccess struct {
 	who, what string
 	network   netip.Prefix // invalid: anyone
 	listener  *config.Listener
 }
 
-func openings(c *config.Configuration) (all []opening) {
+func anonymousAccessOf(c *config.Configuration) (all []anonymousAccess) {
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
-		o := opening{who: "anyone who reaches " + l.Address, what: "connect to", listener: l}
+		o := anonymousAccess{who: "anyone who reaches " + l.Address, what: "connect to", listener: l}
 		if l.Mode == config.Single {
-			o.what = "act as the kubeconfig's user of"
+			o.what = "use the kubeconfig's credential for"
 		}
 		o.what += " cluster " + l.Cluster + " through listener " + l.Name
 		if l.Mode == config.Single || l.Mode.Passes() && len(l.AllowedCIDRs) == 0 {
@@ -35,15 +36,16 @@ func openings(c *config.Configuration) (all []opening) {
 	return all
 }
 
-// covers reports whether everybody who has another opening has this one.
-func (o opening) covers(other opening) bool {
-	return o.what == other.what && (o.who == other.who || o.network.Overlaps(other.network) && o.network.Bits() < other.network.Bits())
+// covers reports whether o gives the same access as other, to at least the same clients.
+func (o anonymousAccess) covers(other anonymousAccess) bool {
+	widerNetwork := o.network.Overlaps(other.network) && o.network.Bits() < other.network.Bits()
+	return o.what == other.what && (o.who == other.who || widerNetwork)
 }
 
-// beyond returns a sentence for each opening that the others do not cover.
-func beyond(all, others []opening, may string) (sentences []string) {
+// describeUncovered returns a sentence for each entry of all that no entry of others covers.
+func describeUncovered(all, others []anonymousAccess, may string) (sentences []string) {
 	for _, o := range all {
-		if slices.ContainsFunc(others, func(other opening) bool { return other.covers(o) }) {
+		if slices.ContainsFunc(others, func(other anonymousAccess) bool { return other.covers(o) }) {
 			continue
 		}
 		who := []string{o.who}
@@ -57,15 +59,15 @@ func beyond(all, others []opening, may string) (sentences []string) {
 	return sentences
 }
 
-// listenerRights says what the listeners that identify nobody allow now, and no longer.
-func listenerRights(old, now *config.Configuration) (more, less []string) {
-	before, after := openings(old), openings(now)
-	more = beyond(after, before, mayNow)
+// listenerPermissions describes the access that was added and removed on listeners without authentication.
+func listenerPermissions(old, now *config.Configuration) (more, less []string) {
+	before, after := anonymousAccessOf(old), anonymousAccessOf(now)
+	more = describeUncovered(after, before, mayNow)
 	for _, o := range after {
 		i := slices.IndexFunc(before, o.covers)
 		if i >= 0 && o.listener.Mode == config.Single && !reflect.DeepEqual(before[i].listener.Filter, o.listener.Filter) {
 			more = append(more, o.who+": may "+o.what+", with another filter")
 		}
 	}
-	return more, beyond(before, after, mayNoLonger)
+	return more, describeUncovered(before, after, mayNoLonger)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// AboutRecordings begins the sentences of [Rights] that are about stored recordings. No name of a
-// client has a space.
+// AboutRecordings is the prefix of the sentences from [Rights] that are about stored recordings. It cannot
+// be mistaken for a client's name, which never contains a space.
 const AboutRecordings = "earlier recordings "
 
 // earlierRecordings says what a reload does to the recordings that exist.

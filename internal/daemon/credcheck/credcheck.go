@@ -1,9 +1,9 @@
 // Package credcheck finds out which configured credentials a cluster refuses, so that the host can
 // report that it cannot serve the clients of these credentials.
 //
-// A client's refused request only raises a doubt, and a request of the host's own decides. That
-// request is repeated until the cluster accepts the credential again, because proxies send no
-// requests to a host that reports a refusal.
+// When a cluster refuses a client's request, the credential is only marked as suspect. The host then
+// checks it with a separate request. The check is repeated until the cluster accepts the credential again,
+// because proxies send no requests to a host that reports a refusal.
 package credcheck
 
 import (
@@ -24,44 +24,44 @@ import (
 )
 
 const (
-	// interval is the time between two rounds of checks. A round without doubts sends nothing.
+	// interval is the time between two rounds of checks. Only suspect and refused credentials are checked.
 	interval = time.Second
 	// checkTimeout bounds one check.
 	checkTimeout = 5 * time.Second
 )
 
-// Use is a credential at a cluster, by their names.
+// Use names a credential and the cluster that it is used with.
 type Use struct{ Credential, Cluster string }
 
 // Monitor knows which credentials are refused. The zero value is ready, and safe for concurrent use.
 type Monitor struct {
-	roleless sync.Map // by Use: true if the last refusal was of its impersonation
+	roleless sync.Map // by Use: true if the last refusal was for lack of permission to impersonate
 
-	doubted sync.Map              // the keys are Uses
+	suspect sync.Map              // the keys are Uses
 	refused atomic.Pointer[[]Use] // sorted; stored under mu
 	mu      sync.Mutex
 
 	ignored sync.Map // the keys are the Uses whose impersonation has no effect
 }
 
-// Watched is a credential whose refusals a [Monitor] learns of. It can be compared with ==.
+// Watched is a credential that reports refusals to a [Monitor]. It can be compared with ==.
 type Watched struct {
 	*auth.Credential
 	monitor *Monitor
 	use     Use
 }
 
-// Watch returns the credential for the requests of clients.
+// Watch wraps a credential for use in client requests, so that a refusal triggers a check.
 func (m *Monitor) Watch(use Use, c *auth.Credential) Watched { return Watched{c, m, use} }
 
-// Refused is [auth.Credential.Refused], and has the monitor check the credential.
+// Refused calls [auth.Credential.Refused], and makes the monitor check the credential.
 func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error) {
 	w.Doubt()
 	return w.Credential.Refused(ctx, l)
 }
 
-// Doubt has the monitor check the credential.
-func (w Watched) Doubt() { w.monitor.doubted.Store(w.use, nil) }
+// Doubt marks the credential as suspect, so that the monitor checks it.
+func (w Watched) Doubt() { w.monitor.suspect.Store(w.use, nil) }
 
 // IsRefused reports whether [Monitor.Err] has an error for the credential.
 func (w Watched) IsRefused(impersonates bool) bool { return w.monitor.Err(w.use, impersonates) != nil }
@@ -108,19 +108,21 @@ func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
 	}
 	if len(clusters) > 0 {
 		s.Refused = true
-		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + cmp.Or(m.advice(Use{s.Name, clusters[0]}), ": replace it")
+		advice := cmp.Or(m.advice(Use{s.Name, clusters[0]}), ": replace it")
+		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + advice
 	}
 	return s
 }
 
 // Options are what [Monitor.Run] needs. All but LacksRoles and Next are required.
 type Options struct {
-	// Check asks the cluster whether it refuses the credential. An error means that there is no answer.
+	// Check asks the cluster whether it refuses the credential. An error means that the result is unknown.
 	Check func(context.Context, Use) (refused bool, err error)
-	// LacksRoles asks whether an accepted credential may act as none of its users.
+	// LacksRoles checks whether an accepted credential lacks the permission to impersonate any of its users.
 	LacksRoles func(context.Context, Use) (bool, error)
-	// Next returns the credential that keeps the host ready for a cluster, or "". It is checked when
-	// another one becomes refused, since the cause may be common and its clients may seldom call.
+	// Next returns the credential on which the host's readiness for a cluster now depends, or "". It is
+	// checked when another credential becomes refused: both may fail for the same reason, and its clients may
+	// send too few requests to reveal that.
 	Next  func(cluster string) string
 	Log   *zap.Logger
 	Event func(admin.Event)
@@ -128,8 +130,8 @@ type Options struct {
 
 var checking = guard.At("check of a refused credential")
 
-// Run checks the doubted and the refused credentials until ctx ends. Each has at most one check under
-// way, which waits for no other: a cluster that does not answer must not keep another one unready.
+// Run checks suspect and refused credentials until ctx ends. Each has at most one check in flight. Checks are
+// independent, so that an unresponsive cluster does not keep another one unready.
 func (m *Monitor) Run(ctx context.Context, o Options) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
@@ -143,7 +145,7 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 		case <-tick.C:
 		}
 		due := map[Use]bool{}
-		for use := range m.doubted.Range {
+		for use := range m.suspect.Range {
 			due[use.(Use)] = true
 		}
 		for _, use := range m.all() {
@@ -151,7 +153,7 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 		}
 		for use := range due {
 			if _, busy := running.LoadOrStore(use, nil); !busy {
-				m.doubted.Delete(use)
+				m.suspect.Delete(use)
 				checking.Join(&checks, func() { m.check(ctx, o, use) }, func() { running.Delete(use) })
 			}
 		}
@@ -181,10 +183,11 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	text := " is no longer refused"
 	if refused {
 		text = " is refused"
-		log.Error("the cluster refuses the credential, so its clients' requests fail" + cmp.Or(m.advice(use), ": replace the credential"))
+		log.Error("the cluster refuses the credential, so its clients' requests fail" +
+			cmp.Or(m.advice(use), ": replace the credential"))
 		if o.Next != nil {
 			if next := o.Next(use.Cluster); next != "" {
-				m.doubted.Store(Use{next, use.Cluster}, nil)
+				m.suspect.Store(Use{next, use.Cluster}, nil)
 			}
 		}
 	} else {

@@ -25,8 +25,8 @@ type Trial struct {
 	Try func(context.Context) error
 }
 
-// ImpersonationIgnored reports whether the cluster is known to see the credential's own user in
-// requests that name another.
+// ImpersonationIgnored reports whether the cluster is known to ignore the impersonation headers, and to run
+// such requests as the credential's own user.
 func (w Watched) ImpersonationIgnored() bool {
 	_, ignored := w.monitor.ignored.Load(w.use)
 	return ignored
@@ -34,8 +34,8 @@ func (w Watched) ImpersonationIgnored() bool {
 
 var trying = guard.At("trial of impersonation")
 
-// RunTrials runs each version of the trials that wanted returns, until ctx ends. It does not use
-// o.Check.
+// RunTrials polls wanted until ctx ends, and starts each trial that is new or whose Version has changed. It
+// does not use o.Check.
 func (m *Monitor) RunTrials(ctx context.Context, o Options, wanted func(context.Context) map[Use]Trial) {
 	type run struct {
 		version any
@@ -74,7 +74,7 @@ func (m *Monitor) RunTrials(ctx context.Context, o Options, wanted func(context.
 	}
 }
 
-// begin repeats a trial in the background until the cluster shows that it sees the impersonation.
+// begin repeats a trial in the background until the cluster is found to honour impersonation.
 func (m *Monitor) begin(ctx context.Context, o Options, use Use, trial Trial) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -93,16 +93,19 @@ func (m *Monitor) begin(ctx context.Context, o Options, use Use, trial Trial) (s
 	}
 }
 
-// try makes one attempt. Without an answer, the earlier result stays.
+// try makes one attempt. If it is inconclusive, the earlier result stays.
 func (m *Monitor) try(ctx context.Context, o Options, use Use, trial Trial) (seen bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxPause)
 	defer cancel()
 	log := o.Log.With(zap.String("credential", use.Credential), zap.String("cluster", use.Cluster))
 	event := func(text string) {
-		o.Event(admin.Event{Kind: admin.EventCredential, Cluster: use.Cluster, Text: "impersonation with credential " + use.Credential + text})
+		o.Event(admin.Event{
+			Kind: admin.EventCredential, Cluster: use.Cluster,
+			Text: "impersonation with credential " + use.Credential + text,
+		})
 	}
 	switch err := trial.Try(ctx); {
-	case err == nil, errors.Is(err, whoami.ErrForbidden): // to forbid it, the cluster has to see it
+	case err == nil, errors.Is(err, whoami.ErrForbidden): // a refusal also shows that the headers arrived
 		if _, was := m.ignored.LoadAndDelete(use); was {
 			log.Info("the cluster no longer ignores impersonation")
 			event(" is no longer ignored")

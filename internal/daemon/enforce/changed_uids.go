@@ -2,8 +2,8 @@ package enforce
 
 import "go.uber.org/zap"
 
-// RenewUsers identifies clients by the IDs that the system's users have now, and ends the requests
-// of the former IDs.
+// RenewUsers updates client authentication to the current UIDs of the system's users, and ends the requests
+// that were authenticated by a former UID.
 func (e *Enforcer) RenewUsers() {
 	if _, changes := e.o.Access.Load().Directory.Renewed(e.o.Users); len(changes) == 0 {
 		return
@@ -13,7 +13,7 @@ func (e *Enforcer) RenewUsers() {
 	next := *e.o.Access.Load()
 	directory, changes := next.Directory.Renewed(e.o.Users)
 	if len(changes) == 0 {
-		return // a reload was faster
+		return // a concurrent reload has applied the change
 	}
 	next.Directory = directory
 	ended := e.publish(&next)

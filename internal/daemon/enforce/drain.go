@@ -18,6 +18,9 @@ import (
 // ErrDrained is why a stream leaves a drained API server.
 var ErrDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server", Moves: true}
 
+// ErrStale is why a stream leaves an API server that has lost etcd.
+var ErrStale = &flight.EndedError{Reason: flight.CloseDown, Message: "the API server has lost etcd", Moves: true}
+
 // OrderDrain is [Enforcer.Drain] for an operator who waits: it also reports the effect on each host.
 func (e *Enforcer) OrderDrain(ctx context.Context, cluster, upstream string, on bool) (admin.DrainEffect, error) {
 	key := e.o.Store.KeyOf(cluster, upstream)
@@ -26,7 +29,7 @@ func (e *Enforcer) OrderDrain(ctx context.Context, cluster, upstream string, on 
 		return effect, err
 	}
 	if c := e.cluster(cluster); c != nil {
-		key = cmp.Or(c.Keys()[upstream], key)
+		key = cmp.Or(c.Keys()[upstream], key, e.o.Store.KeyOf(cluster, upstream))
 	}
 	here := e.Effect(decision.Target{Upstream: decision.Upstream{Cluster: cluster, ID: upstream}})
 	effect.Hosts = e.Peers.Hosts(ctx, gossip.Drain, key, here)
@@ -47,9 +50,13 @@ func (e *Enforcer) Drain(cluster, upstream string, on bool) (effect admin.DrainE
 			return err
 		}
 		e.Apply()
-		effect.StillUsed = on && !hasOther(e.cluster(cluster), upstream)
+		if on && effect.Unchanged { // it was drained while the cluster still listed it
+			e.cluster(cluster).DropUnlisted(upstream)
+		}
+		effect.StillUsed = on && !hasAlternative(e.cluster(cluster), upstream)
 		if e.Peers.Enabled() && len(keys) == 0 {
-			return errors.Join(err, fmt.Errorf("%w: this host no longer has the server configured, nor the identity by which they know it: run undrain there", peering.ErrNotSent))
+			return errors.Join(err,
+				fmt.Errorf("%w: this host no longer has the server configured, nor the identity by which they know it: run undrain there", peering.ErrNotSent))
 		}
 		return errors.Join(err, e.Commit())
 	})
@@ -97,10 +104,12 @@ func (e *Enforcer) cluster(name string) *cluster.Cluster {
 	return cluster.Find(*e.clusters.Load(), name)
 }
 
-// hasOther reports whether an upstream besides the given one ranks above a drained one.
-func hasOther(c *cluster.Cluster, upstream string) bool {
+// hasAlternative reports whether the cluster has another upstream that load balancing prefers to a drained
+// upstream.
+func hasAlternative(c *cluster.Cluster, upstream string) bool {
 	status, _ := c.Status()()
 	return slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool {
-		return u.ID != upstream && !u.Draining && !slices.Contains([]string{"DEGRADED", "DOWN", "MISCONFIGURED"}, u.State) && u.Breaker != "open"
+		unhealthy := slices.Contains([]string{"DEGRADED", "DOWN", "MISCONFIGURED"}, u.State)
+		return u.ID != upstream && !u.Draining && !unhealthy && u.Breaker != "open"
 	})
 }

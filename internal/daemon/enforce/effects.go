@@ -12,11 +12,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// maxEffects bounds the effects that nobody has asked for.
+// maxEffects bounds the number of effects that are stored and not yet reported.
 const maxEffects = 256
 
-// effects are what the latest drains and revocations have done here, until the operator or the
-// peer that has ordered them is told. They are safe for concurrent use.
+// effects stores the local effect of each recent drain and revocation, until it is reported to the operator
+// or peer that made the decision. It is safe for concurrent use.
 type effects struct {
 	mu       sync.Mutex
 	byTarget map[decision.Target]decision.Effect // guarded by mu
@@ -46,12 +46,13 @@ func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 		effect.Used, effect.Similar = e.HasCalled(of.Client), e.similar(of.Client)
 	} else if c := e.cluster(of.Upstream.Cluster); c != nil && e.o.Store.IsDrained(of.Upstream.Cluster, of.Upstream.ID) {
 		_, effect.Open = e.atUpstream(c, of.Upstream.ID)
-		effect.Used = !hasOther(c, of.Upstream.ID)
+		effect.Used = !hasAlternative(c, of.Upstream.ID)
 	}
 	return effect
 }
 
-// HasCalled reports whether a client or person has called lately, the person as one of any client.
+// HasCalled reports whether a client or person has sent requests recently. For a person, requests through
+// any client count.
 func (e *Enforcer) HasCalled(name string) bool {
 	client, _, person := strings.Cut(name, "/")
 	a := e.o.Access.Load()
@@ -66,20 +67,21 @@ func (e *Enforcer) HasCalled(name string) bool {
 	return slices.ContainsFunc(callers(a), func(caller string) bool { return len(same.OfName(caller)) > 0 })
 }
 
-// similar returns a person who has called lately and is not revoked, and whose name differs from another
-// one only in letter case; "" if there is none. A cluster takes the two for different users.
+// similar returns a recently active person who is not revoked, and whose name differs from name only in
+// letter case; "" if there is none. Kubernetes treats the two names as different users.
 func (e *Enforcer) similar(name string) string {
 	a := e.o.Access.Load()
 	name = a.Directory.Unprefixed(name)
 	for _, caller := range callers(a) {
-		if theirs := a.Directory.Unprefixed(caller); theirs != name && strings.EqualFold(theirs, name) && a.RevocationOf(caller, time.Now()) == "" {
+		theirs := a.Directory.Unprefixed(caller)
+		if theirs != name && strings.EqualFold(theirs, name) && a.RevocationOf(caller, time.Now()) == "" {
 			return caller
 		}
 	}
 	return ""
 }
 
-// callers returns the persons of all clients who have called lately, sorted.
+// callers returns the sorted names of the recently active people of all clients.
 func callers(a *proxy.Access) (names []string) {
 	for _, c := range a.Clients {
 		if c.People != nil {

@@ -26,7 +26,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// Options are what an [Enforcer] is connected to. All but Pulse are required.
+// Options are the dependencies of an [Enforcer]. All except Pulse are required.
 type Options struct {
 	Store    *decision.Store
 	Access   *atomic.Pointer[proxy.Access] // only the enforcer stores to it
@@ -38,7 +38,7 @@ type Options struct {
 	Event    func(admin.Event)
 }
 
-// Grants are the grants on request. The enforcer calls them under the lock on decisions.
+// Grants manages access requests. The enforcer calls it while holding the lock on decisions.
 type Grants interface {
 	// Configure sets the configuration that the next Refresh applies.
 	Configure(*config.Configuration)
@@ -57,24 +57,25 @@ type Enforcer struct {
 	Peers *peering.Mesh
 
 	o Options
-	// deciding is the lock on decisions. It is held from a look at the store until a change is in
-	// effect and sent to the peers, and while a proxy.Access is published. A reload takes its own
-	// lock first.
+	// deciding is the lock on decisions. It is held from reading the store until the change is in effect
+	// and sent to the peers, and while a proxy.Access is published. A reload takes its own lock first.
 	deciding *lock.Mutex
 	applied  decision.State  // guarded by deciding: the decisions that are in effect
-	clients  []config.Client // guarded by deciding: those of the configuration in force
+	clients  []config.Client // guarded by deciding: the clients in the current configuration
 	clusters atomic.Pointer[[]*cluster.Cluster]
 	effects  effects
 }
 
 // New returns an enforcer. [Enforcer.Adopt] puts the first configuration into force.
 func New(o Options) *Enforcer {
-	return &Enforcer{Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(), deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat(""))}
+	return &Enforcer{
+		Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(),
+		deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat("")),
+	}
 }
 
 // Decide calls do under the lock on decisions, after it has applied what the peers have decided.
-// If do changes the store, it calls [Enforcer.Commit]. Decide returns the error of do, or a
-// [*lock.BusyError].
+// If do changes the store, do must call [Enforcer.Commit]. Decide returns the error of do, or a [*lock.BusyError].
 func (e *Enforcer) Decide(ctx context.Context, do func() error) error {
 	if err := e.deciding.Await(ctx, decision.Timeout); err != nil {
 		return err
@@ -109,7 +110,8 @@ func (e *Enforcer) Reapply() {
 	e.apply()
 }
 
-// Exchange is [Enforcer.Commit] when no operator waits. It takes the lock on decisions.
+// Exchange takes the lock on decisions and calls [Enforcer.Commit]. It logs the error, since no operator is
+// waiting for it.
 func (e *Enforcer) Exchange() {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
@@ -143,8 +145,8 @@ func (e *Enforcer) apply() {
 	}
 }
 
-// publish puts an access into force, with the current revocations, and ends the requests that it
-// does not allow. It returns their number.
+// publish adds the current revocations to the access rules, activates them, and ends the requests that they
+// do not allow. It returns the number of requests ended.
 func (e *Enforcer) publish(a *proxy.Access) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
 	a.RevokedPeople = a.Directory.RevokedPeople(maps.Keys(a.Revoked))
@@ -162,7 +164,7 @@ func eventOf(c decision.Change) admin.Event {
 	case c.Kind == gossip.Revoke && c.On:
 		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "revoked: " + c.Reason}
 	case c.Kind == gossip.Revoke:
-		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "may call again"}
+		return admin.Event{Kind: admin.EventRevoke, Client: c.Client, Text: "has access again"}
 	case c.On:
 		return admin.Event{Kind: admin.EventDrain, Cluster: c.Cluster, Upstream: c.Upstream, Text: "drained"}
 	}

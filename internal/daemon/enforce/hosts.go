@@ -10,8 +10,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// RemoveHost takes a host out of the service, or ends its removal, and reports which hosts have
-// applied that. own is this host's host file, and may be nil.
+// RemoveHost takes a host out of the installation, or undoes its removal, and reports which hosts have applied
+// that. own is this host's host file, and may be nil.
 func (e *Enforcer) RemoveHost(ctx context.Context, own *config.Host, host string, on bool) (done admin.HostRemoval, err error) {
 	added := addedHosts(own)
 	err = e.Decide(ctx, func() (err error) {

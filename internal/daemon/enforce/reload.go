@@ -9,9 +9,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// Adopt puts the access and the clusters that were built from a configuration into force. It adds
-// what has changed while they were built, since neither decisions nor users' IDs wait for a reload.
-// It does so in a copy: others may read the access that was built.
+// Adopt activates the access rules and clusters that were built from a configuration. Decisions and users'
+// UIDs may have changed during the build, so Adopt applies them again. It takes the access rules by value,
+// because other goroutines may be reading the original.
 func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*cluster.Cluster) {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()

@@ -7,17 +7,17 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-var errAuthority = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the authority of clients' certificates was replaced"}
+var errClientCAReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client CA was replaced"}
 
-// EndCertificates ends the requests at a listener whose clients' certificates are no longer trusted.
-// It is for a listener whose authorities for clients have changed.
+// EndCertificates ends the requests at a listener whose clients' certificates are no longer trusted. Call it after
+// the listener's client CAs have changed.
 func (e *Enforcer) EndCertificates(listener string, trusted func([]*x509.Certificate) bool) {
 	e.o.Registry.Revoke(func(c *proxy.Caller) error {
 		if c.Listener != listener {
 			return nil
 		}
 		if presented := c.Identity.Certificates(); presented != nil && !trusted(presented) {
-			return errAuthority
+			return errClientCAReplaced
 		}
 		return nil
 	})

@@ -1,5 +1,5 @@
-// Package faults reports kuberelay's own faults to operators: panics,
-// which package guard has recovered, and parts of the process that are stuck.
+// Package faults reports kuberelay's internal failures to operators: panics that package guard has
+// recovered, and parts of the process that are stuck.
 package faults
 
 import (
@@ -16,8 +16,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// Reporter writes faults to the log and into the metrics, and makes events of them. All
-// exported fields but Rest are required.
+// Reporter reports panics and stalls in the log, the metrics and the status events. All exported fields
+// except Rest are required.
 type Reporter struct {
 	Log     *zap.Logger
 	Metrics *admin.Metrics
@@ -57,6 +57,10 @@ func (r *Reporter) panicked(p guard.Panic) {
 		return
 	}
 	r.Log.Error("recovered from a panic",
-		zap.String("where", p.Where), zap.String("panic", p.Text()), zap.Int("more-since-the-last-line", skipped), zap.String("stack", p.Trace()))
-	r.Event(admin.Event{Kind: admin.EventProcess, Text: "recovered from a fault of kuberelay (a panic): " + p.Where + "; the log has the stack"})
+		zap.String("where", p.Where), zap.String("panic", p.Text()),
+		zap.Int("more-since-the-last-line", skipped), zap.String("stack", p.Trace()))
+	r.Event(admin.Event{
+		Kind: admin.EventProcess,
+		Text: "recovered from a fault of kuberelay (a panic): " + p.Where + "; the log has the stack",
+	})
 }

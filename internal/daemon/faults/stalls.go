@@ -18,8 +18,8 @@ const (
 	stacksInterval = time.Minute
 )
 
-// watchStalls logs until ctx ends which part gets stuck, with the stacks of all
-// goroutines at that time, and which one makes progress again.
+// watchStalls logs when a part gets stuck, with the stacks of all goroutines, and when the part makes
+// progress again. It returns when ctx ends.
 func (r *Reporter) watchStalls(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

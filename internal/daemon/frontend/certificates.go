@@ -21,29 +21,28 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// Certificates are a listener's certificate and the authority of its clients'
-// certificates. They are reloaded when their files change.
+// Certificates are a listener's serving certificate and client CAs. They are reloaded when their files change.
 type Certificates struct {
 	files   config.ListenerTLS
 	current atomic.Pointer[tlsState]
-	revoked atomic.Pointer[revocations] // nil: there is no file of them
+	revoked atomic.Pointer[revocations] // nil without a clientCRLFile
 }
 
-// authority is a digest of the CA certificates that client certificates are verified
-// with; zero means that clients are not asked for certificates.
-type authority [sha256.Size]byte
+// caDigest is a digest of the CA certificates that client certificates are verified with; zero means that clients
+// are not asked for certificates.
+type caDigest [sha256.Size]byte
 
-// tlsState is one reading of the files.
+// tlsState is the result of loading the certificate files once.
 type tlsState struct {
-	config    *tls.Config
-	authority authority
-	issuers   []*x509.Certificate // the certificates of authority
-	expires   time.Time           // the first certificate of the listener's chain
-	seen      filestate.State
-	failure   string // why the current files cannot be used; "" if they are in use
+	config   *tls.Config
+	caDigest caDigest
+	issuers  []*x509.Certificate // the client CAs
+	expires  time.Time           // the earliest expiry in the listener's chain
+	seen     filestate.State
+	failure  string // why the current files cannot be used; "" if they are in use
 }
 
-// openCertificates reads the files. inForce are the listener's revocation lists; nil: it has none.
+// openCertificates reads the files. inForce are the listener's current revocation lists, or nil.
 func openCertificates(files config.ListenerTLS, inForce *crl.Lists) (*Certificates, error) {
 	c := &Certificates{files: files}
 	state, err := c.read()
@@ -62,9 +61,9 @@ func openCertificates(files config.ListenerTLS, inForce *crl.Lists) (*Certificat
 	return c, nil
 }
 
-func (c *Certificates) authority() authority { return c.current.Load().authority }
+func (c *Certificates) caDigest() caDigest { return c.current.Load().caDigest }
 
-// state is the reading in force; nil if c is.
+// state returns the current TLS state, or nil if c is nil.
 func (c *Certificates) state() *tlsState {
 	if c == nil {
 		return nil
@@ -81,8 +80,8 @@ func (c *Certificates) paths() []string {
 	return paths
 }
 
-// trusted returns an error if other users can write the files or read the key.
-func (c *Certificates) trusted() error {
+// checkFileModes returns an error if other users can write the files or read the key.
+func (c *Certificates) checkFileModes() error {
 	err := errors.Join(fileperm.ReadablePublic(c.files.CertFile), fileperm.ReadableSecret(c.files.KeyFile))
 	if c.files.ClientCAFile != "" {
 		err = errors.Join(err, fileperm.ReadablePublic(c.files.ClientCAFile))
@@ -92,7 +91,7 @@ func (c *Certificates) trusted() error {
 
 func (c *Certificates) read() (*tlsState, error) {
 	s := &tlsState{seen: filestate.Look(c.paths())}
-	if err := c.trusted(); err != nil {
+	if err := c.checkFileModes(); err != nil {
 		return nil, err
 	}
 	pair, err := textfile.KeyPair(c.files.CertFile, c.files.KeyFile)
@@ -104,8 +103,7 @@ func (c *Certificates) read() (*tlsState, error) {
 		MinVersion:   tls.VersionTLS12,
 		Certificates: []tls.Certificate{pair},
 		NextProtos:   []string{"http/1.1"},
-		// A resumed session would carry a client's certificate past a change
-		// of the authority (CVE-2025-68121).
+		// A resumed session would carry a client's certificate past a change of the client CA (CVE-2025-68121).
 		SessionTicketsDisabled: true,
 	}
 	if c.files.ClientCAFile == "" {
@@ -120,12 +118,11 @@ func (c *Certificates) read() (*tlsState, error) {
 		return nil, fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile)
 	}
 	s.config.ClientAuth = tls.RequestClientCert // see [tlsState.verify]
-	s.authority, s.issuers = sha256.Sum256(pem), crl.Authorities(pem)
+	s.caDigest, s.issuers = sha256.Sum256(pem), crl.Authorities(pem)
 	return s, nil
 }
 
-// refresh reloads the files if they have changed. changed reports whether clients'
-// certificates are now verified with another authority.
+// refresh reloads the files if they have changed. changed reports whether the client CAs have changed.
 func (c *Certificates) refresh() (changed bool, err error) {
 	old := c.current.Load()
 	look := filestate.Look(c.paths())
@@ -146,17 +143,16 @@ func (c *Certificates) refresh() (changed bool, err error) {
 		now.config = old.config // the files were rewritten with the same content
 	}
 	c.current.Store(now)
-	return now.authority != old.authority, nil
+	return now.caDigest != old.caDigest, nil
 }
 
 // same reports whether the files had the same content.
 func (s *tlsState) same(other *tlsState) bool {
 	mine, theirs := &s.config.Certificates[0], &other.config.Certificates[0]
-	return s.authority == other.authority && slices.EqualFunc(mine.Certificate, theirs.Certificate, bytes.Equal)
+	return s.caDigest == other.caDigest && slices.EqualFunc(mine.Certificate, theirs.Certificate, bytes.Equal)
 }
 
-// newer reports whether s serves something else than before, or the files can be used
-// again.
+// newer reports whether s has different certificates from before, or has recovered from a failure to load them.
 func (s *tlsState) newer(before *tlsState) bool {
 	return s.failure == "" && (s.config != before.config || before.failure != "")
 }
@@ -183,8 +179,8 @@ func (l *Listener) RefreshCertificates() {
 	l.refreshRevocations(s)
 }
 
-// Expiries returns when the listener's certificate expires, and when the first authority of its
-// clients does. A time is zero if the listener has no such certificate.
+// Expiries returns when the listener's certificate expires, and when the first of its client CAs does. A time is
+// zero if the listener has no such certificate.
 func (l *Listener) Expiries() (own, clientCA time.Time) {
 	c := l.service.Load().Certificates
 	if c == nil {
@@ -194,8 +190,8 @@ func (l *Listener) Expiries() (own, clientCA time.Time) {
 	return s.expires, expiry.First(s.issuers)
 }
 
-// CertificatesOf opens the certificates of a configuration, or returns the current ones
-// if that names the same files.
+// CertificatesOf loads the certificates in files. It returns the listener's current certificates if they
+// come from the same files.
 func (l *Listener) CertificatesOf(files config.ListenerTLS) (*Certificates, error) {
 	if s := l.service.Load(); s != nil && s.Certificates != nil && s.Certificates.files == files {
 		return s.Certificates, nil

@@ -61,9 +61,9 @@ func TestChangedCertificatesAreReloaded(t *testing.T) {
 		t.Errorf("with a new certificate: authority changed %t, error %v, certificate %q", changed, err, commonNameOf(t, c.current.Load().config))
 	}
 
-	before := c.authority()
+	before := c.caDigest()
 	writePair(t, files.ClientCAFile, caKey, "second CA")
-	if changed, err := c.refresh(); !changed || err != nil || c.authority() == before {
+	if changed, err := c.refresh(); !changed || err != nil || c.caDigest() == before {
 		t.Errorf("with a new authority: changed %t, error %v", changed, err)
 	}
 }

@@ -9,18 +9,21 @@ import (
 	"time"
 )
 
-// verify returns the chains from a client's certificate to the listener's authorities; none if the
-// certificate is not to be trusted. presented has the client's own certificate first.
+// verify returns the chains from a client's certificate to the listener's client CAs, or none if the certificate
+// is not to be trusted. presented has the client's own certificate first.
 //
 // The TLS handshake only proves that the client has the certificate's key. As at an API server, a bad
 // certificate then gets a 401 that says what is wrong: clients report a failed handshake as a broken
 // connection. For the same reason, a chain that is valid at another time is returned, too. Package
 // identify checks each chain's period of validity for every request.
 func (s *tlsState) verify(presented []*x509.Certificate) (chains [][]*x509.Certificate) {
-	if s == nil || s.config.ClientCAs == nil { // without Roots, the system's authorities would count
+	if s == nil || s.config.ClientCAs == nil { // without Roots, the system's CAs would be trusted
 		return nil
 	}
-	o := x509.VerifyOptions{Roots: s.config.ClientCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	o := x509.VerifyOptions{
+		Roots: s.config.ClientCAs, Intermediates: x509.NewCertPool(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
 	for _, c := range presented[1:] {
 		o.Intermediates.AddCert(c)
 	}
@@ -34,14 +37,14 @@ func (s *tlsState) verify(presented []*x509.Certificate) (chains [][]*x509.Certi
 	return nil
 }
 
-// verified is the state of a connection whose client certificate was verified with an authority.
+// verified caches a connection's TLS state, and the CAs against which its client certificate was verified.
 type verified struct {
 	tls.ConnectionState
-	by authority
+	by caDigest
 }
 
-// verified returns a request's TLS state, with the chains that its client certificate has under the
-// listener's present authorities. A connection is verified once, and again when those change.
+// verified returns a request's TLS state, with the chains that its client certificate has under the listener's
+// current CAs. A connection is verified once, and again when the CAs change.
 func (l *Listener) verified(r *http.Request) *verified {
 	now := l.service.Load().Certificates.state()
 	known, ok := r.Context().Value(connectionKey{}).(*connection)
@@ -49,8 +52,8 @@ func (l *Listener) verified(r *http.Request) *verified {
 		return new(verified)
 	}
 	v := known.verified.Load()
-	if v == nil || v.by != now.authority {
-		v = &verified{*r.TLS, now.authority}
+	if v == nil || v.by != now.caDigest {
+		v = &verified{*r.TLS, now.caDigest}
 		v.VerifiedChains = now.verify(r.TLS.PeerCertificates)
 		known.verified.Store(v)
 	}
@@ -59,8 +62,7 @@ func (l *Listener) verified(r *http.Request) *verified {
 
 func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.PeerCertificates) > 0 }
 
-// Stale reports whether a request has a client certificate that the listener's present authorities
-// do not verify.
+// Stale reports whether a request has a client certificate that the listener's current CAs do not verify.
 func (l *Listener) Stale(r *http.Request) bool {
 	return hasCertificate(r) && len(l.verified(r).VerifiedChains) == 0
 }
@@ -69,12 +71,12 @@ func (l *Listener) Stale(r *http.Request) bool {
 func (l *Listener) withVerifiedCertificate(w http.ResponseWriter, r *http.Request) *http.Request {
 	v := l.verified(r)
 	known, ok := r.Context().Value(connectionKey{}).(*connection)
-	if len(v.VerifiedChains) > 0 || ok && known.authority == v.by {
+	if len(v.VerifiedChains) > 0 || ok && known.caDigest == v.by {
 		r.TLS = &v.ConnectionState
 		return r
 	}
-	// The client has chosen its certificate for other authorities, and has to connect again. Until then
-	// it is refused even if it has other evidence: all evidence that a client presents has to be valid.
+	// The client chose its certificate for other CAs, and has to reconnect. Until then it is refused even if it
+	// has another credential: every credential that a client presents must be valid.
 	stale := &connection{peer: *PeerOf(r)}
 	stale.peer.Stale = true
 	r = r.WithContext(context.WithValue(r.Context(), connectionKey{}, stale))
@@ -83,7 +85,7 @@ func (l *Listener) withVerifiedCertificate(w http.ResponseWriter, r *http.Reques
 	return r
 }
 
-// endUntrusted ends the requests whose client certificates the service's authorities do not verify.
+// endUntrusted ends the requests whose client certificates do not chain to the current client CAs.
 func (s *Service) endUntrusted() {
 	now := s.Certificates.state()
 	trusted := make(map[*x509.Certificate]bool) // one connection may have many requests

@@ -13,20 +13,19 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// revocations are one reading of the file of revocation lists.
+// revocations is the result of loading the CRL file once.
 type revocations struct {
 	lists   *crl.Lists
-	by      authority // the authority that has issued the lists
+	by      caDigest // the CAs that have issued the lists
 	seen    filestate.State
 	failure error // why the current file cannot be used; nil if it is in use
 }
 
-// readRevocations reads the file, which must not have older lists than those in force (nil:
-// there are none). The file is read apart from the certificates, so that an error in one does
-// not hold up the other.
+// readRevocations reads the CRL file, and rejects lists that are older than inForce, which may be nil. The
+// file is read separately from the certificates, so that an error in either does not block the other.
 func (c *Certificates) readRevocations(inForce *crl.Lists) *revocations {
 	of := c.current.Load()
-	r := &revocations{by: of.authority, seen: filestate.Look([]string{c.files.ClientCRLFile})}
+	r := &revocations{by: of.caDigest, seen: filestate.Look([]string{c.files.ClientCRLFile})}
 	if r.lists, r.failure = crl.Read(c.files.ClientCRLFile, of.issuers); r.failure != nil {
 		return r
 	}
@@ -36,18 +35,16 @@ func (c *Certificates) readRevocations(inForce *crl.Lists) *revocations {
 	return r
 }
 
-// settled reports whether reading the unchanged file again would give the same result: the result
-// came from its content, not from its permissions. To parse a large file every second would cost a
-// good part of a core.
-func (r *revocations) settled() bool {
+// cacheable reports whether reading the unchanged file again would give the same result, which is not so
+// after a permission or I/O error. Parsing a large file every second would use much of a CPU core.
+func (r *revocations) cacheable() bool {
 	_, untrusted := errors.AsType[*fileperm.Error](r.failure)
 	_, unread := errors.AsType[*fs.PathError](r.failure)
 	return !untrusted && !unread
 }
 
-// refreshRevocations reads the revocation lists again if they or their authorities have
-// changed. If the file cannot be used, the previous lists stay in force; once they expire,
-// their authorities' certificates are refused.
+// refreshRevocations reads the revocation lists again if they or their CAs have changed. If the file cannot be
+// used, the previous lists stay in force; once they expire, all certificates of those CAs are refused.
 func (l *Listener) refreshRevocations(s *Service) {
 	c := s.Certificates
 	old := c.revoked.Load()
@@ -55,7 +52,7 @@ func (l *Listener) refreshRevocations(s *Service) {
 		return
 	}
 	look := filestate.Look([]string{c.files.ClientCRLFile})
-	if old.settled() && old.by == c.authority() && old.seen.Unchanged(&look) {
+	if old.cacheable() && old.by == c.caDigest() && old.seen.Unchanged(&look) {
 		return
 	}
 	next := c.readRevocations(old.lists)
@@ -64,16 +61,20 @@ func (l *Listener) refreshRevocations(s *Service) {
 	}
 	c.revoked.Store(next)
 	l.revocations.Store(next.lists)
-	fields := []zap.Field{zap.String("listener", s.Config.Name), zap.Int("revoked", next.lists.Revoked()), zap.Time("expires", next.lists.Expires())}
+	fields := []zap.Field{
+		zap.String("listener", s.Config.Name), zap.Int("revoked", next.lists.Revoked()),
+		zap.Time("expires", next.lists.Expires()),
+	}
 	switch {
 	case next.failure == nil && (old.failure != nil || !next.lists.Equal(old.lists)):
 		l.log.Info("reloaded the revocation lists of clients' certificates", fields...)
 	case next.failure != nil && (old.failure == nil || next.failure.Error() != old.failure.Error()):
-		l.log.Error("cannot use the new revocation lists of clients' certificates; keeping the previous ones", append(fields, zap.Error(next.failure))...)
+		l.log.Error("cannot use the new revocation lists of clients' certificates; keeping the previous ones",
+			append(fields, zap.Error(next.failure))...)
 	}
 }
 
-// revocations are the revocation lists in force; nil: there are none.
+// revocations returns the current revocation lists, or nil.
 func (c *Certificates) revocations() *crl.Lists {
 	if c != nil {
 		if revoked := c.revoked.Load(); revoked != nil {
@@ -83,7 +84,7 @@ func (c *Certificates) revocations() *crl.Lists {
 	return nil
 }
 
-// RevocationsExpire is when the first revocation list in force expires; the zero time: there
+// RevocationsExpire returns the earliest expiry of the current revocation lists, or the zero time if there
 // are none.
 func (l *Listener) RevocationsExpire() time.Time {
 	if lists := l.revocations.Load(); lists != nil {

@@ -10,10 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// Socket is what [Listener.Files] calls a socket. No client connects while one cannot be used.
+// Socket is the What of a Unix socket in the result of [Listener.Files]. While such a socket is unusable,
+// no client can connect to it.
 const Socket = "socket"
 
-// Files are those that an opened listener relies on.
+// Files returns the files and sockets that an open listener relies on.
 func (l *Listener) Files(ctx context.Context) (all []filestate.Kept) {
 	s := l.service.Load()
 	for _, socket := range l.sockets {

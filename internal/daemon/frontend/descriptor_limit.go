@@ -20,13 +20,14 @@ func (l *Listener) Connections() (open int, refused map[string]uint64) {
 var refusals = map[connlimit.Reason]string{
 	connlimit.Share: "one client address or user has more than its share of the listener's limit of connections: closing its oldest ones without a request",
 	connlimit.Full:  "the listener has reached its limit of connections: closing idle ones for new ones",
-	connlimit.Heads: "incomplete request heads take too much memory: closing the connections with the longest ones",
-	connlimit.Busy:  "all connections that the listener may have are in use: answering requests with 503",
+	connlimit.Heads: "incomplete request headers take too much memory: closing the connections with the longest ones",
+	connlimit.Busy:  "all connections that the listener may have are in use: rejecting requests with 503",
 }
 
 // refused logs that connections were refused or closed.
 func (l *Listener) refused(why connlimit.Reason, p connlimit.Peer) {
 	if _, due := l.refusals.Due(string(why)+p.String(), time.Now()); due {
-		l.log.Warn(refusals[why], zap.String("listener", l.Config().Name), zap.Stringer("peer", p), zap.Int("limit", l.limiter.Limit()))
+		l.log.Warn(refusals[why],
+			zap.String("listener", l.Config().Name), zap.Stringer("peer", p), zap.Int("limit", l.limiter.Limit()))
 	}
 }

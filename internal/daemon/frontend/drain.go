@@ -13,21 +13,22 @@ func (l *Listener) Close() {
 	}
 }
 
-// Drain has new watches and followed logs end at once, and passed connections at their next pause.
+// Drain makes new watches and followed logs end at once, and closes each passthrough connection when it is
+// next idle.
 func (l *Listener) Drain() {
 	l.service.Load().Drain()
 	l.passed.Drain(true)
 }
 
-// Shutdown lets the requests of a closed listener finish, and loses none. Its error is
-// that ctx has ended. Tunnels no longer belong to the listener, and go on.
+// Shutdown waits for all requests of a closed listener to finish. It fails only if ctx ends first. Tunnels
+// no longer belong to the listener, and stay open.
 func (l *Listener) Shutdown(ctx context.Context) error {
 	l.accepting.Wait()
 	l.http2.Drain()
 	return l.server.Shutdown(ctx)
 }
 
-// CloseConnections closes what is left after [Listener.Shutdown].
+// CloseConnections closes the connections that remain after [Listener.Shutdown].
 func (l *Listener) CloseConnections() { l.server.Close() }
 
 // Retire closes the sockets, and gives requests the grace time to finish. It returns at
@@ -38,7 +39,7 @@ func (l *Listener) Retire(ctx context.Context, work *sync.WaitGroup, grace time.
 	retiring.Loop(ctx, work, func() {
 		ctx, cancel := context.WithTimeout(ctx, grace)
 		defer cancel()
-		_ = l.Shutdown(ctx) // the error is that the grace time is over
+		_ = l.Shutdown(ctx) // fails only when the grace time is over
 		l.CloseConnections()
 		<-ctx.Done() // until then tunnels may go on
 		l.service.Load().Remove()

@@ -100,8 +100,8 @@ func TestAHeadThatNeverEndsIsClosed(t *testing.T) {
 				if _, err := io.Copy(io.Discard, client); err != nil && !errors.Is(err, io.ErrClosedPipe) {
 					t.Error(err)
 				}
-				if took := time.Since(begun); took < headTimeout || took > headTimeout+time.Second {
-					t.Errorf("closed after %v, want %v", took, headTimeout)
+				if took := time.Since(begun); took < readHeaderTimeout || took > readHeaderTimeout+time.Second {
+					t.Errorf("closed after %v, want %v", took, readHeaderTimeout)
 				}
 				cancel()
 				l.Close()

@@ -17,16 +17,17 @@ func (l *Listener) serveHTTP2(ctx context.Context, c *tls.Conn) {
 	if streams == nil {
 		return
 	}
-	if err := l.http2.Serve(ctx, c, streams); err != nil { // anyone can cause that
+	if err := l.http2.Serve(ctx, c, streams); err != nil { // debug level, since any client can cause this
 		l.log.Debug("closing an HTTP/2 connection", zap.Stringer("peer", c.RemoteAddr()), zap.Error(err))
 	}
 }
 
-// mayBeWatch is the guess by which proxy.Handler keeps the stack of a request's goroutine small.
+// mayBeWatch guesses from the query whether a request is a watch. proxy.Handler uses the same guess to keep
+// the stack of the request's goroutine small.
 func mayBeWatch(r *http.Request) bool { return strings.Contains(r.URL.RawQuery, "watch=") }
 
-// withHTTP2 returns TLS settings that prefer HTTP/2. A client that wants to upgrade its
-// connection does not offer it.
+// withHTTP2 returns TLS settings that prefer HTTP/2. Upgrades still work, because a client that wants to
+// upgrade its connection does not offer HTTP/2.
 func withHTTP2(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.NextProtos = append([]string{"h2"}, c.NextProtos...)

@@ -15,11 +15,12 @@ type hostAddresses struct {
 	list  func() ([]net.Addr, error) // nil: net.InterfaceAddrs
 }
 
-// hostAddressesFor is how long a list of addresses is cached.
-const hostAddressesFor = 3 * time.Second
+// hostAddressesTTL is how long a list of addresses is cached.
+const hostAddressesTTL = 3 * time.Second
 
-// has reports whether an address is one of this host's. If the addresses cannot be listed, it
-// returns true, so that a token that is bound to a user is refused for an unknown user.
+// has reports whether an address belongs to this host. If the addresses cannot be listed, it returns true.
+// That fails closed: on a local connection whose user is unknown, a token that is bound to a user is
+// refused.
 func (h *hostAddresses) has(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -27,7 +28,7 @@ func (h *hostAddresses) has(a net.Addr) bool {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now := time.Now(); h.known == nil || now.Sub(h.at) > hostAddressesFor {
+	if now := time.Now(); h.known == nil || now.Sub(h.at) > hostAddressesTTL {
 		h.at, h.known = now, h.look()
 	}
 	return h.known == nil || h.known[tcp.AddrPort().Addr().Unmap().WithZone("")]

@@ -36,16 +36,14 @@ type Options struct {
 	Log *zap.Logger
 	// Inherited are the sockets that systemd has passed.
 	Inherited listen.Inherited
-	// Full answers a request for which there is no room. The limit is how many
-	// connections the listener may have.
+	// Full responds to a request when the listener is at its connection limit, which is passed as an argument.
 	Full func(w http.ResponseWriter, limit int)
 	// Failed is called when a socket breaks while it is served.
 	Failed func(error)
 }
 
-// Listener is one address and what is served there. Its methods are safe for
-// concurrent use, except that [Listener.Open] comes before all that use sockets, other than
-// [Listener.Addr].
+// Listener serves one address. Its methods are safe for concurrent use, but [Listener.Open] must return
+// before any method that uses the sockets is called. [Listener.Addr] may be called at any time.
 type Listener struct {
 	options Options
 	log     *zap.Logger
@@ -64,12 +62,12 @@ type Listener struct {
 	refusals  logthrottle.Throttle // log lines about refused connections
 	accepting sync.WaitGroup       // the sockets' accept loops, and the reading of PROXY headers
 
-	refusedHeaders atomic.Uint64 // connections that were closed because of such a header
+	refusedHeaders atomic.Uint64 // connections closed because of a PROXY header
 }
 
 const (
-	// headTimeout bounds a TLS handshake, and then the head of each request.
-	headTimeout = 10 * time.Second
+	// readHeaderTimeout bounds the TLS handshake, and then the reading of each request's headers.
+	readHeaderTimeout = 10 * time.Second
 	// idleTimeout is how long a connection may stay without a request.
 	idleTimeout = 5 * time.Minute
 	// maxRefusals bounds the different refusals that are logged within a throttle's
@@ -77,16 +75,16 @@ const (
 	maxRefusals = 16
 )
 
-// New prepares a listener. [Listener.Update] has to follow.
+// New prepares a listener. Call [Listener.Update] next.
 func New(c config.Listener, o Options) *Listener {
 	l := &Listener{options: o, log: o.Log, address: c.Address, refusals: logthrottle.Throttle{Max: maxRefusals}}
 	l.limiter = connlimit.Shared(l.refused)
 	l.passed = passthrough.NewServer(o.Log, l.limiter)
 	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.limiter.Limit()) }
 	l.server = &h1.Server{
-		Handler:        answering.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
+		Handler:        handling.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
 		MaxHeaderBytes: c.MaxHeaderBytes,
-		HeadTimeout:    headTimeout,
+		HeadTimeout:    readHeaderTimeout,
 		IdleTimeout:    idleTimeout,
 		ConnContext:    l.connected,
 		NextProto:      l.serveHTTP2,
@@ -94,7 +92,7 @@ func New(c config.Listener, o Options) *Listener {
 		AcceptFailed: func(err error) {
 			l.log.Error("cannot accept a connection: trying again", zap.String("listener", l.Config().Name), zap.Error(err))
 		},
-		HandshakeFailed: func(client net.Addr, err error) { // anyone can cause that
+		HandshakeFailed: func(client net.Addr, err error) { // debug level, since any client can cause this
 			if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && proxyheader.Begins(record.RecordHeader) {
 				l.refuseHeader(client, errUnlisted)
 			}
@@ -102,13 +100,14 @@ func New(c config.Listener, o Options) *Listener {
 		},
 	}
 	l.http2 = h2server.New(h2server.Options{
-		Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes, HeadTimeout: headTimeout, IdleTimeout: idleTimeout, Refused: l.malformed,
+		Handler: l.server.Handler, MaxHeaderBytes: c.MaxHeaderBytes,
+		HeadTimeout: readHeaderTimeout, IdleTimeout: idleTimeout, Refused: l.malformed,
 		LongRunning: mayBeWatch,
 	})
 	return l
 }
 
-// Config is the configuration of what is served at present.
+// Config returns the listener's current configuration.
 func (l *Listener) Config() config.Listener { return l.service.Load().Config }
 
 // Address is the configured address.
@@ -164,17 +163,16 @@ var (
 	accepting     = guard.At("accept")
 	retiring      = guard.At("retired listener")
 	lookingUpPeer = guard.At("connection's peer")
-	answering     = guard.At("request")
+	handling      = guard.At("request")
 )
 
-// Serve answers the connections of an opened listener on goroutines of their own,
-// until it is closed.
+// Serve handles each connection of an opened listener in its own goroutine, until the listener is closed.
 func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	l.warnIfExposed()
 	for _, socket := range l.sockets {
 		l.accepting.Add(1)
 		serving.Loop(ctx, work, func() {
-			err := l.serveAll(&balanced{socket, l})
+			err := l.serveAll(&proxyProtocolListener{socket, l})
 			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
 			}

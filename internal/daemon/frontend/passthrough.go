@@ -8,12 +8,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 )
 
-// Passing returns the service of a listener that passes connections on. Its handler is for the
-// HTTP connections from before a change of the mode.
+// Passing returns the [Service] of a passthrough listener. Its handler serves the HTTP connections that were
+// accepted before the listener's mode changed.
 func Passing(c config.Listener, settings *passthrough.Settings) *Service {
 	nothing := func() {}
 	return &Service{
-		Config: c, Passthrough: settings, Drain: nothing, Remove: nothing, EndCertificates: func(func([]*x509.Certificate) bool) {},
+		Config: c, Passthrough: settings, Drain: nothing, Remove: nothing,
+		EndCertificates: func(func([]*x509.Certificate) bool) {},
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Connection", "close")
 			http.Error(w, "kuberelay: the listener's mode is now "+string(c.Mode), http.StatusMisdirectedRequest)

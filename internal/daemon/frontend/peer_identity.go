@@ -14,11 +14,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/peercred"
 )
 
-// connection is what is known of a connection from its start to its end.
+// connection holds the per-connection state for client authentication.
 type connection struct {
-	peer      identify.Peer
-	authority authority                // that the handshake has asked for
-	verified  atomic.Pointer[verified] // nil until a request has a client certificate
+	peer     identify.Peer
+	caDigest caDigest                 // the client CAs that the handshake advertised
+	verified atomic.Pointer[verified] // nil until a request has a client certificate
 }
 
 type connectionKey struct{}
@@ -47,21 +47,21 @@ func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 	}
 	known := &connection{peer: identify.Peer{
 		UID: p.UID, UIDKnown: p.Known, Why: p.Why, Unix: p.Unix,
-		// Between two addresses of this host, the user is not known. A token that is
-		// bound to a user must not pass there.
+		// A connection between two of this host's addresses counts as loopback. Its user is unknown, so a
+		// token that is bound to a user must not be accepted on it.
 		Loopback:    p.Loopback || !p.Unix && l.host.has(c.RemoteAddr()),
 		Revocations: &l.revocations,
 	}}
 	if secure, ok := c.(*tls.Conn); ok {
-		if m, ok := secure.NetConn().(*askingConn); ok {
-			known.authority = m.authority
+		if m, ok := secure.NetConn().(*clientCAConn); ok {
+			known.caDigest = m.caDigest
 		}
 	}
 	return context.WithValue(ctx, connectionKey{}, known)
 }
 
-// PeerOf is what is known of a request's connection. One that was accepted in single
-// mode was never looked up: it counts as loopback, with an unknown user.
+// PeerOf returns the peer of a request's connection. A connection that was accepted in single mode was
+// never looked up: it counts as loopback, with an unknown user.
 func PeerOf(r *http.Request) *identify.Peer {
 	if known, ok := r.Context().Value(connectionKey{}).(*connection); ok {
 		return &known.peer
@@ -69,17 +69,16 @@ func PeerOf(r *http.Request) *identify.Peer {
 	return &identify.Peer{Loopback: true, Why: "the connection was accepted while the listener's mode was single"}
 }
 
-// askingConn is a connection below TLS that remembers for which authority's certificates it asks.
-type askingConn struct {
+// clientCAConn is the connection underneath TLS. It records which client CAs the handshake advertises.
+type clientCAConn struct {
 	net.Conn
-	authority authority
+	caDigest caDigest
 }
 
-// NetConn returns the connection itself.
-func (m *askingConn) NetConn() net.Conn { return m.Conn }
+// NetConn returns the underlying connection.
+func (m *clientCAConn) NetConn() net.Conn { return m.Conn }
 
-// prepare puts an accepted connection below TLS, if that is configured, with the
-// current certificate.
+// prepare wraps an accepted connection in TLS with the current certificate, if TLS is configured.
 func (l *Listener) prepare(c net.Conn) net.Conn {
 	s := l.service.Load()
 	if s.Certificates == nil {
@@ -90,5 +89,5 @@ func (l *Listener) prepare(c net.Conn) net.Conn {
 	if s.Config.HTTP2 {
 		settings = withHTTP2(settings)
 	}
-	return tls.Server(&askingConn{c, current.authority}, settings)
+	return tls.Server(&clientCAConn{c, current.caDigest}, settings)
 }

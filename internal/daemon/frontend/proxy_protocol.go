@@ -27,15 +27,16 @@ var (
 	errManyHeaders = errors.New("too many connections have not sent their PROXY header yet")
 )
 
-// balanced is a socket without the connections of load balancers. Each of those is served once its
-// header has been read, so that a slow one holds up no other.
-type balanced struct {
+// proxyProtocolListener is a listener whose Accept does not return connections from load balancers. It
+// reads each one's PROXY header in a separate goroutine, and then serves the connection, so that a slow
+// header does not delay other connections.
+type proxyProtocolListener struct {
 	net.Listener
 	front *Listener
 }
 
 // Accept implements [net.Listener].
-func (b *balanced) Accept() (net.Conn, error) {
+func (b *proxyProtocolListener) Accept() (net.Conn, error) {
 	for l := b.front; ; {
 		c, err := b.Listener.Accept()
 		tcp, ok := c.(*net.TCPConn)
@@ -45,7 +46,7 @@ func (b *balanced) Accept() (net.Conn, error) {
 		readingHeader.Join(&l.accepting, func() {
 			if c, ok := l.afterHeader(tcp); ok {
 				tcp = nil
-				_ = l.serveAll(&accepted{b.Listener, c}) // the error is that there is no other connection
+				_ = l.serveAll(&singleConnListener{b.Listener, c}) // always fails, on the second Accept
 			}
 		}, func() {
 			if tcp != nil {
@@ -74,7 +75,8 @@ func (l *Listener) afterHeader(c *net.TCPConn) (_ net.Conn, ok bool) {
 	}
 	_ = c.SetDeadline(time.Now().Add(headerTimeout)) // fails on a closed connection, as the read does
 	source, err := proxyheader.Read(c)
-	if missing, ok := errors.AsType[*proxyheader.MissingError](err); ok && answerSelfTest(c, missing.Start) || errors.Is(err, proxyheader.ErrLeft) {
+	missing, isMissing := errors.AsType[*proxyheader.MissingError](err)
+	if isMissing && serveSelfTest(c, missing.Start) || errors.Is(err, proxyheader.ErrLeft) {
 		return nil, false
 	}
 	if err != nil {
@@ -88,9 +90,9 @@ func (l *Listener) afterHeader(c *net.TCPConn) (_ net.Conn, ok bool) {
 	return &proxyheader.Conn{TCPConn: c, Source: source}, true
 }
 
-// answerSelfTest answers the request for systemd's watchdog, which comes from a listed address if the
-// load balancer is on this machine. It reports whether the connection has begun with that request.
-func answerSelfTest(c net.Conn, start [5]byte) bool {
+// serveSelfTest responds to the request for systemd's watchdog, which comes from a listed address if the load
+// balancer is on this machine. It reports whether the connection has begun with that request.
+func serveSelfTest(c net.Conn, start [5]byte) bool {
 	if string(start[:]) != listen.SelfTest[:len(start)] {
 		return false
 	}
@@ -111,14 +113,14 @@ func (l *Listener) refuseHeader(from net.Addr, why error) {
 	}
 }
 
-// accepted is a socket with a single connection.
-type accepted struct {
+// singleConnListener is a listener that yields one connection, which has already been accepted.
+type singleConnListener struct {
 	net.Listener
 	conn net.Conn
 }
 
 // Accept implements [net.Listener].
-func (a *accepted) Accept() (c net.Conn, err error) {
+func (a *singleConnListener) Accept() (c net.Conn, err error) {
 	if c, a.conn = a.conn, nil; c == nil {
 		err = net.ErrClosed
 	}

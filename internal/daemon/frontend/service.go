@@ -17,23 +17,22 @@ type Service struct {
 	Config       config.Listener
 	Handler      http.Handler
 	Certificates *Certificates         // nil: without TLS
-	Passthrough  *passthrough.Settings // nil: requests are read
+	Passthrough  *passthrough.Settings // nil unless the mode is passthrough or connect
 
 	// Malformed records a request that was refused before it reached the Handler.
 	Malformed func(client string, code int, why string)
-	// Drain has new watches and followed logs end at once, so that their clients
-	// connect to another instance.
+	// Drain makes new watches and followed logs end at once, so that their clients connect to another instance.
 	Drain func()
-	// Remove ends the open requests of unidentified clients, and refuses their further
-	// ones: the listener was removed, or identifies its clients from now on.
+	// Remove ends the open requests of unauthenticated clients, and refuses new ones. It is called when the
+	// listener is removed, or leaves single mode.
 	Remove func()
-	// EndCertificates ends the requests of clients whose certificates are not trusted, after
-	// the authorities have changed. trusted gets a client's certificate, and then its issuers.
+	// EndCertificates ends the requests of clients whose certificates are not trusted, after the client CAs have
+	// changed. trusted gets a client's certificate, and then its issuers.
 	EndCertificates func(trusted func([]*x509.Certificate) bool)
 }
 
-// Update replaces what is served. Connections stay. An error is about the mode of a
-// Unix socket, and leaves the rest in force.
+// Update replaces the listener's service, and keeps its connections open. It fails only if it cannot change
+// the mode of a Unix socket; the rest of the update still applies.
 func (l *Listener) Update(s *Service) error {
 	old := l.service.Swap(s)
 	l.passed.Update(s.Passthrough)
@@ -47,7 +46,7 @@ func (l *Listener) Update(s *Service) error {
 	if old.Config.Mode == config.Single && s.Config.Mode != config.Single {
 		old.Remove()
 	}
-	if old.Certificates != nil && (s.Certificates == nil || s.Certificates.authority() != old.Certificates.authority()) {
+	if old.Certificates != nil && (s.Certificates == nil || s.Certificates.caDigest() != old.Certificates.caDigest()) {
 		s.endUntrusted()
 	}
 	if old.Config.SocketMode != s.Config.SocketMode {
@@ -56,21 +55,21 @@ func (l *Listener) Update(s *Service) error {
 	return nil
 }
 
-// Handler is the handler of what is served at present.
+// Handler returns the current service's handler.
 func (l *Listener) Handler() http.Handler { return l.service.Load().Handler }
 
 // serve hands a request to the current service.
 func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 	s := l.service.Load()
-	if slices.ContainsFunc(r.Header["Upgrade"], tunnels) {
-		w.Header().Set("Connection", "close") // of any answer but 101
+	if slices.ContainsFunc(r.Header["Upgrade"], offersTunnel) {
+		w.Header().Set("Connection", "close") // for every response except 101
 	}
 	if s.Config.Mode == config.Single && r.Method == http.MethodOptions && r.RequestURI == "*" {
-		w.Header().Set("Content-Length", "0") // net/http's answer, and so kubectl proxy's
+		w.Header().Set("Content-Length", "0") // net/http sends this, and so does kubectl proxy
 		return
 	}
 	if r.ProtoMajor == 2 && (!s.Config.HTTP2 || s.Certificates == nil) {
-		w.Header().Set("Connection", "close") // a reload has switched it off
+		w.Header().Set("Connection", "close") // a reload has disabled HTTP/2
 	}
 	if hasCertificate(r) {
 		r = l.withVerifiedCertificate(w, r)
@@ -84,9 +83,9 @@ func (l *Listener) malformed(client string, code int, why string) {
 	}
 }
 
-// tunnels reports whether the value of an Upgrade field offers a protocol that may turn
-// the connection into a tunnel. What follows such a request may be of that protocol.
-func tunnels(upgrade string) bool {
+// offersTunnel reports whether an Upgrade header offers a protocol that may turn the connection into a
+// tunnel. The bytes after such a request may belong to that protocol.
+func offersTunnel(upgrade string) bool {
 	upgrade = strings.ToLower(upgrade)
 	return strings.Contains(upgrade, "websocket") || strings.Contains(upgrade, "spdy")
 }

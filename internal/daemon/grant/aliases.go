@@ -20,7 +20,7 @@ type Aliases struct {
 	kept   []decision.Presented
 }
 
-// Aliases returns the aliases by the configuration in force.
+// Aliases returns the aliases under the current configuration.
 func (s *Service) Aliases() Aliases {
 	return Aliases{s.configured.Load().config, s.o.Access.Load(), s.o.Store.Snapshot().Presented}
 }
@@ -38,8 +38,8 @@ func (all Aliases) Client(name string) *config.Client {
 	return nil
 }
 
-// of returns the names of the evidence that a client or person is configured with or has
-// presented, and the other names that this evidence stands for.
+// of returns the names of the credentials that a client or person is configured with or has presented, and the
+// aliases of those names.
 func (all Aliases) of(name string) []string {
 	names := slices.Clone(all.access.Presented(name))
 	for _, p := range all.kept {
@@ -79,9 +79,9 @@ func (all Aliases) concerns(revoked, name string) bool {
 	return slices.Contains(all.of(name), revoked) || user && slices.Contains(all.access.Directory.NamesOfUser(uid), name)
 }
 
-// RevocationOf returns the name under which an approver or operator is revoked; "" if there is
-// none. A name that may be the approver's counts: see [identify.Directory.MayBe]. A revoked token
-// or certificate does not count, since its owner goes on with another one.
+// RevocationOf returns the name under which an approver or operator is revoked; "" if there is none. Any
+// name that may belong to the approver counts: see [identify.Directory.MayBe]. A revoked token or
+// certificate does not count, since its owner may still use other credentials.
 func (all Aliases) RevocationOf(a Approver) string {
 	people, _ := all.peopleOf(a)
 	people = append(people, a.Calls()...)
@@ -98,17 +98,19 @@ func (all Aliases) RevocationOf(a Approver) string {
 	}
 	for _, revoked := range slices.Sorted(maps.Keys(all.access.Revoked)) {
 		until := all.access.Revoked[revoked]
+		expired := !until.IsZero() && !time.Now().Before(until)
 		switch {
-		case !until.IsZero() && !time.Now().Before(until), strings.HasPrefix(revoked, "token:"), strings.HasPrefix(revoked, "certificate:"):
-		case slices.Contains(names, revoked), !identify.IsEvidence(revoked) && all.access.Directory.MayBe(a.Operator, revoked):
+		case expired, strings.HasPrefix(revoked, "token:"), strings.HasPrefix(revoked, "certificate:"):
+		case slices.Contains(names, revoked),
+			!identify.IsEvidence(revoked) && all.access.Directory.MayBe(a.Operator, revoked):
 			return revoked
 		}
 	}
 	return ""
 }
 
-// peopleOf returns the names, as CLIENT/PERSON, that all lists of approvers give an approver, and
-// whether any list has the approver.
+// peopleOf returns the CLIENT/PERSON names that the grants' approvers lists map an approver to, and whether
+// any list contains the approver.
 func (all Aliases) peopleOf(a Approver) (people []string, approves bool) {
 	for i := range all.config.Clients {
 		c := &all.config.Clients[i]

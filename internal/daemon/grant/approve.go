@@ -32,10 +32,10 @@ func (s *Service) Approve(ctx context.Context, id string, by admin.Operator) (st
 // can anybody who is revoked.
 func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status admin.GrantStatus, err error) {
 	for again := true; again; {
-		var recorded []string
+		var approvedBy []string
 		var earlier []Approver // looked up before the lock is taken, as the user database may be slow
 		if g, err := s.byID(id); err == nil {
-			recorded, earlier = g.ApprovedBy, s.approversOf(g).earlier(ctx, s.o.Users, g.ApprovedBy)
+			approvedBy, earlier = g.ApprovedBy, s.approversOf(g).resolve(ctx, s.o.Users, g.ApprovedBy)
 		}
 		again = false
 		err = s.o.Decide(ctx, func() error {
@@ -43,14 +43,14 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 			if err != nil {
 				return err
 			}
-			if again = !slices.Equal(g.ApprovedBy, recorded); again { // somebody has approved meanwhile
+			if again = !slices.Equal(g.ApprovedBy, approvedBy); again { // somebody has approved meanwhile
 				return nil
 			}
 			t, _ := s.offers().find(g.Name)
 			if err := s.checkApproval(g, t.Approvals, by, earlier); err != nil {
 				return &admin.InvalidError{Err: err}
 			}
-			next := g.approve(by.recorded(t.Approvals), t.Approvals, time.Now())
+			next := g.approve(by.recordedName(t.Approvals), t.Approvals, time.Now())
 			status = s.operatorView(next)
 			return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
 		})
@@ -62,33 +62,37 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 func (s *Service) confirmed(ctx context.Context, status admin.GrantStatus, err error) (admin.GrantStatus, error) {
 	applied := err == nil || errors.Is(err, decision.ErrNotSaved) || errors.Is(err, peering.ErrNotSent)
 	if applied && s.o.Confirmed != nil {
-		status.Hosts = s.o.Confirmed(ctx, Name{Client: status.Client, Cluster: status.Cluster, Policy: status.Policy}.Target())
+		name := Name{Client: status.Client, Cluster: status.Cluster, Policy: status.Policy}
+		status.Hosts = s.o.Confirmed(ctx, name.Target())
 	}
 	return status, err
 }
 
-// checkApproval returns why an approval does not count. earlier are those of g.ApprovedBy.
+// checkApproval returns an error if an approval must be rejected. earlier are the approvers named in g.ApprovedBy.
 func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Approver) error {
 	if g.State == Active {
-		return fmt.Errorf("request %s is already approved: %s has %s until %s", g.ID, g.Client, g.Policy, g.Until.UTC().Format(time.RFC3339))
+		return fmt.Errorf("request %s is already approved: %s has %s until %s",
+			g.ID, g.Client, g.Policy, g.Until.UTC().Format(time.RFC3339))
 	}
-	of, known, name := s.approversOf(g), s.Aliases(), by.recorded(needs)
-	if err := of.check(by, g); err != nil {
+	eligible, aliases, name := s.approversOf(g), s.Aliases(), by.recordedName(needs)
+	if err := eligible.check(by, g); err != nil {
 		return err
 	}
-	if revoked := known.RevocationOf(by); revoked != "" {
+	if revoked := aliases.RevocationOf(by); revoked != "" {
 		return fmt.Errorf("you (%s) are revoked as %s: another approver has to approve request %s", by, revoked, g.ID)
 	}
 	for _, other := range earlier {
-		if revoked := known.RevocationOf(other); revoked != "" {
-			return fmt.Errorf("%s has approved request %s and is now revoked as %s: %s has to make the request again", other, g.ID, revoked, g.Client)
+		if revoked := aliases.RevocationOf(other); revoked != "" {
+			return fmt.Errorf("%s has approved request %s and is now revoked as %s: %s has to make the request again",
+				other, g.ID, revoked, g.Client)
 		}
 	}
 	if slices.Contains(g.ApprovedBy, name) {
 		return fmt.Errorf("you have already approved request %s, %s: it needs %d different approvers", g.ID, name, needs)
 	}
-	if i := slices.IndexFunc(earlier, func(other Approver) bool { return of.same(other, by) }); i >= 0 {
-		return fmt.Errorf("%s has approved it, and counts as the same person as you, %s (approvers): someone else has to approve it", g.ApprovedBy[i], name)
+	if i := slices.IndexFunc(earlier, func(other Approver) bool { return eligible.same(other, by) }); i >= 0 {
+		return fmt.Errorf("%s has approved it, and counts as the same person as you, %s (approvers): someone else has to approve it",
+			g.ApprovedBy[i], name)
 	}
 	return nil
 }
@@ -109,7 +113,7 @@ func (s *Service) Deny(ctx context.Context, id, reason string) (status admin.Gra
 
 // Decide implements [proxy.Approving].
 func (s *Service) Decide(ctx context.Context, by *identify.Identity, a proxy.Approval) (proxy.RequestState, error) {
-	// Somebody who is no approver does not learn whether the request exists.
+	// A caller who is not an approver must not learn whether the request exists.
 	unknown := forbidden("there is no such request of which %s is an approver: kuberelay requests lists them", by.Name())
 	if !slices.ContainsFunc(s.Requests(by), func(r proxy.RequestState) bool { return r.Request == a.Request }) {
 		return proxy.RequestState{}, unknown
@@ -117,7 +121,7 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a proxy.App
 	if err := checkReason(a.Reason); err != nil {
 		return proxy.RequestState{}, err
 	}
-	done, err := s.turns.take(ctx, by.Name(), false)
+	done, err := s.clientQueue.take(ctx, by.Name(), false)
 	if err != nil {
 		return proxy.RequestState{}, err
 	}
@@ -128,7 +132,8 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a proxy.App
 	} else {
 		status, err = s.ApproveAs(ctx, a.Request, callerOf(s.directory(), by))
 	}
-	s.o.Log.Info("approver's request", zap.String("approver", by.Name()), zap.String("request", a.Request), zap.Bool("deny", a.Deny), zap.Error(err))
+	s.o.Log.Info("approver's request",
+		zap.String("approver", by.Name()), zap.String("request", a.Request), zap.Bool("deny", a.Deny), zap.Error(err))
 	switch {
 	case errors.Is(err, decision.ErrNotSaved), errors.Is(err, peering.ErrNotSent):
 		err = nil // the decision is in effect on this host, and operators learn of the failure

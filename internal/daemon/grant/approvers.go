@@ -17,7 +17,7 @@ const maxOperator = 31
 // client or person through a listener.
 type Approver struct {
 	identify.Operator
-	client string  // or CLIENT/PERSON; "": a user of this system
+	client string  // CLIENT or CLIENT/PERSON; "" for a Unix user
 	uid    *uint32 // of a user of this system, if it is known
 }
 
@@ -27,7 +27,7 @@ func UserOf(ctx context.Context, d *identify.Directory, uid uint32) (Approver, e
 	return Approver{Operator: operator, uid: &uid}, err
 }
 
-// callerOf returns the approver whom a listener has identified.
+// callerOf returns the approver whom a listener has authenticated.
 func callerOf(d *identify.Directory, i *identify.Identity) Approver {
 	return Approver{Operator: d.OperatorOf(i), client: i.Name()}
 }
@@ -40,9 +40,10 @@ func (a Approver) String() string {
 	return a.Name
 }
 
-// recorded is the name under which an approval is recorded, the same on all hosts. The names
-// of as many approvers as a request needs fit into a message to the peers.
-func (a Approver) recorded(needs int) string {
+// recordedName returns the name under which an approval is recorded, which is the same on all hosts. needs is
+// the number of required approvals; the name is shortened so that this many names fit into a gossip
+// message.
+func (a Approver) recordedName(needs int) string {
 	name, room := a.String(), maxOperator
 	if a.client != "" {
 		room = (wire.MaxApprovedBy+1)/max(1, needs) - 1
@@ -82,9 +83,9 @@ func (all approvers) entry(a Approver) (known []string, listed bool) {
 	return known, listed
 }
 
-// earlier returns the approvers who have the recorded names, as far as this host can identify
+// resolve returns the approvers who have the recorded names, as far as this host can identify
 // them. It waits for the system's user database.
-func (all approvers) earlier(ctx context.Context, users *identify.Users, recorded []string) (found []Approver) {
+func (all approvers) resolve(ctx context.Context, users *identify.Users, recorded []string) (found []Approver) {
 	for _, name := range recorded {
 		a := Approver{Operator: identify.Operator{Name: all.directory.Unprefixed(name)}}
 		if a.Name != name {

@@ -1,5 +1,4 @@
-// Package grant owns grants on request: rights that a client has only for a time, after a request
-// and its approvals.
+// Package grant implements access requests, which give a client temporary permissions once they are approved.
 //
 // A client requests a grant (request.go), and approvers approve or deny it (approve.go). Each of
 // these steps is a decision in the [decision.Store], which saves it and shares it with the peers.

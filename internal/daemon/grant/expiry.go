@@ -11,7 +11,7 @@ import (
 // expiryTick is how often grants are checked for their end.
 const expiryTick = 250 * time.Millisecond
 
-// moment is a time by two clocks: the wall clock, which can be set, and the monotonic one.
+// moment is a reading of two clocks: the wall clock, which can be set, and the monotonic clock.
 type moment struct {
 	wall time.Time
 	up   time.Duration // since the service was made
@@ -60,10 +60,10 @@ func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Gra
 	return all
 }
 
-// dropOver records the end of the expired grants, so that a restart with a clock that is behind
+// dropExpired records the end of the expired grants, so that a restart with a clock that is behind
 // does not bring them back. Only the grants that this host has decided end on the peers as well,
 // since this host's clock may be ahead. It reports whether there is anything to send to the peers.
-func (l *ledger) dropOver(store *decision.Store, host string) (send bool) {
+func (l *ledger) dropExpired(store *decision.Store, host string) (send bool) {
 	var own []Name
 	var foreign []string
 	for _, g := range l.over {

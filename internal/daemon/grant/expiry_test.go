@@ -208,7 +208,7 @@ func TestTheEndOfAGrantIsRemembered(t *testing.T) {
 			if got := list(l.grants(s.Snapshot(), configured, moment{time.Now().Add(c.wall), c.end})); got != "" || list(l.over) != "ann" {
 				t.Fatalf("later: %q, over: %v", got, l.over)
 			}
-			if send := l.dropOver(s, "a"); send != c.send {
+			if send := l.dropExpired(s, "a"); send != c.send {
 				t.Errorf("the others have to learn of it: %v", send)
 			}
 			must(t, s.Flush())

@@ -10,25 +10,26 @@ import (
 	"github.com/kuberelay/kuberelay/internal/webhook"
 )
 
-// State is where a request for a grant stands. A request begins Pending, or Active if it needs no
-// approval. Its value names the step into the state in the log, the audit log and the webhook.
+// State is the state of an access request. A request starts as Pending, or as Active if it needs no
+// approval. The string value names the transition into the state, in the log, the audit log and the
+// webhook.
 type State string
 
 const (
-	// Pending means that the request waits for approvals, and gives no rights yet.
+	// Pending means that the request waits for approvals, and gives no permissions yet.
 	Pending State = webhook.Requested
-	// Active means that the request has all its approvals, and that the client has the rights
-	// until the grant's time is over.
+	// Active means that the request has all its approvals, and that the client has the permissions until the grant
+	// expires.
 	Active State = webhook.Granted
 	// Denied means that a pending request will never be active: an approver denied it, the
 	// client withdrew it or was revoked, nobody approved it in time, or its terms changed.
 	Denied State = webhook.Refused
-	// Ended means that an active grant gives no more rights: its time is over, an approver or
-	// the client ended it, the client was revoked, or the configuration no longer permits it.
+	// Ended means that a grant is no longer active: it has expired, an approver or the client ended it, the client
+	// was revoked, or the configuration no longer permits it.
 	Ended State = webhook.Ended
 )
 
-// Name says who may have which grant.
+// Name identifies a requestable grant by client, cluster and policy.
 type Name = decision.GrantName
 
 // Grant is one request for temporary access.

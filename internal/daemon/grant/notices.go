@@ -15,8 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/webhook"
 )
 
-// maxQueued is how many steps can wait for a slow disk of the audit log: as many as there are
-// requests and grants.
+// maxQueued is how many steps can be queued while the disk is slow: one for every possible request or grant.
 const maxQueued = maxGrants
 
 // announce queues a step, which is a grant in the state that it has just entered. It never blocks,
@@ -31,7 +30,7 @@ func (s *Service) announce(g Grant) {
 	select {
 	case s.reports <- g:
 	default:
-		s.o.Log.Error("a step of a grant on request is not in the audit log: its disk is too slow", aboutStep(g)...)
+		s.o.Log.Error("a step of an access request is not in the audit log: its disk is too slow", aboutStep(g)...)
 	}
 }
 
@@ -39,7 +38,7 @@ func (s *Service) announce(g Grant) {
 // queue and returns.
 func (s *Service) RunReports(ctx context.Context) { eachStep(ctx, s.reports, s.report) }
 
-// RunNotices is [Service.RunReports] for the webhook.
+// RunNotices is like [Service.RunReports], but sends the steps to the webhook.
 func (s *Service) RunNotices(ctx context.Context) { eachStep(ctx, s.notices, s.sendNotice) }
 
 func eachStep(ctx context.Context, steps <-chan Grant, do func(Grant)) {
@@ -61,7 +60,8 @@ func eachStep(ctx context.Context, steps <-chan Grant, do func(Grant)) {
 
 func aboutStep(g Grant) []zap.Field {
 	return []zap.Field{
-		zap.String("step", string(g.State)), zap.String("request", g.ID), zap.String("client", g.Client), zap.String("cluster", g.Cluster),
+		zap.String("step", string(g.State)), zap.String("request", g.ID),
+		zap.String("client", g.Client), zap.String("cluster", g.Cluster),
 		zap.String("policy", g.Policy), zap.String("reason", g.Reason), zap.Strings("approved-by", g.ApprovedBy),
 	}
 }
@@ -70,10 +70,10 @@ func aboutStep(g Grant) []zap.Field {
 func (s *Service) report(g Grant) {
 	s.o.Event(admin.Event{Kind: admin.EventGrant, Cluster: g.Cluster, Client: g.Client, Text: s.textOf(g)})
 	writeAudit(s.o.Access.Load().Audit, g)
-	s.o.Log.Info("grant on request", aboutStep(g)...)
+	s.o.Log.Info("access request", aboutStep(g)...)
 }
 
-// sendNotice notifies the webhook of a step, unless another host has decided the step and does that.
+// sendNotice notifies the webhook of a step. If another host decided the step, that host sends the notice instead.
 func (s *Service) sendNotice(g Grant) {
 	if g.By != "" && g.By != s.o.Host() {
 		return
@@ -102,11 +102,11 @@ func (s *Service) textOf(g Grant) string {
 		return fmt.Sprintf("has %s until %s, %s: %s", g.Policy, g.Until.UTC().Format(time.RFC3339), by, g.Reason)
 	case Denied:
 		text := fmt.Sprintf("request %s for policy %q is ", g.ID, g.Policy)
-		if terms, found := s.offers().find(g.Name); found && terms.outdate(&g) {
+		if terms, found := s.offers().find(g.Name); found && terms.isOutdated(&g) {
 			return text + "out of date: it now needs fewer approvals; request it again"
 		}
 		if s.refusals.last(func(r refusal) bool { return r.request == g.ID }).request == "" {
-			return text + "refused, withdrawn or not approved in time" // another host may know
+			return text + "refused, withdrawn or not approved in time" // only another host may know which
 		}
 		return text + "refused"
 	}
@@ -126,7 +126,7 @@ func writeAudit(log *audit.Log, g Grant) {
 		return
 	}
 	now := time.Now()
-	_ = log.Write(&audit.Event{ // which counts and logs the error
+	_ = log.Write(&audit.Event{ // Write counts and logs its own error
 		Stage: audit.StageResponseComplete, AuditID: uuid.NewString(), Verb: string(g.State),
 		User: audit.User{Username: "kuberelay"}, RequestReceived: now, Timestamp: now,
 		Annotations: []audit.Annotation{

@@ -20,28 +20,29 @@ const (
 	requestInterval = 5 * time.Second
 )
 
-var errRateLimited = clientError(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, "you have requested too often: wait a few seconds")
+var errRateLimited = clientError(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests,
+	"you have requested too often: wait a few seconds")
 
-// turns lets only one client at a time wait for the lock on decisions, so that clients cannot
-// hold up operators, who need the same lock. It is safe for concurrent use.
-type turns struct {
+// clientQueue lets only one client at a time wait for the lock on decisions, so that clients cannot hold up
+// operators, who need the same lock. It is safe for concurrent use.
+type clientQueue struct {
 	turn *lock.Mutex
 
 	mu       sync.Mutex
 	busy     map[string]bool          // guarded by mu: the clients and persons with a call under way
-	limiters map[string]*rate.Limiter // guarded by mu: of those who have requested lately
+	limiters map[string]*rate.Limiter // guarded by mu: for clients with recent requests
 }
 
-func newTurns() *turns {
-	return &turns{
+func newClientQueue() *clientQueue {
+	return &clientQueue{
 		turn: lock.New("another request for a grant", decision.Timeout, nil),
 		busy: make(map[string]bool), limiters: make(map[string]*rate.Limiter),
 	}
 }
 
-// take waits for a client's turn, which lasts until done is called. A client with another call
-// under way is refused at once, and so is one over its rate if the call is rateLimited.
-func (t *turns) take(ctx context.Context, client string, rateLimited bool) (done func(), err error) {
+// take waits for a client's turn, which lasts until done is called. It fails at once if the client has
+// another call under way, or if rateLimited is set and the client exceeds its rate limit.
+func (t *clientQueue) take(ctx context.Context, client string, rateLimited bool) (done func(), err error) {
 	if !t.begin(client, rateLimited) {
 		return nil, errRateLimited
 	}
@@ -55,7 +56,7 @@ func (t *turns) take(ctx context.Context, client string, rateLimited bool) (done
 	}, nil
 }
 
-func (t *turns) begin(client string, rateLimited bool) bool {
+func (t *clientQueue) begin(client string, rateLimited bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.busy[client] {
@@ -74,7 +75,7 @@ func (t *turns) begin(client string, rateLimited bool) bool {
 	return true
 }
 
-func (t *turns) end(client string) {
+func (t *clientQueue) end(client string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.busy, client)

@@ -30,11 +30,13 @@ const (
 )
 
 // RequestGrant implements [proxy.Granting].
-func (s *Service) RequestGrant(ctx context.Context, client, cluster string, r proxy.GrantRequest) (state proxy.GrantState, err error) {
+func (s *Service) RequestGrant(
+	ctx context.Context, client, cluster string, r proxy.GrantRequest,
+) (state proxy.GrantState, err error) {
 	if _, _, err := s.plan(client, cluster, r); err != nil { // a bad request does not wait for the lock
 		return state, err
 	}
-	done, err := s.turns.take(ctx, client, !r.End) // giving rights back is always possible
+	done, err := s.clientQueue.take(ctx, client, !r.End) // giving up permissions is always possible
 	if err != nil {
 		return state, err
 	}
@@ -105,7 +107,8 @@ func (s *Service) next(name Name, terms terms, existing *Grant, r proxy.GrantReq
 	if r.For != "" {
 		switch wanted, err = time.ParseDuration(r.For); {
 		case err != nil || wanted < time.Second:
-			return next, badRequest("for: %.40q: want a duration of at most %s, such as 30m", r.For, message.Duration(terms.MaxFor))
+			return next, badRequest("for: %.40q: want a duration of at most %s, such as 30m",
+				r.For, message.Duration(terms.MaxFor))
 		case wanted > terms.MaxFor:
 			return next, badRequest("--for=%s: at most %s", message.Duration(wanted), message.Duration(terms.MaxFor))
 		}
@@ -117,12 +120,18 @@ func (s *Service) next(name Name, terms terms, existing *Grant, r proxy.GrantReq
 	case strings.TrimSpace(r.Reason) == "":
 		return next, badRequest("a reason is required: whoever approves or reviews the request reads it")
 	case existing != nil && existing.State == Active:
-		return next, clientError(http.StatusConflict, metav1.StatusReasonConflict, "%s is granted until %s: to extend it, end it first (--end)", name.Policy, existing.Until.UTC().Format(time.RFC3339))
+		return next, clientError(http.StatusConflict, metav1.StatusReasonConflict,
+			"%s is granted until %s: to extend it, end it first (--end)",
+			name.Policy, existing.Until.UTC().Format(time.RFC3339))
 	case existing == nil && len(s.all()) >= maxGrants:
-		return next, clientError(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "there are %d requests and grants already: ask an operator to deny some", maxGrants)
+		return next, clientError(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable,
+			"there are %d requests and grants already: ask an operator to deny some", maxGrants)
 	}
 	now := time.Now()
-	next = Grant{ID: newRequestID(), Name: name, State: Pending, Reason: r.Reason, Wanted: wanted.Truncate(time.Second), Until: now.Add(pendingTimeout)}
+	next = Grant{
+		ID: newRequestID(), Name: name, State: Pending, Reason: r.Reason,
+		Wanted: wanted.Truncate(time.Second), Until: now.Add(pendingTimeout),
+	}
 	return next.approve("", terms.Approvals, now), nil
 }
 

@@ -142,23 +142,23 @@ func TestTheRateOfRequestsIsLimitedForEachPerson(t *testing.T) {
 		wantError(h.t, ask(false), "")
 		wantCode(h.t, ask(false), 429, "too often")
 		pass(requestBurst * requestInterval)
-		if h.request("bot", ""); len(h.turns.limiters) != 1 {
-			h.t.Errorf("%d limiters, want only that of the last client", len(h.turns.limiters))
+		if h.request("bot", ""); len(h.clientQueue.limiters) != 1 {
+			h.t.Errorf("%d limiters, want only that of the last client", len(h.clientQueue.limiters))
 		}
 	})
 }
 
 func TestOneClientAtATimeWaitsForTheLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := newTurns()
-		done, err := turns.take(t.Context(), "ann", false)
+		queue := newClientQueue()
+		done, err := queue.take(t.Context(), "ann", false)
 		must(t, err)
-		_, err = turns.take(t.Context(), "ann", false)
+		_, err = queue.take(t.Context(), "ann", false)
 		wantCode(t, err, 429, "too often")
-		_, err = turns.take(t.Context(), "ben", false)
+		_, err = queue.take(t.Context(), "ben", false)
 		wantError(t, err, "try again")
 		done()
-		_, err = turns.take(t.Context(), "ben", false)
+		_, err = queue.take(t.Context(), "ben", false)
 		wantError(t, err, "")
 	})
 }

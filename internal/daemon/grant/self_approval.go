@@ -23,25 +23,27 @@ func (all approvers) check(a Approver, g *Grant) error {
 			a, g.ID, g.Policy, g.Client, strings.Join(slices.Sorted(maps.Keys(all.listed)), ", "))}
 	}
 	if a.Known = known; all.directory.MayBe(a.Operator, g.Client) {
-		return &admin.InvalidError{Err: fmt.Errorf("request %s of %s is your own, %s: another approver has to approve it", g.ID, g.Client, a)}
+		return &admin.InvalidError{Err: fmt.Errorf("request %s of %s is your own, %s: another approver has to approve it",
+			g.ID, g.Client, a)}
 	}
 	return nil
 }
 
-// same reports whether two approvers may be one person, whose name can differ between hosts,
-// between the control socket and a listener, and between kinds of evidence. Two users who can both
-// call as a third client, such as that of their group, are two persons.
+// same reports whether two approvers may be one person, whose name can differ between hosts, between the
+// control socket and a listener, and between kinds of credentials. Two users remain different people even
+// if both can authenticate as a third client, such as their group's client.
 func (all approvers) same(one, other Approver) bool {
 	is := func(a, b Approver) bool {
 		names := all.aliases(b.String())
-		return slices.ContainsFunc(slices.Concat(all.aliases(a.String()), a.Calls()), func(name string) bool { return slices.Contains(names, all.person(name)) })
+		return slices.ContainsFunc(slices.Concat(all.aliases(a.String()), a.Calls()), func(name string) bool {
+			return slices.Contains(names, all.person(name))
+		})
 	}
 	return is(one, other) || is(other, one)
 }
 
-// aliases returns an approver's name, the names in the evidence of the client that has this name,
-// and the approver's names among the people of the requesting client, each reduced by
-// [approvers.person].
+// aliases returns an approver's name, the names in the credentials of the client that has this name, and the
+// approver's names among the people of the requesting client, each reduced by [approvers.person].
 func (all approvers) aliases(approver string) []string {
 	own := all.person(approver)
 	names := []string{own}
@@ -63,7 +65,7 @@ func (all approvers) aliases(approver string) []string {
 	return names
 }
 
-// nameIn returns the name that a match's evidence gives its owner; "" if it has none.
+// nameIn returns the owner's name in the credential that a match describes, or "" if there is none.
 func nameIn(m identify.Match) string {
 	switch {
 	case m.Certificate != nil:
@@ -78,7 +80,8 @@ func nameIn(m identify.Match) string {
 	return ""
 }
 
-// person reduces a name to what all spellings of it have in common, recorded ones included.
+// person normalizes a name, so that all its spellings are equal, including the shortened form from
+// [Approver.recorded].
 func (all approvers) person(name string) string {
 	name = wire.Cut(identify.Unqualified(all.directory.Unprefixed(name)), maxOperator)
 	return strings.ToLower(strings.ReplaceAll(name, ",", ";"))

@@ -17,20 +17,20 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// Options are what a [Service] is connected to. All but Confirmed and Pulse are required.
+// Options are the dependencies of a [Service]. All except Confirmed and Pulse are required.
 type Options struct {
 	Store  *decision.Store
-	Access *atomic.Pointer[proxy.Access] // the one in force, which the service only reads
+	Access *atomic.Pointer[proxy.Access] // the current access rules; the service only reads them
 	Users  *identify.Users
 
 	// Decide calls do under the lock on decisions, after the peers' decisions have been applied.
 	Decide func(ctx context.Context, do func() error) error
-	// Commit, called by such a do, sends the store's changes to the peers and applies them,
-	// which includes [Service.Refresh].
+	// Commit sends the store's changes to the peers and applies them, which includes [Service.Refresh]. It
+	// is called from inside Decide's callback.
 	Commit func() error
-	// Reapply takes the lock on decisions and applies them again, as time has passed.
+	// Reapply takes the lock on decisions and applies them again, so that expired grants end.
 	Reapply func()
-	// ExchangeSoon has the store's changes sent to the peers in the background.
+	// ExchangeSoon sends the store's changes to the peers in the background.
 	ExchangeSoon func()
 	// Host returns this host's name among its peers; "" without gossip.
 	Host func() string
@@ -45,14 +45,14 @@ type Options struct {
 	NoticeLost func()
 }
 
-// Service keeps the grants on request of one host. [Service.Configure], [Service.Refresh] and
-// [Service.EndRevoked] need the lock on decisions; the other methods are safe for concurrent use.
+// Service manages the access requests of one host. [Service.Configure], [Service.Refresh] and [Service.EndRevoked]
+// need the lock on decisions; the other methods are safe for concurrent use.
 type Service struct {
-	o       Options
-	born    time.Time // the zero of moment.up
-	turns   *turns
-	reports chan Grant // changes of state, for the events, the log and the audit log
-	notices chan Grant // the same for the webhook, which must not wait for the audit log
+	o           Options
+	created     time.Time // the zero of moment.up
+	clientQueue *clientQueue
+	reports     chan Grant // changes of state, for the events, the log and the audit log
+	notices     chan Grant // the same for the webhook, which must not wait for the audit log
 
 	ledger ledger // guarded by the lock on decisions
 	begun  bool   // likewise: Refresh has been called
@@ -63,7 +63,7 @@ type Service struct {
 	refusals   refusals
 }
 
-// configured is a configuration with the index of its grants on request.
+// configured is a configuration with the index of its requestable grants.
 type configured struct {
 	config *config.Configuration
 	offers offers
@@ -71,7 +71,10 @@ type configured struct {
 
 // New returns a service without grants. [Service.Configure] has to be called next.
 func New(o Options) *Service {
-	s := &Service{o: o, born: time.Now(), turns: newTurns(), reports: make(chan Grant, maxQueued), notices: make(chan Grant, maxQueued)}
+	s := &Service{
+		o: o, created: time.Now(), clientQueue: newClientQueue(),
+		reports: make(chan Grant, maxQueued), notices: make(chan Grant, maxQueued),
+	}
 	s.current.Store(new([]Grant))
 	return s
 }
@@ -84,7 +87,7 @@ func (s *Service) Configure(cfg *config.Configuration) {
 // Refresh recomputes the grants from the store, the configuration and the clock, and announces
 // the changes. It returns the active grants, for [proxy.Access].
 func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
-	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.born)})
+	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
 	before := *s.current.Swap(&next)
 	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
 	holders, active := make([]string, 0, len(next)), make(map[proxy.GrantName]proxy.Granted)
@@ -94,13 +97,13 @@ func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
 			active[proxy.GrantName(g.Name)] = proxy.Granted{Request: g.ID, Until: g.Until}
 		}
 	}
-	// The first call finds the grants of the state file, which are no news. It also comes
-	// before the clients and this host's name are known.
+	// The first call only loads the grants from the state file, so there is nothing to announce. The
+	// clients and this host's name are not known yet either.
 	if !s.begun {
 		s.begun = true
 		return active
 	}
-	if s.ledger.dropOver(s.o.Store, s.o.Host()) {
+	if s.ledger.dropExpired(s.o.Store, s.o.Host()) {
 		s.o.ExchangeSoon()
 	}
 	for _, g := range steps(before, next) {
@@ -110,8 +113,8 @@ func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
 	return active
 }
 
-// EndRevoked ends the grants and requests of everybody whom a new revocation concerns under
-// another name, such as that of their certificate. The store ends those of the revoked name itself.
+// EndRevoked ends the grants and requests of everybody whom a new revocation affects through an alias, such
+// as their certificate's name. The store itself ends the grants held under the revoked name.
 func (s *Service) EndRevoked(revoked string) {
 	aliases := s.Aliases()
 	person := s.directory().RevokedPeople(slices.Values([]string{revoked}))

@@ -17,7 +17,7 @@ func (s *Service) Grants(client, cluster string) (states []proxy.GrantState) {
 	return states
 }
 
-// clientView returns a grant on request as its client sees it.
+// clientView returns a requestable grant as its client sees it.
 func (s *Service) clientView(client string, t terms) proxy.GrantState {
 	name := Name{Client: client, Cluster: t.cluster, Policy: t.policy}
 	view := proxy.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}

@@ -8,13 +8,13 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 )
 
-// terms are the conditions under which the configuration offers a grant on request.
+// terms are the configured conditions under which a client may request a grant.
 type terms struct {
 	cluster, policy string
 	config.OnRequest
 }
 
-// offers are the terms of all grants on request, by the name of the configured client.
+// offers are the terms of all requestable grants, by the name of the configured client.
 type offers map[string][]terms
 
 func offersOf(cfg *config.Configuration) offers {
@@ -64,12 +64,12 @@ func (o offers) resolve(i gossip.Intent) (g Grant, t terms, ok bool) {
 // may have decided.
 func (t *terms) permit(g *Grant) bool {
 	if g.State == Pending {
-		return g.Wanted <= t.MaxFor && !t.outdate(g)
+		return g.Wanted <= t.MaxFor && !t.isOutdated(g)
 	}
 	return g.Until.Sub(g.Since) <= t.MaxFor && len(g.ApprovedBy) >= t.Approvals
 }
 
-// outdate reports whether a request that was never active has all the approvals that the terms
-// ask for. Such a request was made when more were needed. Nobody has approved it under the
-// current terms, so the client has to repeat it.
-func (t *terms) outdate(g *Grant) bool { return len(g.ApprovedBy) >= t.Approvals }
+// isOutdated reports whether a pending request already has all the approvals that the terms require. Such a
+// request was made when more were needed. Nobody has approved it under the current terms, so the client has
+// to repeat it.
+func (t *terms) isOutdated(g *Grant) bool { return len(g.ApprovedBy) >= t.Approvals }

@@ -20,8 +20,8 @@ func Operation(log *audit.Log, o admin.Operated) {
 	_ = log.Write(eventOfOperation(o, audit.StageResponseComplete)) // Write counts and logs its own error
 }
 
-// BeforeOperation writes an audit event about an operation that is about to give rights. After an
-// error the operation is refused, like a write to a cluster. It writes nothing unless the log blocks.
+// BeforeOperation writes an audit event about an operation that is about to grant permissions. After an error the
+// operation is refused, like a write to a cluster. It writes nothing unless the log blocks.
 func BeforeOperation(log *audit.Log, o admin.Operated) error {
 	if !log.Blocks() {
 		return nil
@@ -47,7 +47,9 @@ func eventOfOperation(o admin.Operated, stage audit.Stage) *audit.Event {
 		f.AddTo(fields)
 	}
 	for _, key := range slices.Sorted(maps.Keys(fields.Fields)) {
-		e.Annotations = append(e.Annotations, audit.Annotation{Key: "kuberelay/operation-" + key, Value: fmt.Sprint(fields.Fields[key])})
+		e.Annotations = append(e.Annotations, audit.Annotation{
+			Key: "kuberelay/operation-" + key, Value: fmt.Sprint(fields.Fields[key]),
+		})
 	}
 	return &e
 }

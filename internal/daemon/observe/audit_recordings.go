@@ -13,14 +13,16 @@ import (
 
 const annotationRemoved = "kuberelay/recordings-removed" // how many recordings retention has removed
 
-// Recordings writes an audit event about an entry of the index of recordings that no request
-// has caused. That of a recording which a crash has left open has its shell's Audit-Id.
+// Recordings writes an audit event for an entry in the recording index that no request has caused. If a crash left
+// the recording open, the event has the exec session's Audit-Id.
 func Recordings(log *audit.Log, n recording.Notice) {
 	now := time.Now()
 	e := audit.Event{
 		Stage: audit.StageResponseComplete, RequestURI: n.Directory, User: audit.User{Username: "kuberelay"},
 		Code: http.StatusOK, RequestReceived: now, Timestamp: now,
-		Annotations: []audit.Annotation{{Key: recording.AnnotationDirectory, Value: n.Directory}, {Key: recording.AnnotationChain, Value: n.Chain}},
+		Annotations: []audit.Annotation{
+			{Key: recording.AnnotationDirectory, Value: n.Directory}, {Key: recording.AnnotationChain, Value: n.Chain},
+		},
 	}
 	if s := n.Closed; s != nil {
 		e.AuditID, e.Verb = s.ID, "close"

@@ -26,7 +26,7 @@ type Requests struct {
 	listener string
 	access   *zap.Logger // nil: off
 	log      *zap.Logger
-	causes   logthrottle.Throttle // log lines about clients that cannot be identified
+	causes   logthrottle.Throttle // log lines about failures to authenticate clients
 }
 
 // NewRequests returns the recorder of a listener. With accessLog, it logs a line for each request.
@@ -84,7 +84,8 @@ func (r *Requests) End(kind string, rec *proxy.Record) {
 		zap.String("audit-id", rec.AuditID),
 	}
 	if rec.Caller != nil {
-		fields = append(fields, zap.String("client", rec.Caller.Client.Name), zap.String("credential", rec.Caller.Grant.Credential))
+		fields = append(fields,
+			zap.String("client", rec.Caller.Client.Name), zap.String("credential", rec.Caller.Grant.Credential))
 	}
 	if rec.SharedWatch != "" {
 		fields = append(fields, zap.String("shared-watch", rec.SharedWatch))
@@ -110,8 +111,7 @@ var cuts = map[flight.CloseReason]string{
 	flight.CloseRecording: admin.CutRecording, flight.CloseOperator: admin.CutOperator,
 }
 
-// count counts requests that kuberelay ended, and those that it refused after they had passed
-// the gates.
+// count counts requests that kuberelay ended, and requests that it refused after admitting them.
 func (r *Requests) count(rec *proxy.Record) {
 	if reason, cut := cuts[rec.CloseReason]; cut {
 		r.metrics.StreamCut(reason)
@@ -129,7 +129,7 @@ func (r *Requests) count(rec *proxy.Record) {
 	}
 }
 
-// gauge counts what is in flight; streams apart from short requests.
+// gauge returns the in-flight gauge for a request. Streams and short requests have separate gauges.
 func (r *Requests) gauge(cluster, kind string) admin.Gauge {
 	if kind == "" {
 		return r.metrics.InFlight(cluster)
@@ -147,7 +147,7 @@ func (r *Requests) Denied(req *http.Request, d proxy.Denial) {
 	}
 	if d.Err != nil {
 		if _, due := r.causes.Due(d.Err.Error(), time.Now()); due {
-			r.log.Warn("cannot identify clients", zap.String("listener", r.listener), zap.Error(d.Err))
+			r.log.Warn("cannot authenticate clients", zap.String("listener", r.listener), zap.Error(d.Err))
 		}
 	}
 	if r.access == nil {
@@ -167,7 +167,9 @@ func (r *Requests) Denied(req *http.Request, d proxy.Denial) {
 	)
 }
 
-// Malformed records a request of which nothing is known but why it was refused.
+// Malformed records a request that could not be parsed.
 func (r *Requests) Malformed(client string, code int, why string) {
-	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, proxy.Denial{Reason: admin.DeniedMalformed, Code: code, Cause: why})
+	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, proxy.Denial{
+		Reason: admin.DeniedMalformed, Code: code, Cause: why,
+	})
 }

@@ -95,7 +95,7 @@ func TestEveryRefusalIsCountedAndItsCauseIsLoggedOnce(t *testing.T) {
 		if denied, malformed := value(t, metrics, "denied_total", admin.DeniedForbidden), value(t, metrics, "denied_total", admin.DeniedMalformed); denied != 2 || malformed != 1 {
 			t.Errorf("%v denied and %v malformed, want 2 and 1", denied, malformed)
 		}
-		if logs.FilterMessage("cannot identify clients").Len() != 1 || logs.FilterMessage("request refused").Len() != want {
+		if logs.FilterMessage("cannot authenticate clients").Len() != 1 || logs.FilterMessage("request refused").Len() != want {
 			t.Errorf("access log %t: %v", accessLog, logs.All())
 		}
 	}

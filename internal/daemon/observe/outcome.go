@@ -8,10 +8,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// longWait is how long a client must have waited in vain for its leaving to be the cluster's fault.
+// longWait is how long a client must wait without a response before its disconnect counts as a cluster failure.
 const longWait = 5 * time.Second
 
-// outcomeOf judges a request that was admitted.
+// outcomeOf classifies a request that was admitted.
 func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 	switch code := rec.Code; {
 	case rec.Refused == proxy.RefusedPolicy:
@@ -30,7 +30,7 @@ func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 	return admin.RequestServed
 }
 
-// outcomeOfDenial judges a request that was not admitted.
+// outcomeOfDenial classifies a request that was not admitted.
 func outcomeOfDenial(d proxy.Denial) admin.RequestOutcome {
 	if d.Code >= http.StatusInternalServerError && d.Reason != admin.DeniedMalformed {
 		return admin.RequestKuberelayFailed

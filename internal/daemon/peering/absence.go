@@ -10,12 +10,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Files are those of this host in which gossip is set up. Remedies name them.
+// Files are the paths of this host's gossip configuration, for use in remedy messages.
 type Files struct {
 	Configuration  string
 	Host           string   // the host file; "" if there is none
 	HostHasAddress bool     // gossip is bound to the address in the host file
-	Keys           []string // the one that encrypts first
+	Keys           []string // key files; the first key encrypts
 }
 
 // Explain adds to a result of [Mesh.Status] why peers are absent or gossip does not run, and what
@@ -47,7 +47,7 @@ func (f Files) explain(p admin.AbsentPeer) (reason, remedy string) {
 	case gossip.CauseNetwork:
 		return "this host does not accept gossip from " + p.Address, "add that address to gossip.allowedCIDRs in " + f.Configuration + orRemove
 	case gossip.CauseRejected:
-		return p.Address + " closes this host's connections without an answer",
+		return p.Address + " closes this host's connections without a response",
 			"on that host, gossip.allowedCIDRs must contain this host's address, and gossip.label must be the same as in " + f.Configuration
 	case gossip.CauseClosedPort:
 		return "nothing listens at " + p.Address, "start kuberelay there, or " + f.correctPeer() + orRemove
@@ -56,7 +56,7 @@ func (f Files) explain(p admin.AbsentPeer) (reason, remedy string) {
 	case gossip.CauseLookup:
 		return "it cannot be looked up; the log has the error", "correct gossip.peers in " + f.Configuration + ", or this host's resolver"
 	}
-	return p.Address + " does not answer",
+	return p.Address + " does not respond",
 		fmt.Sprintf("start that host, open that port for TCP and UDP in both directions, or %s%s", f.correctPeer(), orRemove)
 }
 

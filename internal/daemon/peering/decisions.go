@@ -17,8 +17,7 @@ import (
 // ErrNotSent is the error of a decision that took effect on this host only.
 var ErrNotSent = errors.New("applied on this host, but not sent to the others")
 
-// decisions exchanges operators' decisions with the peers, and confirms those of the peers with
-// receipts.
+// decisions exchanges operators' decisions with the peers, and confirms the peers' decisions with receipts.
 type decisions struct {
 	gossip *gossip.Mesh
 	name   string // this host's
@@ -39,10 +38,9 @@ type decisions struct {
 	unsent      atomic.Int64       // the number of unsent decisions that was last logged
 }
 
-// Exchange sends the peers what was decided here, and takes over what they decided.
-// Both end up in the [decision.Store]; the caller applies what has changed there,
-// and keeps other decisions from being made meanwhile. Decisions that cannot be sent
-// are an error that wraps [ErrNotSent]; they are sent with the next ones.
+// Exchange sends this host's pending decisions to the peers, and merges the peers' decisions into the
+// [decision.Store]. The caller holds the lock on decisions, and then applies the store's changes. If some
+// decisions cannot be sent, the error wraps [ErrNotSent], and the next exchange retries them.
 func (d *decisions) Exchange() error {
 	if d == nil {
 		return nil
@@ -67,8 +65,7 @@ func (d *decisions) Exchange() error {
 	return fmt.Errorf("%w: %w", ErrNotSent, problems[0])
 }
 
-// Follow takes over what the peers decided, as [Mesh.Exchange] does, and sends
-// nothing.
+// Follow merges the peers' decisions as [Mesh.Exchange] does, but sends nothing.
 func (d *decisions) Follow() {
 	if d != nil {
 		d.settle(d.store.Snapshot().Pending)
@@ -139,7 +136,10 @@ func (d *decisions) LogChange(c decision.Change) {
 	if d == nil || c.By == "" || c.By == d.name {
 		return
 	}
-	fields := []zap.Field{zap.String("kind", string(c.Kind)), zap.Bool("on", c.On), zap.String("by", c.By), zap.String("reason", c.Reason)}
+	fields := []zap.Field{
+		zap.String("kind", string(c.Kind)), zap.Bool("on", c.On),
+		zap.String("by", c.By), zap.String("reason", c.Reason),
+	}
 	if c.Kind == gossip.Revoke {
 		fields = append(fields, zap.String("client", c.Client))
 	} else {
@@ -173,8 +173,8 @@ func (d *decisions) AwaitDecisions(ctx context.Context) {
 	d.decided()
 }
 
-// Uninformed reports whether a host that started at a time may lack revocations that were made
-// while it was away. Gossip has to be enabled.
+// Uninformed reports whether this host, which started at the given time, may still lack revocations that
+// were made while it was down. Gossip has to be enabled.
 func (d *decisions) Uninformed(started time.Time) bool {
 	return !d.joined.Load() && time.Since(started) < uninformedFor
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// directory knows the hosts of the service: which are alive, where clients reach them, and which an
-// operator has removed. Requests read it, so it has no lock.
+// directory tracks the installation's hosts: which are alive, where clients reach them, and which an operator has
+// removed. Requests read it, so it has no lock.
 type directory struct {
 	gossip *gossip.Mesh
 	name   string // this host's
@@ -63,9 +63,9 @@ func (d *directory) SetServices(services map[string]string) {
 	}
 }
 
-// Peers returns the live peers by name, with those that are about to leave and without removed ones.
-// The caller must not change them. Their load and LastHeard are not kept current. The channel is closed
-// when they, or what [Mesh.Observations] returns, may have changed. Peers takes no lock.
+// Peers returns the live peers, sorted by name. It includes peers that are about to leave, but not removed
+// peers. The caller must not modify the slice. Load and LastHeard are not kept current. The channel is
+// closed when the peers or their [Mesh.Observations] may have changed. Peers takes no lock.
 func (d *directory) Peers() (peers []gossip.Peer, changed <-chan struct{}) {
 	if d == nil {
 		return nil, nil
@@ -74,8 +74,8 @@ func (d *directory) Peers() (peers []gossip.Peer, changed <-chan struct{}) {
 	return live.peers, live.changed
 }
 
-// Relays returns the peers that can relay to the upstream with a [gossip.UpstreamID], by name:
-// they have a relay, are not leaving, and reach the upstream by their own route.
+// Relays returns the peers that can relay to the upstream whose [gossip.UpstreamID] is key, sorted by name.
+// Such a peer has a relay, is not leaving, and reaches the upstream directly.
 func (d *directory) Relays(key string) []gossip.Peer {
 	if d == nil {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-// isolatedFor is how long most peers must reach an API server that this host does
-// not reach before that is reported: when a server dies, some host notices first.
+// isolatedFor is how long an API server must be reachable for most peers, but not for this host, before
+// that is reported. The delay avoids a false alarm on the first host to notice that a server has died.
 const isolatedFor = 5 * time.Second
 
 // isolation follows which upstreams most peers reach and this host does not.
@@ -22,8 +22,8 @@ type isolation struct {
 	reported []string
 }
 
-// update takes the upstreams that only the peers reach now. It returns the ones for which that has
-// been so for [isolatedFor], and whether that list has changed.
+// update records the upstreams that only the peers reach now. It returns the upstreams that have been in
+// that state for [isolatedFor], and whether that list has changed.
 func (i *isolation) update(now time.Time, upstreams []string) (lasting []string, changed bool) {
 	since := make(map[string]time.Time, len(upstreams))
 	for _, u := range upstreams {
@@ -42,8 +42,7 @@ func (i *isolation) update(now time.Time, upstreams []string) (lasting []string,
 	return lasting, changed
 }
 
-// watchIsolation reports until ctx ends when this host seems to be cut off from API
-// servers.
+// watchIsolation reports when this host seems to be cut off from API servers. It returns when ctx ends.
 func (o *observations) watchIsolation(ctx context.Context) {
 	var seen isolation
 	tick := time.NewTicker(time.Second)
@@ -67,7 +66,8 @@ func (o *observations) reportIsolation(upstreams []string) {
 	text := "this host again reaches the same API servers as most of its peers"
 	if len(upstreams) > 0 {
 		text = isolatedReason(upstreams)
-		o.log.Warn("this host seems cut off: most peers reach API servers that it does not", zap.Strings("upstreams", upstreams))
+		o.log.Warn("this host seems cut off: most peers reach API servers that it does not",
+			zap.Strings("upstreams", upstreams))
 	} else {
 		o.log.Info("this host no longer seems cut off")
 	}

@@ -1,6 +1,5 @@
-// Package peering connects gossip with the rest of kuberelay: what this host sees
-// of API servers and what its operators decide goes to the other hosts, and what
-// those see and decide comes back.
+// Package peering connects gossip with the rest of kuberelay. It exchanges observations of API servers and
+// operators' decisions with the other hosts.
 package peering
 
 import (
@@ -28,14 +27,14 @@ type Options struct {
 	Registerer prometheus.Registerer
 	Pulse      stall.Subject
 	Decisions  *decision.Store
-	// Event receives what operators should see.
+	// Event receives the events for the status.
 	Event func(admin.Event)
 	// Decided is called when peers may have decided something, and when the first peer is reached.
 	// It should call [Mesh.Exchange].
 	Decided func()
 	// Effect returns what the latest decision about a target has done on this host.
 	Effect func(decision.Target) decision.Effect
-	// Granted reports whether the request for a grant with an ID waits or is in effect on this host.
+	// Granted reports whether the access request with the given ID is pending or active on this host.
 	Granted func(request string) bool
 	// Moved gets the streams that clients have opened again on other hosts. It must not block.
 	Moved func(gossip.Moves)
@@ -43,16 +42,16 @@ type Options struct {
 	// Listen opens the network on which the hosts reach each other; nil: sockets.
 	Listen gossip.Listen
 
-	// Self returns what this host says of itself, except for its load and its addresses.
+	// Self returns this host's metadata, without its load and addresses.
 	Self func() gossip.Particulars
-	// Load returns what this host has in flight.
+	// Load returns the number of requests and streams in flight on this host.
 	Load func() gossip.Load
 	// Admin returns the address of this host's admin server; nil if that is off.
 	Admin func() net.Addr
 }
 
-// Mesh is this host's part among its peers. It starts and stops gossip, and leaves the rest to its
-// four parts. It is safe for concurrent use.
+// Mesh is this host's membership in the gossip mesh. It starts and stops gossip, and delegates the rest to
+// its four embedded parts. It is safe for concurrent use.
 //
 // The zero Mesh means that gossip is off. Its parts are nil then, and their exported methods do
 // nothing.
@@ -61,10 +60,10 @@ type Mesh struct {
 	log    *zap.Logger
 	store  *decision.Store
 
-	*decisions    // what operators decide, here and on other hosts
-	*observations // what the hosts see of API servers
-	*directory    // which hosts there are
-	*description  // what this host says of itself
+	*decisions    // operators' decisions, from all hosts
+	*observations // each host's view of the API servers
+	*directory    // the list of hosts
+	*description  // this host's metadata
 }
 
 // New prepares gossip with the decisions that were saved, and sends nothing yet. It returns the
@@ -78,7 +77,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 		Log: o.Log, Registerer: o.Registerer, Pulse: o.Pulse, Listen: o.Listen,
 		OnObservation: func(seen gossip.Observation) {
 			m.observations.onObservation(seen)
-			m.directory.publish(m.directory.live.Load().peers) // wakes those who wait in Peers
+			m.directory.publish(m.directory.live.Load().peers) // closes the channel from Peers
 		},
 		OnIntent: func(i gossip.Intent) { m.decisions.onIntent(i) },
 		OnJoin:   func() { m.decisions.onJoin() },
@@ -93,8 +92,10 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	m.description = &description{gossip: g, pulse: o.Pulse, self: o.Self, load: o.Load, admin: o.Admin}
 	m.decisions = &decisions{
 		gossip: g, name: name, log: o.Log, pulse: o.Pulse, store: o.Decisions,
-		decided: o.Decided, effect: o.Effect, granted: o.Granted, settled: m.directory.noteRemovals, configured: m.observations.known.Load,
-		due: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed), applied: make(chan confirmation, maxUnconfirmed),
+		decided: o.Decided, effect: o.Effect, granted: o.Granted,
+		settled: m.directory.noteRemovals, configured: m.observations.known.Load,
+		due: make(chan struct{}, 1), unconfirmed: make(chan gossip.Intent, maxUnconfirmed),
+		applied: make(chan confirmation, maxUnconfirmed),
 	}
 	if err := g.Import(m.store.Snapshot().Mesh); err != nil {
 		m.log.Warn("cannot send some saved decisions to peers", zap.Error(err))

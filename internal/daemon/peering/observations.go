@@ -12,8 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-// observations publishes what this host sees of API servers, and tells the clusters what the peers
-// see.
+// observations publishes this host's view of the API servers, and passes the peers' views to the clusters.
 type observations struct {
 	gossip *gossip.Mesh
 	log    *zap.Logger
@@ -30,8 +29,8 @@ func newObservations(g *gossip.Mesh, with Options) *observations {
 	return o
 }
 
-// Observe publishes what this host sees of an upstream. If several clusters have it,
-// that is the worst state that one of them sees.
+// Observe publishes an upstream's state as this host sees it. If several clusters share the upstream, it
+// publishes the worst of their states.
 func (o *observations) Observe(key string) {
 	if o == nil {
 		return
@@ -66,7 +65,7 @@ func (o *observations) ObserveAll() {
 	}
 }
 
-// forget withdraws what this host has published of an upstream.
+// forget withdraws this host's observation of an upstream.
 func (o *observations) forget(key string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -75,7 +74,9 @@ func (o *observations) forget(key string) {
 
 // From good to bad.
 var (
-	worseningStates   = []gossip.State{gossip.StateReady, gossip.StateSuspect, gossip.StateDegraded, gossip.StateMisconfigured, gossip.StateDown}
+	worseningStates = []gossip.State{
+		gossip.StateReady, gossip.StateSuspect, gossip.StateDegraded, gossip.StateMisconfigured, gossip.StateDown,
+	}
 	worseningBreakers = []string{"closed", "half-open", "open"}
 )
 
@@ -89,7 +90,7 @@ func worse(a, b gossip.Observation) bool {
 	return slices.Index(worseningBreakers, a.Breaker) > slices.Index(worseningBreakers, b.Breaker)
 }
 
-// onObservation passes on what a peer sees.
+// onObservation passes a peer's observation to the clusters that have the upstream.
 func (o *observations) onObservation(seen gossip.Observation) {
 	for _, p := range o.known.Load().upstreams[seen.Upstream] {
 		majority, _ := o.gossip.Majority(seen.Upstream) // "" if there is none
@@ -97,7 +98,7 @@ func (o *observations) onObservation(seen gossip.Observation) {
 	}
 }
 
-// Observations returns what the live peers see of the upstream with a [gossip.UpstreamID].
+// Observations returns the live peers' observations of the upstream whose [gossip.UpstreamID] is key.
 func (o *observations) Observations(key string) []gossip.Observation {
 	if o == nil {
 		return nil

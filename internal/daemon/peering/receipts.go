@@ -15,8 +15,8 @@ const (
 	receiptTimeout = 2 * time.Second
 	// saveTimeout is how long a receipt waits for the state file.
 	saveTimeout = time.Second
-	// maxUnconfirmed is how many decisions of peers can wait for their receipts. More come
-	// at once only when a partition ends, and nobody waits for those.
+	// maxUnconfirmed bounds the queue of peers' decisions that need a receipt. It overflows only when a
+	// partition heals, and no operator is waiting for those receipts.
 	maxUnconfirmed = 64
 )
 
@@ -33,7 +33,7 @@ func (d *decisions) onIntent(i gossip.Intent) {
 	d.signal()
 }
 
-// confirmation is a decision of a peer with what it has done here.
+// confirmation is a peer's decision, and the receipt that describes its local effect.
 type confirmation struct {
 	decision gossip.Intent
 	receipt  gossip.Receipt
@@ -67,14 +67,14 @@ func (d *decisions) keepConfirming(ctx context.Context) {
 	}
 }
 
-// saved reports whether a decision that was applied at a time reaches the state file in time.
+// saved reports whether the state file is written within [saveTimeout] of when a decision was applied.
 func (d *decisions) saved(ctx context.Context, applied time.Time) bool {
 	ctx, cancel := context.WithDeadline(ctx, applied.Add(saveTimeout))
 	defer cancel()
 	return d.store.AwaitSaved(ctx)
 }
 
-// receipt says what a decision has done here.
+// receipt describes the local effect of a decision.
 func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 	early := i.Kind == gossip.Grant && i.At.Sub(now) > decision.MaxSkew
 	switch {
@@ -104,10 +104,14 @@ func (d *decisions) Hosts(ctx context.Context, kind gossip.IntentKind, target st
 	defer cancel()
 	unsaved := !d.saved(ctx, time.Now())
 	receipts, silent := d.gossip.Receipts(ctx, kind, target)
-	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{{Host: d.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Similar: here.Similar, Unsaved: unsaved}}}
+	own := admin.HostEffect{
+		Host: d.name, Ended: here.Ended, Open: here.Open, Used: here.Used, Similar: here.Similar, Unsaved: unsaved,
+	}
+	hosts := &admin.Hosts{Silent: silent, Applied: []admin.HostEffect{own}}
 	for _, r := range receipts {
 		hosts.Applied = append(hosts.Applied, admin.HostEffect{
-			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used, Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar,
+			Host: r.Node, Unknown: r.Unknown, Ended: r.Ended, Open: r.Open, Used: r.Used,
+			Unsaved: r.Unsaved, Mistimed: r.Mistimed, Similar: r.Similar,
 		})
 	}
 	return hosts

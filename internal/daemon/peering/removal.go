@@ -20,15 +20,15 @@ var ErrRemoved = errors.New("this host was removed from the installation: stop i
 
 var errNoGossip = &admin.InvalidError{Err: errors.New("this host has no peers, because its configuration has no gossip section")}
 
-// Added is a host that an operator has added to the service. It may never have joined.
+// Added is a host that an operator has added to the installation. It may never have joined.
 type Added struct {
-	// Node is the host's name in gossip, Name the one at which clients reach it, and Address its IP address.
+	// Node is the host's gossip name, Name the name by which clients reach it, and Address its IP address.
 	Node, Name, Address string
 }
 
-// Remove takes a host out of the service, or ends its removal. The decision does not wait for a
-// first contact with a peer, because the removed host may be the only one. The caller holds the
-// lock on decisions, and calls [Mesh.Follow] afterwards.
+// Remove takes a host out of the installation, or undoes its removal. The decision does not wait for a first
+// contact with a peer, because the removed host may be the only one. The caller holds the lock on decisions, and
+// calls [Mesh.Follow] afterwards.
 func (d *directory) Remove(host string, on bool, added []Added) (done admin.HostRemoval, err error) {
 	if d == nil {
 		return done, errNoGossip
@@ -47,8 +47,8 @@ func (d *directory) Remove(host string, on bool, added []Added) (done admin.Host
 	return admin.HostRemoval{RemovedHost: removedHost(i), Running: running}, nil
 }
 
-// removalOf returns the removal of the host that an operator means, and whether that host runs.
-// To end a removal that does not exist, it returns the zero Intent.
+// removalOf returns the removal decision for the host that an operator has named, and whether that host is
+// running. When asked to undo a removal that does not exist, it returns the zero Intent.
 func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Intent, running bool, err error) {
 	all, alive := d.removable(added)
 	if !on {
@@ -60,7 +60,8 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 	}
 	switch {
 	case len(found) > 1:
-		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s can mean several hosts: use one of the names %s", host, strings.Join(namesOf(found), ", "))}
+		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s can mean several hosts: use one of the names %s",
+			host, strings.Join(namesOf(found), ", "))}
 	case len(found) == 0 && on:
 		return i, false, &admin.NotFoundError{Kind: "host", Name: host, Have: namesOf(all)}
 	case len(found) == 0:
@@ -71,8 +72,8 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 	return found[0], alive[found[0].Name], nil
 }
 
-// removable returns a removal for each host that has none: this host, its peers, and the added
-// hosts and configured peers that were never reached. alive has the names of all hosts that run.
+// removable returns a removal decision for each host that is not removed yet: this host, its peers, and the
+// added hosts and configured peers that were never reached. alive tells, by name, which hosts are running.
 func (d *directory) removable(added []Added) (all []gossip.Intent, alive map[string]bool) {
 	s := d.gossip.Snapshot()
 	alive = map[string]bool{d.name: true}
@@ -99,7 +100,7 @@ func (d *directory) removable(added []Added) (all []gossip.Intent, alive map[str
 	return all, alive
 }
 
-// servicesAt returns the URLs that the host with a name advertises if it has this host's configuration.
+// servicesAt returns the URLs that the named host would advertise with this host's configuration.
 func (d *directory) servicesAt(name string) map[string]string {
 	services := map[string]string{}
 	for listener, own := range d.ownServices() {
@@ -114,8 +115,8 @@ func withHost(address, host string) string {
 	return strings.TrimSuffix(net.JoinHostPort(host, port), ":")
 }
 
-// matching returns the removal of the host with a name. If there is none, it returns those of the
-// hosts that have the text as an address or URL, or as the host part of one.
+// matching returns the removal whose host is named text. If there is none, it returns the removals in which
+// text matches an address or URL, either whole or as its host part.
 func matching(all []gossip.Intent, text string) []gossip.Intent {
 	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return strings.EqualFold(i.Name, text) }); at >= 0 {
 		return all[at : at+1]
@@ -142,7 +143,7 @@ func removedHost(i gossip.Intent) admin.RemovedHost {
 	return admin.RemovedHost{Name: i.Name, URLs: hosts.Clean(strings.Fields(i.Addresses)), At: i.At, By: i.By}
 }
 
-// noteRemovals keeps the removals among all decisions, for readers that must not wait for a lock.
+// noteRemovals caches the active removals in decided, for readers that must not wait for a lock.
 func (d *directory) noteRemovals(decided []gossip.Intent) {
 	removals := slices.DeleteFunc(slices.Clone(decided), func(i gossip.Intent) bool { return i.Kind != gossip.Remove || !i.On })
 	slices.SortFunc(removals, func(a, b gossip.Intent) int { return cmp.Compare(b.Counter, a.Counter) })

@@ -44,14 +44,14 @@ func (d *description) keepDescribing(ctx context.Context) {
 	}
 }
 
-// Describe publishes what this host says of itself.
+// Describe publishes this host's metadata.
 func (d *description) Describe() {
 	if d == nil {
 		return
 	}
 	p := d.self()
 	p.Load = d.load()
-	p.AdminAddress = reachable(d.admin(), d.gossip.Addr())
+	p.AdminAddress = adminAddress(d.admin(), d.gossip.Addr())
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if bound := d.relay.Load(); bound != nil {
@@ -69,8 +69,8 @@ func (d *description) SetRelay(bound net.Addr) {
 	}
 }
 
-// relayAddress is the address at which peers reach a relay. If that is bound to all
-// addresses, the host is the one that gossip has.
+// relayAddress returns the address at which peers reach the relay. If the relay is bound to all interfaces,
+// gossip's IP address is used.
 func relayAddress(bound net.Addr, gossip netip.AddrPort) string {
 	if bound == nil {
 		return ""
@@ -85,10 +85,9 @@ func relayAddress(bound net.Addr, gossip netip.AddrPort) string {
 	return netip.AddrPortFrom(gossip.Addr().Unmap(), address.Port()).String()
 }
 
-// reachable is the address at which users of other hosts reach the admin server that
-// is bound to an address; "" if they cannot. If it is bound to all addresses, that is
-// the one that gossip has.
-func reachable(bound net.Addr, gossip netip.AddrPort) string {
+// adminAddress returns the address at which other machines reach the admin server, or "" if they cannot. If
+// the server is bound to all interfaces, gossip's IP address is used.
+func adminAddress(bound net.Addr, gossip netip.AddrPort) string {
 	tcp, ok := bound.(*net.TCPAddr)
 	if !ok {
 		return ""

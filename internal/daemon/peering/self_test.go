@@ -23,7 +23,7 @@ func TestAdminAddressForPeers(t *testing.T) {
 		"no admin server":                       {nil, gossip, ""},
 		"an address of the host in IPv6's form": {tcpAddr("[::ffff:10.9.0.2]:9801"), gossip, "10.9.0.2:9801"},
 	} {
-		if got := reachable(c.bound, c.gossip); got != c.want {
+		if got := adminAddress(c.bound, c.gossip); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

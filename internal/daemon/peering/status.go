@@ -12,8 +12,8 @@ var peerStates = map[gossip.PeerState]string{
 	gossip.PeerAlive: admin.PeerAlive, gossip.PeerFailed: admin.PeerDead, gossip.PeerLeft: admin.PeerLeft,
 }
 
-// stateOf is a peer's state in the status document. One that has announced to leave
-// counts as gone.
+// stateOf returns a peer's state for the status document. A peer that has announced that it is leaving
+// counts as having left.
 func stateOf(p gossip.Peer) string {
 	switch {
 	case p.Removed:
@@ -57,8 +57,10 @@ func (m *Mesh) Status() (s admin.Status) {
 			continue
 		}
 		s.Peers = append(s.Peers, admin.PeerStatus{
-			Name: p.Name, Address: p.Address, NameConflict: p.Rival, State: stateOf(p), Version: p.Version, ConfigHash: p.ConfigHash,
-			KeyIDs: p.KeyIDs, AdminAddress: p.AdminAddress, LastHeard: p.LastHeard, UDP: p.UDP, Observations: observations[p.Name], Load: loadOf(p),
+			Name: p.Name, Address: p.Address, NameConflict: p.Rival,
+			State: stateOf(p), Version: p.Version, ConfigHash: p.ConfigHash,
+			KeyIDs: p.KeyIDs, AdminAddress: p.AdminAddress, LastHeard: p.LastHeard,
+			UDP: p.UDP, Observations: observations[p.Name], Load: loadOf(p),
 			Services: p.Services, Drained: p.Drained, ClockOffsetSeconds: int64(p.ClockOffset.Seconds()),
 		})
 	}

@@ -14,19 +14,19 @@ type client struct {
 	own     limit.Report // as of this round
 	unsent  int          // requests that peers have not been told of
 
-	peers       map[string]heard // by name
-	excessFor   int              // consecutive rounds with more watches than allowed
-	strictUntil int              // the round until which other hosts' watches count
+	peers       map[string]peerUsage // by name
+	excessFor   int                  // consecutive rounds with more watches than allowed
+	strictUntil int                  // the round until which other hosts' watches count
 }
 
-// heard is what a peer last reported of a client.
-type heard struct {
+// peerUsage is a client's usage on one peer, as last reported.
+type peerUsage struct {
 	round             int
 	requests          int // not yet counted here
 	watches, upgrades int
 }
 
-// weight is the greatest part of a limit that the client uses here.
+// weight returns the largest fraction of any of its limits that the client uses on this host.
 func (c *client) weight() float64 {
 	part := func(used int, allowed float64) float64 {
 		if allowed == 0 {
@@ -39,11 +39,11 @@ func (c *client) weight() float64 {
 		part(c.own.Watches, float64(l.MaxWatches)), part(c.own.Upgrades, float64(l.MaxUpgrades)))
 }
 
-func (c *client) hear(u gossip.Usage, round int) {
+func (c *client) recordPeerUsage(u gossip.Usage, round int) {
 	if c.peers == nil {
-		c.peers = map[string]heard{}
+		c.peers = map[string]peerUsage{}
 	}
-	c.peers[u.Node] = heard{round, c.peers[u.Node].requests + u.Requests, u.Watches, u.Upgrades}
+	c.peers[u.Node] = peerUsage{round, c.peers[u.Node].requests + u.Requests, u.Watches, u.Upgrades}
 }
 
 // settle gives the limiter the peers' counts, and returns how many watches to end here.
@@ -54,15 +54,18 @@ func (c *client) settle(round int) (end int) {
 			delete(c.peers, name)
 			continue
 		}
-		e.Hosts, e.Requests, e.Watches, e.Upgrades = e.Hosts+1, e.Requests+h.requests, e.Watches+h.watches, e.Upgrades+h.upgrades
+		e.Hosts++
+		e.Requests += h.requests
+		e.Watches += h.watches
+		e.Upgrades += h.upgrades
 		h.requests = 0
 		c.peers[name] = h
 	}
 	allowed, all := c.own.Limits.MaxWatches, c.own.Watches+e.Watches
 	tolerated := allowed
 	if round < c.strictUntil {
-		// All hosts fill the last free places at once. Ending those few watches would free
-		// places again, for ever.
+		// Tolerate 5% more, because several hosts can fill the last free slots at the same time. Ending
+		// those few watches would free slots again, and the cycle would repeat forever.
 		tolerated += allowed / 20
 	}
 	c.excessFor++
@@ -71,7 +74,7 @@ func (c *client) settle(round int) (end int) {
 	}
 	switch {
 	case c.excessFor == excessRounds:
-		// Each host ends its part, and then waits for the counts that the others have left.
+		// Each host ends its share of the excess, and then waits for the other hosts' new counts.
 		end = int(math.Ceil(float64(all-allowed) * float64(c.own.Watches) / float64(all)))
 		c.excessFor, c.strictUntil = 0, round+strictRounds
 	case round >= c.strictUntil:

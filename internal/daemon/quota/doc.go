@@ -1,11 +1,11 @@
-// Package quota makes clients' limits hold for all hosts together. In each round, a host
-// sends its peers what its clients use, and counts what the peers sent against its own
-// limiters. Requests never wait for a round, and counts that are not renewed lapse.
+// Package quota enforces clients' limits across all hosts. In each round, a host sends its clients' usage
+// to its peers, and counts the peers' usage against its own limiters. Requests never wait for a round, and
+// counts that are not renewed expire.
 //
-// Requests and upgrades of other hosts always count. Watches count only against a client that
-// has exceeded its limit: when a host dies, its clients reopen their watches elsewhere long
-// before its counts lapse. So a host admits watches up to the whole limit, and ends its part
-// of an excess that outlasts the counts of a dead host.
+// Requests and upgrades on other hosts always count. Watches on other hosts count only once a client has
+// exceeded its limit: when a host dies, its clients reopen their watches elsewhere long before its counts
+// expire. So each host admits watches up to the whole limit, and ends its share of the excess only if the
+// excess lasts longer than a dead host's counts would.
 //
 // # Rules
 //

@@ -24,7 +24,7 @@ type Moves struct {
 	heard gossip.Moves // guarded by mu: from peers, since the last round
 }
 
-// Reopened notes a client's further attempt for a stream, whether or not it is admitted.
+// Reopened records that a client has reopened a stream, whether or not the request is admitted.
 func (m *Moves) Reopened(s hosts.Stream) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -57,9 +57,9 @@ func (m *Moves) take() (own, heard gossip.Moves) {
 	return own, heard
 }
 
-// Run passes the moves of this host's clients to announce, and all moves to end, until ctx ends.
-// Each move is announced in two rounds, because a packet may be lost. Both rounds come before an
-// excess of watches is enforced.
+// Run calls announce with the moves of this host's clients, and calls end with all moves, until ctx ends.
+// Each move is announced in two rounds, because a packet may be lost. Both rounds happen before excess
+// watches are ended.
 func (m *Moves) Run(ctx context.Context, announce, end func(gossip.Moves)) {
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()

@@ -16,7 +16,7 @@ const interval = 500 * time.Millisecond
 
 // Times in rounds.
 const (
-	// lapseRounds is how long a peer's count holds: one or two packets may be lost.
+	// lapseRounds is how long a peer's count stays valid. It allows for one or two lost packets.
 	lapseRounds = 3
 	// excessRounds is how long an excess of watches lasts before they are ended. It is longer
 	// than lapseRounds, so no count of a dead host ends a watch.
@@ -30,11 +30,11 @@ const (
 type Options struct {
 	// Enabled reports whether the configuration in force shares limits.
 	Enabled func() bool
-	// Limiters returns those of all clients and persons, by name.
+	// Limiters returns the limiters of all clients and people, by name.
 	Limiters func() map[string]*limit.Limiter
 	// Exchange is [gossip.Mesh.ExchangeUsage].
 	Exchange func([]gossip.Usage) []gossip.Usage
-	// EndWatches ends so many watches of each client that is named.
+	// EndWatches ends the given number of watches for each client name.
 	EndWatches func(map[string]int)
 	Pulse      stall.Subject
 }
@@ -80,8 +80,8 @@ func (r *rounds) next() {
 	r.number++
 	byID := r.refresh()
 	for _, u := range r.options.Exchange(r.heaviest()) {
-		if c := byID[u.Client]; c != nil { // else the client has not called here
-			c.hear(u, r.number)
+		if c := byID[u.Client]; c != nil { // nil if the client has not used this host
+			c.recordPeerUsage(u, r.number)
 		}
 	}
 	excess := map[string]int{}
@@ -121,7 +121,9 @@ func (r *rounds) heaviest() []gossip.Usage {
 			active = append(active, c)
 		}
 	}
-	slices.SortFunc(active, func(a, b *client) int { return cmp.Or(cmp.Compare(b.weight(), a.weight()), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(active, func(a, b *client) int {
+		return cmp.Or(cmp.Compare(b.weight(), a.weight()), cmp.Compare(a.id, b.id))
+	})
 	usages := make([]gossip.Usage, min(len(active), gossip.MaxUsages))
 	for i := range usages {
 		c := active[i]

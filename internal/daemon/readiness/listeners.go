@@ -22,7 +22,8 @@ func (l *Listener) onNetwork() bool {
 	if _, tcp := l.Addr.(*net.TCPAddr); !tcp {
 		return false
 	}
-	return !listen.Loopback(l.Addr) || l.Config.AdvertiseURL != "" || l.Config.SharedName != "" || l.Config.ProxyProtocol != nil
+	behindBalancer := l.Config.AdvertiseURL != "" || l.Config.SharedName != "" || l.Config.ProxyProtocol != nil
+	return !listen.Loopback(l.Addr) || behindBalancer
 }
 
 // serves reports whether the listener serves a cluster, at its root or under /clusters/NAME.
@@ -30,11 +31,14 @@ func (l *Listener) serves(cluster string) bool {
 	return l.Config.Cluster == cluster || l.Config.Mode == config.Shared
 }
 
-// listenersOf returns the listeners to which a cluster's clients are sent. Local listeners count only
-// if there is no network listener, and those of other clusters only if no other is left.
+// listenersOf returns the listeners to which a cluster's clients are sent. Local listeners count only if
+// there is no network listener. Listeners with another default cluster count only if no other listener
+// remains.
 func (h *Host) listenersOf(cluster string) []*Listener {
 	all := filter(h.Listeners, func(l *Listener) bool { return l.serves(cluster) })
-	return prefer(prefer(all, (*Listener).onNetwork), func(l *Listener) bool { return l.Config.Cluster == cluster || l.Config.Cluster == "" })
+	return prefer(prefer(all, (*Listener).onNetwork), func(l *Listener) bool {
+		return l.Config.Cluster == cluster || l.Config.Cluster == ""
+	})
 }
 
 // prefer returns the listeners that match, or all if none does.

@@ -49,8 +49,8 @@ func (h *Host) Err(cluster string) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// UsableGrant returns the first grant by which the host can serve a client of a cluster, as far as
-// it knows, or else why there is none. Both results are nil if the cluster has no clients, or a
+// UsableGrant returns the first grant with which the host can serve a client of a cluster, as far as it
+// knows, or else why there is none. Both results are nil if the cluster has no clients, or if it has a
 // listener whose clients need no grant.
 func (h *Host) UsableGrant(cluster string) (*config.Grant, error) {
 	all := filter(h.Listeners, func(l *Listener) bool { return l.serves(cluster) })
@@ -63,21 +63,25 @@ func (h *Host) UsableGrant(cluster string) (*config.Grant, error) {
 			}
 			methods = append(methods, l.Config.Identify...)
 		}
-		if grant, err := h.usableWith(cluster, identify.NewAccepted(methods)); grant != nil || err != nil {
-			return grant, err
+		// A grant with onRequest is usually not in use, so it counts only if there are no other grants.
+		for _, onRequest := range []bool{false, true} {
+			if grant, err := h.usableWith(cluster, identify.NewAccepted(methods), onRequest); grant != nil || err != nil {
+				return grant, err
+			}
 		}
 	}
 	return nil, nil
 }
 
-// usableWith is [Host.UsableGrant] for the clients that authenticate by one of the accepted methods.
-func (h *Host) usableWith(cluster string, accepted identify.Accepted) (*config.Grant, error) {
+// usableWith is [Host.UsableGrant] for the clients that authenticate by one of the accepted methods,
+// and for the grants either with or without onRequest.
+func (h *Host) usableWith(cluster string, accepted identify.Accepted, onRequest bool) (*config.Grant, error) {
 	var causes []error
 	for i := range h.Config.Clients {
 		client := &h.Config.Clients[i]
 		for j := range client.Grants {
 			grant := &client.Grants[j]
-			if grant.Cluster != cluster || h.Revoked(client.Name) {
+			if grant.Cluster != cluster || (grant.OnRequest != nil) != onRequest || h.Revoked(client.Name) {
 				continue
 			}
 			for k := range client.Match {
@@ -89,7 +93,8 @@ func (h *Host) usableWith(cluster string, accepted identify.Accepted) (*config.G
 				if err == nil {
 					return grant, nil
 				}
-				if len(causes) < maxCauses && !slices.ContainsFunc(causes, func(c error) bool { return c.Error() == err.Error() }) {
+				sameCause := func(c error) bool { return c.Error() == err.Error() }
+				if len(causes) < maxCauses && !slices.ContainsFunc(causes, sameCause) {
 					causes = append(causes, err)
 				}
 			}
@@ -98,7 +103,7 @@ func (h *Host) usableWith(cluster string, accepted identify.Accepted) (*config.G
 	return nil, errors.Join(causes...)
 }
 
-// failure returns why the requests fail that are authenticated by a match and sent with a grant.
+// failure returns why requests would fail if they were authenticated by match and sent with grant, or nil.
 func (h *Host) failure(match *identify.Match, grant *config.Grant) error {
 	if match.OIDC != nil {
 		if url := match.OIDC.Settings(h.Config.Issuers).URL; slices.Contains(h.Keyless, url) {
@@ -110,8 +115,9 @@ func (h *Host) failure(match *identify.Match, grant *config.Grant) error {
 
 func (h *Host) expired(expires time.Time) bool { return !expires.IsZero() && h.Now.After(expires) }
 
-// methodOf returns the method that a listener must accept for a match. A Unix user may also have a
-// bearer token of kuberelay credential, but only one host accepts that, so it passes no load balancer.
+// methodOf returns the method that a listener must accept for a match. It ignores the bearer tokens that
+// Unix users get from kuberelay credential: only the issuing host accepts them, so they do not work through
+// a load balancer.
 func methodOf(m *identify.Match) identify.Method {
 	switch {
 	case m.OIDC != nil:

@@ -72,6 +72,9 @@ func TestAHostIsReadyWhileItCanServeAClientThatMayArrive(t *testing.T) {
 		return func(h *Host) { change(&h.Listeners[n].Config) }
 	}
 	passes := func(l *config.Listener) { l.Mode = config.Passthrough }
+	onRequest := func(n int) func(*Host) {
+		return func(h *Host) { h.Config.Clients[n].Grants[0].OnRequest = new(config.OnRequest) }
+	}
 	const both = "refused team\nrefused ci"
 	for _, c := range []struct {
 		name, refused string
@@ -89,6 +92,9 @@ func TestAHostIsReadyWhileItCanServeAClientThatMayArrive(t *testing.T) {
 		{"a client has a second grant", "team ci", changes{func(h *Host) {
 			h.Config.Clients[0].Grants = append(h.Config.Clients[0].Grants, config.Grant{Cluster: "prod", Credential: "emergency"})
 		}}, ""},
+		{"only a grant with onRequest is left", "team", changes{onRequest(1)}, "refused team"},
+		{"all grants have onRequest, and one works", "team", changes{onRequest(0), onRequest(1)}, ""},
+		{"all grants have onRequest, and none works", "team ci", changes{onRequest(0), onRequest(1)}, both},
 		{"a client with a certificate is left", "team ci", changes{edit(prod, func(l *config.Listener) { l.Identify = identify.Methods()[1:] })}, ""},
 		{"the last client uses another cluster", "team", changes{func(h *Host) { h.Config.Clients[1].Grants[0].Cluster = "staging" }}, "refused team"},
 		{"the last client's token has expired", "team", changes{func(h *Host) { h.Config.Clients[1].Match[0].Expires = past }}, "refused team"},

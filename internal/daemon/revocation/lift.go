@@ -35,27 +35,31 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 		if err := s.enforcer.Commit(); lifted || err != nil {
 			return err
 		}
-		if other := s.o.Access.Load().RevocationOf(client, time.Now()); other != "" && other != client { // a peer may have revoked it just now
-			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %[2]s --lift", client, other)}
+		// other equals client if a peer has revoked the client just now.
+		if other := s.o.Access.Load().RevocationOf(client, time.Now()); other != "" && other != client {
+			return &admin.InvalidError{Err: fmt.Errorf("%s is refused because %s is revoked: kuberelay revoke %[2]s --lift",
+				client, other)}
 		}
 		return nil
 	})
 	return lifted, err
 }
 
-// A permit returns why rights may not be given back. It is called under the lock on decisions.
+// A permit checks that the operator may lift or shorten a revocation. It is called under the enforcer's
+// lock, so that the operator cannot be revoked between the check and the change.
 type permit func() error
 
 func permitted() error { return nil }
 
-// shortens reports whether a revocation until a time would replace one that lasts longer.
+// shortens reports whether the client already has a revocation that ends later than until. The zero time
+// means no end.
 func (s *Service) shortens(client string, until time.Time) bool {
 	before, revoked := s.o.Access.Load().Revoked[client]
 	return revoked && !until.IsZero() && (before.IsZero() || before.After(until))
 }
 
-// permit records an order that gives rights back, and returns the check that its operator is not
-// revoked.
+// permit prepares to lift or shorten a revocation. It records the operation with o.Record, and returns a
+// function that fails if the operator is revoked.
 func (s *Service) permit(ctx context.Context, o admin.RevokeOrder) (permit, error) {
 	check, err := s.unrevoked(ctx, o.Users, "lift or shorten a revocation")
 	if err != nil {
@@ -64,8 +68,9 @@ func (s *Service) permit(ctx context.Context, o admin.RevokeOrder) (permit, erro
 	return check, o.Record()
 }
 
-// RefuseRevoked returns an error if one of an operator's users is revoked. action is what the
-// operator wants to do, such as "read recordings".
+// RefuseRevoked returns an error if an operator is revoked. uids identify the user of the operator's
+// process and the login user, which differ under sudo. action is what the operator wants to do, such as
+// "read recordings".
 func (s *Service) RefuseRevoked(ctx context.Context, uids []uint32, action string) error {
 	check, err := s.unrevoked(ctx, uids, action)
 	if err != nil {
@@ -74,8 +79,9 @@ func (s *Service) RefuseRevoked(ctx context.Context, uids []uint32, action strin
 	return check()
 }
 
-// unrevoked returns the check that no user is revoked. root and kuberelay's own user never are:
-// either can rewrite the state file, and somebody has to be able to undo a revocation of everybody.
+// unrevoked looks up the Unix users, and returns a function that fails if any of them is revoked. root and
+// kuberelay's own user are exempt: both can rewrite the state file, and they must be able to restore
+// access if all users are revoked.
 func (s *Service) unrevoked(ctx context.Context, uids []uint32, action string) (permit, error) {
 	var users []grant.Approver
 	for _, uid := range uids {
@@ -91,7 +97,8 @@ func (s *Service) unrevoked(ctx context.Context, uids []uint32, action string) (
 	return func() error {
 		for _, user := range users {
 			if name := s.o.Aliases().RevocationOf(user); name != "" {
-				return &admin.InvalidError{Err: fmt.Errorf("you (%s) are revoked as %s, and cannot %s: ask another operator, or log in as root", user, name, action)}
+				return &admin.InvalidError{Err: fmt.Errorf("you (%s) are revoked as %s, and cannot %s: ask another operator, or log in as root",
+					user, name, action)}
 			}
 		}
 		return nil

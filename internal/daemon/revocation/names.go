@@ -16,14 +16,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 )
 
-// nameOf returns a name as revocations have it, without a secret.
+// nameOf converts an operator's input to the name under which a revocation is stored. It removes any secret.
 func (s *Service) nameOf(typed string) string {
 	directory := s.o.Access.Load().Directory
 	return identify.CleanName(directory.Scrub(directory.NameOfToken(typed)))
 }
 
-// revocable returns an error unless a name is that of a client, or has the form of a person's or
-// of evidence.
+// revocable returns an error unless the name is a client's, or is a well-formed name of a person or credential.
 func (s *Service) revocable(name string) (err error) {
 	a := s.o.Access.Load()
 	switch client, person, one := strings.Cut(name, "/"); {
@@ -45,8 +44,8 @@ func (s *Service) revocable(name string) (err error) {
 // lookupTimeout is how long a revocation waits for the system's user database.
 const lookupTimeout = 500 * time.Millisecond
 
-// matchable returns why nobody can call or approve under a name, as far as the configuration
-// shows that. A revoked name can always be revoked again, until another time.
+// matchable returns an error if the configuration shows that no caller or approver can have the name. A
+// name that is already revoked always passes, so that its end time can be changed.
 func (s *Service) matchable(ctx context.Context, name string) error {
 	known, access := s.o.Aliases(), s.o.Access.Load()
 	d := access.Directory
@@ -71,7 +70,8 @@ func (s *Service) matchable(ctx context.Context, name string) error {
 	return nil
 }
 
-// canName returns why no match of a client gives a person the name, which is without the prefix.
+// canName returns an error if none of a client's matches can yield the person's name, which is given
+// without its prefix.
 func canName(c *config.Client, person string) error {
 	var only []string
 	for _, m := range c.Match {

@@ -1,6 +1,5 @@
-// Package revocation has the rules by which operators revoke a client, a person or a piece of
-// evidence, and lift revocations. Package decision stores the revocations, and package enforce
-// applies them.
+// Package revocation has the rules by which operators revoke a client, a person or a client credential, and lift
+// revocations. Package decision stores the revocations, and package enforce applies them.
 package revocation
 
 import (
@@ -22,14 +21,14 @@ import (
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// Options are what a [Service] is connected to. All are required.
+// Options are the dependencies of a [Service]. All are required.
 type Options struct {
 	Store   *decision.Store
-	Access  *atomic.Pointer[proxy.Access] // the one in force, which the service only reads
+	Access  *atomic.Pointer[proxy.Access] // the current access rules; the service only reads them
 	Aliases func() grant.Aliases
 }
 
-// Service revokes and lifts. It is safe for concurrent use.
+// Service creates and lifts revocations. It is safe for concurrent use.
 type Service struct {
 	o        Options
 	enforcer *enforce.Enforcer
@@ -45,14 +44,14 @@ func (s *Service) Revoke(name string, until time.Time, reason string) (ended int
 	return effect.Ended, err
 }
 
-// Order carries out what an operator orders through the control socket, and reports what that has
-// done on each host. The order may name somebody as a cluster does.
+// Order executes a revoke command from the control socket, and reports its effect on each host. The command
+// may name somebody by their Kubernetes user name.
 func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
 	typed := s.nameOf(o.Client)
-	speller := s.newSpeller(ctx)
-	names := speller.meant(typed, o.Lift)
+	resolver := s.newNameResolver(ctx)
+	names := resolver.resolve(typed, o.Lift)
 	done, err := s.order(ctx, o, names[0])
-	for _, name := range names[1:] { // also after an error, which may only be that of a full disk
+	for _, name := range names[1:] { // continue after an error, which may just be a full disk
 		further, failed := s.order(ctx, o, name)
 		addEffect(&done, further)
 		err = errors.Join(err, failed)
@@ -60,15 +59,17 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	if done.Also = strings.Join(names[1:], ", "); !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
 	}
-	if doubt := speller.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
+	if doubt := resolver.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
 		err = &admin.InvalidError{Err: doubt}
 	}
 	return done, err
 }
 
-// addEffect adds what the order about a further name of the same user has done.
+// addEffect merges into done the result for a further name of the same user.
 func addEffect(done *admin.Revoked, further admin.Revoked) {
-	done.Cut, done.Unseen, done.Similar = done.Cut+further.Cut, done.Unseen && further.Unseen, cmp.Or(done.Similar, further.Similar)
+	done.Cut += further.Cut
+	done.Unseen = done.Unseen && further.Unseen
+	done.Similar = cmp.Or(done.Similar, further.Similar)
 	if done.Hosts == nil || further.Hosts == nil {
 		return
 	}
@@ -80,13 +81,14 @@ func addEffect(done *admin.Revoked, further admin.Revoked) {
 			continue
 		}
 		more := further.Hosts.Applied[i]
-		h.Ended, h.Used, h.Unknown, h.Unsaved = h.Ended+more.Ended, h.Used || more.Used, h.Unknown || more.Unknown, h.Unsaved || more.Unsaved
+		h.Ended += more.Ended
+		h.Used, h.Unknown, h.Unsaved = h.Used || more.Used, h.Unknown || more.Unknown, h.Unsaved || more.Unsaved
 		both = append(both, h)
 	}
 	done.Hosts.Applied = both
 }
 
-// order is [Service.Order] for one name as revocations have it.
+// order implements [Service.Order] for one resolved name.
 func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (done admin.Revoked, err error) {
 	done = admin.Revoked{Client: name, Until: o.Until}
 	may := func() error {
@@ -124,7 +126,9 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	return done, nil
 }
 
-func (s *Service) revoke(ctx context.Context, client string, until time.Time, reason string, may permit) (effect decision.Effect, err error) {
+func (s *Service) revoke(
+	ctx context.Context, client string, until time.Time, reason string, may permit,
+) (effect decision.Effect, err error) {
 	if err := s.revocable(client); err != nil {
 		return effect, err
 	}

@@ -15,9 +15,10 @@ import (
 // spellingTimeout is how long a command waits for the system to resolve a user's name.
 const spellingTimeout = 3 * time.Second
 
-// speller resolves the names in one command. A directory may find one user as Ann@corp.example and
-// as CORP\ann, but a caller has only the name that the system prints.
-type speller struct {
+// nameResolver resolves the names in one command. A directory service may find the same user as
+// Ann@corp.example and as CORP\ann, but callers are known only by the canonical name that the system
+// returns.
+type nameResolver struct {
 	*Service
 	lookUp func(user string) []string // see [identify.Directory.Spellings]
 
@@ -25,25 +26,25 @@ type speller struct {
 	unknown []string // each CLIENT/PERSON that can only be a Unix user, and that the system does not know
 }
 
-func (s *Service) newSpeller(ctx context.Context) *speller {
-	sp, deadline, known := &speller{Service: s}, time.Now().Add(spellingTimeout), make(map[string][]string)
-	sp.lookUp = func(user string) []string {
+func (s *Service) newNameResolver(ctx context.Context) *nameResolver {
+	resolver, deadline, known := &nameResolver{Service: s}, time.Now().Add(spellingTimeout), make(map[string][]string)
+	resolver.lookUp = func(user string) []string {
 		if _, asked := known[user]; !asked {
 			ctx, cancel := context.WithDeadline(ctx, deadline)
 			defer cancel()
 			names, err := s.o.Access.Load().Directory.Spellings(ctx, user)
-			known[user], sp.failed = names, errors.Join(sp.failed, err)
+			known[user], resolver.failed = names, errors.Join(resolver.failed, err)
 		}
 		return known[user]
 	}
-	return sp
+	return resolver
 }
 
 func isUnix(m identify.Match) bool { return m.UID != nil || m.UnixUser != "" || m.UnixGroup != "" }
 
 // person returns CLIENT/PERSON with the system's spelling of a Unix user. The given spelling follows
 // if it can also be the name in an ID token or a certificate. Any other name is returned as it is.
-func (s *speller) person(name string) []string {
+func (s *nameResolver) person(name string) []string {
 	client, _, one := strings.Cut(name, "/")
 	c := s.o.Aliases().Client(client)
 	if !one || c == nil || c.People == nil || !slices.ContainsFunc(c.Match, isUnix) {
@@ -51,8 +52,9 @@ func (s *speller) person(name string) []string {
 	}
 	onlyUnix := !slices.ContainsFunc(c.Match, func(m identify.Match) bool { return !isUnix(m) })
 	a := s.o.Access.Load()
-	if served := a.Clients[client]; onlyUnix && served != nil && served.People != nil && slices.Contains(served.People.Callers(), name) {
-		return []string{name} // without waiting for a directory that may be down
+	served := a.Clients[client]
+	if onlyUnix && served != nil && served.People != nil && slices.Contains(served.People.Callers(), name) {
+		return []string{name} // a known caller: skip the directory service, which may be down
 	}
 	spellings := s.lookUp(a.Directory.Unprefixed(name))
 	if len(spellings) == 0 {
@@ -68,8 +70,8 @@ func (s *speller) person(name string) []string {
 	return []string{printed, name}
 }
 
-// owns reports whether a client that is one person belongs to a Unix user, and to no other.
-func (s *speller) owns(user string, c *config.Client) (owns bool) {
+// owns reports whether a single-person client matches the given Unix user, and no other Unix user.
+func (s *nameResolver) owns(user string, c *config.Client) (owns bool) {
 	for _, m := range c.Match {
 		if !isUnix(m) {
 			continue
@@ -81,8 +83,8 @@ func (s *speller) owns(user string, c *config.Client) (owns bool) {
 	return owns
 }
 
-// unverified returns an error if revoked names, under which nobody has called, may be misspelled.
-func (s *speller) unverified(names []string) error {
+// unverified returns an error if the revoked names, which no caller has used, may be misspelled.
+func (s *nameResolver) unverified(names []string) error {
 	why := "this system knows no such user now"
 	if s.failed != nil {
 		why = s.failed.Error()
@@ -93,20 +95,20 @@ func (s *speller) unverified(names []string) error {
 		"Unless the account was deleted, repeat the command when getent passwd finds the user, or use the name that kuberelay status shows", strings.Join(names, ", "), why)
 }
 
-// PersonName returns a person's name, with its prefix, in the system's spelling if it is that of a
-// Unix user. If client is not empty, only that client's people count.
+// PersonName returns a person's name with its prefix. For a Unix user, it uses the system's spelling. If
+// client is not empty, only that client's people count.
 func (s *Service) PersonName(ctx context.Context, client, person string) (string, error) {
-	sp, clients := s.newSpeller(ctx), s.o.Aliases().Clients()
+	resolver, clients := s.newNameResolver(ctx), s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
 		if name := c.Name + "/" + person; (client == "" || client == c.Name) && s.revocable(name) == nil {
-			if printed := sp.person(name)[0]; printed != name {
+			if printed := resolver.person(name)[0]; printed != name {
 				return strings.TrimPrefix(printed, c.Name+"/"), nil
 			}
 		}
 	}
-	if sp.failed != nil {
-		return "", fmt.Errorf("cannot look up the user %s: %w; try again", person, sp.failed)
+	if resolver.failed != nil {
+		return "", fmt.Errorf("cannot look up the user %s: %w; try again", person, resolver.failed)
 	}
 	return person, nil
 }

@@ -12,21 +12,22 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
-// meant returns the names to revoke or lift for one that an operator has given; at least one. The name of
-// a cluster's user stands for clients and for CLIENT/PERSON, which hosts of all releases understand.
-// Any other name stands for itself.
-func (s *speller) meant(name string, lift bool) []string {
+// resolve expands a name that an operator has given into the names to revoke or lift; there is at least
+// one. A Kubernetes user name expands to clients and CLIENT/PERSON names, which hosts of all releases
+// understand. Any other name stands for itself.
+func (s *nameResolver) resolve(name string, lift bool) []string {
 	if s.revocable(name) == nil {
 		names := s.person(name)
-		if lift && s.o.Store.IsRevoked(name) { // perhaps while its spelling could not be verified
-			return append([]string{name}, slices.DeleteFunc(names, func(other string) bool { return other == name || !s.o.Store.IsRevoked(other) })...)
+		if lift && s.o.Store.IsRevoked(name) { // it may have been revoked under an unverified spelling
+			others := slices.DeleteFunc(names, func(other string) bool { return other == name || !s.o.Store.IsRevoked(other) })
+			return append([]string{name}, others...)
 		}
 		return names
 	}
 	if lift && s.o.Store.IsRevoked(name) || strings.Contains(name, secret.Redacted) {
 		return []string{name}
 	}
-	a, all := s.o.Access.Load(), s.behind(name, lift)
+	a, all := s.o.Access.Load(), s.candidatesFor(name, lift)
 	var names []string
 	if lift {
 		for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
@@ -44,24 +45,26 @@ func (s *speller) meant(name string, lift bool) []string {
 		}
 	}
 	if len(names) == 0 {
-		return []string{name} // the order says what is wrong with it
+		return []string{name} // Service.order reports why the name is invalid
 	}
 	return names
 }
 
-// covers reports whether one of some revocations is about a client or person.
+// covers reports whether any of the revoked names applies to a client or person.
 func (s *Service) covers(revoked []string, name string) bool {
-	return slices.Contains(revoked, name) || len(s.o.Access.Load().Directory.RevokedPeople(slices.Values(revoked)).OfName(name)) > 0
+	return slices.Contains(revoked, name) ||
+		len(s.o.Access.Load().Directory.RevokedPeople(slices.Values(revoked)).OfName(name)) > 0
 }
 
-// behind returns every client and CLIENT/PERSON that a user's name can stand for. With asTyped, these
-// include revoked spellings that no caller has.
-func (s *speller) behind(user string, asTyped bool) (names []string) {
+// candidatesFor returns every client and CLIENT/PERSON that a user name can refer to. With asTyped, it also
+// returns revoked names in the given spelling, even if no caller has that spelling.
+func (s *nameResolver) candidatesFor(user string, asTyped bool) (names []string) {
 	d, clients := s.o.Access.Load().Directory, s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
 		if c.People == nil {
-			if slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Impersonate.User == user }) || s.owns(user, c) {
+			impersonatesUser := slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Impersonate.User == user })
+			if impersonatesUser || s.owns(user, c) {
 				names = append(names, c.Name)
 			}
 			continue
@@ -69,7 +72,7 @@ func (s *speller) behind(user string, asTyped bool) (names []string) {
 		for _, person := range personsOf(c, user) {
 			name := c.Name + "/" + person
 			bare := d.Unprefixed(name)
-			mistyped := strings.Contains(bare, "/") || identify.IsEvidence(bare) // more likely than such a person
+			mistyped := strings.Contains(bare, "/") || identify.IsEvidence(bare) // more likely a typo than a person's name
 			if d.CheckPerson(c.Name, person) != nil || canName(c, bare) != nil || mistyped && !s.enforcer.HasCalled(name) {
 				continue
 			}
@@ -81,8 +84,8 @@ func (s *speller) behind(user string, asTyped bool) (names []string) {
 	return names
 }
 
-// personsOf returns the persons whom a client's grants would impersonate as a user. An e-mail address
-// also stands for its person if the clusters know them under another name.
+// personsOf returns the people for whom a client's grants would impersonate the given user. An e-mail
+// address also identifies its owner if the clusters know that person by another name.
 func personsOf(c *config.Client, user string) (persons []string) {
 	for _, g := range c.Grants {
 		before, after, personal := strings.Cut(g.Impersonate.User, header.PersonMark)
@@ -97,14 +100,16 @@ func personsOf(c *config.Client, user string) (persons []string) {
 	return persons
 }
 
-// similarClient returns a client that has called and is not revoked, and whose name or user differs from
-// a name only in letter case; "" if there is none.
+// similarClient returns a client that has sent requests and is not revoked, and whose name or impersonated
+// user differs from name only in letter case; "" if there is none.
 func (s *Service) similarClient(name string) string {
 	similar := func(other string) bool { return other != name && strings.EqualFold(other, name) }
 	clients := s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
-		named := similar(c.Name) || slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return similar(g.Impersonate.User) })
+		named := similar(c.Name) || slices.ContainsFunc(c.Grants, func(g config.Grant) bool {
+			return similar(g.Impersonate.User)
+		})
 		if named && s.enforcer.HasCalled(c.Name) && s.o.Access.Load().RevocationOf(c.Name, time.Now()) == "" {
 			return c.Name
 		}

@@ -38,7 +38,9 @@ func (s Shells) verify(ctx context.Context, auditLog io.Reader) (recording.Repor
 		if auditLog != nil {
 			report.RequireAnchor()
 		}
-		sum.Checked, sum.Running, sum.Anchored = sum.Checked+report.Checked, sum.Running+report.Running, sum.Anchored+report.Anchored
+		sum.Checked += report.Checked
+		sum.Running += report.Running
+		sum.Anchored += report.Anchored
 		for _, problem := range report.Problems {
 			sum.Problems = append(sum.Problems, prefix+problem)
 		}
@@ -49,7 +51,7 @@ func (s Shells) verify(ctx context.Context, auditLog io.Reader) (recording.Repor
 	return sum, err
 }
 
-// open returns a recording as far as it is written now.
+// open returns the part of a recording that has been written so far.
 func (s Shells) open(id string) (admin.SessionAnswer, error) {
 	found, _, err := s.find(admin.SessionRequest{ID: id, Limit: maxCandidates})
 	if err != nil {
@@ -63,7 +65,8 @@ func (s Shells) open(id string) (admin.SessionAnswer, error) {
 		return admin.SessionAnswer{}, err
 	}
 	if !session.Recorded {
-		return admin.SessionAnswer{}, &admin.InvalidError{Err: fmt.Errorf("the session %s is not recorded: %s", session.ID, cmp.Or(session.Failure, "its grant does not have record: true"))}
+		return admin.SessionAnswer{}, &admin.InvalidError{Err: fmt.Errorf("the session %s is not recorded: %s",
+			session.ID, cmp.Or(session.Failure, "its grant does not have record: true"))}
 	}
 	file, size, err := found[0].Open()
 	if err != nil {
@@ -82,13 +85,15 @@ func (s Shells) bundle(r admin.SessionRequest) (admin.SessionAnswer, error) {
 	found = slices.DeleteFunc(found, func(session recording.Stored) bool { return !session.Recorded })
 	var unindexed []string
 	for _, directory := range s.directories {
-		paths, err := recording.Unindexed(directory)
+		paths, err := recording.Unindexed(directory, r.Since)
 		if err != nil {
 			return admin.SessionAnswer{}, s.explain(err)
 		}
 		unindexed = append(unindexed, paths...)
 	}
-	return admin.SessionAnswer{Body: recording.NewBundle(found, unindexed), Size: -1, Fields: []zap.Field{zap.Int("recordings", len(found))}}, nil
+	return admin.SessionAnswer{
+		Body: recording.NewBundle(found, unindexed), Size: -1, Fields: []zap.Field{zap.Int("recordings", len(found))},
+	}, nil
 }
 
 func sessionsOf(stored []recording.Stored) []recording.Session {

@@ -1,5 +1,5 @@
-// Package shells answers operators' requests about running shells and recordings. The control socket
-// uses it, and so does kuberelay sessions for a copy of the directory.
+// Package shells handles operators' requests about running exec sessions and recordings. The control socket uses
+// it, and so does kuberelay sessions for a copy of the directory.
 package shells
 
 import (
@@ -23,13 +23,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
-// Shells are the shells of a process, or those in some directories.
+// Shells gives access to the exec sessions of a running process, or to those in recording directories.
 type Shells struct {
 	directories []string            // of the recordings; a process has at most one
 	recorder    *recording.Recorder // nil without a process
 }
 
-// Of returns the shells of a process, with the directory that is configured now.
+// Of returns the exec sessions of a process, using the currently configured directory.
 func Of(r *recording.Recorder) Shells {
 	s := Shells{recorder: r}
 	if directory := r.State().Directory; directory != "" {
@@ -38,21 +38,21 @@ func Of(r *recording.Recorder) Shells {
 	return s
 }
 
-// In returns the shells in copies of the directories of some hosts. None of them can be ended.
+// In returns the exec sessions in copies of hosts' recording directories. These sessions cannot be ended.
 func In(directories ...string) Shells { return Shells{directories: directories} }
 
-// List is the answer to the action list.
+// List is the response to the action "list".
 type List struct {
 	Sessions []recording.Session `json:"sessions"` // the oldest first
 	More     bool                `json:"more"`     // the limit has left earlier ones out
-	// OnlyRunning means that the process has no directory, and so forgets a shell at its end.
+	// OnlyRunning means that the process has no directory, and so forgets a session when it ends.
 	OnlyRunning bool `json:"onlyRunning,omitempty"`
 }
 
 var errNoDirectory = &admin.InvalidError{Err: errors.New("nothing is recorded: the configuration has no recording.directory")}
 
-// Answer is [admin.Operations].Sessions. The answer to verify is a [recording.Report], that to search
-// a bundle (see [recording.NewBundle]), and that to end a [recording.Session].
+// Answer implements [admin.Operations].Sessions. It responds to "verify" with a [recording.Report], to "search"
+// with a bundle (see [recording.NewBundle]), and to "end" with a [recording.Session].
 func (s Shells) Answer(ctx context.Context, r admin.SessionRequest) (admin.SessionAnswer, error) {
 	switch {
 	case r.Action == "list":
@@ -67,7 +67,9 @@ func (s Shells) Answer(ctx context.Context, r admin.SessionRequest) (admin.Sessi
 		return s.bundle(r)
 	case r.Action == "verify":
 		report, err := s.verify(ctx, r.AuditLog)
-		return document(report, s.explain(err), zap.Int("checked", report.Checked), zap.Int("problems", len(report.Problems)), zap.String("head", report.Head))
+		return document(report, s.explain(err),
+			zap.Int("checked", report.Checked), zap.Int("problems", len(report.Problems)),
+			zap.String("head", report.Head))
 	}
 	return s.open(r.ID)
 }
@@ -80,7 +82,7 @@ func document(v any, err error, fields ...zap.Field) (admin.SessionAnswer, error
 	return admin.SessionAnswer{Body: io.NopCloser(bytes.NewReader(body)), Size: int64(len(body)), Fields: fields}, err
 }
 
-// about says in an audit event whose shell an operator has looked at or ended.
+// about returns the audit fields that identify a session which an operator has viewed or ended.
 func about(s recording.Session) []zap.Field {
 	return []zap.Field{
 		zap.String("session", s.ID), zap.String("client", strings.TrimSuffix(s.Client+"/"+s.Person, "/")),
@@ -93,14 +95,14 @@ func (s Shells) list(r admin.SessionRequest) (List, error) {
 	return List{Sessions: sessionsOf(found), More: more, OnlyRunning: len(s.directories) == 0}, err
 }
 
-// None reports whether a request selects no shell.
+// None reports whether a request selects no session.
 func (s Shells) None(r admin.SessionRequest) bool {
 	r.Limit = 1
 	found, _, err := s.find(r)
 	return err == nil && len(found) == 0
 }
 
-// find returns the shells that a request selects, the oldest first. more means that the limit has left some out.
+// find returns the sessions that a request selects, the oldest first. more means that the limit has left some out.
 func (s Shells) find(r admin.SessionRequest) (all []recording.Stored, more bool, err error) {
 	f := recording.Filter{
 		ID: r.ID, Client: r.Client, Person: r.Person, Cluster: r.Cluster, Namespace: r.Namespace, Pod: r.Pod,
@@ -131,7 +133,7 @@ func (s Shells) find(r admin.SessionRequest) (all []recording.Stored, more bool,
 			case !known:
 				position[session.ID] = len(all)
 				all = append(all, recording.Stored{Session: session, Directory: directory})
-			case s.recorder == nil && all[i].Ended.IsZero(): // of two copies, use the one that has the shell's end
+			case s.recorder == nil && all[i].Ended.IsZero(): // of two copies, use the one that has the session's end
 				all[i] = recording.Stored{Session: session, Directory: directory}
 			}
 		}
@@ -144,7 +146,7 @@ func (s Shells) find(r admin.SessionRequest) (all []recording.Stored, more bool,
 	return all, false, nil
 }
 
-// recorded returns the shells in a directory's index.
+// recorded returns the sessions in a directory's index.
 func (s Shells) recorded(directory string, f recording.Filter) ([]recording.Session, error) {
 	found, err := recording.List(directory, f)
 	if err == nil && s.recorder == nil { // a mistyped path must not pass as empty
@@ -164,7 +166,8 @@ func (s Shells) explain(err error) error {
 	case s.recorder == nil:
 		return fmt.Errorf("there is no directory %s", missing.Path)
 	}
-	return fmt.Errorf("the directory for recordings, %s, is gone: put it back; kuberelay sessions list --running works without it", missing.Path)
+	return fmt.Errorf("the directory for recordings, %s, is gone: put it back; kuberelay sessions list --running works without it",
+		missing.Path)
 }
 
 func (s Shells) running(f recording.Filter) (found []recording.Session) {
@@ -179,10 +182,10 @@ func (s Shells) running(f recording.Filter) (found []recording.Session) {
 	return found
 }
 
-// maxCandidates is how many shells an error names whose IDs begin alike.
+// maxCandidates is how many sessions the error for an ambiguous ID prefix lists.
 const maxCandidates = 5
 
-// one returns the only shell whose ID begins with id.
+// one returns the only session whose ID begins with id.
 func one(found []recording.Session, kind, id string) (recording.Session, error) {
 	switch len(found) {
 	case 0:
@@ -194,7 +197,8 @@ func one(found []recording.Session, kind, id string) (recording.Session, error) 
 	for _, session := range found[:min(len(found), maxCandidates)] {
 		ids = append(ids, session.ID)
 	}
-	return recording.Session{}, &admin.InvalidError{Err: fmt.Errorf("several IDs begin with %q, such as %s: type more of it", id, strings.Join(ids, ", "))}
+	return recording.Session{}, &admin.InvalidError{Err: fmt.Errorf("several IDs begin with %q, such as %s: type more of it",
+		id, strings.Join(ids, ", "))}
 }
 
 func (s Shells) end(id, reason string) (recording.Session, error) {

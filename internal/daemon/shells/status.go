@@ -14,14 +14,17 @@ func Status(recorder *recording.Recorder) (s admin.Status) {
 	if state.Directory == "" {
 		return s
 	}
-	s.Recording = &admin.RecordingStatus{Directory: state.Directory, Bytes: state.Bytes, MaxBytes: state.MaxBytes, FreeBytes: state.FreeBytes, Blocks: state.Blocks}
+	s.Recording = &admin.RecordingStatus{
+		Directory: state.Directory, Bytes: state.Bytes, MaxBytes: state.MaxBytes,
+		FreeBytes: state.FreeBytes, Blocks: state.Blocks,
+	}
 	if state.Err != nil {
 		s.Recording.Error, s.Recording.Cause = state.Err.Error(), recording.Cause(state.Err)
 	}
 	return s
 }
 
-// Revoke calls revoke, and adds the shells that this has ended to its result.
+// Revoke calls revoke, and adds to its result the exec sessions that the revocation has ended.
 func Revoke(recorder *recording.Recorder, revoke func() (admin.Revoked, error)) (done admin.Revoked, err error) {
 	var ended admin.EndedShells
 	for _, r := range recorder.RevokedBy(func() { done, err = revoke() }) {
@@ -33,7 +36,8 @@ func Revoke(recorder *recording.Recorder, revoke func() (admin.Revoked, error)) 
 
 func statusOf(r recording.Session) admin.ShellStatus {
 	return admin.ShellStatus{
-		ID: r.ID, Client: r.Client, Person: r.Person, Cluster: r.Cluster, Namespace: r.Namespace, Pod: r.Pod, Container: r.Container,
+		ID: r.ID, Client: r.Client, Person: r.Person, Cluster: r.Cluster,
+		Namespace: r.Namespace, Pod: r.Pod, Container: r.Container,
 		Since: r.Started, Recorded: r.Recorded && r.Failure == "",
 	}
 }

@@ -47,7 +47,7 @@ func (h *History) Run(ctx context.Context, totals func() (requests, failed, fail
 	}
 }
 
-// add appends the counts of some intervals: of more than one if the process was suspended.
+// add appends the counts for the elapsed intervals. More than one has elapsed if the process was suspended.
 func (h *History) add(intervals int, requests, failed, failovers uint64) {
 	var old admin.TrafficStatus
 	if latest := h.latest.Load(); latest != nil {

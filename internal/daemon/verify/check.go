@@ -39,6 +39,7 @@ type Probe struct {
 	Regular    bool  // it is a probe of the configured path, and not the follow-up to a failed one
 	KnownHost  bool  // the address is a host, which reports the UID and is not asked for it
 	ListedHost bool  // the user has listed the address as a host, or beside hosts
+	LastResort bool  // the address is Retained, and only such addresses may be usable
 	Mismatch   error // why the address is not the kind of server that it was listed as
 }
 
@@ -86,6 +87,9 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 // needsUID reports whether a probe of an API server should be followed by a UID request.
 func (r *Record) needsUID(p Probe, a snapshot, now time.Time) bool {
 	allowed := p.Regular && !p.KnownHost && p.Code != http.StatusTooManyRequests && !now.Before(r.nextRead)
+	if a.Retained && p.Kind != health.Pass { // it may have lost etcd, and the request would delay its probes
+		return false
+	}
 	mayBeNewProcess := p.Kind == health.Pass && (p.Reconnected || p.Code != r.codeAtRead)
 	// In an overloaded cluster every probe times out, and only the UID request, with its longer timeout,
 	// can succeed. If another address is Verified, that request would only delay the failover.
@@ -153,7 +157,9 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.response.ready, c.response.listedHost = c.probe.Regular && c.probe.Kind == health.Pass, c.probe.ListedHost
 
 	verified, err := false, c.probe.Mismatch
-	if err == nil {
+	if err == nil && a.Retained {
+		verified, err = t.evaluateRetained(c.response, a, c.probe.LastResort)
+	} else if err == nil {
 		verified, err = t.evaluate(c.response, a)
 	}
 	if verified {

@@ -44,6 +44,8 @@ func (r *Record) MayDial(d *Dial, now time.Time) (Decision, error) {
 		return Deny, errors.New("not tried by name while another address is verified to belong to the cluster")
 	case a.Unlisted:
 		return Deny, errors.New("is not verified to belong to the cluster, and the server's name no longer has it")
+	case a.Retained:
+		return Deny, errRetained
 	case a.Discovered && !a.otherVerified && !a.primariesFail && d.PrimaryUsable:
 		return Deny, errors.New("is not verified to belong to the cluster, and the kubeconfig's server needs no verification")
 	case a.otherVerified && d.Unresponsive:

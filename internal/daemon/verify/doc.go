@@ -25,6 +25,9 @@
 // The UID is "hidden" if kuberelay's credential may not read it. Only the CA identifies the cluster then.
 // A listed host of v0.1.0 sends no report, and is Verified even if it forbids the request.
 //
+// An address becomes Unverified when the cluster stops listing it. It is then "retained", and only the UID
+// verifies it. If the UID has never been readable, the CA suffices while no other address is usable.
+//
 // # Where the cluster's UID comes from
 //
 // The first primary address that responds defines the UID. If all primary addresses fail before that,

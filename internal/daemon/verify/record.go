@@ -99,7 +99,7 @@ func (r *Record) SetDown(down bool) {
 func (r *Record) LacksOnlyCredential() bool {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	return r.noCredential && !r.foreign
+	return r.noCredential && !r.foreign && !r.address.Retained
 }
 
 func (r *Record) removed() bool { return r.tracker.records[r.key] != r }

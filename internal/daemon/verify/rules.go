@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -72,9 +73,31 @@ func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error)
 	case !t.identified() && !a.primariesFail && !a.Primary:
 		return false, ErrAwaitingPrimary
 	case resp.kind == hasUID:
-		resp.err = errors.New("it shows a UID, but the kubeconfig's server has shown none to compare with")
+		resp.err = errors.New("the kubeconfig's server has not returned a cluster UID to compare this server's with")
 	}
 	return false, fmt.Errorf("not verified to belong to the cluster: %w", resp.err)
+}
+
+var errRetained = errors.New("the cluster no longer lists it, and it has not returned the cluster's UID since")
+
+// evaluateRetained is like evaluate for a Retained address. That address may have been reassigned, so it
+// can only confirm a UID that is known or saved.
+func (t *Tracker) evaluateRetained(resp response, a snapshot, lastResort bool) (verified bool, err error) {
+	switch uid := cmp.Or(t.uid, t.savedUID); {
+	case uid == "":
+		plausible := resp.kind == forbidden || resp.kind == hasUID && !t.hidden
+		verified = lastResort && (plausible || resp.kind == noResponse && sameProcess(resp, a))
+	case resp.kind != hasUID:
+		verified = resp.kind != notKubernetes && sameProcess(resp, a)
+	case resp.uid != uid:
+		return false, otherUID(resp.uid, uid)
+	default:
+		return t.evaluate(resp, a)
+	}
+	if !verified {
+		return false, errRetained
+	}
+	return true, nil
 }
 
 // verifiesWithoutUID reports whether a response that has no UID verifies the address nevertheless.

@@ -18,7 +18,7 @@ func TestWhatAResponseMeansForTheAddressAndTheCluster(t *testing.T) {
 		stays    = "has belonged to another cluster"
 		waits    = "not used until"
 		denied   = "no UID in the response"
-		noUID    = "none to compare with"
+		noUID    = "has not returned a cluster UID"
 	)
 	var (
 		prod, hidden, unknown = cluster{uid: "prod"}, cluster{hidden: true}, cluster{}

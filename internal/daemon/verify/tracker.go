@@ -42,6 +42,7 @@ type Address struct {
 	Discovered bool   // it comes from EndpointSlices
 	Relayed    bool   // it is reached through a peer
 	Unlisted   bool   // its DNS name, or the list of hosts, no longer has it
+	Retained   bool   // it was discovered, but the EndpointSlices no longer have it
 	Unprobed   bool   // it is a name whose IP addresses are probed in its place
 }
 
@@ -62,6 +63,9 @@ func (t *Tracker) SetAddresses(addresses map[*Record]Address, now time.Time) {
 	defer t.mu.Unlock()
 	t.records = make(map[string]*Record, len(addresses))
 	for r, a := range addresses {
+		if a.Retained && !r.address.Retained {
+			r.invalidate(now)
+		}
 		t.records[r.key], r.address = r, a
 		// A discovered address counts only once it is verified, because it may be unreachable.
 		t.multiAddress = t.multiAddress || a.Configured || a.Primary && !a.ByName

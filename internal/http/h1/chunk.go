@@ -11,8 +11,8 @@ const (
 	// maxChunkLine bounds a chunk's size line with its extensions, which are
 	// ignored.
 	maxChunkLine = 1 << 10
-	// maxChunkExcess bounds what all size lines have beyond 16 bytes each and twice their
-	// data, as net/http does (CVE-2023-39326).
+	// maxChunkExcess bounds the total overhead of size lines, beyond an allowance per chunk of 16 bytes plus
+	// twice its data, as net/http does (CVE-2023-39326).
 	maxChunkExcess = 16 << 10
 	// maxTrailer bounds the fields after a body, as net/http does.
 	maxTrailer = 4 << 10
@@ -33,12 +33,12 @@ type chunkReader struct {
 	stage   chunkStage
 	left    int64 // of the current chunk's data
 	excess  int64 // see maxChunkExcess
-	ended   error // what next found at the end: io.EOF or a failure
+	ended   error // the final error of next: io.EOF or a failure
 	trailer http.Header
 }
 
-// read fills p from as many chunks as have arrived, and waits only while it has
-// nothing, so that a watch event is passed on as soon as it arrives.
+// read fills p from as many chunks as have arrived. It blocks only until it has the first byte, so that a
+// watch event is passed on as soon as it arrives.
 func (c *chunkReader) read(rd *reader, p []byte) (n int, err error) {
 	for n < len(p) {
 		if c.stage == chunkData {
@@ -65,8 +65,8 @@ func (c *chunkReader) read(rd *reader, p []byte) (n int, err error) {
 	return n, nil
 }
 
-// next reads the framing between two chunks' data; io.EOF is the end of the
-// body. If it is incomplete and rd does not wait, next can be called again.
+// next reads the framing between two chunks' data, and returns io.EOF at the end of the body. After
+// errWouldBlock, next can be called again.
 func (c *chunkReader) next(rd *reader) error {
 	if c.ended != nil {
 		return c.ended
@@ -169,9 +169,8 @@ func (b *reader) hasLine() bool {
 	return bytes.IndexByte(b.buf[b.r:b.w], '\n') >= 0
 }
 
-// line returns one line without its CRLF, valid until the next call. A lone
-// LF is an error: in chunk framing, unlike in a head, such tolerance has been
-// a way to smuggle (RFC 9112 §7.1, golang/go#71988).
+// line returns one line without its CRLF, valid until the next call. A lone LF is an error: in chunk framing,
+// unlike in headers, such tolerance has been a way to smuggle requests (RFC 9112 §7.1, golang/go#71988).
 func (b *reader) line(limit int) ([]byte, error) {
 	for {
 		data := b.buf[b.r:b.w]

@@ -15,8 +15,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// maxConnectHead bounds a proxy's answer to CONNECT.
-const maxConnectHead = 64 << 10
+// maxConnectHeaders bounds a proxy's response to CONNECT.
+const maxConnectHeaders = 64 << 10
 
 // DialFunc has the signature of net.Dialer.DialContext.
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -53,7 +53,8 @@ func ProxyDial(proxyURL *url.URL, dial DialFunc, tlsConfig *tls.Config) (DialFun
 	case "socks5", "socks5h":
 		return socksDial(proxyURL, dial), nil
 	}
-	return nil, fmt.Errorf("proxy URL %s: unsupported scheme %q, use http, https or socks5", proxyURL.Redacted(), proxyURL.Scheme)
+	return nil, fmt.Errorf("proxy URL %s: unsupported scheme %q, use http, https or socks5",
+		proxyURL.Redacted(), proxyURL.Scheme)
 }
 
 func proxyAddr(u *url.URL, defaultPort string) string {
@@ -80,7 +81,7 @@ type connectProxy struct {
 	tls  *tls.Config // to the proxy; nil: plain
 }
 
-var givingUp = guard.At("proxy dial end")
+var cancelingProxyDial = guard.At("proxy dial end")
 
 // dialContext is a DialFunc.
 func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -93,7 +94,7 @@ func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (n
 	if p.tls != nil {
 		conn = tls.Client(sock, p.tls)
 	}
-	stop := givingUp.OnDone(ctx, func() { _ = sock.SetDeadline(time.Unix(1, 0)) })
+	stop := cancelingProxyDial.OnDone(ctx, func() { _ = sock.SetDeadline(time.Unix(1, 0)) })
 	err = p.connect(conn, addr)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
@@ -105,7 +106,7 @@ func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (n
 	return conn, nil
 }
 
-// connect requests the tunnel. It reads no byte beyond the answer's head.
+// connect requests the tunnel. It reads no byte beyond the response headers.
 func (p *connectProxy) connect(conn net.Conn, addr string) error {
 	req := "CONNECT " + addr + " HTTP/1.1\r\nHost: " + addr + "\r\n"
 	if p.auth != "" {
@@ -118,13 +119,13 @@ func (p *connectProxy) connect(conn net.Conn, addr string) error {
 		return err
 	}
 	rd := reader{src: conn}
-	head, err := rd.head("HTTP/1.", maxConnectHead)
+	head, err := rd.head("HTTP/1.", maxConnectHeaders)
 	if err != nil {
-		return fmt.Errorf("answer to CONNECT %s: %w", addr, unexpectedEOF(err))
+		return fmt.Errorf("response to CONNECT %s: %w", addr, unexpectedEOF(err))
 	}
 	var resp http.Response
 	if _, err := parseResponse(&resp, head, http.MethodConnect); err != nil {
-		return fmt.Errorf("answer to CONNECT %s: %w", addr, err)
+		return fmt.Errorf("response to CONNECT %s: %w", addr, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("CONNECT %s: refused with %q", addr, resp.Status)
@@ -149,8 +150,8 @@ func socksDial(u *url.URL, dial DialFunc) DialFunc {
 		if err != nil {
 			return nil, fmt.Errorf("SOCKS proxy %s: %w", addr, err)
 		}
-		// The negotiation leaves nothing unread, so the plain connection is
-		// returned: unlike SOCKS5's wrapper it can be probed.
+		// The negotiation leaves nothing unread, so the plain connection is returned: unlike SOCKS5's wrapper
+		// it supports non-blocking reads.
 		if _, err := d.(proxy.ContextDialer).DialContext(ctx, network, target); err != nil {
 			return nil, fmt.Errorf("SOCKS proxy %s: %w", addr, ended(ctx, err))
 		}

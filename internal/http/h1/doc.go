@@ -1,8 +1,9 @@
 // Package h1 is HTTP/1.1 for a proxy's data path, on both sides: a [Server] that
 // clients talk to (the files server*.go; see docs/adr/0015), and a [Transport] to one
-// upstream, for short requests and upgrades (transport*.go and dial*.go).
+// upstream (transport*.go and dial*.go). The Transport also owns that upstream's HTTP/2 connections, of
+// package h2client. transport_choice.go chooses the connection for each request; see docs/adr/0003.
 //
-// The Transport differs from net/http.Transport in one decision: a connection has no
+// The Transport differs from net/http.Transport in one decision: an HTTP/1.1 connection has no
 // goroutines of its own. The caller's goroutine writes the request and reads
 // the response, which saves four context switches a request. What net/http's
 // background reader detects on idle connections (the peer closed, or sent
@@ -19,24 +20,26 @@
 //	defer resp.Body.Close()
 //	io.CopyBuffer(w, resp.Body, buf)
 //
-// Nothing is retried, followed, compressed or added here: the caller's bytes
+// A request that an HTTP/2 server reports as unprocessed is sent again.
+// Nothing else is retried, followed, compressed or added here: the caller's bytes
 // of path and query go upstream as they are, and an error says enough for the
 // caller to decide about another attempt.
 //
 // Entry points:
 //
 //   - [Transport.Do]: one request, one response; the fast path.
+//   - [Transport.Watch]: a watch or a followed log, over HTTP/2 if possible.
 //   - [Transport.Upgrade]: a request for another protocol, on a connection of
 //     its own; 101 hands the connection over.
-//   - [Transport.CloseConnections]: cuts everything, also what is in use and
-//     what was upgraded (the upstream is down).
+//   - [Transport.CloseConnections]: closes all connections, even busy and upgraded
+//     ones (the upstream is down).
 //   - [Transport.Close]: retires the transport (its TLS identity changed);
 //     requests in flight finish.
 //   - [ProxyDial]: an Options.Dial through an HTTP, HTTPS or SOCKS5 proxy.
 //
-// The Server sends an answer at once, even if the request's body has not ended. If more than 256 KiB
-// of it remain, the connection is closed once the client has finished, has paused for 5 s, or after
-// 30 s. An upgrade is the last request on its connection.
+// The Server sends a response at once, even if the request's body has not ended. If more than 256 KiB of it
+// remain, the connection is closed once the client has finished, has paused for 5 s, or after 30 s. An
+// upgrade is the last request on its connection.
 //
 // The message format is RFC 9112. The parsers are at least as strict as
 // net/http's, and fuzz tests hold them to that.

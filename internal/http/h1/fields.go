@@ -10,17 +10,16 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// parseFields parses header fields up to an empty line, which has to be the
-// last.
+// parseFields parses header fields. An empty line ends them, and must be the last line of s.
 func parseFields(s string) (http.Header, error) { return parseFieldsInto(nil, s) }
 
-// parseFieldsInto is parseFields with an empty map to use, or nil.
+// parseFieldsInto is like parseFields, but reuses the empty map h unless h is nil.
 func parseFieldsInto(h http.Header, s string) (http.Header, error) {
 	n := max(strings.Count(s, "\n")-1, 0)
 	if h == nil {
 		h = make(http.Header, min(n, maxKeptFields)) // all lines may have one name
 	}
-	values := make([]string, n) // the backing of all single values
+	values := make([]string, n) // one backing array for the first value of every field
 	for {
 		var line string
 		line, s = cutLine(s)
@@ -32,8 +31,7 @@ func parseFieldsInto(h http.Header, s string) (http.Header, error) {
 		}
 		name, value, ok := cutName(line)
 		if !ok {
-			// This is also where a folded line ends up, which RFC 9112
-			// §5.2 allows to refuse.
+			// This also rejects folded lines, as RFC 9112 §5.2 permits.
 			return nil, malformed("header line", line)
 		}
 		value = trimSpace(value)
@@ -63,8 +61,8 @@ func trimSpace(s string) string {
 
 // isFieldValue reports whether s has no control character but tabs, RFC 9110 §5.5.
 func isFieldValue(s string) bool {
-	// Eight bytes at a time, since tokens are long: a byte below n borrows from its top
-	// bit when n is subtracted.
+	// Check eight bytes at a time, since bearer tokens are long. Subtracting n from a byte below n sets its
+	// top bit. At the first word with a control character, httpguts takes over.
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	for ; len(s) >= 8; s = s[8:] {
 		word := binary.LittleEndian.Uint64([]byte(s[:8]))
@@ -92,9 +90,8 @@ func parseLengths(values []string) (int64, error) {
 	return int64(n), nil
 }
 
-// keepFirstLength drops the repetitions among the values of Content-Length. Without any,
-// h is left alone: Go rebuilds a map of eight entries on each assignment, even to a key that
-// the map has, and eight fields are what nginx sends.
+// keepFirstLength removes duplicate values of Content-Length. If there are none, it avoids the assignment: Go
+// rebuilds a map of eight entries on each assignment, even to an existing key, and nginx sends eight fields.
 func keepFirstLength(h http.Header, values []string) {
 	if len(values) > 1 {
 		h["Content-Length"] = values[:1]
@@ -123,8 +120,7 @@ func declaredTrailer(h http.Header) (trailer http.Header, err error) {
 	return trailer, nil
 }
 
-// mayTrail reports whether a field may come after the body: never one that
-// frames the message.
+// mayTrail reports whether a field may follow the body. Framing fields may not.
 func mayTrail(name string) bool {
 	switch name {
 	case "Transfer-Encoding", "Content-Length", "Trailer":
@@ -144,7 +140,8 @@ func cutLine(s string) (line, rest string) {
 // cutName splits a line at the colon after a token, which it returns in canonical form.
 // Go programs send canonical names, which are not copied.
 func cutName(line string) (name, value string, ok bool) {
-	canonical, other := true, byte('a') // the first letter of the case that is not expected
+	// wrongCase is 'a' where a canonical name has upper case, and 'A' where it has lower case.
+	canonical, wrongCase := true, byte('a')
 	for i := range len(line) {
 		c := line[i]
 		if !tokenByte[c] {
@@ -153,11 +150,11 @@ func cutName(line string) (name, value string, ok bool) {
 			}
 			return name, line[i+1:], c == ':' && i > 0
 		}
-		if c-other < 26 {
+		if c-wrongCase < 26 {
 			canonical = false
 		}
-		if other = 'A'; c == '-' {
-			other = 'a'
+		if wrongCase = 'A'; c == '-' {
+			wrongCase = 'a'
 		}
 	}
 	return "", "", false

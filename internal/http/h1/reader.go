@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// readBufferSize holds the head and body of a common small response at once.
-// Reads of at least this size that find it empty go past it.
+// readBufferSize fits the headers and body of a typical small response. Reads of at least this size bypass
+// the buffer if it is empty.
 const readBufferSize = 4 << 10
 
 var readBuffers = sync.Pool{New: func() any { return new([readBufferSize]byte) }}
 
-// reader buffers a connection's incoming bytes. Unlike bufio.Reader it hands
-// out a whole message head as one slice and grows for it.
+// reader buffers a connection's incoming bytes. Unlike bufio.Reader, it grows to return a whole header block
+// (the start line and all header fields) as one slice.
 type reader struct {
 	src  io.Reader
 	buf  []byte
@@ -38,7 +38,7 @@ func (b *reader) fill() error {
 	case b.w == len(b.buf):
 		b.buf = append(b.buf, make([]byte, len(b.buf))...)
 	}
-	n, err := b.receive(b.buf[b.w:min(len(b.buf), b.w+readBufferSize)]) // no more than shrink keeps
+	n, err := b.receive(b.buf[b.w:min(len(b.buf), b.w+readBufferSize)]) // read little enough for shrink to work
 	b.w += n
 	if n > 0 {
 		return nil
@@ -46,7 +46,7 @@ func (b *reader) fill() error {
 	return err
 }
 
-// receive reads from the source, something or an error.
+// receive reads from the source. It returns either at least one byte or an error.
 func (b *reader) receive(p []byte) (int, error) {
 	if b.err != nil {
 		return 0, b.err
@@ -64,7 +64,7 @@ func (b *reader) receive(p []byte) (int, error) {
 	return n, err
 }
 
-// read is an io.Reader's Read.
+// read behaves like [io.Reader.Read].
 func (b *reader) read(p []byte) (int, error) {
 	if b.r == b.w {
 		if len(p) >= readBufferSize {
@@ -79,26 +79,25 @@ func (b *reader) read(p []byte) (int, error) {
 	return n, nil
 }
 
-// head returns the bytes up to and including the first empty line, at most
-// limit of them. The slice is valid until the next call. prefix is what the
-// message must begin with: a peer that speaks something else is found out at
-// its first bytes, not by a timeout.
+// head returns the bytes up to and including the first empty line, at most limit of them. The slice is valid
+// until the next call. prefix is what the message must begin with: another protocol is detected from the
+// first bytes, without waiting for a timeout.
 func (b *reader) head(prefix string, limit int) ([]byte, error) {
-	scanned := 0 // bytes of buf[r:w] known not to end the head
+	scanned := 0 // bytes of buf[r:w] known not to end the header block
 	for {
 		data := b.buf[b.r:b.w]
 		if n := min(len(data), len(prefix)); string(data[:n]) != prefix[:n] {
 			return nil, fmt.Errorf("%w: it begins with %q", ErrMalformed, data[:min(len(data), 16)])
 		}
-		if end := endOfHead(data, scanned); end >= 0 {
+		if end := endOfHeaders(data, scanned); end >= 0 {
 			if end > limit {
-				return nil, errHeadTooLarge(limit)
+				return nil, errHeadersTooLarge(limit)
 			}
 			b.r += end
 			return data[:end], nil
 		}
 		if len(data) > limit {
-			return nil, errHeadTooLarge(limit)
+			return nil, errHeadersTooLarge(limit)
 		}
 		scanned = max(0, len(data)-3)
 		if err := b.fill(); err != nil {
@@ -110,13 +109,13 @@ func (b *reader) head(prefix string, limit int) ([]byte, error) {
 	}
 }
 
-func errHeadTooLarge(limit int) error {
+func errHeadersTooLarge(limit int) error {
 	return fmt.Errorf("%w: its header is larger than %d bytes", ErrMalformed, limit)
 }
 
-// endOfHead returns the index after the empty line that ends a head, or -1.
-// A lone LF ends a line too (RFC 9112 §2.2), as in net/http.
-func endOfHead(data []byte, from int) int {
+// endOfHeaders returns the index after the empty line that ends a header block, or -1. A lone LF ends a line too
+// (RFC 9112 §2.2), as in net/http.
+func endOfHeaders(data []byte, from int) int {
 	for {
 		i := bytes.IndexByte(data[from:], '\n')
 		if i < 0 {
@@ -133,7 +132,7 @@ func endOfHead(data []byte, from int) int {
 	}
 }
 
-// shrink gives back what a large head made the buffer grow to.
+// shrink releases the memory that a large header block added to the buffer.
 func (b *reader) shrink() {
 	if len(b.buf) > 4*readBufferSize && b.buffered() <= readBufferSize {
 		unread := b.buf[b.r:b.w]
@@ -142,7 +141,7 @@ func (b *reader) shrink() {
 	}
 }
 
-// release gives up the buffer, with what is unread, until the next read.
+// release frees the buffer and discards unread bytes. The next read gets a new buffer.
 func (b *reader) release() {
 	if len(b.buf) == readBufferSize {
 		readBuffers.Put((*[readBufferSize]byte)(b.buf))

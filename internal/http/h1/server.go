@@ -24,18 +24,18 @@ import (
 //   - A request's context is its connection's. It ends when the client leaves, not
 //     when the handler returns.
 //   - The request, the writer and their header maps are used again for the
-//     connection's next request. The strings and slices in them are not.
-//   - The request's body may be read by another goroutine, while the answer is
+//     connection's next request. The strings and slices in them are not reused.
+//   - The request's body may be read by another goroutine, while the response is
 //     written, and even after the handler has returned: such reads fail.
 //   - No Content-Type is guessed.
 //   - The writer has two more methods, Detach and AtEnd.
 type Server struct {
-	// Handler answers requests. Required.
+	// Handler serves requests. Required.
 	Handler http.Handler
 	// MaxHeaderBytes bounds a request line with its fields. Default: 1 MiB.
 	MaxHeaderBytes int
-	// HeadTimeout bounds a TLS handshake, and then each request's head: the first
-	// one from the connection's beginning, later ones from their first byte. Required.
+	// HeadTimeout bounds the TLS handshake, and then the reading of each request's headers. It counts from
+	// the start of the connection for the first request, and from the first byte for later ones. Required.
 	HeadTimeout time.Duration
 	// IdleTimeout is how long a connection may stay without a request; it may be
 	// closed up to an eighth earlier. Required.
@@ -50,14 +50,14 @@ type Server struct {
 	// AcceptFailed, if not nil, is called with each error after which Serve tries
 	// again, such as a lack of file descriptors.
 	AcceptFailed func(error)
-	// Refused, if not nil, is called for each head that the server refuses itself. why
-	// quotes nothing of it.
+	// Refused, if not nil, is called for each request that the server itself refuses. why never quotes the
+	// request.
 	Refused func(client string, code int, why string)
 	// HandshakeFailed, if not nil, is called for each TLS handshake that fails.
 	HandshakeFailed func(client net.Addr, err error)
 
 	hangups  hangup.Poller
-	draining atomic.Bool // each answer is its connection's last
+	draining atomic.Bool // each response is its connection's last
 
 	mu     sync.Mutex
 	conns  map[*serverConn]struct{} // guarded by mu
@@ -75,8 +75,8 @@ func (s *Server) Serve(l net.Listener) error {
 			s.accept(nc)
 			continue
 		}
-		var passing interface{ Temporary() bool }
-		if !errors.As(err, &passing) || !passing.Temporary() {
+		var temporary interface{ Temporary() bool }
+		if !errors.As(err, &temporary) || !temporary.Temporary() {
 			return err
 		}
 		if s.AcceptFailed != nil {

@@ -16,15 +16,15 @@ import (
 
 // The states of a client's connection, as far as Shutdown needs them.
 const (
-	readingHead      int32 = iota // new, or with the beginning of a head
+	readingHeaders   int32 = iota // new, or with the beginning of a header block
 	handshaking                   // in its TLS handshake
 	active                        // with a request
 	idle                          // between two requests
 	closedByShutdown              // Shutdown has closed it
 )
 
-// serverConn is a client's connection. One goroutine at a time serves it, and none
-// while its answer is detached.
+// serverConn is a client's connection. One goroutine at a time serves it, and none while its response is
+// detached.
 type serverConn struct {
 	server *Server
 	nc     net.Conn // includes TLS
@@ -35,7 +35,7 @@ type serverConn struct {
 	state  atomic.Int32
 
 	in      inbound
-	rd      reader // of in
+	rd      reader // buffers the field in
 	request http.Request
 	writer  responseWriter
 }
@@ -53,9 +53,9 @@ func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
 
 var serving = guard.At("connection's requests")
 
-// spawn serves the connection on a new goroutine: it calls first and, if
-// first reports true, serves one request after the other. A panic closes the connection, so
-// that the client does not take half an answer for a complete one.
+// spawn serves the connection on a new goroutine: it calls first and, if first reports true, serves one
+// request after the other. A panic closes the connection, so that the client does not take a partial response
+// for a complete one.
 func (c *serverConn) spawn(first func(*serverConn) bool) {
 	returned := false
 	serving.Go(func() {
@@ -82,11 +82,11 @@ func (c *serverConn) open() bool {
 	return true
 }
 
-// serveRequest reads a request and has it answered. It reports whether this goroutine
-// has to serve another one.
+// serveRequest reads a request and calls the handler. It reports whether this goroutine has to serve another
+// one.
 func (c *serverConn) serveRequest() (more bool) {
 	r, w := &c.request, &c.writer
-	head, err := c.readHead()
+	head, err := c.readHeaders()
 	if err == nil {
 		err = parseRequest(c.ctx, r, head)
 	}
@@ -111,7 +111,7 @@ func (c *serverConn) serveRequest() (more bool) {
 	return w.release() && c.endRequest()
 }
 
-// endRequest completes the answer, and reports whether another request may follow.
+// endRequest completes the response, and reports whether another request may follow.
 func (c *serverConn) endRequest() (more bool) {
 	w := &c.writer
 	if w.err == http.ErrHijacked {
@@ -127,14 +127,14 @@ func (c *serverConn) endRequest() (more bool) {
 	}
 	w.body.stop()
 	c.in.stopWatching()
-	w.ended(w.last) // before a write that takes as long as the client likes
+	w.ended(w.last) // before the flush, which a slow client can block indefinitely
 	batch.Yield()
 	switch {
 	case w.flush() != nil:
 		c.abort()
 	case !w.last && c.ctx.Err() == nil:
 		w.reset()
-		c.request = http.Request{Header: emptied(c.request.Header)}
+		c.request = http.Request{Header: clearForReuse(c.request.Header)}
 		c.in.idleFor(c.server.IdleTimeout)
 		c.state.Store(idle)
 		return true
@@ -149,8 +149,8 @@ func (c *serverConn) endRequest() (more bool) {
 // maxKeptFields is the size of the largest header map that is used again.
 const maxKeptFields = 32
 
-// emptied returns a header map for the next request, or nil.
-func emptied(h http.Header) http.Header {
+// clearForReuse empties a header map for the next request. It returns nil if the map is too large to keep.
+func clearForReuse(h http.Header) http.Header {
 	if len(h) > maxKeptFields {
 		return nil
 	}

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// Detach lets the answer stay open after its handler has returned, without a goroutine
-// or a buffer. The writer and the request remain valid, for one goroutine at a time,
-// until finish is called, which has to happen exactly once and does not wait. If the head
-// was written, the header map is given up: call Header again for trailers.
+// Detach lets the response stay open after its handler has returned, without a goroutine or a buffer. The
+// writer and the request remain valid, for one goroutine at a time, until finish is called, which has to
+// happen exactly once and does not wait. If the headers were written, the header map is released: call Header
+// again for trailers.
 func (w *responseWriter) Detach() (finish func()) {
 	w.refs.Add(1)
 	if w.code != 0 && w.trailers == nil {
@@ -31,9 +31,9 @@ func (w *responseWriter) Detach() (finish func()) {
 // release reports whether the caller had the last reference, and has to end the response.
 func (w *responseWriter) release() bool { return w.refs.Add(-1) == 0 }
 
-// AtEnd has f called when the request is over, also if its answer was detached, but not
-// after a panic, which closes the connection. last says that no request follows; if it
-// is false, all further bytes belong to the next one. A request has one such func.
+// AtEnd registers f to be called when the request is over, even if its response was detached. f is not called
+// after a panic, which closes the connection. last is true if no request follows; otherwise all further bytes
+// belong to the next request. A second call replaces f.
 func (w *responseWriter) AtEnd(f func(last bool)) { w.atEnd = f }
 
 func (w *responseWriter) ended(last bool) {
@@ -42,15 +42,15 @@ func (w *responseWriter) ended(last bool) {
 	}
 }
 
-// SetReadDeadline bounds the reads of the request's body. Any goroutine may call it
-// until the answer is finished.
+// SetReadDeadline bounds the reads of the request's body. Any goroutine may call it until the response is
+// finished.
 func (w *responseWriter) SetReadDeadline(t time.Time) error {
 	w.c.in.setDeadline(t)
 	return nil
 }
 
-// SetWriteDeadline bounds the writes of the answer. Any goroutine may call it until the
-// answer is finished.
+// SetWriteDeadline bounds the writes of the response. Any goroutine may call it until the response is
+// finished.
 func (w *responseWriter) SetWriteDeadline(t time.Time) error {
 	w.timed.Store(true)
 	return w.c.nc.SetWriteDeadline(t)
@@ -69,7 +69,7 @@ func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, w.err
 	}
 	c := w.c
-	w.endHead(false)
+	w.endHeaders(false)
 	_ = w.flush() // the new owner finds the connection broken
 	w.err = http.ErrHijacked
 	w.body.stop()
@@ -79,6 +79,7 @@ func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c.untrack()
 	early := bytes.NewReader(bytes.Clone(c.rd.buf[c.rd.r:c.rd.w]))
 	c.rd.release()
-	const size = 16 // the least: longer reads and writes go past the buffers
-	return c.nc, bufio.NewReadWriter(bufio.NewReaderSize(io.MultiReader(early, &c.in), size), bufio.NewWriterSize(c.nc, size)), nil
+	const size = 16 // bufio's minimum: longer reads and writes bypass the buffers
+	buffered := bufio.NewReaderSize(io.MultiReader(early, &c.in), size)
+	return c.nc, bufio.NewReadWriter(buffered, bufio.NewWriterSize(c.nc, size)), nil
 }

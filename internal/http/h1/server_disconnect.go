@@ -12,16 +12,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// readAheadAfter is how long a request waits before a connection that the poller
-// cannot watch is read. Most requests are over by then.
+// readAheadAfter delays the read that detects a disconnect on a connection that the poller cannot watch. Most
+// requests finish sooner, and never need that read.
 const readAheadAfter = 5 * time.Millisecond
 
 // past is a deadline that ends a read at once.
 var past = time.Unix(1, 0)
 
-// inbound is the receiving half of a client's connection. Between the end of a
-// request and the end of its answer, when nobody reads, inbound detects that the client
-// disconnects: through the poller where that is possible, else by reading one byte ahead.
+// inbound is the receiving half of a client's connection. Between the end of a request and the end of its
+// response, when nobody reads, inbound detects that the client disconnects: through the poller where that is
+// possible, else by reading one byte ahead.
 type inbound struct {
 	conn   net.Conn
 	cancel context.CancelCauseFunc // called when the client has left
@@ -67,13 +67,13 @@ func (in *inbound) idleFor(d time.Duration) {
 	}
 }
 
-// arm is called with mu held.
+// arm sets the read deadline. The caller holds mu.
 func (in *inbound) arm(t time.Time) {
 	in.deadline = t
 	_ = in.conn.SetReadDeadline(t) // fails on a closed connection, as reads do
 }
 
-// poll has the poller watch the connection, if it can.
+// poll registers the connection with the poller, if the poller supports it.
 func (in *inbound) poll(p *hangup.Poller) {
 	forget := p.Watch(netConn(in.conn), in.hangUp)
 	in.mu.Lock()
@@ -141,7 +141,7 @@ func (in *inbound) readAhead() {
 	}
 }
 
-// stopWatching returns when the connection can be read again. Set a deadline then.
+// stopWatching returns when the connection can be read again. The caller must then set a new read deadline.
 func (in *inbound) stopWatching() {
 	in.mu.Lock()
 	reading := in.reading

@@ -159,6 +159,9 @@ func TestAmbiguousRequestsAreRefused(t *testing.T) {
 			if m.refused != 0 {
 				want = fmt.Sprintf("200 %d ", m.refused)
 			}
+			if strings.HasPrefix(m.text, "CONNECT ") { // the rest may be data for the tunnel
+				want = "200 200 "
+			}
 			if got != want {
 				t.Errorf("%s, in pieces of %d: answers %s, want %s", m.name, piece, got, want)
 			}
@@ -173,7 +176,8 @@ func compare(t *testing.T, stream string, piece uint8) {
 	if slowly, _ := seen(t, ours, stream, int(piece)+1); !slices.Equal(got, slowly) {
 		t.Fatalf("%q\nat once:   %s\nin pieces: %s", stream, got, slowly)
 	}
-	if len(got) == 0 {
+	// Since Go 1.27, net/http limits a request to 500 fields. RFC 9110 §5.4 leaves that to each server.
+	if len(got) == 0 || strings.Count(stream, "\n")+strings.Count(stream, ",") > 500 {
 		return
 	}
 	want, _ := seen(t, theirs, stream, 1<<20)

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// parseRequest parses a complete head into r, whose header map, if it has one, must be
-// empty. An error is a [refusal].
+// parseRequest parses a complete header block into r, whose header map, if it has one, must be empty. An
+// error is a [refusal].
 //
-// It accepts less than net/http's server: nothing that another proxy could read as a
-// different number of requests. What it accepts means the same there.
+// It is stricter than net/http's server, to prevent request smuggling. Whatever it accepts, net/http parses
+// in the same way.
 func parseRequest(ctx context.Context, r *http.Request, head []byte) error {
 	*r = *(&http.Request{Header: r.Header, Body: http.NoBody}).WithContext(ctx)
 	line, fields := cutLine(string(head))
@@ -72,8 +72,8 @@ func parseRequestLine(r *http.Request, line string) (err error) {
 	return nil
 }
 
-// parseHost moves the Host field into the request. That of an absolute target comes
-// first (RFC 9112 §3.2.2).
+// parseHost moves the Host field into the request. The host of an absolute target takes precedence (RFC 9112
+// §3.2.2).
 func parseHost(r *http.Request) error {
 	hosts := r.Header["Host"]
 	delete(r.Header, "Host")

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// An answer may come before the end of its request's body: an API server sends 401,
-// 403, 413 and 429 that way. The client gets the answer at once. A short rest of the body is
-// then read and discarded, so that the connection can be used again; with more to
-// come, the connection ends after the answer: see [serverConn.linger].
+// A response may come before the end of its request's body: an API server sends 401, 403, 413 and 429 that
+// way. The client gets the response at once. A short rest of the body is then read and discarded, so that the
+// connection can be used again; with more to come, the connection ends after the response: see
+// [serverConn.linger].
 const (
 	maxDiscard     = 256 << 10 // as net/http's maxPostHandlerReadBytes
 	discardTimeout = 5 * time.Second
@@ -27,15 +27,15 @@ type requestBody struct {
 	left    atomic.Int64 // bytes to come; below 0: unknown
 	stopped atomic.Bool
 
-	// readLock is full while the connection is read, and guards what follows. It is a channel
-	// because time in [testing/synctest] stands still while a goroutine waits for a mutex.
+	// readLock is held while the connection is read, and guards what follows. It is a channel because time in
+	// [testing/synctest] stands still while a goroutine waits for a mutex.
 	readLock chan struct{}
 	chunk    chunkReader
 	trailer  http.Header // the request's
-	err      error       // of all further reads
+	err      error       // returned by all further reads
 
-	// continuePending is nil unless the client waits for 100 Continue. It holds whether the 100 has
-	// still to be sent, and is empty while a head is being written.
+	// continuePending is nil unless the client waits for 100 Continue. It holds whether the 100 has still to
+	// be sent, and is empty while a header block is being written.
 	continuePending chan bool
 }
 
@@ -104,8 +104,8 @@ func (b *requestBody) Close() error {
 // pending reports whether the body has not been read to its end.
 func (b *requestBody) pending() bool { return b != nil && b.left.Load() != 0 }
 
-// discardable reports whether the rest of the body, if any, is short and certain to come.
-// A client that sends Expect may stop when it sees an answer.
+// discardable reports whether the rest of the body, if any, is short and certain to come. A client that sends
+// Expect may stop when it sees a response.
 func (b *requestBody) discardable() bool {
 	if b == nil {
 		return true
@@ -114,15 +114,14 @@ func (b *requestBody) discardable() bool {
 	return left == 0 || left > 0 && left <= maxDiscard && b.continuePending == nil
 }
 
-// stopAndLock makes later reads fail, and takes readLock. A read under way has until the
-// deadline.
+// stopAndLock makes later reads fail, and takes readLock. A read in progress may continue until the deadline.
 func (b *requestBody) stopAndLock(deadline time.Time) {
 	b.stopped.Store(true)
 	b.c.in.setDeadline(deadline)
 	b.readLock <- struct{}{}
 }
 
-// stop returns when nobody reads the connection for this body, or ever will.
+// stop waits for a read in progress, and makes later reads fail.
 func (b *requestBody) stop() {
 	if b != nil {
 		b.stopAndLock(past)

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// writeBufferSize holds what is written between two flushes. Longer writes go past it.
+	// writeBufferSize holds what is written between two flushes. Longer writes bypass it.
 	writeBufferSize = 16 << 10
 	// maxUnframed is how much of a body without a Content-Length is held back, so that a
 	// short one gets a length instead of chunks, as from net/http.
@@ -18,8 +18,8 @@ const (
 
 var writeBuffers = sync.Pool{New: func() any { return new([writeBufferSize]byte) }}
 
-// responseWriter is the [http.ResponseWriter] of a connection's present request. It has a
-// buffer only while there is something to send.
+// responseWriter is the [http.ResponseWriter] of a connection's current request. It has a buffer only while
+// there is something to send.
 type responseWriter struct {
 	c      *serverConn
 	header http.Header
@@ -33,11 +33,11 @@ type responseState struct {
 	body  *requestBody
 	atEnd func(last bool)
 
-	code     int      // 0: no final head was written
-	headEnd  int      // in out, of a head that lacks its last lines; 0: there is none
-	length   int64    // Content-Length; below 0: none
-	written  int64    // of the body
-	trailers []string // the announced ones
+	code       int      // 0: no final header block was written
+	headersEnd int      // the offset in out at which endHeaders inserts its fields; 0: no headers are pending
+	length     int64    // Content-Length; below 0: none
+	written    int64    // bytes of the body
+	trailers   []string // the names announced in the Trailer header
 
 	head      bool // the request's method is HEAD
 	http10    bool // the request's protocol is HTTP/1.0
@@ -47,17 +47,19 @@ type responseState struct {
 
 	pooled *[writeBufferSize]byte
 	out    []byte // not sent yet
-	err    error  // of all further writes
+	err    error  // returned by all further writes
 }
 
 func (w *responseWriter) begin(r *http.Request) {
 	w.refs.Store(1)
-	w.length, w.head, w.http10, w.last = -1, r.Method == http.MethodHead, r.ProtoMinor == 0, r.Close
+	w.length, w.head, w.http10 = -1, r.Method == http.MethodHead, r.ProtoMinor == 0
+	// What follows a CONNECT may be data for the tunnel, and must not be read as a request (RFC 9931 §8).
+	w.last = r.Close || r.Method == http.MethodConnect
 }
 
-// reset forgets an answer that was sent.
+// reset forgets a response that was sent.
 func (w *responseWriter) reset() {
-	w.header, w.responseState = emptied(w.header), responseState{}
+	w.header, w.responseState = clearForReuse(w.header), responseState{}
 	w.clearWriteDeadline()
 }
 
@@ -82,7 +84,7 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	}
 	w.written += int64(len(p))
 	if w.length >= 0 || w.written > maxUnframed {
-		w.endHead(false)
+		w.endHeaders(false)
 	}
 	if w.head {
 		return len(p), nil
@@ -90,7 +92,7 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	if w.chunked {
 		w.out = appendChunkSize(w.buffer(), len(p))
 	}
-	if w.headEnd > 0 || len(w.out)+len(p)+len(crlf) <= writeBufferSize {
+	if w.headersEnd > 0 || len(w.out)+len(p)+len(crlf) <= writeBufferSize {
 		w.out = append(w.buffer(), p...)
 	} else if err := w.send(p); err != nil {
 		return 0, err
@@ -108,14 +110,14 @@ func appendChunkSize(b []byte, n int) []byte {
 // FlushError sends what was written: see [http.ResponseController.Flush].
 func (w *responseWriter) FlushError() error {
 	w.WriteHeader(http.StatusOK)
-	w.endHead(false)
+	w.endHeaders(false)
 	return w.flush()
 }
 
-// complete adds what is missing when the handler is done. It does not wait for the client.
+// complete ends the headers and the body after the handler is done. It only buffers, and never blocks.
 func (w *responseWriter) complete() {
 	w.WriteHeader(http.StatusOK)
-	w.endHead(true)
+	w.endHeaders(true)
 	if w.chunked {
 		w.out = w.appendTrailer(append(w.buffer(), "0\r\n"...))
 	}
@@ -135,8 +137,8 @@ func (w *responseWriter) buffer() []byte {
 
 func (w *responseWriter) flush() error { return w.send(nil) }
 
-// send writes the buffer and then p, without TLS in one system call. A failure ends the
-// request's context.
+// send writes the buffer and then p. Without TLS, that takes one system call. A failure cancels the request's
+// context.
 func (w *responseWriter) send(p []byte) error {
 	if w.err != nil {
 		return w.err

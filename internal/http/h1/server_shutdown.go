@@ -9,12 +9,11 @@ import (
 // idle connection is closed, but do not try again if a new connection is closed.
 const (
 	shutdownHandshakeWait = 5 * time.Second // as net/http's for a new connection
-	shutdownHeadWait      = time.Second     // from the end of the handshake
+	shutdownHeaderWait    = time.Second     // from the end of the handshake
 )
 
-// Shutdown closes idle connections, and the others after their answers. It returns
-// when none is left, or with the error of ctx. Close the listeners first. Hijacked
-// connections no longer belong to the server.
+// Shutdown closes idle connections, and the others after their responses. It returns when none is left, or
+// with the error of ctx. Close the listeners first. Hijacked connections no longer belong to the server.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.draining.Store(true)
 	began := time.Now()
@@ -34,8 +33,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			switch state {
 			case handshaking:
 				secured[c], over = now, now > shutdownHandshakeWait
-			case readingHead:
-				over = now > secured[c]+shutdownHeadWait
+			case readingHeaders:
+				over = now > secured[c]+shutdownHeaderWait
 			}
 			if over && c.state.CompareAndSwap(state, closedByShutdown) {
 				c.abort()

@@ -14,11 +14,12 @@ var errPlainRequest = errors.New("the client sent an HTTP request to an HTTPS se
 // handshake returns when NextProto does.
 func (c *serverConn) handshake(secure *tls.Conn) bool {
 	s := c.server
-	c.state.CompareAndSwap(readingHead, handshaking)
+	c.state.CompareAndSwap(readingHeaders, handshaking)
 	_ = secure.SetDeadline(time.Now().Add(s.HeadTimeout)) // fails on a closed connection, as the handshake does
 	if err := secure.HandshakeContext(context.Background()); err != nil {
-		if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && isPlainRequest(record.RecordHeader) {
-			// The same answer as net/http's. On error, the client has left.
+		record, ok := errors.AsType[tls.RecordHeaderError](err)
+		if ok && record.Conn != nil && isPlainRequest(record.RecordHeader) {
+			// The same response as net/http's. On error, the client has left.
 			_, _ = io.WriteString(record.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 			err = errPlainRequest
 		}
@@ -27,14 +28,14 @@ func (c *serverConn) handshake(secure *tls.Conn) bool {
 		}
 		return false
 	}
-	c.state.CompareAndSwap(handshaking, readingHead)
+	c.state.CompareAndSwap(handshaking, readingHeaders)
 	_ = secure.SetDeadline(time.Time{})
 	state := secure.ConnectionState()
 	c.tls = &state
 	if p := state.NegotiatedProtocol; p == "" || p == "http/1.1" {
 		return true
 	}
-	if s.NextProto != nil && c.state.CompareAndSwap(readingHead, active) {
+	if s.NextProto != nil && c.state.CompareAndSwap(readingHeaders, active) {
 		s.NextProto(c.ctx, secure)
 	}
 	return false

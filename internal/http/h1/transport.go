@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -17,12 +18,17 @@ type Transport struct {
 	mu         sync.Mutex
 	conns      map[*conn]struct{} // all that are open, also upgraded ones
 	idle       []*conn            // a stack: the last used is used first
+	reads      int                // see poolState.reads
 	idleTimer  *time.Timer        // calls sweep
 	sweeping   bool               // idleTimer is running
 	retired    bool               // Close was called
 	generation uint64             // how often CloseConnections ran
 
 	queue queue // the requests that wait for a connection
+
+	http2    *h2client.Transport
+	declined atomic.Pointer[time.Time] // when the server last chose HTTP/1.1 over HTTP/2
+	kept     atomic.Int64              // when noteRequest last kept the HTTP/2 connection open, in Unix seconds
 
 	echoes atomic.Bool // the upstream has sent back the field Request.Echo
 
@@ -36,14 +42,16 @@ func New(o Options) *Transport {
 	t := &Transport{o: o.withDefaults(), conns: make(map[*conn]struct{})}
 	t.idleTimer = sweeping.After(time.Hour, t.sweep)
 	t.idleTimer.Stop()
+	t.http2 = h2client.New(t.dialHTTP2, t.o.Evidence)
+	t.http2.OnLost = t.o.OnLost
 	return t
 }
 
-// Do sends r and returns as soon as the response's head is there. The
-// response's Body is never nil; the connection is in use until the Body is
-// read to its end or closed. Response.Request and Response.TLS are not set.
+// Do sends r and returns as soon as the response headers have arrived. The response's Body is never nil; the
+// connection is in use until the Body is read to its end or closed. Response.Request and Response.TLS are not
+// set.
 //
-// When ctx ends, the connection is closed at once, also while the Body is
+// When ctx ends, the HTTP/1.1 connection or HTTP/2 stream is closed at once, also while the Body is
 // read. The error is always an *Error.
 func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) {
 	resp, _, err := t.do(ctx, r, false)
@@ -53,11 +61,9 @@ func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) 
 	return resp, nil
 }
 
-// Upgrade sends r, with its Connection and Upgrade fields, on a connection of
-// its own. When the upstream answers 101, the connection is returned: it
-// first reads what came after the head, CloseConnections cuts it, the caller
-// closes it, and ctx has no part in it any more. Any other answer is a normal
-// response, with a nil connection.
+// Upgrade sends r, with its Connection and Upgrade fields, on a dedicated connection. After a 101 it returns
+// that connection, positioned after the response headers. The caller must close it. CloseConnections also
+// closes it, but cancelling ctx no longer does. Any other response is returned with a nil connection.
 func (t *Transport) Upgrade(ctx context.Context, r *Request) (*http.Response, Upgraded, error) {
 	resp, upgraded, err := t.do(ctx, r, true)
 	if err != nil {
@@ -75,59 +81,13 @@ func (t *Transport) do(ctx context.Context, r *Request, upgrade bool) (*http.Res
 	return x.run(ctx, r)
 }
 
-// Connect makes sure that the pool has a connection, which the next request will use.
+// Connect opens the connections that the first requests need, and returns when the pool has one.
 func (t *Transport) Connect(ctx context.Context) error {
-	c, err := t.checkout(ctx, &exchange{t: t}, new(Request), -1)
+	t.noteRequest(time.Now())
+	c, _, err := (&exchange{t: t}).checkout(ctx, new(Request))
 	if err != nil {
 		return err
 	}
 	t.put(c, false)
 	return nil
-}
-
-// checkout returns a pooled connection that is still good, or a new one. The header timeout is set
-// on the connection. The error is errSpare if the request has to use the spare connection.
-func (t *Transport) checkout(ctx context.Context, x *exchange, r *Request, timeout time.Duration) (*conn, *Error) {
-	w := waiter{x: x, request: r, timeout: timeout, fresh: r.Fresh || x.upgrade}
-	if r.Fresh {
-		w.notBefore = time.Now()
-	}
-	if r.Write || r.HeaderTimeout < 0 { // a stream would wait for ever on a dead connection
-		w.heard = time.Now().Add(-justNow)
-	}
-	c := w.reuse(t)
-	if c == nil && w.trustPings(t.o.Spare) {
-		c = w.reuse(t)
-	}
-	switch {
-	case r.Write:
-		return t.checkoutForWrite(ctx, w, c)
-	case c != nil:
-		return c, nil
-	}
-	return t.await(ctx, w)
-}
-
-// reuse returns a pooled connection that is still good and was in use after the time heard, with a
-// deadline between soonest and latest from now; nil: there is none.
-func (t *Transport) reuse(chosen uint64, heard time.Time, soonest, latest time.Duration) *conn {
-	for {
-		now := time.Now()
-		c := t.pop(now, heard)
-		if c == nil {
-			return nil
-		}
-		c.sock.ignoreDeadline = false
-		c.arm(now, soonest, latest)
-		if c.stillIdle() {
-			if c.recordEcho(chosen) {
-				c.reused = true
-				t.reuses.Add(1)
-				return c
-			}
-			t.discard(c, false)
-			return nil // the other idle connections may have carried the value as well
-		}
-		t.discard(c, false)
-	}
 }

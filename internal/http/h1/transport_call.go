@@ -29,10 +29,9 @@ var (
 	tying   = guard.At("cancellation of a late answer")
 )
 
-// DoWithin is [Transport.Do] for a request without a body that the caller may want to hedge.
-// If the response's head takes longer than wait (at most 1.5 times that), DoWithin returns
-// the Call in which the request continues. The request's 1xx responses are not passed on
-// from then on.
+// DoWithin is [Transport.Do] for a request without a body that the caller may want to hedge. If the response
+// headers take longer than wait (at most 1.5 times that), DoWithin returns the Call in which the request
+// continues. The request's 1xx responses are not passed on from then on.
 func (t *Transport) DoWithin(ctx context.Context, r *Request, wait time.Duration) (*http.Response, *Call, error) {
 	if resp, late, err := t.doReusing(ctx, r, wait); !errors.Is(err, errLate) {
 		return resp, late, err
@@ -60,14 +59,14 @@ func (t *Transport) DoUnlessSilent(ctx context.Context, r *Request, wait time.Du
 	return resp, nil, err
 }
 
-// doReusing sends a request over an idle connection. The error is errLate if the pool is empty.
+// doReusing sends a request over an open connection. The error is errLate if there is none for it.
 func (t *Transport) doReusing(ctx context.Context, r *Request, wait time.Duration) (*http.Response, *Call, error) {
-	x := &exchange{t: t, headWait: wait}
+	x := &exchange{t: t, headerWait: wait}
 	resp, _, err := x.run(ctx, r)
 	switch {
 	case err == nil:
 		return resp, nil, nil
-	case err == errLate && x.c != nil:
+	case err == errLate && x.started():
 		return nil, t.call(ctx, x, r), nil
 	}
 	return nil, nil, err
@@ -90,6 +89,9 @@ func (t *Transport) call(ctx context.Context, x *exchange, r *Request) *Call {
 		if x.c != nil && errors.Is(c.err, guard.ErrPanicked) {
 			t.discard(x.c, false)
 		}
+		if x.stream != nil && errors.Is(c.err, guard.ErrPanicked) {
+			_ = x.stream.Close() // never fails
+		}
 		close(c.done)
 	})
 	return c
@@ -99,29 +101,28 @@ func (c *Call) end(ctx context.Context) { c.cancel(context.Cause(ctx)) }
 
 func (c *Call) run(ctx context.Context) {
 	var err *Error
-	if c.x.c == nil {
-		c.resp, _, err = c.x.run(ctx, &c.request)
-	} else {
-		c.resp, err = c.x.resume(ctx, &c.request)
-	}
+	c.resp, _, err = c.x.run(ctx, &c.request)
 	c.err = nil
 	if err != nil {
 		c.resp, c.err = nil, err
 	}
 }
 
-// resume awaits the head of a response that was late. The header timeout begins again.
-func (x *exchange) resume(ctx context.Context, r *Request) (*http.Response, *Error) {
-	timeout := r.HeaderTimeout
-	if timeout == 0 {
-		timeout = x.t.o.HeaderTimeout
+// started reports whether the request has been sent, and awaits its response.
+func (x *exchange) started() bool { return x.c != nil || x.stream != nil }
+
+// resume awaits the headers of a response that was late, until the header timeout.
+func (x *exchange) resume(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
+	x.headerWait = 0
+	if x.stream != nil {
+		x.stream.Bind(ctx)
+		return x.awaitHTTP2(ctx, r)
 	}
-	x.headWait = 0
+	timeout := x.timeout(r)
 	x.c.rd.err = nil // the deadline's
 	x.c.arm(time.Now(), timeout-timeout/16, timeout)
 	x.bind(ctx)
-	resp, _, err := x.await(ctx, r)
-	return resp, err
+	return x.await(ctx, r)
 }
 
 // Done is closed when there is a result.
@@ -142,9 +143,9 @@ func (c *Call) Ended() bool {
 func (c *Call) Reused() bool { return c.x.reused.Load() }
 
 // Sent reports whether the request has got a connection, so that the upstream may have received it.
-func (c *Call) Sent() bool { return c.x.stage.Load() == sent }
+func (c *Call) Sent() bool { return c.x.stage.Load()&sent != 0 }
 
-// Result waits for the response's head, as [Transport.Do] does.
+// Result waits for the response's headers, as [Transport.Do] does.
 func (c *Call) Result() (*http.Response, error) {
 	<-c.done
 	return c.resp, c.err
@@ -162,4 +163,4 @@ var ErrWithdrawn = errors.New("the request was withdrawn before it was sent")
 
 // Withdraw keeps the request from being sent, if the request still waits for a connection. The
 // connection then goes to the pool, and the result is [ErrWithdrawn].
-func (c *Call) Withdraw() { c.x.stage.CompareAndSwap(unsent, withdrawn) }
+func (c *Call) Withdraw() { c.x.stage.Or(withdrawn) }

@@ -13,18 +13,19 @@ import (
 // conn is one connection. It has one owner at a time: the pool, or the
 // exchange that uses it. Only kill may be called by others.
 type conn struct {
-	t      *Transport
-	sock   *socket
-	nc     net.Conn // sock, or TLS over it
-	rd     reader
-	reused bool
-	long   atomic.Bool // its request has no time limit, so nobody should wait for the connection
-	armed  time.Time   // the deadline that is set on sock; zero: none
-	idleAt time.Time
-	one    [1]byte
-	echoes bool                // the upstream has sent back the field Request.Echo
-	chosen map[uint64]struct{} // see recordEcho
-	cause  atomic.Pointer[error]
+	t       *Transport
+	sock    *socket
+	nc      net.Conn // sock, or TLS over it
+	rd      reader
+	reused  bool
+	counted bool        // in Transport.reads; guarded by Transport.mu
+	long    atomic.Bool // its request has no time limit, so nobody should wait for the connection
+	armed   time.Time   // the deadline that is set on sock; zero: none
+	idleAt  time.Time
+	one     [1]byte
+	echoes  atomic.Bool         // the upstream has sent back the field Request.Echo
+	chosen  map[uint64]struct{} // see recordEcho
+	cause   atomic.Pointer[error]
 
 	wait         atomic.Int32               // see keepOpen
 	silenceTimer atomic.Pointer[time.Timer] // calls checkSilence; nil: the connection has no limit
@@ -80,9 +81,9 @@ func (c *conn) startProbe() {
 
 func (c *conn) endProbe() { c.sock.probing = false }
 
-// stillIdle reports that the peer has neither closed the connection nor sent
-// anything since the last response. Unsolicited bytes could be taken for the
-// answer to the next request, which may be another client's.
+// stillIdle reports that the peer has neither closed the connection nor sent anything since the last
+// response. Unsolicited bytes could be taken for the response to the next request, which may be another
+// client's.
 func (c *conn) stillIdle() bool {
 	c.sock.probing = true
 	n, err := c.nc.Read(c.one[:])

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 )
 
 // Phase is how far a request came before it failed.
@@ -21,12 +23,10 @@ const (
 	// PhaseHandshake: TLS failed. A certificate that does not verify is a
 	// *tls.CertificateVerificationError in the chain.
 	PhaseHandshake
-	// PhaseWrite: the head of the request, or a body in memory, could not
-	// be written.
+	// PhaseWrite: the request headers, or a body in memory, could not be written.
 	PhaseWrite
-	// PhaseHeader: no complete, valid response head arrived. Failures of a
-	// streamed request body also end here, as the upstream may answer before it
-	// has read all: see ErrRequestBody.
+	// PhaseHeader: no complete, valid response headers arrived. Failures of a streamed request body also end
+	// here, as the upstream may respond before it has read the body: see ErrRequestBody.
 	PhaseHeader
 	// PhaseBody: the response body was cut short. Only Body.Read, and Read and
 	// Write of an upgraded connection, return it.
@@ -46,12 +46,15 @@ func (p Phase) String() string {
 var (
 	// ErrClosed is in the chain of every error caused by CloseConnections.
 	ErrClosed = errors.New("connections to the upstream were closed")
-	// ErrHeaderTimeout is in the chain when the response head did not arrive in
-	// time. The *Error then reports Timeout() true.
+	// ErrHeaderTimeout is in the chain when the response headers did not arrive in time. The *Error then
+	// reports Timeout() true.
 	ErrHeaderTimeout = errors.New("no response header in time")
 	// ErrRequestBody is in the chain when reading the request's own Body
 	// failed: the client's fault, not the upstream's.
 	ErrRequestBody = errors.New("request body could not be read")
+	// ErrConnHung is for the caller to cancel a request with, if a new connection has done better. An HTTP/2
+	// connection is then drained: a load balancer's backend may hang, and still respond to pings.
+	ErrConnHung = errors.New("the connection hangs")
 	// ErrMalformed is in the chain when the response violates RFC 9112, or
 	// a limit of this package.
 	ErrMalformed = errors.New("malformed HTTP response")
@@ -77,7 +80,7 @@ type Error struct {
 	Reused bool
 	// Written counts the bytes of this request that the kernel took, in wire
 	// format (TLS included). Zero means that the upstream has seen nothing, so
-	// any request can be sent again.
+	// any request can be sent again. Over HTTP/2, it is 1 for a request that may have been processed.
 	Written int64
 	// Received says that at least one byte of the response was read.
 	Received bool
@@ -113,5 +116,6 @@ func (e *Error) NothingWritten() bool { return e.Phase < PhaseWrite || e.Written
 // IdleRace reports the signature of a keep-alive race: a reused connection
 // that ended before the first byte of a response.
 func (e *Error) IdleRace() bool {
-	return e.Reused && !e.Received && (e.Phase == PhaseWrite || e.Phase == PhaseHeader) && isClosedByPeer(e.Err)
+	lost := isClosedByPeer(e.Err) || errors.Is(e.Err, h2client.ErrPingTimeout)
+	return lost && e.Reused && !e.Received && (e.Phase == PhaseWrite || e.Phase == PhaseHeader)
 }

@@ -2,6 +2,7 @@ package h1
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/batch"
@@ -21,40 +23,56 @@ import (
 // and its body are part of it, so that they are one allocation.
 type exchange struct {
 	t       *Transport
-	c       *conn
-	stop    func() bool // undoes bind; nil: it is not bound
-	send    *sender     // nil when the request went out with its head
+	c       *conn          // nil unless the request uses HTTP/1.1
+	stream  *h2client.Body // nil unless it uses HTTP/2
+	stop    func() bool    // undoes bind; nil: it is not bound
+	send    *sender        // nil when the request went out with its header block
 	upgrade bool
 	single  bool // the connection serves no other request
 
-	// headWait is how long the caller's goroutine waits for the head, on an idle
-	// connection: see DoWithin. 0: until the header timeout, on any connection.
-	headWait time.Duration
+	// headerWait is how long the caller's goroutine waits for the response headers, on an idle connection: see
+	// DoWithin. 0: until the header timeout, on any connection.
+	headerWait time.Duration
+
+	waiter     waiter
+	http2Tries int  // see maxHTTP2Tries
+	echoUsed   bool // an idle connection has carried the request's Echo value, so the others may have too
 
 	received bool   // some byte of a response
-	switched []byte // the head of a 101, as it came
+	switched []byte // the header block of a 101, as it came
 	resp     http.Response
 	body     body
 
-	stage  atomic.Uint32 // one of the stages
+	stage  atomic.Uint32 // the flags sent and withdrawn
 	reused atomic.Bool   // c.reused, for the goroutine that waits for a Call
 
-	mu       sync.Mutex // guards answered, and the read deadline while send runs
-	answered bool
+	mu        sync.Mutex // guards responded, and the read deadline while send runs
+	responded bool
 }
 
-// The stages of a request: it is unsent until it has a connection, or is withdrawn.
+// The flags of exchange.stage. A request is sent only while it has neither.
 const (
-	unsent = iota
-	sent
+	sent uint32 = 1 << iota
 	withdrawn
 )
 
 var canceling = guard.At("request cancellation")
 
-// run does everything up to the response's head.
+// run sends the request and reads the response headers.
 func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
-	buf := headBuffers.Get().(*[]byte)
+	for {
+		if resp, upgraded, err := x.try(ctx, r); err != errResend {
+			return resp, upgraded, err
+		}
+	}
+}
+
+// try sends the request once, or continues to wait for a response that is late.
+func (x *exchange) try(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
+	if x.started() {
+		return x.resume(ctx, r)
+	}
+	buf := headerBuffers.Get().(*[]byte)
 	defer putHeadBuffer(buf)
 	head, err := r.appendTo((*buf)[:0], x.upgrade)
 	batch.Yield()
@@ -66,33 +84,48 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 	}
 	*buf = head
 
-	timeout := r.HeaderTimeout
-	if timeout == 0 {
-		timeout = x.t.o.HeaderTimeout
+	c, shared, failed := x.checkout(ctx, r)
+	switch {
+	case failed != nil:
+		return nil, nil, failed
+	case c == nil:
+		return x.sendHTTP2(ctx, r, shared)
 	}
-	c, cerr := x.connection(ctx, r, timeout)
-	if cerr == errSpare {
-		resp, err := x.sendOverSpare(ctx, *r, timeout)
-		return resp, nil, err
-	}
-	if cerr != nil {
-		return nil, nil, cerr
+	return x.sendHTTP1(ctx, r, c, head)
+}
+
+// timeout returns the request's header timeout, which is negative if there is none.
+func (x *exchange) timeout(r *Request) time.Duration {
+	return cmp.Or(r.HeaderTimeout, x.t.o.HeaderTimeout)
+}
+
+// sendHTTP1 sends a request whose headers are encoded in head, and waits for the response headers.
+func (x *exchange) sendHTTP1(
+	ctx context.Context, r *Request, c *conn, head []byte,
+) (*http.Response, *upgradedConn, *Error) {
+	timeout := x.timeout(r)
+	if verify := x.t.o.VerifyWrite; r.Write && verify != nil {
+		if err := verify(ctx, c.sock.RemoteAddr(), c.sock.opened); err != nil {
+			x.t.discard(c, true)
+			return nil, nil, &Error{Phase: PhaseDial, Addr: x.t.o.Address, Err: ended(ctx, err)}
+		}
+		c.arm(time.Now(), timeout-timeout/16, timeout)
 	}
 	x.c = c
 	c.long.Store(timeout < 0 || x.upgrade)
 	x.reused.Store(c.reused)
 	x.bind(ctx)
-	if !x.stage.CompareAndSwap(unsent, sent) {
+	if !x.stage.CompareAndSwap(0, sent) {
 		x.finish(true)
 		return nil, nil, &Error{Phase: PhaseWrite, Addr: x.t.o.Address, Err: ErrWithdrawn}
 	}
 
 	c.sock.written.Store(0)
 	if _, err := c.nc.Write(head); err != nil {
-		if x.headWait > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
+		if x.headerWait > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
 			x.t.discard(c, false) // half of the request is written: a Call sends it again, with more time
 			x.c = nil
-			x.stage.Store(unsent)
+			x.stage.And(^sent)
 			return nil, nil, errLate
 		}
 		return nil, nil, x.abort(PhaseWrite, err)
@@ -109,22 +142,6 @@ func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgrad
 	return x.await(ctx, r)
 }
 
-// connection returns a connection whose deadline is set for the response's head.
-func (x *exchange) connection(ctx context.Context, r *Request, timeout time.Duration) (*conn, *Error) {
-	spare := x.mayUseSpare(r) && x.t.o.Spare.Preferred(len(r.Payload)) && !r.Write && !r.Fresh
-	switch {
-	case x.headWait == 0 && spare:
-		return nil, errSpare
-	case x.headWait == 0:
-		return x.t.checkout(ctx, x, r, timeout)
-	case !r.Fresh && !spare:
-		if c := x.t.reuse(r.chosen(), time.Time{}, x.headWait, x.headWait+x.headWait/2); c != nil {
-			return c, nil
-		}
-	}
-	return nil, errLate
-}
-
 // bind has the end of ctx close the connection.
 func (x *exchange) bind(ctx context.Context) {
 	x.stop = guard.OnDoneWith(ctx, canceling, (*conn).killWith, x.c)
@@ -139,18 +156,18 @@ func (x *exchange) unbind() bool {
 	return true
 }
 
-// await returns the response when its head is there.
+// await waits for the response headers.
 func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
-	how, err := x.readHead(r)
-	if x.headWait > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
+	how, err := x.readHeaders(r)
+	if x.headerWait > 0 && errors.Is(err, os.ErrDeadlineExceeded) && x.unbind() {
 		return nil, nil, errLate
 	}
-	x.c.sock.ignoreDeadline = x.headWait > 0
+	x.c.sock.ignoreDeadline = x.headerWait > 0
 	if err == nil && x.resp.StatusCode == http.StatusSwitchingProtocols && !x.upgrade {
 		err = fmt.Errorf("%w: 101 to a request without an upgrade", ErrMalformed)
 	}
 	if err == nil && r.Echo != "" && !x.upgrade {
-		ok, last := x.c.matchesRequest(r, &x.resp)
+		ok, last := x.t.matchesRequest(r, &x.resp, &x.c.echoes)
 		x.single = x.single || last
 		if !ok {
 			err = ErrMismatched
@@ -172,8 +189,8 @@ func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgr
 	return &x.resp, nil, nil
 }
 
-// readHead reads heads until that of the final response, or of a 101.
-func (x *exchange) readHead(r *Request) (framing, error) {
+// readHeaders reads header blocks until that of the final response, or of a 101.
+func (x *exchange) readHeaders(r *Request) (framing, error) {
 	limit := x.t.o.MaxHeaderBytes
 	for {
 		raw, err := x.c.rd.head("HTTP/1.", limit)
@@ -191,7 +208,7 @@ func (x *exchange) readHead(r *Request) (framing, error) {
 			x.switched = bytes.Clone(raw)
 		}
 		if code >= 200 || code == http.StatusSwitchingProtocols {
-			x.setAnswered()
+			x.setResponded()
 			return how, nil
 		}
 		if r.Interim != nil && code != http.StatusContinue {
@@ -201,12 +218,12 @@ func (x *exchange) readHead(r *Request) (framing, error) {
 	}
 }
 
-// setAnswered ends the wait for the response's head, which a sender might otherwise still begin.
-func (x *exchange) setAnswered() {
+// setResponded ends the header timeout, and keeps the sender of the request body from starting it later.
+func (x *exchange) setResponded() {
 	if x.send != nil {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		x.answered = true
+		x.responded = true
 		_ = x.c.sock.SetReadDeadline(time.Time{})
 	}
 	x.single = x.c.wait.Swap(notWaiting) > waiting || x.single
@@ -216,7 +233,7 @@ func (x *exchange) setAnswered() {
 func (x *exchange) bodySent(timeout time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.answered {
+	if x.responded {
 		return
 	}
 	x.c.wait.Store(waiting)
@@ -264,7 +281,7 @@ func (x *exchange) abort(phase Phase, err error) *Error {
 	x.c.kill(e.Err)
 	x.finish(false)
 	if e.IdleRace() || neterr.Of(e) == neterr.TimedOut {
-		x.t.CloseIdle() // whatever has ended this connection has probably ended them too
+		x.t.TrimIdle(0) // whatever has ended this connection has probably ended them too
 	}
 	return e
 }

@@ -5,40 +5,38 @@ import (
 	"hash/maphash"
 	"net/http"
 	"slices"
+	"sync/atomic"
 )
 
-// ErrMismatched is in the chain if the answer belongs to another request: see
-// [Request.Echo].
+// ErrMismatched is in the chain if the response belongs to another request: see [Request.Echo].
 var ErrMismatched = errors.New("the answer belongs to another request")
 
-// HTTP/1.1 matches responses to requests only by their order. If an upstream
-// sends an extra response, all later ones shift by one: each request gets the
-// answer to the previous one, which may be another client's. If the extra
-// response arrives while the connection is idle, [conn.stillIdle] detects it. Later,
-// only the content of the response can show the shift.
+// HTTP/1.1 matches responses to requests only by their order. If an upstream sends an extra response, all
+// later ones shift by one: each request gets the response to the previous one, which may be another client's.
+// If the extra response arrives while the connection is idle, [conn.stillIdle] detects it. Later, only the
+// content of the response can show the shift. HTTP/2 has stream IDs, but a load balancer may use HTTP/1.1
+// behind them.
 
-// matchesRequest reports whether a response belongs to its request, as far as can be
-// determined. Something in between may replace or drop the field. So a
-// different value counts as a mismatch once the upstream has sent a value back
-// on any connection: a proxy in front of it may have mixed up answers before
-// this connection was made. A missing value counts only if this connection has
-// returned one before.
+// matchesRequest reports whether a response belongs to its request, as far as can be determined. Something in
+// between may replace or drop the field. So a different value counts as a mismatch once the upstream has sent
+// a value back on any connection: a proxy in front of it may have mixed up responses before this connection
+// was made. A missing value counts only if this connection has returned one before.
 //
-// An error without the field is passed on, since load balancers and net/http's
-// server (400, 431) send such answers themselves. But last is then true: the
-// connection must not be reused.
-func (c *conn) matchesRequest(r *Request, resp *http.Response) (ok, last bool) {
+// An error without the field is passed on, since load balancers and net/http's server (400, 431) send such
+// responses themselves. But last is then true: the connection must not be reused. echoes records that the
+// connection has returned a value.
+func (t *Transport) matchesRequest(r *Request, resp *http.Response, echoes *atomic.Bool) (ok, last bool) {
 	sent, got := r.Header[r.Echo], resp.Header[r.Echo]
 	switch {
 	case len(sent) == 0:
 		return true, false
 	case slices.Contains(got, sent[0]): // servers behind the upstream may add their own
-		if !c.echoes {
-			c.echoes = true
-			c.t.echoes.Store(true)
+		if !echoes.Load() {
+			echoes.Store(true)
+			t.echoes.Store(true)
 		}
 		return true, false
-	case !c.echoes && (len(got) == 0 || !c.t.echoes.Load()):
+	case !echoes.Load() && (len(got) == 0 || !t.echoes.Load()):
 		return true, false
 	}
 	return len(got) == 0 && resp.StatusCode >= 400, true

@@ -29,37 +29,37 @@ type Options struct {
 	Address string
 	// TLS is the client configuration; nil means plain TCP. It is cloned.
 	// ServerName defaults to Address's host, a session cache is added when
-	// there is none, and ALPN offers http/1.1 alone.
+	// there is none, and NextProtos is replaced.
 	TLS *tls.Config
 	// Dial opens the connection below TLS. Default: NewDialer. See ProxyDial
 	// for the ways through a proxy.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// DialTimeout bounds Dial if there is something better to try. Default 2 s.
+	// DialTimeout bounds Dial if the request has an alternative. Default 2 s.
 	DialTimeout time.Duration
 	// MaxDials bounds the connections that are being made, TLS included. Further requests
 	// share the newest attempt. Default: no bound.
 	MaxDials int
-	// Spare takes the requests for which no connection can be had in time. It may be nil.
-	Spare Spare
-	// Vouch is asked before a [Request.Write] is sent. It may be nil.
-	Vouch VouchFunc
-	// TurnedAway is called, without a lock held, when the upstream has not accepted a connection.
-	// It may be nil.
-	TurnedAway func()
-	// HandshakeTimeout bounds the TLS handshake if there is something better to try. Default 3 s.
+	// HTTP2 enables HTTP/2 for watches and for requests that are [Request.Shareable]. It needs TLS.
+	HTTP2 bool
+	// VerifyWrite checks whether a [Request.Write] may use a connection, given its address and the time when
+	// it was opened. It may block. If VerifyWrite is nil, writes may use every connection.
+	VerifyWrite func(ctx context.Context, remote net.Addr, opened time.Time) error
+	// OnRefused is called, without a lock held, when the upstream has refused a connection. It may be nil.
+	OnRefused func()
+	// OnLost is [h2client.Transport.OnLost].
+	OnLost func()
+	// HandshakeTimeout bounds the TLS handshake if the request has an alternative. Default 3 s.
 	HandshakeTimeout time.Duration
-	// Evidence decides how long to wait for a silent upstream. Default: [silence.Impatient].
+	// Evidence decides how long to wait for an unresponsive upstream. Default: [silence.Impatient].
 	Evidence silence.Source
-	// HeaderTimeout bounds the wait for a response's head, counted from
-	// the end of the request, and each write's stall. Default 65 s;
-	// negative: none. Request.HeaderTimeout overrides it.
+	// HeaderTimeout bounds the wait for a response's headers, counted from the end of the request, and each
+	// write's stall. Default 65 s; negative: none. Request.HeaderTimeout overrides it.
 	HeaderTimeout time.Duration
 	// IdleTimeout is how long a connection waits in the pool. Default 30 s.
 	IdleTimeout time.Duration
 	// MaxIdle bounds the pool. Default 256; negative: keep none.
 	MaxIdle int
-	// MaxHeaderBytes bounds a response's head, interim responses included.
-	// Default 1 MiB.
+	// MaxHeaderBytes bounds the response headers, including those of 1xx responses. Default 1 MiB.
 	MaxHeaderBytes int
 }
 
@@ -81,6 +81,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Evidence == nil {
 		o.Evidence = silence.Impatient
+	}
+	if o.OnRefused == nil {
+		o.OnRefused = func() {}
 	}
 	if o.Dial == nil {
 		o.Dial = NewDialer().DialContext

@@ -28,25 +28,22 @@ func (t *Transport) currentGeneration() uint64 {
 	return t.generation
 }
 
-// pop takes the connection that was used last, unless that was before the time heard. When that
-// connection has been idle for too long, so have all others.
-func (t *Transport) pop(now, heard time.Time) *conn {
-	t.mu.Lock()
-	n := len(t.idle)
-	if n == 0 || t.idle[n-1].idleAt.Before(heard) {
-		t.mu.Unlock()
-		return nil
-	}
-	c := t.idle[n-1]
-	if now.Sub(c.idleAt) >= t.o.IdleTimeout {
-		t.mu.Unlock()
-		t.CloseIdle()
-		return nil
-	}
-	t.idle[n-1] = nil
-	t.idle = t.idle[:n-1]
-	t.mu.Unlock()
+// pop takes the idle connection that was used last. There has to be one, and t.mu is held.
+func (t *Transport) pop() *conn {
+	last := len(t.idle) - 1
+	c := t.idle[last]
+	t.idle = slices.Delete(t.idle, last, last+1)
 	return c
+}
+
+// countRead sets whether a connection counts in t.reads. t.mu is held.
+func (t *Transport) countRead(c *conn, counted bool) {
+	if c.counted {
+		t.reads--
+	}
+	if c.counted = counted; counted {
+		t.reads++
+	}
 }
 
 // put takes a connection back whose exchange is complete. A surplus connection is used last, and
@@ -56,7 +53,8 @@ func (t *Transport) put(c *conn, surplus bool) {
 	c.idleAt = time.Now()
 	c.long.Store(false)
 	t.mu.Lock()
-	t.queue.returned = c.idleAt
+	t.countRead(c, false)
+	t.queue.lastReturned = c.idleAt
 	keep := !t.retired && len(t.idle) < t.o.MaxIdle && c.cause.Load() == nil && !t.isSurplus(c.idleAt)
 	if keep {
 		if len(t.idle) == 0 && !t.sweeping {
@@ -80,6 +78,7 @@ func (t *Transport) put(c *conn, surplus bool) {
 // clean exchange, at once otherwise.
 func (t *Transport) discard(c *conn, clean bool) {
 	t.mu.Lock()
+	t.countRead(c, false)
 	delete(t.conns, c)
 	t.queue.wakeFirst()
 	t.mu.Unlock()
@@ -120,8 +119,31 @@ func (t *Transport) takeIdle(n int) []*conn {
 	return taken
 }
 
-// CloseIdle closes the connections in the pool.
-func (t *Transport) CloseIdle() { t.TrimIdle(0) }
+// closeOldest closes the longest-idle connection, if it became idle before the given time.
+func (t *Transport) closeOldest(before time.Time) {
+	var oldest []*conn
+	t.mu.Lock()
+	if len(t.idle) > 0 && t.idle[0].idleAt.Before(before) {
+		oldest = t.takeIdle(1)
+	}
+	t.mu.Unlock()
+	for _, c := range oldest {
+		t.discard(c, true)
+	}
+}
+
+// CloseIdle closes the connections that carry no request.
+func (t *Transport) CloseIdle() {
+	t.TrimIdle(0)
+	t.http2.CloseIdle()
+}
+
+// Revalidate keeps requests off connections that may be dead. It closes the idle HTTP/1.1 connections. An
+// HTTP/2 connection takes no request until it responds to a ping.
+func (t *Transport) Revalidate() {
+	t.http2.RequirePing()
+	t.TrimIdle(0)
+}
 
 // TrimIdle closes the connections in the pool, except the given number of those that were used last.
 func (t *Transport) TrimIdle(keep int) {
@@ -135,6 +157,9 @@ func (t *Transport) TrimIdle(keep int) {
 
 // Connected reports whether a connection is open that a request can use, now or soon.
 func (t *Transport) Connected() bool {
+	if t.http2.Ready() {
+		return true
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.returning() > 0
@@ -153,13 +178,16 @@ func (t *Transport) Close() {
 	for _, d := range dials {
 		d.cancel()
 	}
-	t.CloseIdle()
+	t.TrimIdle(0)
+	t.http2.Close()
 }
 
-// CloseConnections closes all connections at once, also those in use, in a
+// CloseConnections closes all HTTP/1.1 connections at once, also those in use, in a
 // handshake, or upgraded: their users get an *Error with ErrClosed in its
-// chain. Later requests make new connections.
+// chain. So do short requests over HTTP/2, whose connections close after their last watch.
+// Later requests make new connections.
 func (t *Transport) CloseConnections() {
+	t.http2.Drain(ErrClosed)
 	t.mu.Lock()
 	t.generation++
 	conns := make([]*conn, 0, len(t.conns))
@@ -175,9 +203,9 @@ func (t *Transport) CloseConnections() {
 	}
 }
 
-// CloseAt closes the connections whose remote address is the given IP:port, as
-// [Transport.CloseConnections] closes all.
+// CloseAt closes the connections whose remote address is the given IP:port, with their requests.
 func (t *Transport) CloseAt(address string) {
+	t.http2.CloseAt(address)
 	t.mu.Lock()
 	conns := slices.Collect(maps.Keys(t.conns))
 	t.mu.Unlock()

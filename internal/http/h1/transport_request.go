@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// inlineBody is the largest body in memory that is written together with the
-// head, by the caller's goroutine: it fits one TLS record and any send buffer.
+// inlineBody is the largest body in memory that is written together with the headers, by the caller's
+// goroutine: it fits one TLS record and any send buffer.
 const inlineBody = 16 << 10
 
 // Request is one request in the form in which it is written. The zero value
@@ -33,13 +33,11 @@ type Request struct {
 
 	// Payload is a body in memory; it can be sent any number of times.
 	Payload []byte
-	// Body is a body to stream, when Payload is nil. A goroutine reads it
-	// while the response is awaited, since the upstream may answer early.
-	// When the response is over before the Body is, the connection is
-	// closed; the goroutine ends when its Read returns, which the caller
-	// has to bring about. It may still be in Read after Do has returned, and
-	// after the response's end, which the body of a [Server]'s request allows.
-	// Do never closes it.
+	// Body is a body to stream, when Payload is nil. A goroutine reads it while the response is awaited,
+	// since the upstream may respond early. When the response is over before the Body is, the connection is
+	// closed; the goroutine ends when its Read returns, which the caller has to bring about. It may still be
+	// in Read after Do has returned, and after the response's end, which the body of a [Server]'s request
+	// allows. Do never closes it.
 	Body io.Reader
 	// ContentLength is Body's length; -1 when unknown (sent chunked).
 	ContentLength int64
@@ -50,25 +48,28 @@ type Request struct {
 	// never takes longer than Options.DialTimeout and Options.HandshakeTimeout.
 	Impatient bool
 	// Shareable says that the request may share a connection with those of other clients, which
-	// allows Options.Spare to take it.
+	// allows it to use HTTP/2 unless it has a Body.
 	Shareable bool
-	// Client names whom the response is for, so that Options.Spare can share out its memory.
+	// Bulk says that the response may be large, and would delay others on a shared connection. The request
+	// uses HTTP/2 only as a fallback.
+	Bulk bool
+	// MultiClient says that the connections serve several clients, who must not delay each other.
+	MultiClient bool
+	// Client names whom the response is for, so that each client gets a fair share of the HTTP/2 buffers.
 	Client string
-	// Write says that the request cannot be repeated. transport_write.go says which connections it takes.
+	// Write says that the request cannot be repeated.
 	Write bool
 	// Fresh asks for a new connection: after an IdleRace, for instance. If none can be made in time,
 	// the request takes one on which the upstream has responded since the request began.
 	Fresh bool
 	// Close closes the connection after the response, and says so upstream.
 	Close bool
-	// Echo names a field of Header that the upstream sends back, with a value
-	// that no other request has: Kubernetes' Audit-Id. A response with another
-	// value is not returned but an error, ErrMismatched, and the connection is
-	// closed. "": nothing is compared. Upgrades have a connection of their own
-	// and are not compared.
+	// Echo names a header with a unique value that the upstream sends back, such as Audit-Id. If the response
+	// has another value, the request fails with ErrMismatched and the connection is closed. Nothing is
+	// compared if Echo is empty, or for upgrades, which have a dedicated connection.
 	Echo string
-	// EchoChosen says that the value was chosen by somebody who may choose it
-	// again. The request then gets a connection that has not carried it.
+	// EchoChosen is true if the client chose the value, so that it may not be unique. The request then gets
+	// no HTTP/1.1 connection that has carried it.
 	EchoChosen bool
 	// Interim, when set, gets each 1xx response (102, 103, …) except 100
 	// and 101, before the final one and on the caller's goroutine.
@@ -76,11 +77,12 @@ type Request struct {
 }
 
 // streams reports whether the body is left to a sender goroutine.
-func (r *Request) streams() bool {
-	return len(r.Payload) > inlineBody || r.Payload == nil && r.Body != nil && r.ContentLength != 0
-}
+func (r *Request) streams() bool { return len(r.Payload) > inlineBody || r.hasReader() }
 
-// appendTo appends the head, and a small payload, in wire format.
+// hasReader reports whether the body has to be read from Body.
+func (r *Request) hasReader() bool { return r.Payload == nil && r.Body != nil && r.ContentLength != 0 }
+
+// appendTo appends the header block, and a small payload, in wire format.
 func (r *Request) appendTo(b []byte, upgrade bool) ([]byte, error) {
 	if !isToken(r.Method) {
 		return nil, fmt.Errorf("invalid method %q", r.Method)
@@ -148,7 +150,7 @@ func (r *Request) appendFraming(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// expectsBody reports whether a request without a body says so, RFC 9110 §8.6.
+// expectsBody reports whether a request without a body needs Content-Length: 0, RFC 9110 §8.6.
 func expectsBody(method string) bool {
 	return method == http.MethodPost || method == http.MethodPut || method == http.MethodPatch
 }
@@ -184,11 +186,11 @@ func isVisible(s string) bool {
 	return true
 }
 
-// headBuffers recycles the buffers in which heads are assembled.
-var headBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}
+// headerBuffers recycles the buffers in which header blocks are assembled.
+var headerBuffers = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}
 
 func putHeadBuffer(b *[]byte) {
 	if cap(*b) <= 64<<10 {
-		headBuffers.Put(b)
+		headerBuffers.Put(b)
 	}
 }

@@ -56,8 +56,8 @@ func startSender(x *exchange, r *Request, timeout time.Duration) *sender {
 		if errors.Is(s.err, ErrRequestBody) {
 			x.c.kill(s.err) // the message cannot be completed
 		}
-		// After a failed write too: the upstream may have answered before
-		// it closed, so the reader goes on, with a limit.
+		// This also applies after a failed write: the upstream may have responded before it closed, so
+		// reading continues with a timeout.
 		x.bodySent(timeout)
 	}, func() {
 		if errors.Is(s.err, guard.ErrPanicked) {

@@ -18,11 +18,11 @@ const (
 	untilClose         // neither: the end of the connection
 )
 
-// parseResponse parses head, a complete response head with its empty line,
-// into resp. The strings of the result share one allocation with head's copy.
+// parseResponse parses a complete header block, including its empty line, into resp. All strings of the
+// result point into one copy of the block.
 //
-// It accepts less than net/http.ReadResponse: HTTP/1.0 and 1.1 only, no folded
-// fields, no status below 100. What it accepts means the same there.
+// It accepts less than net/http.ReadResponse: HTTP/1.0 and 1.1 only, no folded fields, no status below 100.
+// Whatever it accepts, net/http parses in the same way.
 func parseResponse(resp *http.Response, head []byte, method string) (framing, error) {
 	s := string(head)
 	line, fields := cutLine(s)
@@ -91,9 +91,8 @@ func parseFraming(resp *http.Response, method string) (framing, error) {
 			return 0, err
 		}
 		if length >= 0 && hasBody {
-			// RFC 9112 §6.3: the sender is broken or up to something. The
-			// message is taken as chunked, and nothing else is read from
-			// this connection.
+			// RFC 9112 §6.3: this may be an attempt at response splitting. The message is taken as chunked,
+			// and nothing else is read from this connection.
 			delete(h, "Content-Length")
 			resp.Close = true
 			length = -1

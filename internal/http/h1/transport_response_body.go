@@ -90,9 +90,8 @@ func (b *body) Ready() bool {
 	return ready
 }
 
-// Await waits until Read has something to return: all of a body that fits the connection's
-// buffer and whose length is known, else its first bytes. It returns the error of a body
-// that breaks off before that.
+// Await waits until Read has something to return: all of a body that fits the connection's buffer and whose
+// length is known, else its first bytes. It returns the error of a body that is aborted before that.
 func (b *body) Await() error {
 	if !b.state.CompareAndSwap(bodyFree, bodyHeld) {
 		return b.x.fail(PhaseBody, errConcurrentRead)

@@ -22,8 +22,8 @@ func (silent) Temporary() bool { return false }
 
 var checkingSilence = guard.At("silent connection")
 
-// limitSilence ends the connection if its upstream vanishes, whatever the connection waits for
-// at that time: a write, a response's head, or the rest of a body.
+// limitSilence ends the connection if its upstream vanishes, whatever the connection waits for at that time:
+// a write, a response's headers, or the rest of a body.
 func (c *conn) limitSilence() {
 	silence.LimitTCP(c.sock)
 	c.silenceTimer.Store(checkingSilence.After(keepOpenEvery, c.checkSilence))
@@ -75,7 +75,7 @@ func (c *conn) keepOpen(active time.Time) time.Duration {
 		return left
 	}
 	if c.wait.CompareAndSwap(state, state+1) {
-		// This bypasses sock, for which it would be a sign of life. The reader notices a failure.
+		// This bypasses sock, which would count it as activity. The reader notices a failure.
 		_, _ = c.sock.Conn.Write([]byte{recordHeader[min(int(state), len(recordHeader))-1]})
 	}
 	return keepOpenEvery

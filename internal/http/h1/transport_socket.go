@@ -14,9 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
-// errWouldBlock is what a socket in probe mode answers when nothing has come.
-// It claims to be temporary because crypto/tls makes every other read error
-// permanent.
+// errWouldBlock is what a socket in probe mode returns when no data has arrived. It claims to be temporary
+// because crypto/tls makes every other read error permanent.
 var errWouldBlock net.Error = wouldBlock{}
 
 type wouldBlock struct{}
@@ -25,10 +24,9 @@ func (wouldBlock) Error() string   { return "nothing to read" }
 func (wouldBlock) Timeout() bool   { return true }
 func (wouldBlock) Temporary() bool { return true }
 
-// socket is the bottom of a connection, below TLS. It counts what the kernel
-// took, and it can be read without waiting (probe mode), which is how an idle
-// connection is checked: through TLS, so that session tickets are digested,
-// and alerts and bytes already decrypted are seen.
+// socket is the layer of a connection below TLS. It counts the bytes written, and has a probe mode in which
+// reads do not block. An idle connection is checked by reading through TLS in that mode, which processes
+// session tickets, and detects alerts and buffered data.
 type socket struct {
 	net.Conn
 	io      io.ReadWriter // of Conn
@@ -38,7 +36,7 @@ type socket struct {
 
 	// These belong to the connection's current owner.
 	probing        bool
-	ignoreDeadline bool    // the deadline was for a response's head, which has arrived
+	ignoreDeadline bool    // the deadline was for the response headers, which have arrived
 	inner          *socket // the socket below Conn when Conn is TLS to a proxy
 }
 
@@ -53,7 +51,7 @@ func newSocket(c net.Conn) *socket {
 	return s
 }
 
-// NetConn is the connection below, as of a tls.Conn.
+// NetConn returns the underlying connection, like [tls.Conn.NetConn].
 func (s *socket) NetConn() net.Conn { return s.Conn }
 
 func (s *socket) Write(p []byte) (int, error) {
@@ -81,8 +79,8 @@ func (s *socket) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// tryRead reads what is there, without waiting. A foreign Conn (a custom dial
-// function's) cannot be asked; then only what TLS holds above it is seen.
+// tryRead reads without blocking. A Conn from a custom dial function may not support that; only data that TLS
+// has buffered is then detected.
 func (s *socket) tryRead(p []byte) (int, error) {
 	if s.inner != nil {
 		s.inner.probing = true
@@ -104,7 +102,7 @@ func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || neterr.Of(err).ClosedByPeer()
 }
 
-// closeWrite half-closes the connection, where its kind can.
+// closeWrite half-closes the connection, if its type supports that.
 func (s *socket) closeWrite() error {
 	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

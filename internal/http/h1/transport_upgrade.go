@@ -8,7 +8,7 @@ import (
 // Upgraded is a connection that has switched protocols.
 type Upgraded interface {
 	net.Conn
-	// Head is the head of the 101 as it came, with its empty line.
+	// Head is the raw header block of the 101, including its empty line.
 	Head() []byte
 	// NetConn is the connection below, as of a tls.Conn.
 	NetConn() net.Conn
@@ -26,8 +26,7 @@ type upgradedConn struct {
 func (s *upgradedConn) Head() []byte      { return s.head }
 func (s *upgradedConn) NetConn() net.Conn { return s.Conn }
 
-// Read first reads what came along with the response's head. One goroutine
-// reads at a time.
+// Read first reads what came along with the response's headers. One goroutine reads at a time.
 func (s *upgradedConn) Read(p []byte) (int, error) {
 	if s.c.rd.buffered() > 0 {
 		return s.c.rd.read(p)

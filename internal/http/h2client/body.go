@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http2"
+
+	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // ErrEvicted ends a stream whose unread bytes were dropped to stay within the memory bound. What the
@@ -24,10 +26,14 @@ type Body struct {
 	id      uint32
 	head    bool // the request is a HEAD
 	write   bool // see [Request.Write]
+	short   bool // see [Request.Short]
+	reused  bool
 
 	resumable atomic.Bool
 
 	// The connection's mutex guards the rest.
+	inFlight    bool // the request is short, and its response has not been read to its end
+	upload      upload
 	headerBytes uint32
 	interims    []interim      // not passed on yet
 	resp        *http.Response // nil: its header has not come
@@ -39,6 +45,20 @@ type Body struct {
 	changed     sync.Cond
 	onReady     func()
 }
+
+// Conn returns the stream's connection.
+func (b *Body) Conn() Conn { return Conn{b.c} }
+
+// Reused reports whether the connection has carried an earlier request, or was idle for a while.
+func (b *Body) Reused() bool { return b.reused }
+
+// Bind makes the stream end when ctx does. It follows [Body.Unbind]. Neither is safe for concurrent use.
+func (b *Body) Bind(ctx context.Context) {
+	b.unwatch = guard.OnDoneWith(ctx, cancelling, (*Body).cancel, b)
+}
+
+// Unbind lets the stream outlive its context. It returns false if the context has ended already.
+func (b *Body) Unbind() bool { return b.unwatch() }
 
 // Read implements io.Reader. What has arrived before an error is read first, except
 // with [ErrEvicted]. After io.EOF, the response has its trailer.
@@ -62,16 +82,20 @@ func (b *Body) Read(p []byte) (int, error) {
 	return 0, b.err
 }
 
-// Await waits until Read has something to return. If the stream has broken off by then, Await
-// closes it and returns why.
+// Await waits for all of a body whose Content-Length is at most one frame, and for the first bytes of any
+// other. If the stream is aborted before that, Await closes it and returns why.
 func (b *Body) Await() error {
 	b.c.mu.Lock()
-	for !b.ready() {
+	enough := 1
+	if length := b.resp.ContentLength; length > 0 && length <= frameSize {
+		enough = int(length)
+	}
+	for b.unread.size < enough && b.err == nil {
 		b.changed.Wait()
 	}
-	err := b.err
+	err, arrived := b.err, b.unread.size >= enough
 	b.c.unlock()
-	if err == nil || err == io.EOF {
+	if arrived || err == io.EOF {
 		return nil
 	}
 	_ = b.Close() // never fails
@@ -161,13 +185,23 @@ func (b *Body) discard(cause error) {
 	b.err = cause
 	b.unread.clear()
 	b.charge()
+	b.release()
+}
+
+// release frees what a stream holds once it has ended and has no unread bytes.
+func (b *Body) release() {
 	b.deactivate()
+	if b.inFlight {
+		b.inFlight = false
+		b.c.short--
+	}
 }
 
 // end takes an open stream off its connection.
 func (b *Body) end(cause error) {
 	c := b.c
 	b.err = cause
+	b.stopUpload()
 	b.reserveUnread()
 	b.notify()
 	delete(c.streams, b.id)

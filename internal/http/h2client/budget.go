@@ -8,11 +8,10 @@ import (
 )
 
 const (
-	// processBytes bounds what all streams of the process keep for their readers. The garbage collector
-	// may double it, and the result has to fit well into the GOMEMLIMIT of the systemd unit.
+	// processBytes bounds the unread bytes of all streams in the process. The garbage collector may double
+	// it, and the result has to fit well into the GOMEMLIMIT of the systemd unit.
 	processBytes = 256 << 20
-	// chargeUnit is what a queue's size is rounded down to, so that a usual event takes no lock of the
-	// whole process.
+	// chargeUnit is what a queue's size is rounded down to, so that a usual event takes no global lock.
 	chargeUnit = 4 << 10
 )
 
@@ -123,7 +122,13 @@ func (m *budget) evictionOrder() []candidate {
 		}
 	}
 	slices.SortFunc(all, func(a, b candidate) int {
-		return cmp.Or(trueFirst(a.stalled, b.stalled), trueFirst(a.overShare, b.overShare), trueFirst(a.resumable, b.resumable), a.lastRead.Compare(b.lastRead))
+		return cmp.Or(
+			trueFirst(a.stalled && !a.body.short, b.stalled && !b.body.short),
+			trueFirst(a.overShare, b.overShare),
+			trueFirst(!a.body.short, !b.body.short), // neither kuberelay nor a client can resume a short response
+			trueFirst(a.resumable, b.resumable),
+			a.lastRead.Compare(b.lastRead),
+		)
 	})
 	return all
 }

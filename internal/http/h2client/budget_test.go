@@ -100,3 +100,18 @@ func TestWhatIsLeftOfLargeWindowsCannotExceedTheBound(t *testing.T) {
 		}
 	})
 }
+
+func TestAShortResponseIsEvictedAfterTheStreamsOfItsClient(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		watch, p := s.watch()
+		list := s.send(Request{Target: "/", Host: "a", Short: true})
+		p.header(3, false, ":status", "200")
+		defer SetMemoryBound(SetMemoryBound(3 * streamWindow / 2))
+		p.data(3, false, strings.Repeat("a", streamWindow))
+		<-time.After(stallAfter)
+		p.data(1, false, strings.Repeat("a", streamWindow))
+		if evicted(list.body()) || !evicted(watch.body()) {
+			t.Error("want the watch to be evicted, although the list has been unread for longer")
+		}
+	})
+}

@@ -34,51 +34,54 @@ const (
 	idleTimeout = 95 * time.Second
 )
 
-var (
-	errIdle        = errors.New("the HTTP/2 connection is no longer needed")
-	errPingTimeout = errors.New("the HTTP/2 connection is lost: the server does not answer a ping")
-)
+var errIdle = errors.New("the HTTP/2 connection is no longer needed")
 
 // conn is one connection.
 type conn struct {
+	t         *Transport
 	socket    net.Conn
 	dialed    time.Time // when its dial began
 	opened    time.Time
-	evidence  silence.Source
 	handshake chan error  // gets nil with the server's first settings, and the cause of the end
-	forget    func()      // is called after the end
+	echoes    atomic.Bool // see [Conn.Echoes]
 	ended     atomic.Bool // set under mu
 
 	// mu guards the rest, and the connection's streams. It is released with
 	// [conn.unlock].
-	mu           sync.Mutex
-	callbacks    []func() // unlock calls them after it releases mu
-	streams      map[uint32]*Body
-	nextID       uint32
-	taken        uint32 // bytes of the connection's window that were not given back
-	noNewStreams bool   // the connection takes no new stream
-	retired      bool   // the connection ends with its last stream
+	mu            sync.Mutex
+	callbacks     []func() // unlock calls them after it releases mu
+	streams       map[uint32]*Body
+	uploads       []*Body // the streams with an unfinished request body; the first one is served next
+	short         int     // how many streams have the field inFlight set
+	lastResponded uint32  // the stream that has last got its headers, with no upload under way
+	nextID        uint32
+	taken         uint32 // bytes of the connection's window that were not given back
+	noNewStreams  bool   // the connection takes no new stream
+	gotGoAway     bool
+	retired       bool // the connection ends with its last stream
 
-	gotSettings bool // the server has sent its settings
-	maxStreams  uint32
-	maxHeader   uint32
-	sendWindow  int // bytes of requests' bodies that the server accepts now
-	bodyWindow  int // bytes that it accepts of one body
+	gotSettings   bool // the server has sent its settings
+	maxStreams    uint32
+	maxFrame      int // the size of the DATA frames that are sent
+	maxHeader     uint32
+	sendWindow    int // bytes of requests' bodies that the server accepts now
+	initialWindow int // bytes that it accepts of a new stream
 
 	framer  *http2.Framer // writes to out, which cannot fail
-	out     bytes.Buffer
+	out     frameQueue
 	replies int // frames in out that the server has caused
 	writing bool
 	encoder *hpack.Encoder // writes to block
 	block   bytes.Buffer
 
-	timer     *time.Timer   // calls check
-	lastFrame time.Time     // the last frame
-	lastUsed  time.Time     // the end of the last stream, or the last call of [Transport.Keep]
-	pinged    time.Time     // the ping since the last frame; zero: there is none
-	resting   bool          // pings are rare, and timer may be far off
-	trusted   time.Time     // see [conn.rouse]; zero once that time is over
-	news      chan struct{} // closed by the next frame and at the end; nil: nobody waits for that
+	timer       *time.Timer // calls check
+	lastFrame   time.Time   // the last frame
+	lastUsed    time.Time   // the end of the last stream, or the last call of [Transport.Keep]
+	pingSent    time.Time   // when the unacknowledged ping was sent; zero if there is none
+	timeoutFrom time.Time   // the start of a ping's timeout; zero once any frame has arrived
+	needsAck    bool        // see [Transport.RequirePing]
+	idleMode    bool        // pings are rare, and timer may be far off
+	waking      bool        // nothing has arrived since [conn.wake], and wakeTimeout has not passed
 }
 
 var (
@@ -86,18 +89,18 @@ var (
 	checking = guard.At("watch connection's pings")
 )
 
-func newConn(socket net.Conn, evidence silence.Source, forget func()) *conn {
+func newConn(t *Transport, socket net.Conn) *conn {
 	now := time.Now()
 	c := &conn{
-		socket: socket, opened: now, evidence: evidence, handshake: make(chan error, 2), forget: forget,
+		t: t, socket: socket, opened: now, handshake: make(chan error, 2),
 		streams: make(map[uint32]*Body), nextID: 1,
-		maxStreams: maxStreams, maxHeader: math.MaxUint32, sendWindow: firstWindow, bodyWindow: firstWindow,
-		lastFrame: now, lastUsed: now,
+		maxStreams: maxStreams, maxHeader: math.MaxUint32, sendWindow: firstWindow, initialWindow: firstWindow,
+		maxFrame: frameSize, lastFrame: now, lastUsed: now,
 	}
 	c.framer, c.encoder = http2.NewFramer(&c.out, nil), hpack.NewEncoder(&c.block)
 	c.mu.Lock()
 	defer c.unlock()
-	c.out.WriteString(http2.ClientPreface)
+	_, _ = c.out.Write([]byte(http2.ClientPreface))
 	_ = c.framer.WriteSettings(
 		http2.Setting{ID: http2.SettingEnablePush},
 		http2.Setting{ID: http2.SettingInitialWindowSize, Val: streamWindow},
@@ -110,7 +113,7 @@ func newConn(socket net.Conn, evidence silence.Source, forget func()) *conn {
 	return c
 }
 
-// unlock releases mu, has new frames written, and calls the funcs that are due.
+// unlock releases mu, flushes queued frames, and runs pending callbacks.
 func (c *conn) unlock() {
 	c.flush()
 	var room [1]func() // an event allocates nothing
@@ -129,105 +132,7 @@ func callAll(funcs []func()) {
 	}
 }
 
-// check pings a silent server, and ends a connection that is lost or not used.
-func (c *conn) check() {
-	evidence := c.evidence()
-	c.mu.Lock()
-	defer c.unlock()
-	c.endTrust()
-	pingAfter := silence.PingAfter
-	if c.resting = evidence.Resting && len(c.streams) == 0; c.resting {
-		pingAfter = silence.RestingPingAfter
-	}
-	switch quiet := time.Since(c.lastFrame); {
-	case c.ended.Load():
-	case !c.pinged.IsZero():
-		// An idle proxy pings late, which must not extend the limit.
-		if wait := min(evidence.PingWait(c.pinged), silence.Limit-quiet); wait > 0 {
-			c.timer.Reset(wait)
-		} else {
-			c.giveUp()
-		}
-	case len(c.streams) == 0 && time.Since(c.lastUsed) >= idleTimeout:
-		c.end(errIdle)
-	case quiet < pingAfter:
-		c.timer.Reset(pingAfter - quiet)
-	default:
-		c.ping()
-	}
-}
-
-// giveUp ends the streams of a connection whose ping is late, so that they can continue on another.
-// Writes cannot, so they wait for as long as they would with client-go. mu is held.
-func (c *conn) giveUp() {
-	left := time.Until(c.lastFrame.Add(silence.Limit))
-	if left <= 0 || len(c.streams) == 0 {
-		c.end(errPingTimeout)
-		return
-	}
-	c.noNewStreams, c.retired = true, true
-	c.timer.Reset(left)
-	for _, b := range c.streams {
-		if !b.write {
-			b.reset(http2.ErrCodeCancel, errPingTimeout)
-		}
-	}
-}
-
-// heard reports whether a frame has arrived after a time. If not, the server gets a ping, and news
-// is closed when it is worth asking again.
-func (c *conn) heard(since time.Time) (heard bool, news <-chan struct{}) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.resting {
-		c.rouse()
-	}
-	if c.lastFrame.After(since) || c.trusted.Add(-silence.PingOverdue).After(since) || c.ended.Load() {
-		return !c.ended.Load(), nil
-	}
-	if c.pinged.IsZero() {
-		c.ping()
-		c.flush()
-	}
-	if c.news == nil {
-		c.news = make(chan struct{})
-	}
-	return false, c.news
-}
-
-// overdue returns nil unless the answer to a ping is late. The channel is that of [conn.heard].
-func (c *conn) overdue() <-chan struct{} {
-	_, news := c.heard(time.Now().Add(-silence.PingOverdue))
-	return news
-}
-
-// healthy reports whether the pings are current, and the connection's source address is still in use.
-func (c *conn) healthy() bool {
-	c.mu.Lock()
-	last := c.lastFrame
-	c.mu.Unlock()
-	quiet := max(time.Since(last), time.Since(last.Round(0))) // only the wall clock counts a laptop's sleep
-	return quiet < silence.PingOverdue && silence.SourceUnchanged(c.socket)
-}
-
-// announce wakes those that wait for a frame. mu is held.
-func (c *conn) announce() {
-	if c.news != nil {
-		close(c.news)
-		c.news = nil
-	}
-}
-
-// ping asks the server for a sign of life. An early ping does not shorten the time for which the
-// server may be silent. mu is held.
-func (c *conn) ping() {
-	c.pinged = c.lastFrame.Add(max(silence.PingAfter, time.Since(c.lastFrame)))
-	_ = c.framer.WritePing(false, [8]byte{})
-	c.timer.Reset(silence.PingAfter)
-}
-
-// closeIdle ends the connection if it has no stream; with retire, also as soon as
-// it has none.
+// closeIdle closes the connection if it has no stream. With retire, a busy one closes after its last stream.
 func (c *conn) closeIdle(retire bool) {
 	c.mu.Lock()
 	idle := len(c.streams) == 0
@@ -245,6 +150,17 @@ func (c *conn) drain() {
 	c.noNewStreams, c.retired = true, true
 }
 
+// resetShort ends the streams of short requests.
+func (c *conn) resetShort(cause error) {
+	c.mu.Lock()
+	defer c.unlock()
+	for _, b := range c.streams {
+		if b.short {
+			b.reset(http2.ErrCodeCancel, cause)
+		}
+	}
+}
+
 func (c *conn) close(cause error) {
 	c.mu.Lock()
 	defer c.unlock()
@@ -258,9 +174,8 @@ func (c *conn) end(cause error) {
 	}
 	c.noNewStreams = true
 	c.timer.Stop()
-	c.announce()
 	c.handshake <- cause
-	c.callbacks = append(c.callbacks, c.forget, c.closeSocket)
+	c.callbacks = append(c.callbacks, c.t.prune, c.closeSocket)
 	for _, b := range c.streams {
 		b.end(cause)
 	}

@@ -156,6 +156,8 @@ func (p *server) note(frame http2.Frame) {
 		p.frames = append(p.frames, "end")
 	case *http2.MetaHeadersFrame:
 		p.frames, p.fields = append(p.frames, fmt.Sprint("HEADERS ", f.StreamID)), f.Fields
+	case *http2.DataFrame:
+		p.frames = append(p.frames, fmt.Sprint("DATA ", f.StreamID, f.Length, f.StreamEnded()))
 	case *http2.RSTStreamFrame:
 		p.frames = append(p.frames, fmt.Sprint(f.ErrCode, f.StreamID))
 	case *http2.PingFrame:

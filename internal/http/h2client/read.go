@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -17,7 +16,7 @@ var errProtocol = errors.New("HTTP/2 protocol error")
 
 func violation(what string) error { return fmt.Errorf("%w: %s", errProtocol, what) }
 
-// read takes the server's frames, and returns why the connection has to end.
+// read handles the server's frames, and returns why the connection has to end.
 func (c *conn) read() error {
 	in := http2.NewFramer(nil, c.socket) // TLS has a buffer
 	in.SetReuseFrames()
@@ -53,21 +52,24 @@ func (c *conn) reject(bad http2.StreamError) {
 func (c *conn) receive(frame http2.Frame) (err error) {
 	c.mu.Lock()
 	defer c.unlock()
-	c.lastFrame, c.pinged = time.Now(), time.Time{}
-	c.announce()
+	endsWait := !c.timeoutFrom.IsZero() // requests may be waiting for this frame
+	c.lastFrame, c.timeoutFrom, c.waking = time.Now(), time.Time{}, false
 	queued := c.out.Len()
 	switch f := frame.(type) {
 	case *http2.SettingsFrame:
 		err = c.settings(f)
 	case *http2.PingFrame:
-		if !f.IsAck() {
+		if f.IsAck() {
+			c.pingSent, c.needsAck, endsWait = time.Time{}, false, true
+		} else {
 			_ = c.framer.WritePing(true, f.Data)
 		}
 	case *http2.WindowUpdateFrame:
 		if f.StreamID == 0 {
-			c.sendWindow = int(min(int64(c.sendWindow)+int64(f.Increment), math.MaxInt32))
+			c.sendWindow = grow(c.sendWindow, int64(f.Increment))
 		}
 	case *http2.GoAwayFrame:
+		c.gotGoAway = true
 		c.goAway(f.LastStreamID)
 	case *http2.PushPromiseFrame:
 		err = violation("the server pushes")
@@ -79,6 +81,9 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 	}
 	if b := c.streams[frame.Header().StreamID]; b != nil { // else it has ended
 		b.receive(frame)
+	}
+	if endsWait {
+		c.callbacks = append(c.callbacks, c.t.notify)
 	}
 	if c.out.Len() > queued {
 		c.replies++
@@ -110,7 +115,9 @@ func (c *conn) settings(f *http2.SettingsFrame) error {
 		case http2.SettingMaxHeaderListSize:
 			c.maxHeader = s.Val
 		case http2.SettingInitialWindowSize:
-			c.bodyWindow = int(s.Val)
+			c.setInitialWindow(int(s.Val))
+		case http2.SettingMaxFrameSize:
+			c.maxFrame = min(int(s.Val), uploadBatch)
 		case http2.SettingHeaderTableSize:
 			c.encoder.SetMaxDynamicTableSize(s.Val)
 		default:
@@ -124,7 +131,7 @@ func (c *conn) settings(f *http2.SettingsFrame) error {
 	return nil
 }
 
-// goAway lets the streams go on that the server has accepted. mu is held.
+// goAway handles a GOAWAY frame. The streams that the server has accepted continue. mu is held.
 func (c *conn) goAway(accepted uint32) {
 	c.noNewStreams, c.retired = true, true
 	for id, b := range c.streams {

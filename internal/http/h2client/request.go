@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -18,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// Request is only read, and only until [Transport.Do] returns.
+// Request is only read, and only during the call that it is passed to, except for Payload.
 type Request struct {
 	// Method is GET if it is empty.
 	Method string
@@ -29,17 +28,16 @@ type Request struct {
 	// Header is sent without the fields that belong to an HTTP/1.1 connection or
 	// describe a body. Nothing is added.
 	Header http.Header
-	// Payload is the body, of at most 16 KiB.
+	// Payload is the body. It must not change until the stream has ended.
 	Payload []byte
 	// Client names whom the response is for. One client gets only a part of the memory for responses.
 	Client string
 	// Write says that the request cannot be repeated, so that a late ping does not end it early.
 	Write bool
-	// Vouch, if set, is asked before the request is sent over a connection, and may wait. Its error
-	// is returned as it is.
-	Vouch func(ctx context.Context, remote net.Addr, opened time.Time) error
-	// HeaderTimeout, if positive, limits the wait for the response's header. The error is then
-	// [os.ErrDeadlineExceeded].
+	// Short says that the request is neither a watch nor a followed log. See [State.Busy].
+	Short bool
+	// HeaderTimeout, if positive, limits the wait for the response's header, and each stall in sending
+	// the body. The error is then [os.ErrDeadlineExceeded].
 	HeaderTimeout time.Duration
 	// Interim, if set, gets each 1xx response except 100, on the caller's goroutine.
 	Interim func(code int, header http.Header)
@@ -50,8 +48,8 @@ func (r *Request) check() error {
 	if !strings.HasPrefix(r.Target, "/") || strings.ContainsFunc(r.Target, func(c rune) bool { return c <= ' ' || c == 0x7f }) {
 		return fmt.Errorf("%w: the target %q has to begin with / and cannot hold spaces or control characters", ErrRequest, r.Target)
 	}
-	if r.Method != "" && !httpguts.ValidHeaderFieldName(r.Method) || r.Method == http.MethodConnect || len(r.Payload) > frameSize {
-		return fmt.Errorf("%w: %q with a body of %d bytes", ErrRequest, r.Method, len(r.Payload))
+	if r.Method != "" && !httpguts.ValidHeaderFieldName(r.Method) || r.Method == http.MethodConnect {
+		return fmt.Errorf("%w: the method %q is not supported", ErrRequest, r.Method)
 	}
 	if r.Host == "" || !httpguts.ValidHeaderFieldValue(r.Host) {
 		return fmt.Errorf("%w: %q is not a host", ErrRequest, r.Host)
@@ -76,7 +74,7 @@ func (r *Request) appendFields(fields []hpack.HeaderField) []hpack.HeaderField {
 	fields = append(fields,
 		hpack.HeaderField{Name: ":method", Value: cmp.Or(r.Method, http.MethodGet)}, hpack.HeaderField{Name: ":scheme", Value: "https"},
 		hpack.HeaderField{Name: ":authority", Value: r.Host}, hpack.HeaderField{Name: ":path", Value: r.Target})
-	if len(r.Payload) > 0 {
+	if len(r.Payload) > 0 || r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch {
 		fields = append(fields, hpack.HeaderField{Name: "content-length", Value: strconv.Itoa(len(r.Payload))})
 	}
 	for name, values := range r.Header {
@@ -101,14 +99,6 @@ var cancelling = guard.At("watch cancellation")
 // open begins a stream that ends with ctx at the latest. Its error is errFull or
 // ErrRefused if another connection may take the request.
 func (c *conn) open(ctx context.Context, r *Request) (*Body, error) {
-	if r.Vouch != nil {
-		if !c.takes(len(r.Payload)) {
-			return nil, ErrRefused
-		}
-		if err := r.Vouch(ctx, c.socket.RemoteAddr(), c.opened); err != nil {
-			return nil, err
-		}
-	}
 	if r.Write && c.hungUp() {
 		c.drain()
 	}
@@ -116,20 +106,26 @@ func (c *conn) open(ctx context.Context, r *Request) (*Body, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.unwatch = guard.OnDoneWith(ctx, cancelling, (*Body).cancel, b)
+	b.Bind(ctx)
 	return b, nil
 }
 
 func (c *conn) send(r *Request) (*Body, error) {
+	var claimed *[]byte
+	defer func() { // after the unlock
+		if claimed != nil {
+			c.writeClaimed(claimed)
+		}
+	}()
 	c.mu.Lock()
 	defer c.unlock()
 	if c.maxStreams == 0 || c.nextID > math.MaxInt32 {
 		c.goAway(math.MaxInt32)
 	}
 	switch {
-	case c.noNewStreams, len(r.Payload) > c.bodyWindow:
+	case c.noNewStreams:
 		return nil, ErrRefused
-	case !c.hasRoom(len(r.Payload)):
+	case !c.hasRoom():
 		return nil, errFull
 	}
 	fields, size := r.appendFields(make([]hpack.HeaderField, 0, 16)), uint64(0)
@@ -142,7 +138,15 @@ func (c *conn) send(r *Request) (*Body, error) {
 	for _, f := range fields {
 		_ = c.encoder.WriteField(f)
 	}
-	b := &Body{c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow}, head: r.Method == http.MethodHead, write: r.Write}
+	c.wake()
+	b := &Body{
+		c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow},
+		head: r.Method == http.MethodHead, write: r.Write, short: r.Short, inFlight: r.Short,
+		reused: c.nextID > 1 || time.Since(c.opened) > Recently,
+	}
+	if r.Short {
+		c.short++
+	}
 	b.changed.L = &c.mu
 	c.streams[b.id] = b
 	c.nextID += 2
@@ -152,22 +156,11 @@ func (c *conn) send(r *Request) (*Body, error) {
 		piece = c.block.Next(frameSize)
 		_ = c.framer.WriteContinuation(b.id, c.block.Len() == 0, piece)
 	}
-	if len(r.Payload) > 0 {
-		c.sendWindow -= len(r.Payload)
-		_ = c.framer.WriteData(b.id, true, r.Payload)
-	}
+	b.startUpload(r.Payload)
 	b.openWindow()
+	claimed = c.claimFrames(b)
 	return b, nil
 }
 
-// hasRoom reports whether a stream with a body of that size can begin now. mu is held.
-func (c *conn) hasRoom(body int) bool {
-	return !c.noNewStreams && len(c.streams) < int(c.maxStreams) && body <= min(c.sendWindow, c.bodyWindow)
-}
-
-// takes is hasRoom for a caller that does not hold mu.
-func (c *conn) takes(body int) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.hasRoom(body)
-}
+// hasRoom reports whether a stream can begin now. mu is held.
+func (c *conn) hasRoom() bool { return !c.noNewStreams && len(c.streams) < int(c.maxStreams) }

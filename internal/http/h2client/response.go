@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/http2"
@@ -22,49 +23,58 @@ type interim struct {
 	header http.Header
 }
 
-// response waits for the final response's header, and passes interim ones on.
-func (b *Body) response(r *Request) (final *http.Response, err error) {
-	if r.HeaderTimeout > 0 {
-		defer cancelling.After(r.HeaderTimeout, b.expire).Stop()
-	}
-	defer func() {
-		if final == nil {
-			_ = b.Close() // never fails
-		}
-	}()
+// Response waits for the final response's header, and passes interim ones on. After
+// [os.ErrDeadlineExceeded] the stream is still open, and Response may be called again. After any error,
+// the caller has to close the stream.
+func (b *Body) Response(timeout time.Duration, onInterim func(int, http.Header)) (*http.Response, error) {
 	for {
-		b.c.mu.Lock()
-		for b.interims == nil && b.resp == nil && b.err == nil {
-			b.changed.Wait()
-		}
-		interims, resp, ended := b.interims, b.resp, b.err
-		b.interims = nil
-		b.c.unlock()
+		interims, resp, err := b.awaitHeader(timeout)
 		for _, i := range interims {
-			if r.Interim != nil && i.code != http.StatusContinue {
-				r.Interim(i.code, i.header)
+			if onInterim != nil && i.code != http.StatusContinue {
+				onInterim(i.code, i.header)
 			}
 		}
 		switch {
 		case resp != nil:
 			return resp, nil
-		case ended != nil:
-			return nil, ended
+		case err != nil:
+			return nil, err
 		}
 	}
 }
 
-// expire ends the stream if the response's header has not come.
-func (b *Body) expire() {
+// awaitHeader waits for an interim or final header. A positive timeout counts from when a part of the
+// request was last sent.
+func (b *Body) awaitHeader(timeout time.Duration) ([]interim, *http.Response, error) {
+	var timer *time.Timer
+	if timeout > 0 {
+		timer = cancelling.After(timeout, b.broadcast)
+		defer timer.Stop()
+	}
 	b.c.mu.Lock()
 	defer b.c.unlock()
-	if b.resp == nil {
-		b.reset(http2.ErrCodeCancel, os.ErrDeadlineExceeded)
+	for b.interims == nil && b.resp == nil && b.err == nil {
+		if timer != nil {
+			left := timeout - time.Since(b.upload.lastSent)
+			if left <= 0 {
+				return nil, nil, os.ErrDeadlineExceeded
+			}
+			timer.Reset(left)
+		}
+		b.changed.Wait()
 	}
+	interims := b.interims
+	b.interims = nil
+	return interims, b.resp, b.err
 }
 
-// receive takes a frame of the stream. The connection's mutex is held, as it is in
-// the rest of this file.
+func (b *Body) broadcast() {
+	b.c.mu.Lock()
+	defer b.c.mu.Unlock()
+	b.changed.Broadcast()
+}
+
+// receive handles a frame of the stream. The connection's mutex is held, as it is in the rest of this file.
 func (b *Body) receive(frame http2.Frame) {
 	var (
 		err  error
@@ -75,12 +85,17 @@ func (b *Body) receive(frame http2.Frame) {
 		last, err = f.StreamEnded(), b.data(f)
 	case *http2.MetaHeadersFrame:
 		last, err = f.StreamEnded(), b.fields(f)
+	case *http2.WindowUpdateFrame:
+		b.upload.window = grow(b.upload.window, int64(f.Increment))
 	case *http2.RSTStreamFrame:
 		if f.ErrCode == http2.ErrCodeRefusedStream {
 			b.end(ErrRefused)
 		} else {
 			b.end(fmt.Errorf("the server reset the HTTP/2 stream: %v", f.ErrCode))
 		}
+	}
+	if err == nil && last && len(b.upload.unsent) > 0 { // the server has responded without the rest of the body
+		_ = b.c.framer.WriteRSTStream(b.id, http2.ErrCodeCancel)
 	}
 	switch {
 	case err != nil:
@@ -111,7 +126,7 @@ func (b *Body) data(f *http2.DataFrame) error {
 	return nil
 }
 
-// fields takes an interim response, the final one's header, or its trailer.
+// fields handles a header block: a 1xx response, the final response's headers, or its trailers.
 func (b *Body) fields(f *http2.MetaHeadersFrame) error {
 	regular := f.RegularFields()
 	header, values := make(http.Header, len(regular)), make([]string, len(regular))
@@ -148,8 +163,11 @@ func (b *Body) fields(f *http2.MetaHeadersFrame) error {
 	}
 }
 
-// final takes the final response's header. empty says that the stream ends with it.
+// final handles the final response's headers. empty is true if there is no body.
 func (b *Body) final(code int, header http.Header, empty bool) error {
+	if len(b.c.uploads) == 0 {
+		b.c.lastResponded = b.id
+	}
 	b.left = -1
 	if empty {
 		b.left = 0

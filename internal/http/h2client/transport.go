@@ -16,8 +16,8 @@ import (
 var (
 	// ErrRequest is in the chain of the error of a request that cannot be sent.
 	ErrRequest = errors.New("invalid request")
-	// ErrRefused says that the server has refused a request several times, without
-	// processing it.
+	// ErrRefused says that a request may be sent again. For a write, it means that the server has reported
+	// it as unprocessed, with GOAWAY or REFUSED_STREAM (RFC 9113, section 8.7), or that it was never sent.
 	ErrRefused = errors.New("the server refuses new HTTP/2 streams")
 
 	errFull = errors.New("the connection has as many streams as the server allows")
@@ -28,13 +28,19 @@ const maxRefusals = 5
 
 // Transport sends requests to one server. It is safe for concurrent use.
 type Transport struct {
+	// OnLost, if set before the first use, is called when a ping times out although the server responds to
+	// its probes. No lock is held.
+	OnLost func()
+
 	connect  func(context.Context) (net.Conn, error)
 	evidence silence.Source
 
-	mu      sync.Mutex
-	conns   []*conn // guarded by mu; replaced, never changed
-	dialing *dial   // guarded by mu; nil: no connection is being opened
-	closed  bool    // guarded by mu
+	mu         sync.Mutex // guards the rest
+	conns      []*conn    // replaced, never changed
+	dialing    *dial      // nil if no connection is being opened
+	dialFailed time.Time
+	changed    chan struct{} // see [State.Changed]
+	closed     bool
 }
 
 // dial is a connection that is being opened, for all requests that need one.
@@ -47,20 +53,19 @@ type dial struct {
 	err     error
 }
 
-// isFromOutage reports whether the dial began long before the server answered again. It may be
-// waiting at a dead address.
+// isFromOutage reports whether the dial began long before the server responded again. It may be waiting at a
+// dead address.
 func (d *dial) isFromOutage(e silence.Evidence) bool {
 	return e.AnsweringSince.Sub(d.began) >= e.Allow(silence.QuickDial)
 }
 
-// New returns a Transport without connections. connect opens one on which the
-// server expects HTTP/2, and has to limit the time for that. evidence decides how long
-// a ping may stay unanswered.
+// New returns a Transport without connections. connect opens one on which the server expects HTTP/2, and has
+// to limit the time for that. evidence decides how long to wait for a ping's acknowledgement.
 func New(connect func(context.Context) (net.Conn, error), evidence silence.Source) *Transport {
-	return &Transport{connect: connect, evidence: evidence}
+	return &Transport{connect: connect, evidence: evidence, changed: make(chan struct{})}
 }
 
-// Do sends a request, and returns as soon as the response's header is there. The
+// Do sends a request over any connection, and returns as soon as the response's header is there. The
 // response's body is a [*Body]. When ctx ends, so does the stream, with ctx's cause.
 // An error of the Transport's connect func is returned as it is.
 func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) {
@@ -68,73 +73,29 @@ func (t *Transport) Do(ctx context.Context, r *Request) (*http.Response, error) 
 		return nil, err
 	}
 	for range maxRefusals {
-		var resp *http.Response
-		b, err := t.open(ctx, r)
-		if err == nil {
-			resp, err = b.response(r)
-		}
-		if !errors.Is(err, ErrRefused) {
+		if resp, err := t.try(ctx, r); !errors.Is(err, ErrRefused) {
 			return resp, err
 		}
 	}
 	return nil, ErrRefused
 }
 
-// Ready reports whether an open connection can take a request with a body of that size.
-func (t *Transport) Ready(body int) bool { return t.next(body) != nil }
-
-// next returns the open connection that would take such a request, or nil.
-func (t *Transport) next(body int) (overdue *conn) {
-	for _, c := range t.connections() {
-		room := c.takes(body)
-		if room && c.overdue() == nil {
-			return c
+// try sends a request once.
+func (t *Transport) try(ctx context.Context, r *Request) (resp *http.Response, _ error) {
+	b, err := t.open(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if resp == nil {
+			_ = b.Close() // never fails
 		}
-		if room {
-			overdue = c
-		}
-	}
-	return overdue
+	}()
+	return b.Response(r.HeaderTimeout, r.Interim)
 }
 
-// Answers reports whether an open connection can take a request with a body of that size, and has
-// received anything after a time. If it has not, it sends a ping, and waits for the answer for up to
-// the given time.
-func (t *Transport) Answers(ctx context.Context, body int, since time.Time, wait time.Duration) bool {
-	c := t.next(body)
-	if c == nil {
-		return false
-	}
-	heard, news := c.heard(since)
-	if news == nil || wait <= 0 {
-		return heard
-	}
-	select {
-	case <-news:
-	case <-time.After(wait):
-	case <-ctx.Done():
-	}
-	heard, _ = c.heard(since)
-	return heard
-}
-
-// HealthySince returns when the next request's connection was dialled, if its pings are current and
-// this machine still has the same source address for the server.
-func (t *Transport) HealthySince() (dialed time.Time, ok bool) {
-	if c := t.next(0); c != nil && c.healthy() {
-		return c.dialed, true
-	}
-	return time.Time{}, false
-}
-
-// Heard reports whether the server has sent anything after a time. If not, it gets a ping, so that
-// a later call can tell.
-func (t *Transport) Heard(since time.Time) bool {
-	return slices.ContainsFunc(t.connections(), func(c *conn) bool {
-		heard, _ := c.heard(since)
-		return heard
-	})
-}
+// Ready reports whether an open connection has room for another stream.
+func (t *Transport) Ready() bool { return t.State(time.Now()).Liveness != None }
 
 // Keep keeps a connection open as if a request had just ended on it. If there is none, Keep opens
 // one in the background.
@@ -144,10 +105,15 @@ func (t *Transport) Keep() {
 		usable := !c.noNewStreams
 		c.lastUsed = time.Now()
 		c.mu.Unlock()
-		if usable && c.overdue() == nil {
+		if usable && !c.overdue() {
 			return
 		}
 	}
+	t.Dial()
+}
+
+// Dial opens a connection in the background, unless a dial is under way or the Transport is closed.
+func (t *Transport) Dial() {
 	evidence := t.evidence()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -156,21 +122,24 @@ func (t *Transport) Keep() {
 	}
 }
 
-// open begins a stream on the oldest connection that has room, or on a new one. A connection whose
-// ping is overdue may be dead. It is used if it answers before a new one is made, or if none can be.
+// open begins a stream on the oldest connection that has room, or on a new one. A connection whose ping is
+// overdue may be dead. It is used if the ping is acknowledged before a new connection is ready, or if the
+// dial fails.
 func (t *Transport) open(ctx context.Context, r *Request) (*Body, error) {
 	for ctx.Err() == nil {
-		conns := t.connections()
-		var answered <-chan struct{}
+		t.mu.Lock()
+		conns, changed := t.conns, t.changed
+		t.mu.Unlock()
+		var responded <-chan struct{}
 		for _, c := range conns {
-			if news := c.overdue(); news != nil {
-				answered = news
+			if c.overdue() {
+				responded = changed
 			} else if b, err := c.open(ctx, r); !errors.Is(err, errFull) && !errors.Is(err, ErrRefused) {
 				return b, err
 			}
 		}
 		if d := t.join(conns); d != nil {
-			if b, err := t.await(ctx, d, r, answered); !errors.Is(err, errFull) {
+			if b, err := t.await(ctx, d, r, responded); !errors.Is(err, errFull) {
 				return b, err
 			}
 		}
@@ -217,13 +186,13 @@ func (t *Transport) beginDial(e silence.Evidence) {
 	connecting.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
 }
 
-// dial returns a connection of which the server's limits are known.
+// dial opens a connection and waits for the server's SETTINGS.
 func (t *Transport) dial(ctx context.Context) (*conn, error) {
 	socket, err := t.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c := newConn(socket, t.evidence, t.prune)
+	c := newConn(t, socket)
 	select {
 	case err = <-c.handshake:
 	case <-ctx.Done():
@@ -235,12 +204,16 @@ func (t *Transport) dial(ctx context.Context) (*conn, error) {
 
 // dialed hands the result of a dial to its requests.
 func (t *Transport) dialed(d *dial) {
+	defer t.notify()
 	defer close(d.done)
 	d.cancel()
 	t.mu.Lock()
 	wanted := t.dialing == d || d.waiting > 0
 	if t.dialing == d {
 		t.dialing = nil
+	}
+	if wanted && d.err != nil {
+		t.dialFailed = time.Now()
 	}
 	if wanted && d.err == nil && !d.conn.ended.Load() {
 		d.conn.dialed = d.began
@@ -254,7 +227,7 @@ func (t *Transport) dialed(d *dial) {
 
 // await begins a stream on the connection of a dial that the request has joined. After errFull, the
 // caller looks again.
-func (t *Transport) await(ctx context.Context, d *dial, r *Request, answered <-chan struct{}) (*Body, error) {
+func (t *Transport) await(ctx context.Context, d *dial, r *Request, responded <-chan struct{}) (*Body, error) {
 	defer func() {
 		t.mu.Lock()
 		d.waiting--
@@ -267,31 +240,36 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request, answered <-c
 			t.CloseIdle()
 		}
 	}()
-	if err := t.awaitDial(ctx, d, answered); err != nil {
+	if err := t.awaitDial(ctx, d, responded); err != nil {
 		return nil, err
 	}
 	if d.err == nil {
 		return d.conn.open(ctx, r)
 	}
-	if c := t.next(len(r.Payload)); c != nil && !r.Write && !t.evidence().Alternative {
-		return c.open(ctx, r)
+	if s := t.State(time.Now()); s.Liveness != None && !r.Write && !t.evidence().Alternative {
+		return s.Conn.c.open(ctx, r)
 	}
 	return nil, d.err
 }
 
-// recheck is how often a request that waits for a dial looks at the evidence.
+// recheck is how often a request that waits for a dial checks the server's health.
 const recheck = 500 * time.Millisecond
 
 // awaitDial returns nil when the dial has ended, and errFull if there is a better way.
-func (t *Transport) awaitDial(ctx context.Context, d *dial, answered <-chan struct{}) error {
+func (t *Transport) awaitDial(ctx context.Context, d *dial, responded <-chan struct{}) error {
 	tick := time.NewTicker(recheck)
 	defer tick.Stop()
 	for {
 		select {
 		case <-d.done:
 			return nil
-		case <-answered:
-			return errFull
+		case <-responded:
+			select {
+			case <-d.done: // the end of the dial closes both channels
+				return nil
+			default:
+				return errFull
+			}
 		case <-tick.C:
 			if d.isFromOutage(t.evidence()) {
 				return errFull
@@ -302,8 +280,17 @@ func (t *Transport) awaitDial(ctx context.Context, d *dial, answered <-chan stru
 	}
 }
 
+// notify closes [State.Changed].
+func (t *Transport) notify() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	close(t.changed)
+	t.changed = make(chan struct{})
+}
+
 // prune forgets the connections that have ended.
 func (t *Transport) prune() {
+	defer t.notify()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.conns = slices.DeleteFunc(slices.Clone(t.conns), func(c *conn) bool { return c.ended.Load() })
@@ -327,10 +314,12 @@ func (t *Transport) CloseIdle() {
 	}
 }
 
-// Drain lets the open connections finish their streams. Later requests get a new connection.
-func (t *Transport) Drain() {
+// Drain ends the short requests with cause, and lets the open connections finish their other streams. Later
+// requests get a new connection.
+func (t *Transport) Drain(cause error) {
 	for _, c := range t.connections() {
 		c.drain()
+		c.resetShort(cause)
 	}
 	t.CloseIdle()
 }

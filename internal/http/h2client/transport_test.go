@@ -95,7 +95,7 @@ func TestPingsFindASilentServer(t *testing.T) {
 		p.got("PING ack=false")
 		_ = p.WritePing(true, [8]byte{})
 		last := time.Now()
-		fails(t, c, errPingTimeout)
+		fails(t, c, ErrPingTimeout)
 		if took := time.Since(last); took != 10*time.Second {
 			t.Errorf("found after %v, want 10s", took)
 		}
@@ -107,7 +107,7 @@ func TestAServerThatAnswersNothingHasAsLongAsWithKubectl(t *testing.T) {
 		s.evidence = func() silence.Evidence { return silence.Evidence{} }
 		c, _ := s.watch()
 		last := time.Now()
-		fails(t, c, errPingTimeout)
+		fails(t, c, ErrPingTimeout)
 		if took := time.Since(last); took != 45*time.Second {
 			t.Errorf("found after %v, want 45s", took)
 		}
@@ -179,7 +179,7 @@ func TestFaultsOfAConnectionEndItsStreams(t *testing.T) {
 			for p.WriteContinuation(1, false, nil) == nil {
 				time.Sleep(time.Second)
 			}
-		}, errPingTimeout},
+		}, ErrPingTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(t *testing.T, s *scene) {
@@ -199,7 +199,7 @@ func TestAServerHasToBeginWithItsSettings(t *testing.T) {
 		fails(t, c, errProtocol)
 		c = s.get()
 		s.silent()
-		fails(t, c, errPingTimeout)
+		fails(t, c, ErrPingTimeout)
 		c = s.get()
 		(<-s.dials).Close()
 		fails(t, c, io.ErrUnexpectedEOF)
@@ -214,7 +214,7 @@ func TestAfterAPanicNoRequestHangs(t *testing.T) {
 		"watch connection":          {func(*scene, *call) {}, guard.ErrPanicked},
 		"watch connection's reader": {func(s *scene, _ *call) { s.silent() }, guard.ErrPanicked},
 		"watch connection's writer": {func(s *scene, _ *call) { s.silent() }, guard.ErrPanicked},
-		"watch connection's pings":  {func(s *scene, _ *call) { s.accept() }, errPingTimeout},
+		"watch connection's pings":  {func(s *scene, _ *call) { s.accept() }, ErrPingTimeout},
 		"watch cancellation":        {func(s *scene, c *call) { s.accept(); c.cancel(nil) }, context.Canceled},
 	} {
 		t.Run(place, func(t *testing.T) {

@@ -95,7 +95,7 @@ func (b *Body) deactivate() {
 // reserveUnread reduces the reservation of a stream that has ended to the bytes that still wait.
 func (b *Body) reserveUnread() {
 	if b.unread.size == 0 {
-		b.deactivate()
+		b.release()
 	} else {
 		processBudget.reserve(b, 0, b.unread.size, readStreamShare)
 	}

@@ -16,17 +16,17 @@ type violation string
 func (v violation) Error() string { return string(v) }
 
 const (
-	errSlowHead     violation = "a request's head did not arrive in time"
-	errLargeHead    violation = "a request's head is too large"
-	errBrokenHead   violation = "a request's head is interrupted by another frame"
-	errUnidentified violation = "the client was not identified in time"
-	errFlood        violation = "an unauthenticated client sent too many frames"
-	errNotReading   violation = "the client does not read, so that a stream cannot be reset"
+	errSlowHeaders   violation = "the request headers did not arrive in time"
+	errLargeHeaders  violation = "the request headers are too large"
+	errBrokenHeaders violation = "the request headers are interrupted by another frame"
+	errAuthTimeout   violation = "the client was not authenticated in time"
+	errFlood         violation = "an unauthenticated client sent too many frames"
+	errNotReading    violation = "the client does not read, so that a stream cannot be reset"
 )
 
 // conn is a client's connection as net/http sees it, and the handler of its requests.
 type conn struct {
-	net.Conn // secure, without the methods by which net/http would recognise TLS
+	net.Conn // the same connection as secure, without the methods by which net/http detects TLS
 	secure   Conn
 	tls      tls.ConnectionState
 	options  *Options
@@ -38,14 +38,14 @@ type conn struct {
 	streams      streams
 	frameLimiter frameLimiter
 
-	headTimer, identifyTimer *time.Timer // they abort the connection
+	headerTimer, authTimer *time.Timer // they abort the connection
 
 	started      *event // net/http has written its first frame
-	requested    *event // the first head is complete
+	requested    *event // the first header block is complete
 	pastFirst    *event // the first request is over, or a second one has come
 	identified   *event
-	closing      *event // the connection is to take no new requests
-	acknowledged *event // the client has seen the graceful GOAWAY, or is not waited for
+	closing      *event // the connection should accept no new requests
+	acknowledged *event // the client has acknowledged the graceful GOAWAY, or need not do so
 	goAwaySent   *event // net/http has sent its GOAWAY, and ignores new requests
 
 	mu       sync.Mutex
@@ -64,7 +64,8 @@ func newConn(ctx context.Context, o *Options, nc Conn, heads Heads) *conn {
 		idle: time.NewTimer(o.IdleTimeout),
 	}
 	c.ctx, c.abort = context.WithCancelCause(ctx)
-	c.headTimer, c.identifyTimer = c.abortAfter(o.HeadTimeout, errSlowHead), c.abortAfter(identifyTimeout, errUnidentified)
+	c.headerTimer = c.abortAfter(o.HeadTimeout, errSlowHeaders)
+	c.authTimer = c.abortAfter(authTimeout, errAuthTimeout)
 	return c
 }
 
@@ -108,12 +109,12 @@ func (c *conn) Close() error {
 
 func (c *conn) end() {
 	c.abort(nil)
-	c.headTimer.Stop()
-	c.identifyTimer.Stop()
+	c.headerTimer.Stop()
+	c.authTimer.Stop()
 }
 
-// count changes the number of handlers. If none is left, the idle timer is set to idle.
-func (c *conn) count(handlers int, idle time.Duration) {
+// addHandlers changes the number of running handlers. If none is left, it resets the idle timer to idle.
+func (c *conn) addHandlers(handlers int, idle time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.handlers += handlers; c.handlers == 0 {

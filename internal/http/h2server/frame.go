@@ -38,7 +38,10 @@ func (h *frameHeader) endsStream() bool {
 	return h.kind() == frameReset || (h.kind() == frameData || h.kind() == frameHeaders) && h.has(flagEndStream)
 }
 
-// advances reports whether the frame brings a request or an answer forward.
+// advances reports whether the frame makes progress on a request or a response.
 func (h *frameHeader) advances() bool {
-	return h.kind() == frameHeaders || h.kind() == frameWindowUpdate || h.kind() == frameData && (h.length() > 0 || h.has(flagEndStream))
+	if h.kind() == frameData {
+		return h.length() > 0 || h.has(flagEndStream)
+	}
+	return h.kind() == frameHeaders || h.kind() == frameWindowUpdate
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Resets, pings, settings and other frames that cost work and bring no request forward are
-// read at this rate. A client that sends more is read more slowly: to close its
-// connection would end the watches of a program that merely cancels much.
+// The rate limit for resets, pings, settings and other frames that make no progress on a request. A client
+// that exceeds it is throttled. Closing its connection would end the watches of a program that merely cancels
+// many requests.
 const (
 	frameBurst    = 1000
 	frameInterval = 2 * time.Millisecond

@@ -11,10 +11,10 @@ type inbound struct {
 	heads  Heads
 	header frameHeader
 	ready  []byte // checked, and not yet passed on
-	unread int    // bytes that follow ready and pass as they are
+	unread int    // how many bytes after ready are passed on unchecked
 
 	latest           uint32 // the highest stream ID
-	requests, frames int    // before the client was identified
+	requests, frames int    // counted until the client authenticates
 }
 
 // read passes the client's bytes on unchanged. It never reads ahead, so net/http has acted
@@ -44,7 +44,7 @@ func (c *conn) nextFrame() error {
 	}
 	switch {
 	case h.kind() == frameHeaders:
-		return c.nextHead()
+		return c.nextHeaders()
 	case h.kind() == frameReset:
 		c.streams.end(h.stream())
 		c.pastFirst.fire()
@@ -77,17 +77,17 @@ func (c *conn) readFrameHeader() error {
 	return c.ctx.Err()
 }
 
-// nextHead keeps a head, or trailers, until all its frames are there. net/http would wait
-// for the frames without a deadline, and hold the fields decoded, which takes up to 40 times the memory.
-func (c *conn) nextHead() error {
+// nextHeaders buffers headers or trailers until all their frames have arrived. net/http would wait for the
+// frames without a deadline, and hold the fields decoded, which takes up to 40 times the memory.
+func (c *conn) nextHeaders() error {
 	in := &c.in
 	defer in.heads.HeadEnded()
 	if c.requested.fired.Load() {
-		c.headTimer.Reset(c.options.HeadTimeout)
+		c.headerTimer.Reset(c.options.HeadTimeout)
 	}
 	id := in.header.stream()
-	head, err := c.readHead()
-	if c.headTimer.Stop(); err != nil {
+	block, err := c.readHeaders()
+	if c.headerTimer.Stop(); err != nil {
 		return err
 	}
 	c.requested.fire()
@@ -100,29 +100,29 @@ func (c *conn) nextHead() error {
 			c.streams.begin(id)
 		}
 	}
-	in.ready = head
+	in.ready = block
 	return c.ctx.Err()
 }
 
-func (c *conn) readHead() (head []byte, err error) {
+func (c *conn) readHeaders() (block []byte, err error) {
 	for h := &c.in.header; ; {
-		// One frame more than the limit, so that a head that is a little too large gets a 431.
+		// One frame more than the limit, so that a header block that is a little too large gets a 431.
 		size := len(h) + h.length()
-		if h.length() > maxFrame || len(head)+size > c.options.MaxHeaderBytes+maxFrame {
-			return nil, errLargeHead
+		if h.length() > maxFrame || len(block)+size > c.options.MaxHeaderBytes+maxFrame {
+			return nil, errLargeHeaders
 		}
 		c.in.heads.HeadGrows(size)
-		head = append(slices.Grow(head, size), h[:]...)
-		payload := len(head)
-		head = head[:payload+h.length()]
-		if _, err := io.ReadFull(c.Conn, head[payload:]); err != nil || !h.continued() {
-			return head, err
+		block = append(slices.Grow(block, size), h[:]...)
+		payload := len(block)
+		block = block[:payload+h.length()]
+		if _, err := io.ReadFull(c.Conn, block[payload:]); err != nil || !h.continued() {
+			return block, err
 		}
 		if err := c.readFrameHeader(); err != nil {
 			return nil, err
 		}
 		if h.kind() != frameContinuation {
-			return nil, errBrokenHead
+			return nil, errBrokenHeaders
 		}
 	}
 }

@@ -15,12 +15,12 @@ import (
 )
 
 func TestAConnectionWithoutARequestEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { accept(t, 100).wantEnd(errSlowHead, headTimeout) })
+	synctest.Test(t, func(t *testing.T) { accept(t, 100).wantEnd(errSlowHeaders, headTimeout) })
 	connected(t, func(_ *testing.T, f *fixture) {
 		pass(headTimeout / 2)
 		_ = f.WritePing(false, [8]byte{})
 		_ = f.WriteRawFrame(http2.FrameHeaders, 0, 1, nil)
-		f.wantEnd(errSlowHead, headTimeout/2)
+		f.wantEnd(errSlowHeaders, headTimeout/2)
 	})
 }
 
@@ -31,11 +31,11 @@ func TestAHeadThatNeverEnds(t *testing.T) {
 		every time.Duration
 		want  error
 	}{
-		"a byte a second":             {http2.FrameContinuation, 1, time.Second, errSlowHead},
-		"a flood of CONTINUATION":     {http2.FrameContinuation, maxFrame, 0, errLargeHead},
-		"a flood of empty ones":       {http2.FrameContinuation, 0, 0, errSlowHead},
-		"a frame that is too large":   {http2.FrameContinuation, maxFrame + 1, 0, errLargeHead},
-		"another frame in the middle": {http2.FramePing, 8, 0, errBrokenHead},
+		"a byte a second":             {http2.FrameContinuation, 1, time.Second, errSlowHeaders},
+		"a flood of CONTINUATION":     {http2.FrameContinuation, maxFrame, 0, errLargeHeaders},
+		"a flood of empty ones":       {http2.FrameContinuation, 0, 0, errSlowHeaders},
+		"a frame that is too large":   {http2.FrameContinuation, maxFrame + 1, 0, errLargeHeaders},
+		"another frame in the middle": {http2.FramePing, 8, 0, errBrokenHeaders},
 	} {
 		t.Run(name, func(t *testing.T) {
 			connected(t, func(t *testing.T, f *fixture) {
@@ -107,7 +107,7 @@ func TestAStrangerHasFewFramesAndLittleTime(t *testing.T) {
 	})
 	connected(t, func(_ *testing.T, f *fixture) {
 		f.Ask("connection", "refused by net/http")
-		f.wantEnd(errUnidentified, identifyTimeout)
+		f.wantEnd(errAuthTimeout, authTimeout)
 	})
 }
 

@@ -17,7 +17,7 @@ type outbound struct {
 	closed    atomic.Bool // nothing more is sent
 	queue     writeQueue
 
-	lock    chan struct{} // has a value during a write; guards the fields below
+	lock    chan struct{} // held during a write; guards the fields below
 	header  frameHeader   // of the latest frame
 	partial int           // bytes of an incomplete header
 	payload int           // bytes of the frame that are still to come
@@ -44,8 +44,9 @@ func (c *conn) flush(p []byte) (err error) {
 	if err == nil {
 		err = c.send(p)
 	}
+	midFrame := out.partial > 0 || out.payload > 0 || out.header.continued()
 	switch {
-	case err != nil, out.closed.Load(), !c.started.fired.Load(), out.partial > 0, out.payload > 0, out.header.continued():
+	case err != nil, out.closed.Load(), !c.started.fired.Load(), midFrame:
 	case c.goAwaySent.fired.Load():
 		if c.streams.count() == 0 { // net/http would wait a second for the client to close
 			out.closed.Store(true)
@@ -66,11 +67,11 @@ func (c *conn) send(p []byte) error {
 		return err
 	}
 	c.started.fire()
-	c.sent(p)
+	c.trackSent(p)
 	return nil
 }
 
-// lastWriteTime is how long a connection that is closed at once waits for a write under way.
+// lastWriteTime is how long an aborted connection waits for a write in progress.
 const lastWriteTime = 10 * time.Millisecond
 
 // stopWriting drops all further writes. If crypto/tls is closed during a write, it sends no
@@ -84,8 +85,8 @@ func (c *conn) stopWriting() {
 	}
 }
 
-// sent follows the frames in p.
-func (c *conn) sent(p []byte) {
+// trackSent parses the frame headers in p, which was just sent, to detect GOAWAY and the ends of streams.
+func (c *conn) trackSent(p []byte) {
 	out, h := &c.out, &c.out.header
 	for {
 		skipped := min(out.payload, len(p))
@@ -98,7 +99,7 @@ func (c *conn) sent(p []byte) {
 		switch h.kind() {
 		case frameGoAway:
 			c.goAwaySent.fire()
-		case frameReset: // a client can provoke them (CVE-2025-8671)
+		case frameReset: // a client can provoke resets (CVE-2025-8671)
 			c.frameLimiter.take(1)
 		}
 		if h.endsStream() {

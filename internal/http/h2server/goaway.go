@@ -16,23 +16,23 @@ const (
 	lingerTime = 30 * time.Second
 )
 
-// run returns when the connection is over. A connection ends in two steps: net/http's GOAWAY
-// alone would refuse the requests that are on their way, and not every client can send
-// them again.
+// run returns when the connection is over. Shutdown takes two steps: gracefulGoAway, and then net/http's
+// GOAWAY. The latter alone would refuse requests in transit, which not every client can retry.
 func (c *conn) run(draining *event, httpServer *http.Server) {
+	defer timing.After(c.options.HeadTimeout*4/5, c.warnIfUnused).Stop()
 	select {
 	case <-c.ctx.Done():
 		return
 	case <-draining.done:
 	case <-c.closing.done:
 	case <-c.idle.C:
-		c.count(0, c.options.HeadTimeout)
+		c.addHandlers(0, c.options.HeadTimeout)
 	}
 	// Clients do not try again if a new connection ends.
 	c.await(c.requested.done, replyTime)
 	if c.requested.fired.Load() {
-		// A client with a single request loses nothing if it learns of the end after its
-		// answer, and curl 7.88 takes a GOAWAY during an answer for the answer's end.
+		// A client with a single request loses nothing if it learns of the end after its response, and curl
+		// 7.88 takes a GOAWAY during a response for the response's end.
 		select {
 		case <-c.pastFirst.done:
 		case <-c.ctx.Done():
@@ -51,15 +51,24 @@ func (c *conn) run(draining *event, httpServer *http.Server) {
 	}
 	over, cancel := context.WithCancel(c.ctx)
 	cancel()
-	_ = httpServer.Shutdown(over) // the error is that it has not waited
+	_ = httpServer.Shutdown(over) // the error only reports the cancelled context
 	select {
 	case <-c.ctx.Done():
 	case <-c.idle.C:
 	}
 }
 
-// linger reads until the client closes the connection or is silent. A frame that meets a
-// closed socket causes a reset, which takes the answers from a client that is behind.
+// warnIfUnused sends a graceful GOAWAY shortly before a connection without any request times out. A proxy
+// opens connections in advance, and would lose a write that races with the timeout.
+func (c *conn) warnIfUnused() {
+	if !c.requested.fired.Load() {
+		c.out.goAwayDue.Store(true)
+		_ = c.flush(nil) // net/http notices a broken connection
+	}
+}
+
+// linger reads until the client closes the connection or stops sending. A frame that arrives at a closed
+// socket causes a reset, which discards responses that the client has not read yet.
 func (c *conn) linger() {
 	if !c.goAwaySent.fired.Load() || !c.identified.fired.Load() {
 		return

@@ -122,3 +122,12 @@ func TestTheAnnouncementInterruptsNoFrameAndNoHead(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnusedConnectionGetsAGoAwayBeforeItIsClosed(t *testing.T) {
+	connected(t, func(t *testing.T, f *fixture) {
+		pass(headTimeout - time.Second)
+		if f.serves(); !slices.Equal(f.GoAways, []uint32{anyStream}) {
+			t.Errorf("GOAWAYs %v, want one that refuses no stream", f.GoAways)
+		}
+	})
+}

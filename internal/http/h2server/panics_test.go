@@ -36,7 +36,7 @@ func TestAPanicBetweenFramesClosesTheConnection(t *testing.T) {
 func TestADeadlineHoldsDespiteAPanic(t *testing.T) {
 	connected(t, func(t *testing.T, f *fixture) {
 		planted := plant.At(t, "HTTP/2 client's deadline")
-		f.wantEnd(errSlowHead, 2*headTimeout)
+		f.wantEnd(errSlowHeaders, 2*headTimeout)
 		planted.Await()
 	})
 }

@@ -3,6 +3,7 @@ package h2server
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,8 +15,12 @@ import (
 // else there. Source: RFC 9113, sections 8.1.1, 8.2.1 and 8.3.1.
 func normalizeRequest(r *http.Request) error {
 	hosts, lengths := r.Header["Host"], r.Header["Content-Length"]
+	if len(lengths) > 1 { // Equal values count as one (RFC 9110 §8.6). Before Go 1.27, net/http keeps them all.
+		lengths = slices.Compact(lengths)
+		r.Header["Content-Length"] = lengths
+	}
 	switch {
-	case !httpguts.ValidHeaderFieldName(r.Method): // both are tokens
+	case !httpguts.ValidHeaderFieldName(r.Method): // methods have the same syntax as field names
 		return errors.New("malformed :method")
 	case strings.Contains(r.RequestURI, " "), r.URL.Scheme != "":
 		return errors.New("malformed :path")
@@ -38,8 +43,8 @@ func normalizeRequest(r *http.Request) error {
 	return nil
 }
 
-// isLength reports whether a field has the length that net/http goes by. That length is 0 if the
-// field is not a number, or the stream has ended with the head.
+// isLength reports whether a Content-Length value equals the length that net/http uses. That length is 0 if
+// the field is not a number, or the stream has ended with the header block.
 func isLength(field string, length int64) bool {
 	n, err := strconv.ParseInt(field, 10, 64)
 	return err == nil && n == length && strings.Trim(field, "0123456789") == ""

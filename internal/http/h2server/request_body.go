@@ -11,7 +11,7 @@ type body struct {
 	from    io.Reader
 	context *requestContext
 
-	lock chan struct{} // has a value during a read; guards err
+	lock chan struct{} // held during a read; guards err
 	err  error
 }
 
@@ -24,7 +24,7 @@ func (b *body) Read(p []byte) (n int, err error) {
 	defer func() { <-b.lock }()
 	if b.err == nil {
 		n, b.err = b.from.Read(p)
-		b.context.catchUp()
+		b.context.cancelIfStreamEnded()
 	}
 	return n, b.err
 }
@@ -32,8 +32,8 @@ func (b *body) Read(p []byte) (n int, err error) {
 // Close does nothing: the body ends with its stream.
 func (*body) Close() error { return nil }
 
-// discard sends a refusal, and gives the client a moment to stop sending. net/http would
-// reset the stream right after the refusal, as RFC 9113 allows, and curl 7.88 then loses the refusal.
+// discard flushes a refusal, and gives the client a moment to stop sending. net/http would reset the stream
+// right after the refusal, as RFC 9113 allows, and curl 7.88 then loses the refusal.
 func (b *body) discard(control *http.ResponseController) {
 	_ = control.SetReadDeadline(time.Now().Add(replyTime)) // never fails
 	_ = control.Flush()                                    // fails as the read does
@@ -41,6 +41,6 @@ func (b *body) discard(control *http.ResponseController) {
 	defer func() { <-b.lock }()
 	if b.err == nil {
 		b.err = http.ErrBodyReadAfterClose
-		_, _ = io.Copy(io.Discard, b.from) // any error is the end
+		_, _ = io.Copy(io.Discard, b.from) // any error ends the wait
 	}
 }

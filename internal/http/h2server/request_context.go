@@ -7,37 +7,38 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var following = guard.At("end of an HTTP/2 client's request")
+var propagatingCancel = guard.At("end of an HTTP/2 client's request")
 
-// requestContext joins the context that net/http gives a stream to one of package cancelable, which
-// the handler gets. Contexts that are derived from that one need no map and no channel.
+// requestContext propagates cancellation from net/http's stream context to the handler's context. The latter
+// comes from package cancelable, so deriving contexts from it allocates no map or channel.
 type requestContext struct {
 	stream context.Context
 	cancel context.CancelCauseFunc
 	stop   func() bool
 }
 
-// begin returns the handler's context, which has the values of the stream's, and ends with it.
+// begin returns the handler's context, which inherits the stream context's values and cancellation.
 func (c *requestContext) begin(stream context.Context) (ctx context.Context) {
 	c.stream = stream
 	ctx, c.cancel = cancelable.WithCause(context.WithoutCancel(stream))
-	c.stop = guard.OnDoneWith(stream, following, (*requestContext).follow, c)
-	c.catchUp()
+	c.stop = guard.OnDoneWith(stream, propagatingCancel, (*requestContext).propagateCancel, c)
+	c.cancelIfStreamEnded()
 	return ctx
 }
 
-func (c *requestContext) follow(stream context.Context) { c.cancel(context.Cause(stream)) }
+func (c *requestContext) propagateCancel(stream context.Context) { c.cancel(context.Cause(stream)) }
 
-// catchUp ends the handler's context now if the stream has ended. That otherwise takes another
-// goroutine, and a handler whose read or write has failed asks its context whether the client has left.
-func (c *requestContext) catchUp() {
+// cancelIfStreamEnded cancels the handler's context synchronously if the stream has ended. After a failed
+// read or write, a handler checks its context to see whether the client has left, and the asynchronous
+// cancellation could come too late for that.
+func (c *requestContext) cancelIfStreamEnded() {
 	if c.stream != nil && c.stream.Err() != nil {
-		c.follow(c.stream)
+		c.propagateCancel(c.stream)
 	}
 }
 
 // end is called when the handler has returned.
 func (c *requestContext) end() {
 	c.stop()
-	c.follow(c.stream)
+	c.propagateCancel(c.stream)
 }

@@ -14,27 +14,27 @@ const (
 	// refusalTime is how long a client may leave a refusal unread. The handler's limits
 	// no longer count the request by then.
 	refusalTime = 10 * time.Second
-	// resetTime is how long a client may keep a reset from being sent, by reading nothing.
+	// resetTime is how long a client that does not read may block a stream reset.
 	resetTime = 5 * time.Second
 )
 
-var answering = guard.At("HTTP/2 client's request")
+var serving = guard.At("HTTP/2 client's request")
 
-// ServeHTTP answers one stream.
+// ServeHTTP serves one stream.
 func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if long := c.options.LongRunning; long == nil || !long(r) {
 		growStack(false)
 	}
-	c.count(1, 0)
-	defer c.count(-1, c.options.IdleTimeout)
+	c.addHandlers(1, 0)
+	defer c.addHandlers(-1, c.options.IdleTimeout)
 	a, stream := &responseWriter{ResponseWriter: w, conn: c}, r.Context()
 	returned := false
-	answering.Do(func() {
+	serving.Do(func() {
 		defer guard.Aborted()
 		a.serve(r)
 		returned = true
 	})
-	a.watchReset(nil)
+	a.setResetTimer(nil)
 	if !c.identified.fired.Load() {
 		c.closing.fire()
 	}
@@ -87,11 +87,11 @@ func (a *responseWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter 
 
 // Identified lifts the limits for unauthenticated clients from the connection.
 func (a *responseWriter) Identified() {
-	a.conn.identifyTimer.Stop()
+	a.conn.authTimer.Stop()
 	a.conn.identified.fire()
 }
 
-// Abort has the stream reset when the request is over. Any goroutine may call it.
+// Abort marks the stream to be reset when the request is over. Any goroutine may call it.
 func (a *responseWriter) Abort() { a.aborted.Store(true) }
 
 func (a *responseWriter) WriteHeader(code int) {
@@ -105,8 +105,8 @@ func (a *responseWriter) WriteHeader(code int) {
 	delete(h, "Connection")
 	a.begun, a.refusal = code >= http.StatusOK, code >= http.StatusBadRequest
 	if _, has := h["Content-Length"]; !has && !a.begun {
-		// Only with this field does net/http copy the map of an interim answer. Otherwise,
-		// if the client leaves, net/http may still be reading the map when the handler changes it.
+		// Only with this field does net/http copy the map of an interim response. Otherwise, if the client
+		// leaves, net/http may still be reading the map when the handler changes it.
 		h["Content-Length"] = nil
 		defer delete(h, "Content-Length")
 	}
@@ -115,29 +115,29 @@ func (a *responseWriter) WriteHeader(code int) {
 
 func (a *responseWriter) Write(p []byte) (int, error) {
 	a.WriteHeader(http.StatusOK)
-	defer a.context.catchUp()
+	defer a.context.cancelIfStreamEnded()
 	return a.ResponseWriter.Write(p)
 }
 
 // FlushError is for [http.ResponseController].
 func (a *responseWriter) FlushError() error {
 	a.WriteHeader(http.StatusOK)
-	defer a.context.catchUp()
+	defer a.context.cancelIfStreamEnded()
 	return http.NewResponseController(a.ResponseWriter).Flush()
 }
 
-// SetWriteDeadline has the stream reset at that time. A write fails only once the reset is
-// sent, so the connection is closed if sending the reset takes too long.
+// SetWriteDeadline schedules a stream reset for t. A write fails only once the reset is sent, so the
+// connection is closed if sending the reset takes too long.
 func (a *responseWriter) SetWriteDeadline(t time.Time) error {
 	if t.IsZero() {
-		a.watchReset(nil)
+		a.setResetTimer(nil)
 	} else {
-		a.watchReset(a.conn.abortAfter(max(time.Until(t), 0)+resetTime, errNotReading))
+		a.setResetTimer(a.conn.abortAfter(max(time.Until(t), 0)+resetTime, errNotReading))
 	}
 	return http.NewResponseController(a.ResponseWriter).SetWriteDeadline(t)
 }
 
-func (a *responseWriter) watchReset(timer *time.Timer) {
+func (a *responseWriter) setResetTimer(timer *time.Timer) {
 	if old := a.resetTimer.Swap(timer); old != nil {
 		old.Stop()
 	}

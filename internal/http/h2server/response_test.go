@@ -27,10 +27,17 @@ func TestARequestLooksAsInHTTP1(t *testing.T) {
 	})
 }
 
+func TestEqualLengthsCountAsOne(t *testing.T) {
+	connected(t, func(_ *testing.T, f *fixture) {
+		id := f.Ask(":path", "/describe", "content-length", "0", "content-length", "0")
+		f.want(id, "200", "secure map[Content-Length:[0]] true", h2wire.Ended)
+	})
+}
+
 func TestMalformedRequestsReachNoHandler(t *testing.T) {
 	for _, fields := range [][]string{
 		{":method", "GET /x"}, {":path", "/?a b"}, {":path", "https://other/"}, {":authority", "a b"}, {":authority", ""},
-		{"host", "other"}, {"content-length", "+0"}, {"content-length", "5"}, {"content-length", "0", "content-length", "0"},
+		{"host", "other"}, {"content-length", "+0"}, {"content-length", "5"}, {"content-length", "0", "content-length", "5"},
 	} {
 		connected(t, func(t *testing.T, f *fixture) {
 			if got := f.Answer(f.Ask(fields...)); got.Status != "400" && got.End != "PROTOCOL_ERROR" || f.requests.Load() != 0 {

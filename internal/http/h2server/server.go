@@ -15,24 +15,24 @@ import (
 const (
 	maxStreams   = 250
 	maxFrame     = 16 << 10  // the least that RFC 9113 allows
-	streamWindow = 256 << 10 // what the handler has not read of one body
+	streamWindow = 256 << 10 // unread bytes of one request body
 	connWindow   = 1 << 20   // the same for all bodies together
 )
 
-// The limits of a connection on which no client has been identified.
+// The limits of a connection on which no client has authenticated.
 const (
 	maxUnauthenticatedRequests = 32 // one at a time
 	maxUnauthenticatedFrames   = 1000
-	identifyTimeout            = 30 * time.Second
+	authTimeout                = 30 * time.Second
 )
 
-// Options are a [Server]'s. All but Refused and LongRunning are required.
+// Options configure a [Server]. All but Refused and LongRunning are required.
 type Options struct {
 	Handler http.Handler
 	// MaxHeaderBytes bounds a request's decoded fields, each of which counts 32 bytes more.
 	MaxHeaderBytes int
-	// HeadTimeout bounds each request's head: the first one from the connection's
-	// beginning, later ones from their first frame.
+	// HeadTimeout bounds the reading of each request's headers. It counts from the start of the connection
+	// for the first request, and from the first frame for later ones.
 	HeadTimeout time.Duration
 	// IdleTimeout is how long a connection may stay without a request.
 	IdleTimeout time.Duration
@@ -62,7 +62,7 @@ type Conn interface {
 	CloseWrite() error
 }
 
-// Heads counts the memory of a connection's incomplete head.
+// Heads counts the memory of a connection's incomplete header block.
 type Heads interface {
 	// HeadGrows is called before n more bytes are kept.
 	HeadGrows(n int)
@@ -70,8 +70,8 @@ type Heads interface {
 	HeadEnded()
 }
 
-// unlogged takes net/http's complaints about clients: anyone can cause any number.
-var unlogged = log.New(io.Discard, "", 0)
+// discardLog discards net/http's log lines about clients, with which anyone could flood the log.
+var discardLog = log.New(io.Discard, "", 0)
 
 // Serve returns when the connection is over or ctx has ended; the caller closes it then.
 // The requests' contexts have the values of ctx. The error says which limit the client
@@ -86,9 +86,9 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 		BaseContext:       func(net.Listener) context.Context { return c.ctx },
 		Protocols:         new(http.Protocols),
 		MaxHeaderBytes:    s.options.MaxHeaderBytes,
-		ReadHeaderTimeout: -1,          // see conn.headTimer
+		ReadHeaderTimeout: -1,          // see conn.headerTimer
 		WriteTimeout:      refusalTime, // for the refusals of net/http itself
-		ErrorLog:          unlogged,
+		ErrorLog:          discardLog,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrame,
 			MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: connWindow,
@@ -96,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 		DisableGeneralOptionsHandler: true,
 	}
 	httpServer.Protocols.SetUnencryptedHTTP2(true)     // TLS is below c
-	_ = httpServer.Serve(&singleConnListener{conn: c}) // the error is that there is no second connection
+	_ = httpServer.Serve(&singleConnListener{conn: c}) // always fails on its second Accept
 	c.run(s.draining, httpServer)
 	if why, ok := errors.AsType[violation](context.Cause(c.ctx)); ok {
 		if why != errNotReading {

@@ -4,9 +4,9 @@ import (
 	"sync"
 )
 
-// streams are the requests that net/http has got and whose answers have not ended on the
-// wire. Counting handlers would not do: an answer outlasts its handler, and net/http sends
-// some answers by itself.
+// streams are the requests that net/http has received and whose responses have not ended on the wire.
+// Counting handlers would not do: a response outlasts its handler, and net/http sends some responses by
+// itself.
 type streams struct {
 	ended chan struct{} // has a value after a stream has ended
 

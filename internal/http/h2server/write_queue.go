@@ -10,9 +10,9 @@ import (
 // maxQueued is the most that one TLS record holds, so a longer queue would save no system call.
 const maxQueued = 16 << 10
 
-// writeQueue holds net/http's small writes until the connection's writer gets its turn. net/http
-// flushes after a response's head and again after its body, each time on a new goroutine. Through
-// the queue, both leave in one write, together with the other responses that are ready.
+// writeQueue holds net/http's small writes until the connection's writer gets its turn. net/http flushes
+// after a response's headers and again after its body, each time on a new goroutine. Through the queue, both
+// leave in one write, together with the other responses that are ready.
 type writeQueue struct {
 	filled chan struct{} // has a value after bytes were added to an empty queue
 

@@ -129,11 +129,11 @@ func TestAViolationWaitsBrieflyForAWriteUnderWay(t *testing.T) {
 				t.Error("the connection ended during the write")
 			}
 			if !reads {
-				f.wantEnd(errBrokenHead, lastWriteTime)
+				f.wantEnd(errBrokenHeaders, lastWriteTime)
 				return
 			}
 			<-f.wire.writes
-			f.wantEnd(errBrokenHead, 0)
+			f.wantEnd(errBrokenHeaders, 0)
 		})
 	}
 }

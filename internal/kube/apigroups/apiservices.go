@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// APIServices are the groups and versions that aggregated API servers answer
-// for. It is immutable.
+// APIServices records which groups and versions are served by aggregated API servers. It is immutable.
 type APIServices struct {
 	aggregated map[groupVersion]struct{}
 	own        map[groupVersion]struct{} // the kube-apiserver's, CRDs included
@@ -55,7 +54,9 @@ func (t *Table) APIServices() []byte {
 	}
 	var items []any
 	add := func(gv groupVersion, service *struct{}) {
-		items = append(items, map[string]any{"spec": map[string]any{"group": gv.group, "version": gv.version, "service": service}})
+		items = append(items, map[string]any{"spec": map[string]any{
+			"group": gv.group, "version": gv.version, "service": service,
+		}})
 	}
 	for gv := range v.own {
 		if !t.Aggregated(gv.group, gv.version) {

@@ -25,13 +25,21 @@ func (t *Table) ClusterWide(ctx context.Context, apiGroup, resource string) bool
 	return clusterWide
 }
 
-// AwaitOwner waits, for at most 5 s, until the table can tell who answers for a group and version.
+// AwaitOwner waits, for at most 5 s, until the table can tell who serves a group and version.
 func (t *Table) AwaitOwner(ctx context.Context, apiGroup, version string) {
 	t.await(ctx, func() bool { return !t.Unknown(apiGroup, version) })
 }
 
-// await waits for the first refresh, and then for a further one, unless known is true before that.
-// It does not wait if nobody runs the table.
+// AwaitAPIServices waits, for at most 5 s, until the cluster has returned or refused its list of
+// APIServices, and reports whether it has.
+func (t *Table) AwaitAPIServices(ctx context.Context) bool {
+	responded := func() bool { return t.view.Load().own != nil || t.unlisted.Load() }
+	t.await(ctx, responded)
+	return responded()
+}
+
+// await waits until known returns true, but at most for the first refresh and one more. It does not wait
+// unless [Table.Run] has been called.
 func (t *Table) await(ctx context.Context, known func() bool) {
 	if known() || !t.running.Load() {
 		return

@@ -42,8 +42,28 @@ func TestAQuestionWaitsOnlyForARefreshThatCanAnswerIt(t *testing.T) {
 		ask("example.org", "widgets", false, 0)
 		ask("apps", "typos", false, 0)
 		resources.Store(`{"resource":"issuers","scope":"Cluster"}`)
-		ask("example.org", "issuers", true, leastPause+time.Second)
+		ask("example.org", "issuers", true, minPause+time.Second)
 		resources.Store("hangs")
 		ask("example.org", "gadgets", false, awaitTimeout)
 	})
+}
+
+func TestAwaitAPIServices(t *testing.T) {
+	for status, want := range map[int]bool{http.StatusOK: true, http.StatusForbidden: true, http.StatusBadGateway: false} {
+		synctest.Test(t, func(t *testing.T) {
+			table := New()
+			get := func(_ context.Context, path, _ string) ([]byte, int, error) {
+				if path != apiServicesPath {
+					return nil, http.StatusNotFound, nil
+				}
+				time.Sleep(time.Second)
+				return []byte(`{"kind":"APIServiceList","items":[]}`), status, nil
+			}
+			go func() { _ = table.Run(t.Context(), get, 0, nil) }()
+			synctest.Wait()
+			if got := table.AwaitAPIServices(t.Context()); got != want {
+				t.Errorf("HTTP %d: got %t, want %t", status, got, want)
+			}
+		})
+	}
 }

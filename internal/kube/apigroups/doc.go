@@ -1,10 +1,9 @@
 // Package apigroups knows which API groups and resources a cluster serves.
 //
-// This is needed twice. Metric labels may contain a group or a resource only if
-// it exists, because anything else comes from a client's URL and would make the
-// number of series unbounded; everything unknown is [Other]. And the outcome
-// table must know which groups are served by an aggregated API server, because
-// their 5xx say nothing about the kube-apiserver in front of them.
+// This has two uses. Metric labels may contain a group or a resource only if it exists, because anything
+// else comes from a client's URL and would make the number of series unbounded; everything unknown is
+// [Other]. And response classification must know which groups are served by an aggregated API server,
+// because their 5xx say nothing about the kube-apiserver in front of them.
 //
 // A [Table] starts with what every Kubernetes serves, and [Table.Refresh]
 // replaces that with the cluster's own aggregated discovery documents

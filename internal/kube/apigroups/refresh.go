@@ -13,7 +13,7 @@ import (
 
 // Get fetches a path of the cluster with an Accept header and returns the body
 // and the HTTP status. It must honour ctx and bound the body's size. The error
-// is for requests that got no answer.
+// is for requests that got no response.
 type Get func(ctx context.Context, path, accept string) (body []byte, status int, err error)
 
 // DefaultInterval is how often [Table.Run] refreshes.
@@ -21,8 +21,8 @@ const DefaultInterval = 5 * time.Minute
 
 const (
 	refreshTimeout = 30 * time.Second // of one refresh: three small GETs
-	firstRetry     = 5 * time.Second  // after a failed one, doubling to the interval
-	leastPause     = 2 * time.Second  // between two, if the second was asked for
+	firstRetry     = 5 * time.Second  // initial backoff after a failure; doubles up to the interval
+	minPause       = 2 * time.Second  // minimum time between a refresh and a requested one
 )
 
 const apiServicesPath = "/apis/apiregistration.k8s.io/v1/apiservices"
@@ -88,8 +88,8 @@ func fetch(ctx context.Context, get Get, path, accept string) (doc []byte, ok bo
 	}
 }
 
-// RefreshSoon has [Table.Run] refresh within 2 s. The channel is closed when that is done,
-// or has failed.
+// RefreshSoon makes [Table.Run] refresh within 2 s. The channel is closed when that refresh has succeeded
+// or failed.
 func (t *Table) RefreshSoon() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +100,8 @@ func (t *Table) RefreshSoon() <-chan struct{} {
 	return t.next
 }
 
-// begin notes that a refresh begins, and returns the channel of those who have asked for it.
+// begin marks the start of a refresh. It returns the channel that RefreshSoon has handed out, to be closed
+// when the refresh ends.
 func (t *Table) begin() (done chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +131,7 @@ func (t *Table) Run(ctx context.Context, get Get, interval time.Duration, onErro
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-t.wanted:
-			timer.Reset(leastPause - time.Since(last))
+			timer.Reset(minPause - time.Since(last))
 			continue
 		case <-timer.C:
 		}

@@ -31,8 +31,8 @@ func TestRefreshesThatAreAskedForKeepTheirDistance(t *testing.T) {
 			synctest.Wait()
 		}
 		<-table.RefreshSoon()
-		if took := time.Since(began); lists != 2 || took != leastPause || !table.Own("example.org", "v1") {
-			t.Errorf("%d lists after %v, want 2 after %v; own: %t", lists, took, leastPause, table.Own("example.org", "v1"))
+		if took := time.Since(began); lists != 2 || took != minPause || !table.Own("example.org", "v1") {
+			t.Errorf("%d lists after %v, want 2 after %v; own: %t", lists, took, minPause, table.Own("example.org", "v1"))
 		}
 	})
 }

@@ -56,7 +56,7 @@ func New() *Table {
 }
 
 // Aggregated reports whether an aggregated API server, not the kube-apiserver
-// itself, answers for a group and version. An empty version asks for the group
+// itself, serves a group and version. An empty version asks for the group
 // as a whole: any of its versions.
 func (t *Table) Aggregated(apiGroup, version string) bool {
 	if apiGroup == "" {
@@ -74,7 +74,7 @@ func (t *Table) Aggregated(apiGroup, version string) bool {
 	return ok
 }
 
-// Own reports whether the kube-apiserver itself certainly answers for a group
+// Own reports whether the kube-apiserver itself certainly serves a group
 // and version. If the APIService list may not be read, that is known only for
 // the groups that every Kubernetes has.
 func (t *Table) Own(apiGroup, version string) bool {
@@ -102,7 +102,7 @@ func Builtin(apiGroup string) bool {
 }
 
 // Unknown reports whether a group and version may be newer than the last refresh, so that
-// the next one would tell who answers for it.
+// the next one would tell who serves it.
 func (t *Table) Unknown(apiGroup, version string) bool {
 	return !t.Own(apiGroup, version) && !t.Aggregated(apiGroup, version) && !t.unlisted.Load()
 }
@@ -139,14 +139,14 @@ func (t *Table) Learn(apiGroup, version string) {
 	t.view.Store(&next)
 }
 
-// addAggregated adds gv and the entry that answers for its group as a whole.
+// addAggregated adds gv and the entry that serves its group as a whole.
 func addAggregated(set map[groupVersion]struct{}, gv groupVersion) {
 	set[gv] = struct{}{}
 	set[groupVersion{gv.group, ""}] = struct{}{}
 }
 
 // Set replaces the groups and resources with those of d. A version whose
-// aggregated server did not answer the kube-apiserver (freshness Stale) comes
+// aggregated server did not respond to the kube-apiserver (freshness Stale) comes
 // without resources; its group keeps the ones known before.
 func (t *Table) Set(d *Discovery) {
 	t.mu.Lock()
@@ -159,7 +159,10 @@ func (t *Table) Set(d *Discovery) {
 		if _, stale := d.stale[name]; !stale || !ok {
 			continue
 		}
-		merged := &group{name: name, clusterWide: make(map[string]bool), resources: make(map[string]string, len(g.resources)+len(old.resources))}
+		merged := &group{
+			name: name, clusterWide: make(map[string]bool),
+			resources: make(map[string]string, len(g.resources)+len(old.resources)),
+		}
 		for r := range old.resources {
 			merged.resources[r] = r
 		}

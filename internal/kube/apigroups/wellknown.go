@@ -42,8 +42,8 @@ var builtin = map[string]string{
 // API servers ever serve.
 var builtinAggregated = []string{"metrics.k8s.io", "custom.metrics.k8s.io", "external.metrics.k8s.io"}
 
-// Usual reports whether a plain Kubernetes has a resource in a group. The group is not known if
-// that does not have it at all.
+// Usual reports whether a plain Kubernetes has a resource in a group. known is false if it does not have
+// the group at all.
 func Usual(apiGroup, resource string) (has, known bool) {
 	resources, known := builtin[apiGroup]
 	return known && slices.Contains(strings.Fields(resources), resource), known

@@ -52,7 +52,9 @@ func Parse(body []byte) ([]string, error) {
 	var addresses []string
 	for _, slice := range list.Items {
 		for _, port := range slice.Ports {
-			if port.Port == nil || *port.Port < 1 || *port.Port > 65535 || port.Name != nil && *port.Name != portName && *port.Name != "" {
+			validPort := port.Port != nil && *port.Port >= 1 && *port.Port <= 65535
+			otherName := port.Name != nil && *port.Name != portName && *port.Name != ""
+			if !validPort || otherName {
 				continue
 			}
 			for _, endpoint := range slice.Endpoints {

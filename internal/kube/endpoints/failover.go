@@ -25,17 +25,21 @@ type Address struct {
 	ID         string // host:port
 	Discovered bool   // neither the kubeconfig nor the configuration names it
 	Works      bool
+	Expected   bool // it has worked before, so its failure counts as lost redundancy
 	WrongName  bool // its certificate is for another name
 }
 
 // Failover has the facts that decide whether a cluster gets failover.
 type Failover struct {
 	Discovery Discovery
-	Listed    []string // the addresses that the cluster lists
+	Listed    []string // the addresses that the cluster lists, or has listed and not replaced
 	Addresses []Address
-	// Flags words the remedies as flags of kuberelay proxy, and not as fields of files.
+	// Flags makes the remedies name flags of kuberelay proxy instead of configuration fields.
 	Flags bool
 }
+
+// LostRedundancy begins the line for a cluster that had several API servers, and has one left.
+const LostRedundancy = "no failover: 1 of "
 
 // Describe says in one line whether there is failover, and otherwise why not and what to do. Every
 // command and the status page use this line. It is empty if no address works.
@@ -54,13 +58,33 @@ func (f Failover) Describe() (line string, available bool) {
 	case named > 1:
 		return fmt.Sprintf("failover between %d addresses", working), true
 	}
+	if usable, total := f.Redundancy(); usable == 1 && total > 1 {
+		return fmt.Sprintf(LostRedundancy+"%d API servers is usable. The next failure is an outage", total), false
+	}
 	reason, remedy := f.explain()
 	return "no failover: one address only, because " + reason + ". " + remedy, false
 }
 
+// Redundancy returns how many API servers are usable, and how many should be. It counts the listed
+// servers, or the named ones if those are more.
+func (f Failover) Redundancy() (usable, total int) {
+	if f.Discovery == Hosts {
+		return 0, 0
+	}
+	listed := func(a Address) bool { return slices.Contains(f.Listed, a.ID) }
+	named := func(a Address) bool { return !a.Discovered }
+	for _, counts := range []func(Address) bool{listed, named} {
+		if n := f.count(func(a Address) bool { return counts(a) && (a.Works || a.Expected) }); n > total {
+			usable, total = f.count(func(a Address) bool { return counts(a) && a.Works }), n
+		}
+	}
+	return usable, total
+}
+
 func (f Failover) explain() (reason, remedy string) {
 	const otherwise = "Behind a load balancer, as on a managed cluster, nothing is needed; otherwise "
-	nameServers, setName := "add the other servers to clusters[].servers", "set tls-server-name: "+serviceName+" in the kubeconfig"
+	nameServers := "add the other servers to clusters[].servers"
+	setName := "set tls-server-name: " + serviceName + " in the kubeconfig"
 	if f.Flags { // also for autostart, which takes neither flag
 		nameServers = "give kuberelay proxy or run the other servers with --servers"
 		setName += ", or give kuberelay proxy or run --tls-server-name=" + serviceName

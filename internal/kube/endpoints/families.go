@@ -9,8 +9,7 @@ import (
 // maxAddresses is how many addresses of one name and family are used.
 const maxAddresses = 32
 
-// Families returns the addresses of a name as IP:port, sorted and each once: those of IPv4,
-// and those of IPv6.
+// Families splits IP addresses into IPv4 and IPv6, and returns them as IP:port, sorted and without duplicates.
 func Families(ips []netip.Addr, port string) (v4, v6 []string) {
 	for _, ip := range ips {
 		family := &v6

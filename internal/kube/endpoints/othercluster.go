@@ -33,36 +33,36 @@ type Server struct {
 func (s Server) port() string { return cmp.Or(s.URL.Port(), "443") }
 
 // Foreign reports whether the server is a proxy, and the addresses belong to the API
-// servers behind it: at least one presents a certificate from another authority or for
+// servers behind it: at least one presents a certificate from another CA or for
 // another name than the kubeconfig expects, and none presents the expected one. No
-// credential is sent.
-func (s Server) Foreign(ctx context.Context, addresses []string) bool {
+// credential is sent. If no address responds, it returns previous, the result of the last call.
+func (s Server) Foreign(ctx context.Context, addresses []string, previous bool) bool {
 	if slices.Contains(addresses, net.JoinHostPort(s.URL.Hostname(), s.port())) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
-	found := make([]standing, len(addresses))
+	found := make([]certificateMatch, len(addresses))
 	var work sync.WaitGroup
 	for i, address := range addresses {
 		examining.Join(&work, func() { found[i] = s.examine(ctx, address) })
 	}
 	work.Wait()
-	return slices.Contains(found, foreign) && !slices.Contains(found, own)
+	return (previous || slices.Contains(found, foreign)) && !slices.Contains(found, own)
 }
 
 var examining = guard.At("certificates of discovered API servers")
 
-// standing says whether a server's certificate is the expected one.
-type standing int
+// certificateMatch says whether a server's certificate is the expected one.
+type certificateMatch int
 
 const (
-	unknown standing = iota // it did not answer
+	unknown certificateMatch = iota // the server did not respond
 	own
 	foreign
 )
 
-func (s Server) examine(ctx context.Context, address string) standing {
+func (s Server) examine(ctx context.Context, address string) certificateMatch {
 	config := s.TLS.Clone()
 	config.Certificates, config.GetClientCertificate = nil, nil
 	if config.ServerName == "" {
@@ -73,15 +73,16 @@ func (s Server) examine(ctx context.Context, address string) standing {
 		return unknown
 	}
 	r.Header.Set("User-Agent", "kuberelay discovery")
-	answer, err := (&http.Transport{Proxy: s.Proxy, DialContext: s.Dial, TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(r)
+	transport := &http.Transport{Proxy: s.Proxy, DialContext: s.Dial, TLSClientConfig: config, DisableKeepAlives: true}
+	response, err := transport.RoundTrip(r)
 	switch {
 	case err == nil:
-		answer.Body.Close()
+		response.Body.Close()
 		return own
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.HostnameError)):
 		return foreign
 	case errors.As(err, new(x509.CertificateInvalidError)):
-		return own // but expired, for instance, which health checks have to report
+		return own // the expected certificate, but expired or otherwise invalid; health checks report that
 	}
 	return unknown
 }

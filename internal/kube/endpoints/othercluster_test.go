@@ -51,10 +51,13 @@ func TestForeignServersAreThoseBehindAProxy(t *testing.T) {
 			for _, s := range c.addresses {
 				addresses = append(addresses, s.Addr)
 			}
-			if got := named(t, front).Foreign(t.Context(), addresses); got != c.want {
+			if got := named(t, front).Foreign(t.Context(), addresses, false); got != c.want {
 				t.Errorf("foreign: %t, want %t", got, c.want)
 			}
 		})
+	}
+	if named(t, front).Foreign(t.Context(), []string{gone.Addr, sibling.Addr}, true) {
+		t.Error("the previous result overrides a server that has the expected certificate")
 	}
 	for _, s := range []*fakeapi.Server{behind, sibling} {
 		for _, r := range s.Requests() {
@@ -69,7 +72,7 @@ func TestForeignServersAreThoseBehindAProxy(t *testing.T) {
 func TestAPanicLeavesAServerUnknown(t *testing.T) {
 	plant.At(t, "certificates of discovered API servers")
 	front, behind := fakeapi.New(t, fakeapi.Options{}), fakeapi.New(t, fakeapi.Options{})
-	if named(t, front).Foreign(t.Context(), []string{behind.Addr}) {
+	if named(t, front).Foreign(t.Context(), []string{behind.Addr}, false) {
 		t.Error("the server counts as foreign")
 	}
 }

@@ -89,9 +89,12 @@ func (s *Selection) advance(ctx context.Context, position *uint64) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, watchTime+watchGrace)
 	defer cancel()
-	target := fmt.Sprintf("%s?watch=true&allowWatchBookmarks=true&resourceVersion=%d&timeoutSeconds=%d", collection, *position, watchTime/time.Second)
+	target := fmt.Sprintf("%s?watch=true&allowWatchBookmarks=true&resourceVersion=%d&timeoutSeconds=%d",
+		collection, *position, watchTime/time.Second)
 	var result error
-	status, body, err := s.get(ctx, target, metadataOnly("PartialObjectMetadata"), func(events io.Reader) { result = s.read(events, position) })
+	status, body, err := s.get(ctx, target, metadataOnly("PartialObjectMetadata"), func(events io.Reader) {
+		result = s.read(events, position)
+	})
 	switch {
 	case err != nil:
 		return err

@@ -43,7 +43,7 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string {
-	return "the API server answers the list of namespaces with HTTP " + strconv.Itoa(e.Code)
+	return "the API server responded to the request for namespaces with HTTP " + strconv.Itoa(e.Code)
 }
 
 // Selection is a list or watch that is limited to some namespaces.
@@ -87,8 +87,9 @@ func Select(ctx context.Context, get Get, allowed []string, rawQuery string, wat
 	return s, nil
 }
 
-// expand adds the names that match the patterns. A list is pinned to the version of the lookup:
-// at a later version it could lack a namespace, which no watch from that version would add.
+// expand adds the names that match the patterns. It pins a list to the lookup's resource version. At a
+// later version, the list could omit a namespace created since the lookup, and a watch from that version
+// would never report it.
 func (s *Selection) expand(ctx context.Context, query url.Values, watch bool) error {
 	asked, pin := query.Get("resourceVersion"), !watch && query.Get("continue") == ""
 	at := url.Values{}
@@ -118,7 +119,7 @@ func initialEvents(query url.Values) bool {
 	return query.Has("sendInitialEvents") && value != "0" && !strings.EqualFold(value, "false")
 }
 
-// object is what is read of a namespace, a bookmark or a list.
+// object holds the fields that are read from a namespace, a bookmark or a list.
 type object struct {
 	Metadata struct{ Name, ResourceVersion string }
 }
@@ -137,7 +138,8 @@ func metadataOnly(kind string) string {
 func (s *Selection) lookUp(ctx context.Context, at url.Values) (names []string, version uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	status, body, err := s.get(ctx, strings.TrimSuffix(collection+"?"+at.Encode(), "?"), metadataOnly("PartialObjectMetadataList"), nil)
+	target := strings.TrimSuffix(collection+"?"+at.Encode(), "?")
+	status, body, err := s.get(ctx, target, metadataOnly("PartialObjectMetadataList"), nil)
 	switch {
 	case err != nil:
 		return nil, 0, err
@@ -163,8 +165,8 @@ func (s *Selection) matches(name string) bool {
 	return slices.ContainsFunc(s.patterns, func(pattern string) bool { return wildcard.Match(pattern, name) })
 }
 
-// selector returns the label selector for those of the names that the client's own selector
-// matches. The client's comes last, because the API server stops reading at a NUL.
+// selector combines a label selector for the names with the client's own selector. The client's selector
+// comes last, because the API server stops parsing at a NUL.
 //
 // Source: apimachinery, pkg/labels/selector.go.
 func selector(names []string, clients string) string {

@@ -14,12 +14,12 @@ import (
 type Options struct {
 	// Load reads the kubeconfig again; see config.Connection.
 	Load func() (*rest.Config, error)
-	// Follow uses every kubeconfig, and only logs that it may lead to another cluster.
+	// Follow accepts every changed kubeconfig, and only logs that it may lead to another cluster.
 	Follow bool
-	// UID returns that of the cluster's namespace kube-system; "" if it is not known.
+	// UID returns the UID of the cluster's kube-system namespace; "" if it is not known.
 	UID func() string
-	// Resting reports whether no client uses the cluster. No server is asked then, because that may
-	// run a plugin.
+	// Resting reports whether the cluster is in idle mode. No identity check is made then, because it may
+	// run an exec plugin.
 	Resting func() bool
 	// Dial opens TCP connections. Default: a net.Dialer.
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
@@ -27,13 +27,13 @@ type Options struct {
 	Log       *zap.Logger
 }
 
-// Cluster keeps the cluster to which a kubeconfig led when it was first loaded.
+// Cluster pins the cluster that a kubeconfig pointed to when it was first loaded.
 type Cluster struct {
-	options Options
-	inUse   *kubeconfig // nil before the first load
-	uid     string      // the last one that was known
-	inquiry *inquiry    // about the last kubeconfig that was not used; nil: none
-	warned  string      // what the last warning was about; "" while the kubeconfig is used
+	options       Options
+	inUse         *kubeconfig    // nil before the first load
+	uid           string         // the cluster's last known UID
+	identityCheck *identityCheck // for the last rejected kubeconfig; may be nil
+	warned        string         // what the last warning was about; "" while the kubeconfig is used
 }
 
 // NewCluster returns a Cluster that has loaded nothing yet.
@@ -43,8 +43,8 @@ func NewCluster(o Options) *Cluster { return &Cluster{options: o} }
 // request to the kubeconfig's server, and a run of its exec plugin; ctx ends both. Otherwise Load
 // warns once and returns an error, and the caller goes on with the previous result.
 //
-// Calls must not overlap. After an error, the caller should call again about every second: a server
-// that has not answered is asked again only then.
+// Calls must not overlap. After an error, call Load again about every second, because an unresponsive
+// server is retried only during a call.
 func (c *Cluster) Load(ctx context.Context) (*rest.Config, error) {
 	config, err := c.options.Load()
 	if elsewhere, ok := errors.AsType[*elsewhereError](err); ok && c.inUse != nil {
@@ -58,19 +58,19 @@ func (c *Cluster) Load(ctx context.Context) (*rest.Config, error) {
 		return nil, err
 	}
 	if c.inUse != nil && !c.options.Follow {
-		c.uid = cmp.Or(c.options.UID(), c.uid) // a renewal makes the caller read it again, which may fail
+		c.uid = cmp.Or(c.options.UID(), c.uid) // keep the last UID: reading it again after a renewal may fail
 	}
 	switch {
 	case c.inUse == nil || c.inUse.sameServer(next):
 	case c.options.Follow:
-		c.options.Log.Warn("the cluster's kubeconfig names another server or authority; requests go there from now on",
+		c.options.Log.Warn("the cluster's kubeconfig names another server or CA; requests go there from now on",
 			zap.Stringer("server", next.endpoint.URL), zap.Stringer("previous", c.inUse.endpoint.URL))
 	default:
-		if reason := c.doubt(ctx, next); reason != "" {
+		if reason := c.mismatch(ctx, next); reason != "" {
 			return nil, c.stay(next.endpoint.Origin, &elsewhereError{reason, []string{config.BearerTokenFile}})
 		}
 	}
-	c.inUse, c.inquiry, c.warned = next, nil, ""
+	c.inUse, c.identityCheck, c.warned = next, nil, ""
 	return rest.CopyConfig(next.config), nil
 }
 
@@ -83,28 +83,28 @@ func (c *Cluster) stay(subject string, err *elsewhereError) error {
 	return err
 }
 
-// doubt returns why a kubeconfig with another server or authority may lead to another cluster; "" if
-// its server has proved to belong to the same one.
-func (c *Cluster) doubt(ctx context.Context, next *kubeconfig) string {
+// mismatch returns why a kubeconfig with another server or CA may lead to another cluster; "" if
+// its server is verified to belong to the same cluster.
+func (c *Cluster) mismatch(ctx context.Context, next *kubeconfig) string {
 	inUse, uid, server := c.inUse, c.uid, next.endpoint.URL.String()
-	// Only the cluster that issued a token or a certificate accepts it. Clusters do share static
-	// credentials, though, so that is a proof only at the same URL.
+	// Only the cluster that issued a token or a certificate accepts it. But clusters can share static
+	// credentials, so an accepted credential identifies the cluster only if the URL is unchanged.
 	byCredential := inUse.sameURL(next) && inUse.sameCredential(next)
 	switch {
 	case inUse.verifies() && !next.verifies():
 		return "it names " + server + " without verifying its certificate"
-	case inUse.sameToken(next) && inUse.endpoint.URL.Host != next.endpoint.URL.Host && !inUse.sharesAuthority(next):
-		// Asking would show this cluster's token to a stranger.
+	case inUse.sameToken(next) && inUse.endpoint.URL.Host != next.endpoint.URL.Host && !inUse.sharesCA(next):
+		// An identity check would send this cluster's token to an untrusted server.
 		return "it names " + server + " with another CA"
 	case uid == "" && !byCredential:
 		return "its server (" + server + ") or CA has changed, and the UID of kube-system, which would identify the cluster, is not known"
 	case c.options.Resting != nil && c.options.Resting():
 		return "it names " + server + ", which is asked for its cluster after the next request"
 	}
-	if c.inquiry == nil || !c.inquiry.about.equal(next) {
-		c.inquiry = &inquiry{about: next}
+	if c.identityCheck == nil || !c.identityCheck.about.equal(next) {
+		c.identityCheck = &identityCheck{about: next}
 	}
-	a := c.inquiry.answer(ctx, &c.options)
+	a := c.identityCheck.result(ctx, &c.options)
 	switch {
 	case a.err != nil:
 		return "it names " + server + ", which has not shown that it is the same cluster: " + a.err.Error()

@@ -195,7 +195,7 @@ func TestFollowingLogsEachSwitchAndAsksNobody(t *testing.T) {
 			t.Fatalf("Load() = %v, %v, want the other cluster", got, err)
 		}
 	}
-	r.wantLines(1, "names another server or authority")
+	r.wantLines(1, "names another server or CA")
 	if got := other.Requests(); len(got) > 0 {
 		t.Errorf("the other cluster got %+v", got)
 	}
@@ -267,11 +267,11 @@ func TestAThrottlingServerIsAskedAgainAfterItsRetryAfter(t *testing.T) {
 	moved := r.name(r.server("home", r.home.CA), "old")
 	moved.Handle("GET "+identityPath, fakeapi.Status(429, "TooManyRequests", "later", 30))
 	before := time.Now()
-	if _, err := r.Load(t.Context()); err == nil || r.inquiry.next.Sub(before) < 30*time.Second {
-		t.Fatalf("%v; next attempt after %v, want 30 s", err, r.inquiry.next.Sub(before))
+	if _, err := r.Load(t.Context()); err == nil || r.identityCheck.next.Sub(before) < 30*time.Second {
+		t.Fatalf("%v; next attempt after %v, want 30 s", err, r.identityCheck.next.Sub(before))
 	}
 	moved.Handle("GET " + identityPath)
-	r.inquiry.next = before
+	r.identityCheck.next = before
 	if _, err := r.Load(t.Context()); err != nil {
 		t.Errorf("once it answers: %v", err)
 	}
@@ -293,7 +293,7 @@ func TestThePluginOfAChangedKubeconfigRunsOnce(t *testing.T) {
 				if _, err := r.Load(t.Context()); err == nil || !strings.Contains(err.Error(), tc.reason) {
 					t.Fatalf("Load() = %v, want %q", err, tc.reason)
 				}
-				r.inquiry.next = time.Time{}
+				r.identityCheck.next = time.Time{}
 			}
 			if text, _ := os.ReadFile(runs); len(text) != 1 {
 				t.Errorf("%d runs, want 1", len(text))

@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Context keeps the context that a kubeconfig had when it was first loaded. The zero value is
-// ready, and its methods are safe for concurrent use.
+// Context pins the context that a kubeconfig had when it was first loaded. The zero value is ready, and its
+// methods are safe for concurrent use.
 type Context struct {
 	mu       sync.Mutex // guards what follows
 	log      *zap.Logger
@@ -22,7 +22,7 @@ type Context struct {
 	current  string       // the file's current-context at the last load
 }
 
-// LogTo names the log that is told when the file's current-context changes.
+// LogTo sets the logger for warnings that the file's current-context has changed.
 func (p *Context) LogTo(log *zap.Logger) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,8 +64,9 @@ func (l loader) Load() (*api.Config, error) {
 	return k, nil
 }
 
-// apply makes the kept context the current one of k, or returns the reason why k cannot be used.
-// It returns a log if the file's current-context has just changed to another context.
+// apply sets k's current context to the pinned context, or returns the reason why k cannot be used. If the
+// file's current-context has just changed to another context, it returns the logger for the caller's
+// warning.
 func (p *Context) apply(k *api.Config, overrides *clientcmd.ConfigOverrides) (log *zap.Logger, reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,7 +77,9 @@ func (p *Context) apply(k *api.Config, overrides *clientcmd.ConfigOverrides) (lo
 	entry := k.Contexts[p.name]
 	if entry == nil && p.entry != nil {
 		// After kubectl config rename-context, the cluster and the user are still there.
-		if entry = p.entry.DeepCopy(); k.Clusters[entry.Cluster] == nil || entry.AuthInfo != "" && k.AuthInfos[entry.AuthInfo] == nil {
+		entry = p.entry.DeepCopy()
+		userGone := entry.AuthInfo != "" && k.AuthInfos[entry.AuthInfo] == nil
+		if k.Clusters[entry.Cluster] == nil || userGone {
 			return nil, fmt.Sprintf("it no longer has the context %q", p.name)
 		}
 		k.Contexts[p.name] = entry

@@ -16,7 +16,7 @@ import (
 
 // kubeconfig is what one load has returned, in the form in which two loads are compared.
 type kubeconfig struct {
-	config   *rest.Config // with the content of the authority's file
+	config   *rest.Config // CAData holds the content of the CA file
 	endpoint *auth.Endpoint
 	lease    *auth.Lease // of a credential that is in the files; nil: a plugin fetches the credential
 }
@@ -43,11 +43,11 @@ func open(config *rest.Config, userAgent string) (*auth.Kubeconfig, error) {
 }
 
 // sameServer reports whether the files alone show that both lead to the same server. A rotation of
-// the authority passes if the old and the new certificate are listed together for a while.
+// the CA passes if the old and the new certificate are listed together for a while.
 func (k *kubeconfig) sameServer(other *kubeconfig) bool {
 	return k.sameURL(other) && k.config.ServerName == other.config.ServerName && k.proxy() == other.proxy() &&
 		k.verifies() == other.verifies() &&
-		(bytes.Equal(k.endpoint.Authority, other.endpoint.Authority) || k.sharesAuthority(other))
+		(bytes.Equal(k.endpoint.Authority, other.endpoint.Authority) || k.sharesCA(other))
 }
 
 func (k *kubeconfig) sameURL(other *kubeconfig) bool {
@@ -67,9 +67,9 @@ func (k *kubeconfig) verifies() bool {
 	return k.endpoint.TLS != nil && !k.endpoint.TLS.InsecureSkipVerify
 }
 
-// sharesAuthority reports whether both name an authority with the same key. The system's
-// authorities do not count: they vouch for anybody.
-func (k *kubeconfig) sharesAuthority(other *kubeconfig) bool {
+// sharesCA reports whether both name a CA with the same key. The system's
+// CAs do not count: they issue certificates to anybody.
+func (k *kubeconfig) sharesCA(other *kubeconfig) bool {
 	// What cannot be parsed has no certificates.
 	ours, _ := cert.ParseCertsPEM(k.endpoint.Authority)
 	theirs, _ := cert.ParseCertsPEM(other.endpoint.Authority)
@@ -99,7 +99,7 @@ func (k *kubeconfig) sameLease(other *kubeconfig) bool {
 	return k.lease.Authorization().Equal(other.lease.Authorization()) && k.lease.TLSIdentity() == other.lease.TLSIdentity()
 }
 
-// equal reports whether a server's answer to the one also holds for the other.
+// equal reports whether the result of an identity check for k also holds for other.
 func (k *kubeconfig) equal(other *kubeconfig) bool {
 	return k.endpoint.Origin == other.endpoint.Origin && k.sameLease(other) &&
 		reflect.DeepEqual(k.config.ExecProvider, other.config.ExecProvider)

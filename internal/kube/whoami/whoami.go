@@ -15,10 +15,11 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 )
 
-// Post sends a JSON body to a cluster with one credential. It impersonates as, unless that is nil.
-type Post func(as *header.As, path string, body []byte) (code int, answer []byte, err error)
+// Post sends a JSON body to a cluster with one credential. If the parameter as is not nil, it impersonates
+// that user.
+type Post func(as *header.As, path string, body []byte) (code int, response []byte, err error)
 
-// The answers that are not the expected user.
+// Errors for responses that do not show the expected user.
 var (
 	ErrRefused   = errors.New("the API server refuses the credential (401)")
 	ErrUnknown   = errors.New("the API server does not say which user it sees")
@@ -36,7 +37,8 @@ var forbidden = regexp.MustCompile(`User ("(?:[^"\\]|\\.)+") cannot (create|impe
 // 1.28, and v1beta1 in 1.27. Older clusters forbid it to most users, and name them in the refusal.
 func (post Post) User(as *header.As) (string, error) {
 	for _, version := range []string{"authentication.k8s.io/v1", "authentication.k8s.io/v1beta1"} {
-		code, body, err := post(as, "/apis/"+version+"/selfsubjectreviews", []byte(`{"apiVersion":"`+version+`","kind":"SelfSubjectReview"}`))
+		code, body, err := post(as, "/apis/"+version+"/selfsubjectreviews",
+			[]byte(`{"apiVersion":"`+version+`","kind":"SelfSubjectReview"}`))
 		if err != nil {
 			return "", err
 		}
@@ -48,13 +50,13 @@ func (post Post) User(as *header.As) (string, error) {
 }
 
 func userIn(code int, body []byte) (string, error) {
-	var answer struct {
+	var response struct {
 		Message string
 		Status  struct{ UserInfo struct{ Username string } }
 	}
-	_ = json.Unmarshal(body, &answer) // a refusal's status is a string, which is skipped
-	name := answer.Status.UserInfo.Username
-	switch refusal := forbidden.FindStringSubmatch(answer.Message); {
+	_ = json.Unmarshal(body, &response) // a refusal's status is a string, which is skipped
+	name := response.Status.UserInfo.Username
+	switch refusal := forbidden.FindStringSubmatch(response.Message); {
 	case code == http.StatusUnauthorized:
 		return "", ErrRefused
 	case code != http.StatusForbidden || refusal == nil:
@@ -91,8 +93,8 @@ func (post Post) Try(users []*header.As) error {
 	return nil
 }
 
-// somebody takes the place of a person's name, which is not known in advance.
-const somebody = "kuberelay-check"
+// placeholderName takes the place of a person's name, which is not known in advance.
+const placeholderName = "kuberelay-check"
 
 // Users returns the users to try for a grant's impersonation, and for the further users that its
 // client may ask for.
@@ -103,7 +105,7 @@ func Users(grant auth.Impersonation, further ...string) (users []*header.As) {
 		}
 	}
 	if grant.ForPeople() {
-		add(grant.Template().For(somebody, nil))
+		add(grant.Template().For(placeholderName, nil))
 	} else {
 		add(grant.As())
 	}

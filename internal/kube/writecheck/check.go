@@ -22,8 +22,8 @@ type Write struct {
 	Method      string
 	Path, Query string // escaped, as they go upstream
 	ContentType string
-	// Aggregated says that another server than kube-apiserver stores the resource. It may take a
-	// dry run for a real one, and gets none.
+	// Aggregated is true if an aggregated API server stores the resource. Such a server may execute a dry
+	// run as a real write, so it is never sent a dry run.
 	Aggregated bool
 	// Own says that kube-apiserver is certain to store the resource itself. Only then is a client's
 	// dry run trusted.
@@ -31,16 +31,16 @@ type Write struct {
 }
 
 // Ask sends a request to the cluster as the user of the write, with the write's header fields,
-// and returns the answer in JSON.
-type Ask func(method, target string, body []byte) (code int, answer []byte, err error)
+// and returns the response in JSON.
+type Ask func(method, target string, body []byte) (code int, response []byte, err error)
 
 // Refusal is why a write must not be sent.
 type Refusal struct {
 	// Code is 403 if the policy does not allow the write, 400 or 415 if the body cannot be read,
-	// or else the cluster's answer to the dry run.
+	// or else the cluster's response to the dry run.
 	Code    int
 	Message string
-	// Status is the cluster's answer to the dry run; nil: the refusal is kuberelay's.
+	// Status is the cluster's response to the dry run; nil: the refusal is kuberelay's.
 	Status []byte
 	// ByRules says that Message is the policy's own reason, as for a request that no rule allows.
 	ByRules bool
@@ -52,13 +52,14 @@ func forbid(format string, args ...any) error {
 	return &Refusal{Code: http.StatusForbidden, Message: fmt.Sprintf(format, args...)}
 }
 
-// Needed reports whether the write can need more than the policy allows. It is cheap.
+// Needed reports whether the write must go through [Write.Check], because it may need permissions that the
+// policy lacks. It is cheap.
 func (w *Write) Needed() bool {
-	return w.OnlyAsDryRun() || w.lacksAnyNamespace() || w.lacksCreate() || w.unsettled() != nil || w.lacksUnsafeDelete()
+	return w.OnlyAsDryRun() || w.lacksAnyNamespace() || w.lacksCreate() || w.requiredCheck() != nil || w.lacksUnsafeDelete()
 }
 
-// Check decides about a write that needs it, and returns the body to send in the place of the
-// client's. The error is a [*Refusal], or that of ask.
+// Check authorizes a write for which [Write.Needed] is true, and returns the body to send instead of the
+// client's. The error is a [*Refusal], or an error from ask.
 func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 	if w.OnlyAsDryRun() {
 		body, err := w.checkDryRun(body)
@@ -74,25 +75,25 @@ func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 	if w.lacksUnsafeDelete() {
 		return body, w.checkDelete(body)
 	}
-	second := w.unsettled()
-	if w.Method == http.MethodPost { // creates what the body says, whatever is stored
+	secondary := w.requiredCheck()
+	if w.Method == http.MethodPost { // the result does not depend on a stored object
 		result, _, err := w.dryRun(body, ask)
 		if err != nil {
 			return nil, err
 		}
-		return body, second.check(w, result, ask)
+		return body, secondary.check(w, result, ask)
 	}
 	d, err := readDocument(w.ContentType, body)
 	if err != nil {
 		return nil, err
 	}
-	if uid := d.uid(); uid != "" && second == nil {
+	if uid := d.uid(); uid != "" && secondary == nil {
 		return d.with(uid, "")
 	}
 	if w.Aggregated {
 		return nil, forbid("the request may create %s, which needs the verb create: add it to the policy, or set metadata.uid to that of the existing object", w.subject())
 	}
-	if body, err = d.with("", ""); err != nil { // the dry run must be of what is sent after it
+	if body, err = d.with("", ""); err != nil { // the dry run must use the same encoding as the real write
 		return nil, err
 	}
 	result, created, err := w.dryRun(body, ask)
@@ -101,10 +102,10 @@ func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 		return nil, err
 	case created && !w.allows("create"):
 		return nil, forbid("%s does not exist, and no rule of the policy allows create", w.subject())
-	case second == nil:
+	case secondary == nil:
 		return d.with(result.Metadata.UID, "")
 	}
-	if err := second.check(w, result, ask); err != nil || created {
+	if err := secondary.check(w, result, ask); err != nil || created {
 		return body, err
 	}
 	return d.with(result.Metadata.UID, result.Metadata.ResourceVersion)
@@ -112,17 +113,17 @@ func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 
 // dryRun returns the object as it would be after the write.
 func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err error) {
-	code, answer, err := ask(w.Method, strings.TrimSuffix(w.Path+"?dryRun=All&"+w.Query, "&"), body)
+	code, response, err := ask(w.Method, strings.TrimSuffix(w.Path+"?dryRun=All&"+w.Query, "&"), body)
 	switch created = code == http.StatusCreated; {
 	case err != nil:
 		return nil, false, err
-	case code >= http.StatusBadRequest && json.Valid(answer):
-		return nil, false, &Refusal{Code: code, Message: "the cluster refuses a dry run of the request", Status: answer}
+	case code >= http.StatusBadRequest && json.Valid(response):
+		return nil, false, &Refusal{Code: code, Message: "the cluster refuses a dry run of the request", Status: response}
 	case code != http.StatusOK && !created:
-		return nil, false, fmt.Errorf("the answer to a dry run is HTTP %d", code)
+		return nil, false, fmt.Errorf("a dry run returned HTTP %d", code)
 	}
-	if result = objectOf(answer, w.unsettled() != nil); result == nil || !created && result.Metadata.UID == "" {
-		return nil, false, forbid("the cluster's answer to a dry run does not show what the request would do to %s", w.subject())
+	if result = objectOf(response, w.requiredCheck() != nil); result == nil || !created && result.Metadata.UID == "" {
+		return nil, false, forbid("the cluster's response to a dry run does not show what the request would do to %s", w.subject())
 	}
 	return result, created, nil
 }
@@ -135,10 +136,12 @@ func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err 
 // k8s.io/kubernetes/pkg/registry.
 func (w *Write) lacksCreate() bool {
 	info := w.Info
-	if info.Verb != "update" && (info.Verb != "patch" || !strings.HasPrefix(mediaType(w.ContentType), "application/apply-patch")) {
+	isApply := info.Verb == "patch" && strings.HasPrefix(mediaType(w.ContentType), "application/apply-patch")
+	if info.Verb != "update" && !isApply {
 		return false
 	}
-	return (info.Subresource == "" || info.APIGroup == "" && w.resource() == "services/status") && !w.allows("create")
+	mayCreate := info.Subresource == "" || info.APIGroup == "" && w.resource() == "services/status"
+	return mayCreate && !w.allows("create")
 }
 
 // lacksAnyNamespace reports whether the write is the POST of a namespace, and the policy allows
@@ -153,7 +156,7 @@ func (w *Write) checkNamespace(body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name := d.name(); name == "" || !w.Policy.Holds(name, right("create", "", "namespaces", name)) {
+	if name := d.name(); name == "" || !w.Policy.Holds(name, permission("create", "", "namespaces", name)) {
 		return nil, forbid("the namespace %.200q cannot be created: only one that is named in full can", name)
 	}
 	return d.with("", "")
@@ -182,19 +185,22 @@ func (w *Write) checkDelete(body []byte) error {
 		unsafe = d.deletesUnsafely()
 	}
 	if unsafe {
-		return forbid("%s needs the verb %s on %s, and no rule of the policy allows it", unsafeOption, unsafeDelete, w.subject())
+		return forbid("%s needs the verb %s on %s, and no rule of the policy allows it",
+			unsafeOption, unsafeDelete, w.subject())
 	}
 	return nil
 }
 
 // allows reports whether the policy allows a verb on the object of the write.
 func (w *Write) allows(verb string) bool {
-	return w.Policy.Holds(w.Info.Namespace, right(verb, w.Info.APIGroup, w.resource(), w.Info.Name))
+	return w.Policy.Holds(w.Info.Namespace, permission(verb, w.Info.APIGroup, w.resource(), w.Info.Name))
 }
 
-// right is a rule for one verb; without a name, on all objects.
-func right(verb, group, resource, name string) policy.Rule {
-	return policy.Rule{Verbs: []string{verb}, APIGroups: []string{group}, Resources: []string{resource}, ResourceNames: []string{name}}
+// permission returns a rule for one verb. An empty name means all objects.
+func permission(verb, group, resource, name string) policy.Rule {
+	return policy.Rule{
+		Verbs: []string{verb}, APIGroups: []string{group}, Resources: []string{resource}, ResourceNames: []string{name},
+	}
 }
 
 func (w *Write) resource() string {

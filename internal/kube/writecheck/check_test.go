@@ -101,8 +101,8 @@ func TestWritesNeedWhatARoleWouldNeed(t *testing.T) {
 		"CBOR":                         {rules: "update services", line: "PUT " + service, contentType: "application/cbor", want: "415"},
 		"no protobuf":                  {rules: "update services", line: "PUT " + service, contentType: runtime.ContentTypeProtobuf, want: "400"},
 		"a dry run that is refused":    {rules: "update services", line: "PUT " + service, code: 422, want: "422"},
-		"a dry run without an object":  {rules: "update roles", line: "PUT " + roles + "/r", code: 200, result: "rules: 1", want: "403 the cluster's answer"},
-		"a dry run that is redirected": {rules: "update services", line: "PUT " + service, code: 302, want: "is HTTP 302"},
+		"a dry run without an object":  {rules: "update roles", line: "PUT " + roles + "/r", code: 200, result: "rules: 1", want: "403 the cluster's response"},
+		"a dry run that is redirected": {rules: "update services", line: "PUT " + service, code: 302, want: "returned HTTP 302"},
 
 		"escalate":                      {rules: "create,escalate roles", line: "POST " + roles, want: unneeded},
 		"a role that is held":           {rules: "create roles; get pods", line: "POST " + roles, code: 201, result: pods, want: "{}"},

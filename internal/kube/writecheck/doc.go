@@ -1,10 +1,10 @@
-// Package writecheck holds a policy to the second authorizations that kube-apiserver makes while
-// it handles a write: create when a PUT or an apply finds no object, escalate and bind for roles,
-// approve, sign and attest for signers, and others. The API server asks those about the user
-// that kuberelay calls as, and knows nothing of the policy.
+// Package writecheck applies a policy to the secondary authorization checks that kube-apiserver makes while
+// it handles a write: create when a PUT or an apply finds no object, escalate and bind for roles, approve,
+// sign and attest for signers, and others. The API server makes these checks for the user that it sees in
+// kuberelay's request, and knows nothing of the policy.
 //
-// Most of them depend on the stored object, which a request does not show. So the write is first
-// sent as a dry run, the policy decides about the result, and the write then goes on with the
+// Most of these checks depend on the stored object, which a request does not show. So the write is first
+// sent as a dry run, the result is checked against the policy, and the real write is then sent with the
 // object's UID as a precondition.
 //
 // The package also checks the two conditions of kuberelay run that depend on a request's body: that

@@ -24,8 +24,8 @@ type document interface {
 	// deletesUnsafely and dryRun read the body as DeleteOptions.
 	deletesUnsafely() bool
 	dryRun() []string
-	// with returns the body with a UID and a resource version, unless they are "". API servers take
-	// both as preconditions. JSON is encoded anew, so that no field is there twice.
+	// with returns the body with a UID and a resource version set, unless they are "". API servers treat
+	// both as preconditions. JSON is re-encoded, which removes duplicate fields.
 	with(uid, version string) ([]byte, error)
 }
 
@@ -51,11 +51,17 @@ func readDocument(contentType string, body []byte) (d document, err error) {
 		d, err = readJSON[operations](body)
 	case runtime.ContentTypeProtobuf:
 		d, err = readMessage(body)
-	default: // client-go then goes on with JSON
-		return nil, &Refusal{Code: http.StatusUnsupportedMediaType, Message: fmt.Sprintf("the policy cannot check a body of the type %.80q: send JSON", kind)}
+	default: // after a 415, client-go falls back to JSON
+		return nil, &Refusal{
+			Code:    http.StatusUnsupportedMediaType,
+			Message: fmt.Sprintf("the policy cannot check a body of the type %.80q: send JSON", kind),
+		}
 	}
-	if err != nil { // its text may quote the body
-		return nil, &Refusal{Code: http.StatusBadRequest, Message: "the policy has to check the request's body, which is not what its Content-Type says, or has a field twice"}
+	if err != nil { // err is not shown, because it may quote the body
+		return nil, &Refusal{
+			Code:    http.StatusBadRequest,
+			Message: "the policy has to check the request's body, which is not what its Content-Type says, or has a field twice",
+		}
 	}
 	return d, nil
 }
@@ -69,7 +75,7 @@ func readJSON[T fields | operations](body []byte) (v T, err error) {
 	return v, nil
 }
 
-// fields are an object, or a patch that has its form.
+// fields is a JSON object, or a patch with the same shape.
 type fields map[string]any
 
 func (f fields) uid() string { return f.metadata("uid") }
@@ -174,7 +180,8 @@ func (m *message) dryRun() []string {
 
 func (m *message) deletesUnsafely() bool {
 	var o metav1.DeleteOptions
-	return o.Unmarshal(m.Raw) == nil && o.IgnoreStoreReadErrorWithClusterBreakingPotential != nil && *o.IgnoreStoreReadErrorWithClusterBreakingPotential
+	return o.Unmarshal(m.Raw) == nil && o.IgnoreStoreReadErrorWithClusterBreakingPotential != nil &&
+		*o.IgnoreStoreReadErrorWithClusterBreakingPotential
 }
 
 // with appends further metadata fields, which protobuf merges into the first.

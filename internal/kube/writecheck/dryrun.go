@@ -11,7 +11,7 @@ func (w *Write) OnlyAsDryRun() bool {
 	return w.Policy.ForDryRuns() != w.Policy && !w.decideReal().Allowed
 }
 
-// decideReal returns the policy's decision about the write, were it no dry run.
+// decideReal returns the policy's decision about the write as if it were not a dry run.
 func (w *Write) decideReal() policy.Decision { return w.Policy.Decide(&policy.Request{Info: w.Info}) }
 
 // checkDryRun refuses a write unless it is certain to be a dry run, and returns the body to send.
@@ -26,7 +26,7 @@ func (w *Write) checkDryRun(body []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if body, err = d.with("", ""); err != nil { // no field is there twice now
+		if body, err = d.with("", ""); err != nil { // removes duplicate fields
 			return nil, err
 		}
 		asked = policy.IsDryRun(d.dryRun()) && !d.deletesUnsafely()

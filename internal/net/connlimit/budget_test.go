@@ -7,9 +7,9 @@ import (
 
 func TestIdleListenersTakeNothingFromABusyOne(t *testing.T) {
 	var b budget
-	prod := b.newLimiter(8000, maxRoom, nil)
+	prod := b.newLimiter(8000, maxLimit, nil)
 	for range 100 {
-		arrive(b.newLimiter(8000, maxRoom, nil), User(1)).conn.Close()
+		arrive(b.newLimiter(8000, maxLimit, nil), User(1)).conn.Close()
 	}
 	if got := prod.Limit(); got != 7000 {
 		t.Errorf("the limit is %d, want 7000", got)
@@ -45,7 +45,7 @@ func TestAFloodAtOneListenerLeavesRoomAtAnother(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var b budget
-			flooded, other := b.newLimiter(8000, maxRoom, nil), b.newLimiter(8000, maxRoom, nil)
+			flooded, other := b.newLimiter(8000, maxLimit, nil), b.newLimiter(8000, maxLimit, nil)
 			var undo []func()
 			for add := prepare(flooded); len(undo) < flooded.Limit(); {
 				undo = append(undo, add(len(undo)))
@@ -65,9 +65,9 @@ func TestAFloodAtOneListenerLeavesRoomAtAnother(t *testing.T) {
 
 func TestAListenerWhoseLimitHasFallenReplacesIdleConnections(t *testing.T) {
 	var b budget
-	c := b.newLimiter(8000, maxRoom, nil)
+	c := b.newLimiter(8000, maxLimit, nil)
 	idle := arriveMany(c, User(1), 3000)
-	b.newLimiter(8000, maxRoom, nil).AddPassed(7000)
+	b.newLimiter(8000, maxLimit, nil).AddPassed(7000)
 	if a := arrive(c, User(2)); a.closed.Load() || open(idle) != 2999 {
 		t.Errorf("the new connection is closed: %t; %d idle ones are open, want 2999", a.closed.Load(), open(idle))
 	}
@@ -76,7 +76,7 @@ func TestAListenerWhoseLimitHasFallenReplacesIdleConnections(t *testing.T) {
 func TestPendingConnectionsOfAllListenersHaveOneBound(t *testing.T) {
 	var b budget
 	for _, want := range []int{1750, 219} {
-		c := b.newLimiter(8000, maxRoom, nil)
+		c := b.newLimiter(8000, maxLimit, nil)
 		if !c.AddPending(want) || c.AddPending(1) || !c.AddPending(-1) {
 			t.Errorf("want room for exactly %d", want)
 		}
@@ -85,9 +85,9 @@ func TestPendingConnectionsOfAllListenersHaveOneBound(t *testing.T) {
 
 func TestTheListenersOfTheProcessShareABudget(t *testing.T) {
 	one, other := Shared(nil), Shared(nil)
-	one.AddPassed(plentiful)
-	defer one.AddPassed(-plentiful)
-	if got := other.Limit(); got != minRoom {
-		t.Errorf("the limit is %d, want %d", got, minRoom)
+	one.AddPassed(maxCapacity)
+	defer one.AddPassed(-maxCapacity)
+	if got := other.Limit(); got != minLimit {
+		t.Errorf("the limit is %d, want %d", got, minLimit)
 	}
 }

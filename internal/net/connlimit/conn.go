@@ -89,7 +89,7 @@ func Proxied(conn net.Conn) (proxied bool) {
 	return proxied
 }
 
-// maxWrappers bounds the connections around a tracked one.
+// maxWrappers bounds how many wrappers are unwrapped to find a tracked connection.
 const maxWrappers = 8
 
 // trackedOf finds the tracked connection that [Limiter.Listen] created for an accepted

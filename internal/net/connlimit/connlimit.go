@@ -11,17 +11,17 @@ const (
 	// minWaiting is how many waiting connections (those without a request in flight) any
 	// peer may have, even if the server is close to its limit.
 	minWaiting = 8
-	// spare is how many connections are accepted beyond the limit, so that their requests
-	// can get a refusal. Further connections are closed without an answer.
+	// spare is how many connections are accepted beyond the limit, so that their requests can get a refusal.
+	// Further connections are closed without a response.
 	spare = 64
-	// maxHeads bounds the total size of all incomplete request heads, in bytes. A head is
-	// a request line with its header fields.
-	maxHeads = 16 << 20
-	// largeHead is the length above which an incomplete head counts as large. Connections
-	// with a large head are closed first. Usual heads are shorter, even together with the
-	// TLS handshake.
-	largeHead = 8 << 10
-	// maxLarge is how many incomplete heads may be large at once.
+	// maxHeaderBytes bounds the total size of all incomplete request header blocks, in bytes. A header block is a
+	// request line with its header fields.
+	maxHeaderBytes = 16 << 20
+	// largeHeaderBytes is the length above which an incomplete header block counts as large. Connections with a
+	// large header block are closed first. Usual header blocks are shorter, even together with the TLS
+	// handshake.
+	largeHeaderBytes = 8 << 10
+	// maxLarge is how many incomplete header blocks may be large at once.
 	maxLarge = 128
 )
 
@@ -32,7 +32,7 @@ type Reason string
 const (
 	Share Reason = "share" // its peer had more than its share of connections
 	Full  Reason = "full"  // the limit was reached
-	Heads Reason = "heads" // incomplete heads took too much memory
+	Heads Reason = "heads" // incomplete header blocks took too much memory
 	Busy  Reason = "busy"  // refused: every connection has a request in flight
 )
 
@@ -48,13 +48,13 @@ type Limiter struct {
 	extraStreams counter          // requests in flight beyond the first of their connection
 	passed       atomic.Int64     // see [Limiter.AddPassed]
 	pending      counter          // see [Limiter.AddPending]
-	heads        atomic.Int64     // bytes of incomplete heads
+	heads        atomic.Int64     // bytes of incomplete header blocks
 
 	mu     sync.Mutex          // guards the lists; never held during input or output
 	n      counter             // changed under mu
 	peers  map[Peer]*peerConns // guarded by mu, like all below
 	queues [2]list.List        // of *tracked: unserved, servedBefore
-	large  list.List           // of *tracked: those with a large incomplete head
+	large  list.List           // of *tracked: those with a large incomplete header block
 }
 
 // The indexes of the queues from which connections are evicted. A connection is in the queue
@@ -76,7 +76,7 @@ type peerConns struct {
 // connection that it closes to make room, and for each request that it refuses for lack of
 // room. No lock is held during the call. refused may be nil, and must not block.
 func New(limit int, refused func(Reason, Peer)) *Limiter {
-	return new(budget).newLimiter(plentiful, limit, refused)
+	return new(budget).newLimiter(maxCapacity, limit, refused)
 }
 
 func (b *budget) newLimiter(capacity, limit int, refused func(Reason, Peer)) *Limiter {

@@ -222,7 +222,7 @@ func TestTheTotalSizeOfIncompleteHeadsIsBounded(t *testing.T) {
 	for _, a := range all {
 		a.read(8 << 10)
 	}
-	if n := open(all); n != maxHeads/(8<<10) || all[2999].closed.Load() || c.heads.Load() > maxHeads {
+	if n := open(all); n != maxHeaderBytes/(8<<10) || all[2999].closed.Load() || c.heads.Load() > maxHeaderBytes {
 		t.Errorf("%d connections are open, with %d bytes of heads", n, c.heads.Load())
 	}
 }
@@ -256,7 +256,7 @@ func TestPeers(t *testing.T) {
 func BenchmarkEnterAndLeave(b *testing.B) {
 	for _, n := range []int{0, 8000} {
 		b.Run(fmt.Sprint(n, " there"), func(b *testing.B) {
-			c := New(maxRoom, nil)
+			c := New(maxLimit, nil)
 			for i := range n {
 				arrive(c, User(uint32(i%10)))
 			}
@@ -271,7 +271,7 @@ func BenchmarkEnterAndLeave(b *testing.B) {
 }
 
 func BenchmarkRequest(b *testing.B) {
-	a := arrive(New(maxRoom, nil), User(1))
+	a := arrive(New(maxLimit, nil), User(1))
 	a.in = 500
 	buf := make([]byte, 4096)
 	for b.Loop() {

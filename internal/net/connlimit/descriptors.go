@@ -7,12 +7,12 @@ import (
 )
 
 const (
-	// maxRoom is one listener's limit if descriptors are plentiful.
-	maxRoom = 16384
-	// plentiful is the size of the budget in that case.
-	plentiful = 4 * maxRoom
-	// minRoom is a listener's limit if hardly any descriptors are left.
-	minRoom = 16
+	// maxLimit is one listener's limit if descriptors are plentiful.
+	maxLimit = 16384
+	// maxCapacity is the size of the shared budget if descriptors are plentiful.
+	maxCapacity = 4 * maxLimit
+	// minLimit is a listener's limit if hardly any descriptors are left.
+	minLimit = 16
 	// reserved are the descriptors kept for probes, operators, peers, logs and
 	// files.
 	reserved = 256
@@ -21,16 +21,17 @@ const (
 	descriptorsPerConn = 3
 )
 
-// Room is an nth of the connections for which the process has descriptors, for a server that has no
-// [Limiter].
-func Room(n int) int { return min(maxRoom, max(minRoom, capacity(descriptors())/n)) }
+// Room returns 1/n of the number of connections that the process has file descriptors for. It is the limit
+// for a server without a [Limiter].
+func Room(n int) int { return min(maxLimit, max(minLimit, capacity(descriptors())/n)) }
 
-// capacity is for how many connections the descriptors suffice. 0 descriptors means no limit.
+// capacity returns how many connections the given number of file descriptors allows. 0 means unlimited
+// descriptors.
 func capacity(descriptors int) int {
 	if descriptors == 0 {
-		return plentiful
+		return maxCapacity
 	}
-	return min(plentiful, max(minRoom, (descriptors-reserved)/descriptorsPerConn))
+	return min(maxCapacity, max(minLimit, (descriptors-reserved)/descriptorsPerConn))
 }
 
 // Listen wraps l so that [Limiter.Enter] can track its connections. If the process

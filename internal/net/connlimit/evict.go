@@ -17,8 +17,8 @@ func (c *Limiter) enter(m *tracked, p Peer) {
 	}
 }
 
-// admit puts m into the limiter, and returns the connections to close for it: m
-// itself if there is no room at all.
+// admit adds m to the limiter, and returns the connections to evict in its favour. If there is no room at
+// all, it returns m itself.
 func (c *Limiter) admit(m *tracked, p Peer) (evictions [2]eviction) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -28,9 +28,9 @@ func (c *Limiter) admit(m *tracked, p Peer) (evictions [2]eviction) {
 		c.peers[p] = g
 	}
 	limit := c.Limit()
-	others := g.n - int(g.busy.Load())
+	peerWaiting := g.n - int(g.busy.Load())
 	g.n++ // counted from here on, so that the peer's entry stays
-	if others >= max(limit-c.Len(), minWaiting) {
+	if peerWaiting >= max(limit-c.Len(), minWaiting) {
 		evictions[0] = eviction{c.takeWaiting(&g.queues), Share}
 	}
 	if c.Len() >= limit && int(c.busy.Load()) < c.Len() {
@@ -49,7 +49,7 @@ func (c *Limiter) admit(m *tracked, p Peer) (evictions [2]eviction) {
 	return evictions
 }
 
-// evict closes a connection that had to make room, if there is one.
+// evict closes the evicted connection, if there is one, and reports the refusal.
 func (c *Limiter) evict(l eviction, p Peer) {
 	if l.m == nil {
 		return

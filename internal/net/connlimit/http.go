@@ -21,8 +21,8 @@ func (c *Limiter) Enter(ctx context.Context, conn net.Conn, peer Peer) context.C
 	return context.WithValue(ctx, trackedKey{}, m)
 }
 
-// Handler returns h, and marks a request's connection as busy while h runs. If
-// more requests are in flight than there may be connections, full answers.
+// Handler returns h, and marks a request's connection as busy while h runs. If more requests are in flight
+// than there may be connections, it calls full instead.
 func (c *Limiter) Handler(h, full http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		m, ok := r.Context().Value(trackedKey{}).(*tracked)
@@ -32,13 +32,13 @@ func (c *Limiter) Handler(h, full http.Handler) http.Handler {
 		}
 		streams := m.streams.Load()
 		if streams == nil && !m.begin() || streams != nil && !streams.begin() {
-			m.close() // it has to make room; while it is open, the server would answer 200
+			m.close() // already evicted; close it now, or the server would send an empty 200
 			return
 		}
 		if streams != nil {
 			defer streams.end()
-		} else if outlasting, ok := w.(interface{ AtEnd(func(last bool)) }); ok {
-			outlasting.AtEnd(m.end) // its answers may go on after h has returned
+		} else if detachable, ok := w.(interface{ AtEnd(func(last bool)) }); ok {
+			detachable.AtEnd(m.end) // the response may stay open after h has returned
 		} else {
 			defer func() { m.end(w.Header().Get("Connection") == "close") }()
 		}

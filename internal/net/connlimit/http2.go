@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// Streams is a connection that carries several requests at a time. It is busy while it has
-// any, and each of them counts towards the limit, as each may need a connection to an API
-// server. Its bytes do not show where a head begins and ends, so its server reports that.
+// Streams tracks an HTTP/2 connection. The connection is busy while it has any request. Each request counts
+// towards the limit, because each may need a connection to an API server. The limiter cannot find header
+// blocks in the connection's bytes, so the server reports them.
 type Streams struct {
 	m *tracked
 
@@ -24,16 +24,16 @@ func Multiplex(ctx context.Context) *Streams {
 	}
 	s := &Streams{m: m}
 	m.streams.Store(s)
-	m.headEnded() // the handshake
+	m.headersEnded() // stop counting the bytes of the TLS handshake
 	return s
 }
 
-// HeadGrows counts bytes of an incomplete head. If there are too many large ones, the
+// HeadGrows counts bytes of an incomplete header block. If there are too many large header blocks, the
 // connection may be closed even though it has requests.
-func (s *Streams) HeadGrows(n int) { s.m.headGrows(n) }
+func (s *Streams) HeadGrows(n int) { s.m.headersGrow(n) }
 
-// HeadEnded says that the head is complete.
-func (s *Streams) HeadEnded() { s.m.headEnded() }
+// HeadEnded says that the header block is complete.
+func (s *Streams) HeadEnded() { s.m.headersEnded() }
 
 // begin is [tracked.begin] for one of the requests.
 func (s *Streams) begin() bool {

@@ -137,7 +137,7 @@ func TestAWaitingConnectionGivesItsDescriptorToTheNext(t *testing.T) {
 }
 
 func TestTheRoomOfThisProcess(t *testing.T) {
-	if one, four := Room(1), Room(4); one < minRoom || one > maxRoom || four > one {
+	if one, four := Room(1), Room(4); one < minLimit || one > maxLimit || four > one {
 		t.Errorf("room for %d connections of one server, and %d of each of four", one, four)
 	}
 }

@@ -17,8 +17,8 @@ type Peer struct {
 // User is a user of this machine.
 func User(uid uint32) Peer { return Peer{uid: uid, hasUID: true} }
 
-// Host is the host at an IPv4 address, or the /64 network of an IPv6 address,
-// since a single host can have all addresses of one.
+// Host is the host at an IPv4 address, or the /64 network of an IPv6 address, since a single host can have a
+// whole /64.
 func Host(a net.Addr) Peer {
 	tcp, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -29,7 +29,7 @@ func Host(a net.Addr) Peer {
 	if ip.Is6() && !ip.IsLoopback() {
 		bits = 64
 	}
-	network, _ := ip.Prefix(bits) // an invalid address has an invalid one
+	network, _ := ip.Prefix(bits) // an invalid address yields an invalid prefix
 	return Peer{network: network}
 }
 

@@ -28,8 +28,8 @@ type tracked struct {
 
 	state  atomic.Int32
 	used   atomic.Bool  // a request has ended since the last check
-	head   atomic.Int64 // bytes of the incomplete head
-	last   atomic.Bool  // no request follows: what still comes is the rest of a body, and discarded
+	head   atomic.Int64 // bytes of the incomplete header block
+	last   atomic.Bool  // no request follows, so further bytes are the discarded rest of a body
 	served bool         // it has had a request; used by one handler at a time
 
 	streams atomic.Pointer[Streams] // nil: it has one request at a time
@@ -66,7 +66,7 @@ func (m *tracked) begin() bool {
 	if !m.markBusy() {
 		return false
 	}
-	m.headEnded()
+	m.headersEnded()
 	return true
 }
 
@@ -100,22 +100,23 @@ func (m *tracked) end(last bool) {
 	}
 }
 
-// received counts received bytes of a head; those of a body do not count.
+// received counts received bytes of a header block; those of a body do not count.
 func (m *tracked) received(n int) {
 	if n <= 0 || m.state.Load() == busy || m.peerConns == nil || m.last.Load() || m.streams.Load() != nil {
 		return
 	}
-	m.headGrows(n)
+	m.headersGrow(n)
 }
 
-// headGrows counts bytes of a head, and closes connections if all heads have too many.
-func (m *tracked) headGrows(n int) {
+// headersGrow counts n more bytes of a header block, and evicts connections if the header limits are
+// exceeded.
+func (m *tracked) headersGrow(n int) {
 	head, all := m.head.Add(int64(n)), m.limiter.heads.Add(int64(n))
 	if m.state.Load() == closed { // nothing else would subtract them again
-		m.headEnded()
+		m.headersEnded()
 		return
 	}
-	becomesLarge := head > largeHead && head-int64(n) <= largeHead
+	becomesLarge := head > largeHeaderBytes && head-int64(n) <= largeHeaderBytes
 	if becomesLarge {
 		m.limiter.mu.Lock()
 		if m.elements[inLimiter] != nil && m.elements[inLarge] == nil {
@@ -123,19 +124,19 @@ func (m *tracked) headGrows(n int) {
 		}
 		m.limiter.mu.Unlock()
 	}
-	if becomesLarge || all > maxHeads {
-		m.limiter.evictLargeHeads()
+	if becomesLarge || all > maxHeaderBytes {
+		m.limiter.evictLargeHeaders()
 	}
 }
 
-// headEnded subtracts the bytes of a complete head from the total.
-func (m *tracked) headEnded() {
+// headersEnded subtracts the bytes of a complete header block from the total.
+func (m *tracked) headersEnded() {
 	n := m.head.Swap(0)
 	if n == 0 {
 		return
 	}
 	m.limiter.heads.Add(-n)
-	if n <= largeHead {
+	if n <= largeHeaderBytes {
 		return
 	}
 	m.limiter.mu.Lock()
@@ -156,7 +157,7 @@ func (m *tracked) untrack() {
 		m.limiter.busy.Add(-1)
 		m.peerConns.busy.Add(-1)
 	}
-	m.headEnded()
+	m.headersEnded()
 	m.limiter.mu.Lock()
 	defer m.limiter.mu.Unlock()
 	m.limiter.remove(m)

@@ -15,27 +15,27 @@ import (
 )
 
 const (
-	// HalfOpenTimeout is how long one direction may be silent after the other has ended.
+	// HalfOpenTimeout is how long one direction may be idle after the other has ended.
 	HalfOpenTimeout = 30 * time.Second
-	// recordSize is that of the largest TLS record's content.
+	// recordSize is the maximum payload of a TLS record.
 	recordSize = 16 << 10
 )
 
 // Side is one of two joined connections.
 type Side struct {
 	Conn net.Conn
-	// Passed is told of the bytes that were read from Conn and written to the other side.
+	// Passed is called after n bytes from Conn were written to the other side.
 	Passed func(n int)
-	// Arrived, unless nil, is told of such bytes before they are written. The other side may answer
-	// them before Passed is called, so only this call shows which side has spoken last.
+	// Arrived, unless nil, is called after bytes are read from Conn, before they are written. The other side
+	// may respond to them before Passed is called, so only this call shows which side has sent last.
 	Arrived func()
 }
 
 var copying = guard.At("relayed bytes")
 
-// Join copies in both directions until both have ended, one fails, or ctx ends. The end of one
-// direction is passed on as a half-close, and a failure as a reset: a part must not look like the
-// whole. Both connections are closed when Join returns.
+// Join copies in both directions until both have ended, one fails, or ctx ends. The end of one direction is
+// passed on as a half-close, and a failure as a reset: truncated data must not look complete. Both
+// connections are closed when Join returns.
 func Join(ctx context.Context, a, b Side) {
 	closeBoth := func() {
 		a.Conn.Close()
@@ -44,7 +44,8 @@ func Join(ctx context.Context, a, b Side) {
 	defer closeBoth()
 	defer copying.OnDone(ctx, closeBoth)()
 	var halfOpen atomic.Bool
-	var wholeAtA, wholeAtB atomic.Bool // a reset would drop what that side has yet to receive
+	// Set once a side was sent all data up to EOF. It must not be reset then, which would drop data in transit.
+	var wholeAtA, wholeAtB atomic.Bool
 	direction := func(from, to Side, whole, wholeBack *atomic.Bool) {
 		copying.Do(func() { whole.Store(pass(from, to.Conn, &halfOpen)) })
 		if whole.Load() && closeWrite(to.Conn) {
@@ -71,17 +72,17 @@ func Join(ctx context.Context, a, b Side) {
 	other.Wait()
 }
 
-// ResetOnClose has the other end of a TCP connection see an error once c is closed.
+// ResetOnClose makes Close send a TCP reset, so that the peer sees an error instead of EOF.
 func ResetOnClose(c net.Conn) {
 	if tcp, ok := c.(interface{ SetLinger(sec int) error }); ok {
 		_ = tcp.SetLinger(0) // fails for a closed connection
 	}
 }
 
-// A mover waits for bytes, and passes some on.
+// A mover waits for data, and copies one piece of it.
 type mover func() (n int, err error)
 
-// pass copies one direction, and reports whether it has ended in order.
+// pass copies one direction, and reports whether it has ended cleanly.
 func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
 	if from.Arrived == nil {
 		from.Arrived = func() {}
@@ -92,7 +93,7 @@ func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
 	}
 	for {
 		if halfOpen.Load() {
-			limitSilence(from.Conn, to)
+			setHalfOpenDeadlines(from.Conn, to)
 		}
 		n, err := move()
 		if n > 0 {
@@ -100,7 +101,7 @@ func pass(from Side, to net.Conn, halfOpen *atomic.Bool) bool {
 		}
 		if err != nil {
 			halfOpen.Store(true)
-			limitSilence(to, from.Conn)
+			setHalfOpenDeadlines(to, from.Conn)
 			return errors.Is(err, io.EOF)
 		}
 	}
@@ -120,9 +121,9 @@ func buffered(from, to net.Conn, arrived func()) mover {
 	}
 }
 
-// limitSilence sets the deadlines of a direction. They fail for a closed connection, as does
-// what they bound.
-func limitSilence(from, to net.Conn) {
+// setHalfOpenDeadlines applies [HalfOpenTimeout] to one direction. Errors are ignored: they mean that a
+// connection is closed, which the next read or write reports.
+func setHalfOpenDeadlines(from, to net.Conn) {
 	deadline := time.Now().Add(HalfOpenTimeout)
 	_ = from.SetReadDeadline(deadline)
 	_ = to.SetWriteDeadline(deadline)

@@ -10,11 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// A closed socket answers further bytes with a reset. That reset discards what the socket has not
-// sent yet, and on some systems also what the peer has not read yet.
+// A closed socket responds to further bytes with a reset. That reset discards what the socket has not sent
+// yet, and on some systems also what the peer has not read yet.
 
 const (
-	// LingerTimeout is how long a peer may take none of the bytes that are still on their way to it.
+	// LingerTimeout is how long to wait for a peer that acknowledges no further bytes.
 	LingerTimeout = 5 * time.Minute
 	// lingerPoll is how often the peer's progress is checked.
 	lingerPoll = time.Second
@@ -28,7 +28,7 @@ var lingering = guard.At("end of a connection")
 func Linger(c net.Conn) {
 	lingering.Go(func() {
 		halfClosed := false
-		for layer := c; layer != nil; layer = below(layer) { // TLS ends only its own layer
+		for layer := c; layer != nil; layer = unwrap(layer) { // TLS ends only its own layer
 			halfClosed = closeWrite(layer) || halfClosed
 		}
 		if halfClosed {
@@ -37,7 +37,7 @@ func Linger(c net.Conn) {
 	}, func() { c.Close() })
 }
 
-// awaitDelivery discards what the peer sends until the peer's machine has all that was written.
+// awaitDelivery discards what the peer sends until its TCP stack has acknowledged all written bytes.
 func awaitDelivery(c net.Conn) { discardWhile(c, func(unsent int) bool { return unsent > 0 }) }
 
 // discardWhile reads until the connection ends, the peer exceeds [LingerTimeout], or more is false.
@@ -53,8 +53,8 @@ func discardWhile(c net.Conn, more func(unsent int) bool) {
 	}
 }
 
-// below returns the connection that c wraps, or nil.
-func below(c net.Conn) net.Conn {
+// unwrap returns the connection that c wraps, or nil.
+func unwrap(c net.Conn) net.Conn {
 	if wrapper, ok := c.(interface{ NetConn() net.Conn }); ok {
 		return wrapper.NetConn()
 	}

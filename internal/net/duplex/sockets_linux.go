@@ -42,8 +42,7 @@ type sockets struct {
 	receive, send func(fd uintptr) bool // made once: a method value allocates
 }
 
-// betweenSockets returns nil unless both connections are bare sockets: a wrapper may have bytes
-// of its own.
+// betweenSockets returns nil unless both connections are bare sockets: a wrapper may hold buffered bytes.
 func betweenSockets(from, to net.Conn, arrived func()) mover {
 	s := &sockets{from: rawOf(from), to: rawOf(to), arrived: arrived}
 	if s.from == nil || s.to == nil {
@@ -85,7 +84,7 @@ func (s *sockets) tryRead(fd uintptr) bool {
 	if s.pipe == nil {
 		s.buffer, _ = buffers.Get().(*[bufferSize]byte)
 	}
-	s.read, s.err = uninterrupted(func() (int, error) {
+	s.read, s.err = ignoringEINTR(func() (int, error) {
 		if s.pipe != nil {
 			return splice(int(fd), s.pipe.ends[1], pipeSize)
 		}
@@ -102,7 +101,7 @@ func (s *sockets) tryRead(fd uintptr) bool {
 func (s *sockets) tryWrite(fd uintptr) bool {
 	for s.err = nil; s.written < s.read && s.err == nil; {
 		var n int
-		n, s.err = uninterrupted(func() (int, error) {
+		n, s.err = ignoringEINTR(func() (int, error) {
 			if s.pipe != nil {
 				return splice(s.pipe.ends[0], int(fd), s.read-s.written)
 			}
@@ -123,7 +122,7 @@ func (s *sockets) release() {
 	s.buffer, s.pipe = nil, nil
 }
 
-func uninterrupted(call func() (int, error)) (int, error) {
+func ignoringEINTR(call func() (int, error)) (int, error) {
 	for {
 		if n, err := call(); !errors.Is(err, unix.EINTR) {
 			return max(n, 0), err
@@ -142,7 +141,7 @@ type pipe struct {
 	cleanup runtime.Cleanup
 }
 
-// takePipe returns an empty pipe; nil if there is none to be had.
+// takePipe returns an empty pipe, or nil if none is available.
 func takePipe() *pipe {
 	if pipesInUse.Add(1) <= maxPipes {
 		if p, ok := pipes.Get().(*pipe); ok {
@@ -158,7 +157,8 @@ func takePipe() *pipe {
 	return nil
 }
 
-// release gives a pipe back. One that still has bytes must never serve another connection.
+// release returns an empty pipe to the pool. It closes any other pipe, whose bytes must never reach another
+// connection.
 func (p *pipe) release(empty bool) {
 	pipesInUse.Add(-1)
 	if empty {
@@ -176,7 +176,7 @@ func closePipe(ends [2]int) {
 // Unsent returns how many bytes the peer's machine has not acknowledged. It returns 0 if the
 // connection has ended, or if the system cannot tell.
 func Unsent(c net.Conn) (n int) {
-	for ; c != nil; c = below(c) {
+	for ; c != nil; c = unwrap(c) {
 		socket, ok := c.(syscall.Conn)
 		if !ok {
 			continue

@@ -34,8 +34,8 @@ var polling = guard.At("clients' hang-ups")
 // breaks, even if there are unread bytes. f must not block. Call forget when c is
 // closed or no longer matters; a call of f that has begun may still be running then.
 //
-// It returns nil if c cannot be watched: it is not a socket, the system has run out
-// of something, or the poller is closed.
+// It returns nil if c cannot be watched: it is not a socket, the system has run out of resources, or the
+// poller is closed.
 func (p *Poller) Watch(c net.Conn, f func()) (forget func()) {
 	socket, ok := c.(syscall.Conn)
 	if !ok {
@@ -51,7 +51,7 @@ func (p *Poller) Watch(c net.Conn, f func()) (forget func()) {
 	return func() { p.take(key) } // the kernel forgets a socket when it is closed
 }
 
-// add returns the key under which a socket is watched from now on; 0: it is not.
+// add starts watching a socket, and returns its key, or 0 on failure.
 func (p *Poller) add(socket int, f func()) (key uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -83,7 +83,7 @@ func (p *Poller) open() bool {
 	if err != nil {
 		return false
 	}
-	_ = unix.SetNonblock(fd, true) // on error, it has no deadlines either
+	_ = unix.SetNonblock(fd, true) // on error, SetDeadline fails below
 	epoll := os.NewFile(uintptr(fd), "epoll")
 	raw, err := epoll.SyscallConn()
 	if err != nil || epoll.SetDeadline(time.Time{}) != nil { // the runtime does not watch it
@@ -106,7 +106,7 @@ func (p *Poller) report(fd uintptr) (done bool) {
 		}
 		for _, e := range events[:max(n, 0)] {
 			if f := p.take(uint64(uint32(e.Pad))<<32 | uint64(uint32(e.Fd))); f != nil {
-				polling.Do(f) // the kernel does not report the others again
+				polling.Do(f) // a panic must not lose the remaining events, which are reported only once
 			}
 		}
 	}

@@ -10,8 +10,11 @@ import (
 	"strings"
 )
 
-// adoptOrListen returns the inherited sockets that have an address, or else opens a new one.
-func (in Inherited) adoptOrListen(ctx context.Context, address string, o Options, replaced []net.Listener) ([]net.Listener, error) {
+// adoptOrListen returns the inherited sockets that are bound to address, or opens a new socket if there is
+// none.
+func (in Inherited) adoptOrListen(
+	ctx context.Context, address string, o Options, replaced []net.Listener,
+) ([]net.Listener, error) {
 	var adopted []net.Listener
 	conflict := ""
 	for _, name := range slices.Sorted(maps.Keys(in)) {
@@ -24,7 +27,8 @@ func (in Inherited) adoptOrListen(ctx context.Context, address string, o Options
 				adopted = append(adopted, l)
 			case hasPort(ctx, address, bound):
 				replaced = nil // systemd keeps its socket open, so the new one must not overlap with it
-				conflict = fmt.Sprintf("; systemd's socket %s listens on %s: give its ListenStream= and the listener the same address (docs/install.md#socket-activation)", name, bound)
+				conflict = fmt.Sprintf("; systemd's socket %s listens on %s: give its ListenStream= and the listener the same address (docs/install.md#socket-activation)",
+					name, bound)
 			}
 		}
 	}
@@ -70,8 +74,8 @@ func hasPort(ctx context.Context, address string, bound net.Addr) bool {
 	return err == nil && port == tcp.Port
 }
 
-// CheckMode returns an error if the address is that of an inherited Unix socket which admits more
-// users than the mode. Only systemd can change that socket's mode.
+// CheckMode returns an error if address names an inherited Unix socket that lets more users connect than mode
+// does. Only systemd can change that socket's mode.
 func (in Inherited) CheckMode(address string, mode os.FileMode) error {
 	for name, sockets := range in {
 		for _, l := range sockets {

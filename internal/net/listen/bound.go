@@ -35,7 +35,7 @@ type boundListener struct {
 	slots     chan struct{} // holds one element per open connection
 	closed    chan struct{}
 	closeOnce sync.Once
-	full      atomic.Bool // whether this was logged
+	full      atomic.Bool // the warning about the limit was logged
 	log       *zap.Logger
 }
 

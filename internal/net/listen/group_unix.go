@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// copyGroup gives the new file at path the group of the former one. Where this process may
-// not, the file keeps the group that it would have after a restart.
+// copyGroup gives the new file at path the group of the former one. If this process lacks the permission, the
+// file keeps the group that it would have after a restart.
 func copyGroup(path string, made, former fs.FileInfo) {
 	if group := former.Sys().(*syscall.Stat_t).Gid; group != made.Sys().(*syscall.Stat_t).Gid {
 		_ = os.Lchown(path, -1, int(group))

@@ -33,7 +33,7 @@ type Inherited map[string][]net.Listener
 // sockets are closed.
 func Systemd() (Inherited, error) {
 	files := activation.Files(true)
-	// Newer than package activation (systemd 259).
+	// Package activation does not know this variable, which systemd 259 added.
 	if err := os.Unsetenv("LISTEN_PIDFDID"); err != nil {
 		return nil, err
 	}
@@ -66,9 +66,8 @@ func inherit(f *os.File) (net.Listener, error) {
 	return l, nil
 }
 
-// Listen opens the listening sockets at address: systemd:NAME stands for all
-// inherited sockets of that name, and any other address for the inherited socket that
-// has it. Without such a socket, it is as for [Listen].
+// Listen opens the listening sockets at address. systemd:NAME selects all inherited sockets of that name. Any
+// other address selects the inherited socket that is bound to it, or else is passed to [Listen].
 //
 // Only the options for connections apply to an inherited socket. Its file mode
 // and keep-alive probes are set in its unit: SocketMode=, KeepAlive=.
@@ -105,7 +104,7 @@ func duplicateAll(address string, originals []net.Listener, o Options) ([]net.Li
 			}
 			return nil, errors.Join(errs...)
 		}
-		opened = append(opened, Bound(watched(l), o))
+		opened = append(opened, Bound(trackSocketFile(l), o))
 	}
 	return opened, nil
 }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// checkInherited returns why f is not a listening stream socket. The reasons
-// continue "socket NAME".
+// checkInherited returns an error unless f is a listening stream socket. The error's text is written to
+// follow "socket NAME".
 func checkInherited(f *os.File) error {
 	// Not f.Fd, which would make the socket blocking for all processes that
 	// share it.

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// DefaultMaxConnections is the default bound.
+// DefaultMaxConnections is the default of [Options.MaxConnections].
 const DefaultMaxConnections = 16384
 
 // DefaultSocketMode lets only the owner connect to a Unix socket.
@@ -45,8 +45,8 @@ type Options struct {
 // Errors are those of package net, as kubectl proxy prints them. Inherited
 // sockets have addresses too, see [Inherited].
 //
-// replaced are unbounded sockets of Listen that the caller is about to close. A TCP address may
-// overlap with theirs.
+// replaced are sockets that Listen opened without a connection limit, and that the caller is about to close.
+// A TCP address may overlap with their addresses.
 func Listen(ctx context.Context, address string, o Options, replaced ...net.Listener) (net.Listener, error) {
 	var l net.Listener
 	var err error
@@ -68,8 +68,8 @@ func Listen(ctx context.Context, address string, o Options, replaced ...net.List
 	return Bound(l, o), nil
 }
 
-// Probe returns an error unless this host has the host of a TCP address. It binds another
-// port for a moment, so that it takes nothing from a process that runs or starts.
+// Probe checks that this machine can listen on the host part of a TCP address. It briefly binds an ephemeral
+// port, so that it cannot conflict with a process that uses the configured port.
 func Probe(ctx context.Context, address string) (net.Addr, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -77,7 +77,8 @@ func Probe(ctx context.Context, address string) (net.Addr, error) {
 	}
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s: %w: use one of this host's addresses (see ip address)", address, cmp.Or(errors.Unwrap(err), err))
+		return nil, fmt.Errorf("cannot listen on %s: %w: use one of this host's addresses (see ip address)",
+			address, cmp.Or(errors.Unwrap(err), err))
 	}
 	bound := *l.Addr().(*net.TCPAddr)
 	bound.Port, _ = strconv.Atoi(port) // messages name the configured port

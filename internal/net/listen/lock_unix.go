@@ -51,14 +51,14 @@ func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	}
 }
 
-// openLock opens the lock file. It refuses one that others may have open.
+// openLock opens the lock file. It refuses a file that other users may have open.
 func openLock(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|syscall.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	info, err := f.Stat()
-	if err == nil && (!info.Mode().IsRegular() || info.Mode().Perm()&fileperm.Others(info) != 0 || info.Sys().(*syscall.Stat_t).Uid != uint32(os.Geteuid())) {
+	if err == nil && !isPrivateFile(info) {
 		err = fs.ErrPermission
 	}
 	if err != nil {
@@ -66,6 +66,13 @@ func openLock(path string) (*os.File, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// isPrivateFile reports whether info describes a regular file that this user owns and no other user can access.
+func isPrivateFile(info fs.FileInfo) bool {
+	return info.Mode().IsRegular() &&
+		info.Mode().Perm()&fileperm.Others(info) == 0 &&
+		info.Sys().(*syscall.Stat_t).Uid == uint32(os.Geteuid())
 }
 
 // waitLock locks f. It returns false if the file system has no locks, and an

@@ -37,8 +37,8 @@ func (l *preparedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// prepared closes a refused connection. It also does so after a panic, which
-// the caller recovers: the connection must not keep its slot.
+// prepared applies prepare to c, and closes c if it is refused. It also closes c after a panic, which the
+// caller recovers: the connection must not keep its slot.
 func (l *preparedListener) prepared(c net.Conn) (prepared net.Conn) {
 	defer func() {
 		if prepared == nil {

@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// SelfTest is the request by which kuberelay checks that a listener of its own answers. It is refused
-// because it names no host: it needs a connection that is accepted and served, and leaves nothing in
-// audit logs and metrics. A TLS listener refuses it as well.
+// SelfTest is the request by which kuberelay checks that one of its listeners responds. It has no Host
+// header, so every listener refuses it, with or without TLS. The refusal shows that connections are accepted
+// and served, and leaves no trace in audit logs and metrics.
 const SelfTest = "GET / HTTP/1.1\r\nConnection: close\r\n\r\n"
 
-// Reaches reports whether a connection from this host to host:port would arrive at a bound address.
-// The host is looked up only if the ports are the same; if that fails, the answer is false.
+// Reaches reports whether a connection from this host to host:port would arrive at a bound address. The host
+// is looked up only if the ports are the same; if that fails, the result is false.
 func Reaches(ctx context.Context, target string, bound net.Addr) bool {
 	if !hasPort(ctx, target, bound) {
 		return false

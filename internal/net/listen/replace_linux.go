@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// listenTCP opens a TCP socket, even if the address overlaps with that of a socket in replaced,
-// as 0.0.0.0:8443 does with 127.0.0.1:8443.
+// listenTCP opens a TCP socket, even if the address overlaps with a socket in replaced, as 0.0.0.0:8443 does
+// with 127.0.0.1:8443.
 //
 // Linux allows such an overlap only between sockets that have SO_REUSEPORT. The option is set for
 // the duration of the bind, so the old sockets go on serving until the caller closes them, and

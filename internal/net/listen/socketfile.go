@@ -9,10 +9,10 @@ import (
 	"sync"
 )
 
-// Keep makes sure that clients still reach a listener of this package, if that is a Unix
-// socket in the file system. A socket that was deleted is made anew with the mode, and with the
-// group that it had; open connections stay. restored reports that. The error is why clients
-// cannot connect: Keep removes neither another file nor another process's socket.
+// Keep ensures that clients can still reach l, if l is a Unix socket of this package with a file. It
+// recreates a deleted socket with the given mode and its former group, and then reports restored. Open
+// connections are not affected. An error says why clients cannot connect: Keep never removes another file or
+// another process's socket.
 func Keep(ctx context.Context, l net.Listener, mode fs.FileMode) (restored bool, err error) {
 	switch l := l.(type) {
 	case *boundListener:
@@ -27,7 +27,7 @@ func Keep(ctx context.Context, l net.Listener, mode fs.FileMode) (restored bool,
 	return false, nil
 }
 
-// isFile reports whether path still leads to a file.
+// isFile reports whether path still names the file that info describes.
 func isFile(path string, info fs.FileInfo) bool {
 	now, err := os.Lstat(path)
 	return err == nil && os.SameFile(now, info)
@@ -52,7 +52,7 @@ func (l *unixListener) current() *net.UnixListener {
 
 func (l *unixListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
-// Accept goes on with the next socket when one is replaced.
+// Accept continues on the new socket if [Keep] replaces the current one.
 func (l *unixListener) Accept() (net.Conn, error) {
 	for {
 		socket := l.current()
@@ -84,7 +84,7 @@ func (l *unixListener) keep(ctx context.Context, mode fs.FileMode) (restored boo
 		if now.Mode()&0o222 != 0 || orDefault(mode)&0o222 == 0 { // any other mode is an operator's choice
 			return false, nil
 		}
-		err := os.Chmod(l.path, orDefault(mode)) // to connect takes the permission to write
+		err := os.Chmod(l.path, orDefault(mode)) // connecting requires write permission
 		return err == nil, err
 	}
 	socket, info, err := bindUnix(ctx, l.path, mode, l.info)
@@ -103,9 +103,9 @@ type inheritedSocket struct {
 	info fs.FileInfo
 }
 
-// watched has [Keep] notice when the file of an inherited socket is gone. The service may be
-// in a sandbox that hides the file.
-func watched(l net.Listener) net.Listener {
+// trackSocketFile wraps an inherited socket so that [Keep] notices when its file is gone. It returns l
+// unchanged if the file is not visible, as in a sandbox.
+func trackSocketFile(l net.Listener) net.Listener {
 	if addr, ok := l.Addr().(*net.UnixAddr); ok {
 		if info, err := os.Lstat(addr.Name); err == nil {
 			return &inheritedSocket{l, addr.Name, info}

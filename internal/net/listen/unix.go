@@ -19,8 +19,8 @@ import (
 // The deadlines for checking whether a process listens on a socket, and for
 // waiting for another process that checks the same.
 const (
-	answerTimeout = time.Second
-	lockTimeout   = 3 * time.Second
+	responseTimeout = time.Second
+	lockTimeout     = 3 * time.Second
 )
 
 // listenUnix opens the Unix socket whose address follows "unix:".
@@ -45,7 +45,7 @@ func listenUnix(ctx context.Context, address string, o Options) (net.Listener, e
 
 func orDefault(mode fs.FileMode) fs.FileMode { return cmp.Or(mode.Perm(), DefaultSocketMode) }
 
-// bindUnix creates a socket at path. former is the file of the one that it replaces, or nil.
+// bindUnix creates a socket at path. former is the file of the socket being replaced, or nil.
 func bindUnix(ctx context.Context, path string, mode fs.FileMode, former fs.FileInfo) (*net.UnixListener, fs.FileInfo, error) {
 	mode = orDefault(mode)
 	unlock, err := lockDir(ctx, filepath.Dir(path))
@@ -103,7 +103,7 @@ func removeStale(ctx context.Context, path string) error {
 	if err != nil || info.Mode().Type() != fs.ModeSocket {
 		return nil // Binding will report any problem.
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	c, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	switch {

@@ -24,11 +24,11 @@ const (
 	Refused                        // Nothing listens at the address.
 	HostUnreachable                // There is no route to the host.
 	NetworkUnreachable             // There is no route to its network.
-	HostDown                       // The host does not answer in its own network.
+	HostDown                       // The host does not respond in its own network.
 	NetworkDown                    // The interface is down.
 	Denied                         // A firewall or a missing privilege forbids it.
 	NoSocketFile                   // The file of a Unix socket does not exist.
-	TimedOut                       // The kernel gave up. A deadline of Go's is Other.
+	TimedOut                       // The kernel gave up. An expired Go deadline is Other.
 	Reset                          // The other side reset the connection.
 	BrokenPipe                     // The other side had closed the connection before a write.
 	Aborted                        // This host ended the connection.
@@ -39,9 +39,8 @@ const (
 	OutOfBuffers                   // This host has no socket buffer left.
 )
 
-// numbers has the errors of each kind. Those of Windows are Winsock's, followed
-// by the system errors with which an overlapped operation can end. They are
-// written as numbers so that every system can test them.
+// numbers lists the error numbers of each kind. For Windows, the Winsock errors come first, followed by the
+// system errors of overlapped operations. They are numeric literals so that every system can test them.
 var numbers = []struct {
 	kind          Kind
 	unix, windows []syscall.Errno

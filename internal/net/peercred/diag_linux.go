@@ -9,23 +9,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernel is shared by the whole process: the kernel answers one question at a
-// time anyway.
+// kernel is shared by the whole process: the kernel handles one request at a time anyway.
 var kernel = diag{ask: new(netlink).ask}
 
 // diag asks the kernel for TCP sockets by their exact addresses.
 type diag struct {
 	mu sync.Mutex // guards all below
-	// ask sends a request, writes the datagram that answers it to answer, and
-	// returns its length.
-	ask      func(request, answer []byte) (int, error)
+	// ask sends a request, reads the kernel's datagram into response, and returns its length.
+	ask      func(request, response []byte) (int, error)
 	sequence uint32
 	request  [requestLen]byte
-	answer   [4096]byte
+	response [4096]byte
 }
 
-// owner returns the uid of the process at the other end of the accepted
-// connection between ours and theirs, whose socket on our side has the cookie.
+// owner returns the uid of the process at the other end of the accepted connection between ours and theirs.
+// cookie is the SO_COOKIE of our own socket.
 func (d *diag) owner(ours, theirs netip.AddrPort, cookie uint64) (uint32, error) {
 	client, err := d.find(theirs, ours)
 	if err != nil {
@@ -42,7 +40,7 @@ func (d *diag) owner(ours, theirs netip.AddrPort, cookie uint64) (uint32, error)
 	if unmapped(client.uid) {
 		return 0, errors.New(whyUnmapped(client.uid))
 	}
-	// Only now, see the package's comment.
+	// Our own socket must be looked up after the client's: see the package comment.
 	own, err := d.find(ours, theirs)
 	if err != nil {
 		return 0, fmt.Errorf("our own socket: %w", err)
@@ -64,11 +62,11 @@ func (d *diag) find(local, remote netip.AddrPort) (socket, error) {
 	defer d.mu.Unlock()
 	d.sequence++
 	putRequest(&d.request, d.sequence, local, remote)
-	n, err := d.ask(d.request[:], d.answer[:])
+	n, err := d.ask(d.request[:], d.response[:])
 	if err != nil {
 		return socket{}, err
 	}
-	s, err := parseAnswer(d.answer[:n], d.sequence)
+	s, err := parseResponse(d.response[:n], d.sequence)
 	switch {
 	case errors.Is(err, unix.ENOENT):
 		return socket{}, errors.New("not found in this network namespace " +

@@ -22,7 +22,7 @@ const cookie = 0x1_0000_0007
 // answer is what the kernel says of s to the question with the sequence number.
 func answer(s socket, sequence uint32) []byte {
 	native := binary.NativeEndian
-	b := make([]byte, headerLen+diagAnswerLen)
+	b := make([]byte, headerLen+diagResponseLen)
 	native.PutUint32(b, uint32(len(b)))
 	native.PutUint16(b[4:], unix.SOCK_DIAG_BY_FAMILY)
 	native.PutUint32(b[8:], sequence)
@@ -42,7 +42,7 @@ func answer(s socket, sequence uint32) []byte {
 	return b
 }
 
-// errorAnswer is the kernel's answer of an errno.
+// errorAnswer is the kernel's response of an errno.
 func errorAnswer(errno unix.Errno, sequence uint32) []byte {
 	native := binary.NativeEndian
 	b := make([]byte, headerLen+20)
@@ -153,19 +153,19 @@ func TestOwner(t *testing.T) {
 			binary.NativeEndian.PutUint32(b, ^uint32(0))
 			return b
 		}), says(own), 0, "claims to have 4294967295"},
-		"two answers": {raw(func(b []byte) []byte { return append(b, b...) }), says(own), 0, "more than one answer"},
+		"two answers": {raw(func(b []byte) []byte { return append(b, b...) }), says(own), 0, "more than one response"},
 		"the first of several answers": {raw(func(b []byte) []byte {
 			binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_MULTI)
 			return b
-		}), says(own), 0, "more than one answer"},
-		"the answer to another question": {raw(func(b []byte) []byte {
+		}), says(own), 0, "more than one response"},
+		"the response to another request": {raw(func(b []byte) []byte {
 			binary.NativeEndian.PutUint32(b[8:], 999)
 			return b
-		}), says(own), 0, "the answer to another question"},
-		"an answer of another type": {raw(func(b []byte) []byte {
+		}), says(own), 0, "the response to another request"},
+		"a response of another type": {raw(func(b []byte) []byte {
 			binary.NativeEndian.PutUint16(b[4:], unix.NLMSG_DONE)
 			return b
-		}), says(own), 0, "an answer of type 3"},
+		}), says(own), 0, "a response of type 3"},
 		"a socket of another family": {raw(func(b []byte) []byte {
 			b[headerLen] = unix.AF_UNIX
 			return b
@@ -261,7 +261,7 @@ func TestNetlinkRecovers(t *testing.T) {
 	ask := func(to []byte) error {
 		length, err := n.ask(request[:], to)
 		if err == nil {
-			_, err = parseAnswer(to[:length], 5)
+			_, err = parseResponse(to[:length], 5)
 		}
 		return err
 	}
@@ -340,7 +340,7 @@ func TestStaleAnswersAreDropped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := parseAnswer(buf[:length], 2); !errors.Is(err, unix.ENOENT) {
+	if _, err := parseResponse(buf[:length], 2); !errors.Is(err, unix.ENOENT) {
 		t.Errorf("got %v, want the answer to the second question, ENOENT", err)
 	}
 }
@@ -359,11 +359,11 @@ func FuzzAnswer(f *testing.F) {
 		if err != nil {
 			return
 		}
-		c, err := parseAnswer(first, 1)
+		c, err := parseResponse(first, 1)
 		if err != nil || c.inode == 0 || c.uid != uid || c.local != theirs || c.remote != ours {
 			t.Errorf("uid %d from %+v, %v", uid, c, err)
 		}
-		if o, err := parseAnswer(second, 2); err != nil || o.cookie != cookie || o.local != ours || o.remote != theirs {
+		if o, err := parseResponse(second, 2); err != nil || o.cookie != cookie || o.local != ours || o.remote != theirs {
 			t.Errorf("uid %d, though our end is %+v, %v", uid, o, err)
 		}
 	})

@@ -9,13 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The wire format: struct nlmsghdr of linux/netlink.h, and after it struct
-// inet_diag_req_v2 or struct inet_diag_msg of linux/inet_diag.h. Ports and
-// addresses are in network order, all else in the machine's.
+// The wire format: struct nlmsghdr of linux/netlink.h, and after it struct inet_diag_req_v2 or struct
+// inet_diag_msg of linux/inet_diag.h. Ports and addresses are in network order, all else in host order.
 const (
-	headerLen     = unix.SizeofNlMsghdr
-	requestLen    = headerLen + 56
-	diagAnswerLen = 72
+	headerLen       = unix.SizeofNlMsghdr
+	requestLen      = headerLen + 56
+	diagResponseLen = 72
 )
 
 // socket is a TCP socket, as the kernel describes it.
@@ -50,23 +49,22 @@ func putRequest(b *[requestLen]byte, sequence uint32, local, remote netip.AddrPo
 	native.PutUint64(request[48:], ^uint64(0)) // INET_DIAG_NOCOOKIE: any cookie
 }
 
-// parseAnswer reads the datagram that answers the request with the sequence
-// number: exactly one message, which describes a socket. An errno of the
-// kernel is returned as a [unix.Errno].
-func parseAnswer(b []byte, sequence uint32) (socket, error) {
+// parseResponse parses the response to the request with the sequence number: exactly one message, which
+// describes a socket. An errno of the kernel is returned as a [unix.Errno].
+func parseResponse(b []byte, sequence uint32) (socket, error) {
 	native := binary.NativeEndian
 	if len(b) < headerLen {
-		return socket{}, fmt.Errorf("an answer of %d bytes is too short", len(b))
+		return socket{}, fmt.Errorf("a response of %d bytes is too short", len(b))
 	}
 	length := uint64(native.Uint32(b[0:]))
 	kind, flags := native.Uint16(b[4:]), native.Uint16(b[6:])
 	switch {
 	case length < headerLen || length > uint64(len(b)):
-		return socket{}, fmt.Errorf("an answer of %d bytes claims to have %d", len(b), length)
+		return socket{}, fmt.Errorf("a response of %d bytes claims to have %d", len(b), length)
 	case (length+unix.NLMSG_ALIGNTO-1)&^(unix.NLMSG_ALIGNTO-1) < uint64(len(b)), flags&unix.NLM_F_MULTI != 0:
-		return socket{}, errors.New("more than one answer")
+		return socket{}, errors.New("more than one response")
 	case native.Uint32(b[8:]) != sequence:
-		return socket{}, errors.New("the answer to another question")
+		return socket{}, errors.New("the response to another request")
 	}
 	b = b[headerLen:length]
 	switch {
@@ -76,8 +74,8 @@ func parseAnswer(b []byte, sequence uint32) (socket, error) {
 		}
 		return socket{}, errors.New("neither a socket nor an error")
 	case kind != unix.SOCK_DIAG_BY_FAMILY:
-		return socket{}, fmt.Errorf("an answer of type %d", kind)
-	case len(b) < diagAnswerLen:
+		return socket{}, fmt.Errorf("a response of type %d", kind)
+	case len(b) < diagResponseLen:
 		return socket{}, fmt.Errorf("a socket's description of %d bytes is too short", len(b))
 	}
 	s := socket{
@@ -90,7 +88,9 @@ func parseAnswer(b []byte, sequence uint32) (socket, error) {
 	switch b[0] {
 	case unix.AF_INET:
 		local, remote = netip.AddrFrom4([4]byte(b[8:])), netip.AddrFrom4([4]byte(b[24:]))
-	case unix.AF_INET6: // May be a v4-mapped pair: a socket found by its IPv4 addresses is reported with the family that it was created with.
+	case unix.AF_INET6:
+		// The addresses may be IPv4-mapped: a socket that is found by its IPv4 addresses is reported with
+		// the family that it was created with.
 		local, remote = netip.AddrFrom16([16]byte(b[8:])).Unmap(), netip.AddrFrom16([16]byte(b[24:])).Unmap()
 	default:
 		return socket{}, fmt.Errorf("a socket of address family %d", b[0])

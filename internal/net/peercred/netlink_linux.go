@@ -9,25 +9,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timeout bounds the wait for an answer. The kernel answers while it accepts
-// the request, so any waiting is exceptional.
+// timeout bounds the wait for a response. The kernel responds while it accepts the request, so any waiting is
+// exceptional.
 const timeout = 100 * time.Millisecond
 
-// netlink is a socket for requests to the kernel. It is opened on first use and
-// again after any failure, so that a request never gets the answer to an
-// earlier one. Only one goroutine may use it at a time.
+// netlink is a socket for requests to the kernel. It is opened on first use and again after any failure, so
+// that a request never gets the response to an earlier one. Only one goroutine may use it at a time.
 type netlink struct {
 	fd   int
 	open bool
 }
 
-// ask sends a request, writes the datagram that answers it to answer, and
-// returns its length.
-func (n *netlink) ask(request, answer []byte) (int, error) {
+// ask sends a request, reads the kernel's datagram into response, and returns its length.
+func (n *netlink) ask(request, response []byte) (int, error) {
 	if err := n.connect(); err != nil {
 		return 0, err
 	}
-	length, err := n.exchange(request, answer)
+	length, err := n.exchange(request, response)
 	if err != nil {
 		n.open = false
 		return 0, errors.Join(err, unix.Close(n.fd))
@@ -55,42 +53,42 @@ func (n *netlink) connect() error {
 	return nil
 }
 
-func (n *netlink) exchange(request, answer []byte) (int, error) {
+func (n *netlink) exchange(request, response []byte) (int, error) {
 	deadline := time.Now().Add(timeout)
 	for {
 		_, err := unix.Write(n.fd, request)
 		if err == nil {
 			break
 		}
-		if err := n.again(err, unix.POLLOUT, deadline); err != nil {
+		if err := n.waitToRetry(err, unix.POLLOUT, deadline); err != nil {
 			return 0, fmt.Errorf("ask the kernel: %w", err)
 		}
 	}
 	for {
-		length, _, flags, from, err := unix.Recvmsg(n.fd, answer, nil, 0)
+		length, _, flags, from, err := unix.Recvmsg(n.fd, response, nil, 0)
 		if err != nil {
-			if err := n.again(err, unix.POLLIN, deadline); err != nil {
-				return 0, fmt.Errorf("the kernel's answer: %w", err)
+			if err := n.waitToRetry(err, unix.POLLIN, deadline); err != nil {
+				return 0, fmt.Errorf("the kernel's response: %w", err)
 			}
 			continue
 		}
 		if sender, ok := from.(*unix.SockaddrNetlink); !ok || sender.Pid != 0 {
-			return 0, errors.New("the kernel's answer: sent by another process")
+			return 0, errors.New("the kernel's response: sent by another process")
 		}
 		if flags&unix.MSG_TRUNC != 0 {
-			return 0, fmt.Errorf("the kernel's answer: it has more than %d bytes", len(answer))
+			return 0, fmt.Errorf("the kernel's response: it has more than %d bytes", len(response))
 		}
-		// A stale answer, recognised by its sequence number, is dropped.
-		if length >= headerLen && !bytes.Equal(answer[8:12], request[8:12]) {
+		// A stale response, recognised by its sequence number, is dropped.
+		if length >= headerLen && !bytes.Equal(response[8:12], request[8:12]) {
 			continue
 		}
 		return length, nil
 	}
 }
 
-// again waits and returns nil if an operation that failed with err is worth
+// waitToRetry waits and returns nil if an operation that failed with err is worth
 // another attempt, and returns the reason otherwise.
-func (n *netlink) again(err error, events int16, deadline time.Time) error {
+func (n *netlink) waitToRetry(err error, events int16, deadline time.Time) error {
 	switch {
 	case errors.Is(err, unix.EINTR):
 	case errors.Is(err, unix.EAGAIN):

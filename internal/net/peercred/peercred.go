@@ -26,7 +26,7 @@ type Peer struct {
 	Loopback bool
 }
 
-// maxWrappers bounds the connections around a socket.
+// maxWrappers bounds how many wrappers are unwrapped to find a socket.
 const maxWrappers = 8
 
 // Of returns the peer of c, an accepted connection. Connections with a NetConn

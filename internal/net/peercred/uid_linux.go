@@ -77,19 +77,16 @@ func ofTCP(fd int, sockname unix.Sockaddr, d *diag) Peer {
 	return p
 }
 
-// loopback reports whether nothing from another machine can arrive between two
-// addresses: the kernel drops what comes from outside with a loopback address,
-// or with the receiver's own. Two addresses of this machine that differ are not
-// enough. A virtual IP that has moved to another machine may still have
-// connections here that have ended there, and another process there may have
-// taken their ports.
+// loopback reports whether a connection between two addresses must be local. The kernel drops incoming
+// packets that carry a loopback address, or the receiver's own address as their source. Two different
+// addresses of this machine are not enough: one may be a virtual IP that has moved to another machine. Its
+// stale sockets may remain here, while a process over there reuses their ports.
 func loopback(ours, theirs netip.Addr) bool {
 	return ours.IsLoopback() || theirs.IsLoopback() || ours == theirs
 }
 
-// addrPort returns an IP socket's address. That of an IPv4 client of a
-// dual-stack listener is returned as IPv4, like that of the client's own
-// socket.
+// addrPort returns an IP socket's address. It unmaps the address of an IPv4 client of a dual-stack listener,
+// so that the result matches the client's own socket.
 func addrPort(a unix.Sockaddr) (netip.AddrPort, bool) {
 	switch a := a.(type) {
 	case *unix.SockaddrInet4:

@@ -16,9 +16,9 @@ import (
 
 // Lengths in bytes.
 const (
-	maxV1   = 107  // of the whole line
-	fixedV2 = 16   // of the part that ends in the length of the rest
-	maxV2   = 4096 // of that rest
+	maxV1   = 107  // the whole line of version 1
+	fixedV2 = 16   // the fixed part of version 2, which ends with the length of the variable part
+	maxV2   = 4096 // the variable part of version 2
 )
 
 // Conn is a TCP connection whose header has been read.
@@ -30,7 +30,7 @@ type Conn struct {
 // RemoteAddr returns the source that the header has named.
 func (c *Conn) RemoteAddr() net.Addr { return c.Source }
 
-// MissingError means that a connection begins with other bytes than a header's.
+// MissingError means that a connection does not begin with a PROXY header.
 type MissingError struct{ Start [5]byte }
 
 func (*MissingError) Error() string { return "the connection does not begin with a PROXY header" }

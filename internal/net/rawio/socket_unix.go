@@ -76,7 +76,7 @@ func (s *socket) end(op string, t *transfer, waited error) (int, error) {
 	transfers.Put(t)
 	switch {
 	case waited != nil:
-		err = errors.Unwrap(waited) // of a *net.OpError with another operation
+		err = errors.Unwrap(waited) // drop RawConn's *net.OpError, which names another operation
 	case err == nil, err == syscall.EAGAIN:
 		return n, err
 	default:

@@ -43,6 +43,14 @@ func (s *Reads) NoteProbe(timedOut, responded bool) (lost bool) {
 	return lost
 }
 
+// NoteLost records that an HTTP/2 connection has died although the server responds to its probes. The
+// HTTP/1.1 connections of that time are then presumed dead too.
+func NoteLost(s *Reads) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lostAt = time.Now()
+}
+
 // NoteSlow records that repeating a read over a new connection did not help. This overrides the
 // probes' finding that connections are dead.
 func (s *Reads) NoteSlow() {

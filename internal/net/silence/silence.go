@@ -10,8 +10,9 @@
 // request, or completes a probe's TLS handshake.
 //
 // An HTTP/2 connection is pinged after 5 s without a frame. The ping times out after 5 s if another
-// server is READY or this one passes its probes (later just after an outage), and otherwise after 40
-// s. A write gets the 40 s unless the server is DOWN. A TCP acknowledgement may take the whole Limit.
+// server is READY or this one passes its probes (later after an outage, or on a slow network), and
+// otherwise after 40 s.
+// A write gets the 40 s unless the server is DOWN. A TCP acknowledgement may take the whole Limit.
 //
 // Upgraded connections have no timeout, as in kubectl proxy. The kernel's retransmission timeout
 // applies, and TCP keep-alive closes a dead idle connection after 150 s.
@@ -123,7 +124,8 @@ func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 // PingWait returns how long to wait for the acknowledgement of an HTTP/2 ping before calling PingWait
 // again. If the result is not positive, the ping has timed out.
 func (e Evidence) PingWait(sent time.Time) time.Duration {
-	if e.Alternative && time.Since(sent) >= PingAfter || e.connectionFailed(sent, PingAfter) {
+	// Probes time out later on a slow network, so the other server may only seem to be READY until then.
+	if e.Alternative && time.Since(sent) >= e.Allow(PingAfter) || e.connectionFailed(sent, PingAfter) {
 		return 0
 	}
 	return min(pollInterval, time.Until(sent.Add(Limit-PingAfter)))

@@ -18,7 +18,7 @@ func Creatable(path string) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("directory %s: %w: create it", dir, err)
 	case errors.Is(err, fs.ErrPermission):
-		if info, hidden := os.Stat(dir); hidden != nil || checkOwner(dir, info) != nil {
+		if info, statErr := os.Stat(dir); statErr != nil || checkOwner(dir, info) != nil {
 			return fmt.Errorf("directory %s: %w", dir, Denied(dir, err))
 		}
 		return fmt.Errorf("directory %s: %w: the user %s must be able to create files there: if kuberelay runs as that user and has the directory to itself, run chown %[3]s %s",

@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// The functions of this file are for the files of the daemon's configuration: their advice gives
-// this user access. A file that this user cannot open is not untrusted, so that is no [Error].
+// The functions in this file check files that the daemon's configuration names. Their errors advise how to
+// give the current user access. An unreadable file is not unsafe, so it is not reported as an [Error].
 
 // ReadableSecret is [Secret], and also requires that this user can open the file.
 func ReadableSecret(path string) error { return Denied(path, readable(path, Secret)) }
@@ -32,8 +32,8 @@ func readable(path string, rule func(string) error) error {
 	return f.Close()
 }
 
-// Denied adds a remedy to an error that says that this user may not open a file which should be
-// its own. It returns any other error unchanged.
+// Denied adds a remedy to a permission error for a file that the current user should own. It returns any
+// other error unchanged.
 func Denied(path string, err error) error {
 	return denied(path, err, func(owner int) string {
 		if owner == os.Geteuid() {
@@ -53,22 +53,24 @@ func denied(path string, err error, command func(owner int) string) error {
 		return err
 	}
 	for at := path; ; at = filepath.Dir(at) {
-		info, hidden := os.Stat(at)
+		info, statErr := os.Stat(at)
 		switch {
-		case hidden == nil && checkOwner(at, info) != nil: // this user may not be the daemon's
+		case statErr == nil && checkOwner(at, info) != nil: // this user may not be the daemon's
 			return fmt.Errorf("%w: %s", err, checkOwner(at, info).Error())
-		case hidden == nil && at == path:
+		case statErr == nil && at == path:
 			owner, _ := ownerOf(info)
-			return fmt.Errorf("%w: if kuberelay runs as the user %s, run %s %s", err, Self(), command(owner), message.ShellWord(path))
-		case hidden == nil:
-			return fmt.Errorf("%w: the user %s may not enter %s: move the file out of that directory, or run chmod a+x %s", err, Self(), at, message.ShellWord(at))
-		case !errors.Is(hidden, fs.ErrPermission) || at == filepath.Dir(at):
+			return fmt.Errorf("%w: if kuberelay runs as the user %s, run %s %s",
+				err, Self(), command(owner), message.ShellWord(path))
+		case statErr == nil:
+			return fmt.Errorf("%w: the user %s may not enter %s: move the file out of that directory, or run chmod a+x %s",
+				err, Self(), at, message.ShellWord(at))
+		case !errors.Is(statErr, fs.ErrPermission) || at == filepath.Dir(at):
 			return err
 		}
 	}
 }
 
-// Self names the user of this process as chown takes it.
+// Self returns the user of this process, as an argument for chown.
 func Self() string { return userName(os.Geteuid()) }
 
 // userName returns a user's name, or the ID if there is no such account.

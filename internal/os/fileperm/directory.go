@@ -25,8 +25,8 @@ const (
 // Program refuses a program that other users could replace, by writing the file, or a
 // directory or symlink on the way to it.
 func Program(path string) error {
-	// The way first: a program that is missing now may be there when it is run.
-	if err := checkWay(path, "replace the program"); err != nil {
+	// Check the directories first: a program that is missing now may exist by the time it is run.
+	if err := checkPath(path, "replace the program"); err != nil {
 		return err
 	}
 	return Public(path)
@@ -44,41 +44,45 @@ func Command(cmd *exec.Cmd) error {
 	return Program(cmd.Path)
 }
 
-// Kept refuses a path at which other users could remove a file, or put an older one in its
-// place. A path that leads nowhere is accepted: whoever opens it finds out. So are all paths
-// in a pod: volumes such as an emptyDir have the mode 0777, but only its containers see them.
+// Kept refuses a path at which other users could remove a file, or replace it with an older one. It accepts a
+// path that does not exist, since opening the path reports that. In a pod it accepts all paths: volumes such
+// as an emptyDir have mode 0777, but only the pod's containers see them.
 func Kept(path string) error {
 	if InPod() {
 		return nil
 	}
-	if err := checkWay(path, "remove or replace the file"); errors.As(err, new(*Error)) {
+	if err := checkPath(path, "remove or replace the file"); errors.As(err, new(*Error)) {
 		return err
 	}
 	return nil
 }
 
-// checkWay checks everything that decides where path leads. harm is what others could do.
-func checkWay(path, harm string) error {
-	var w way
+// checkPath checks every directory and symlink in path. harm says, for the error message, what other users
+// could do.
+func checkPath(path, harm string) error {
+	var w pathWalk
 	_, err := w.follow(path)
 	if len(w.open) > 0 {
 		for i := range w.open {
 			w.open[i] = message.ShellWord(w.open[i])
 		}
-		return refuse(path, "is in a directory that others can write, so they could %s (a umask of 002 creates such directories): run chmod go-w %s", harm, strings.Join(w.open, " "))
+		return refuse(path, "is in a directory that others can write, so they could %s (a umask of 002 creates such directories): run chmod go-w %s",
+			harm, strings.Join(w.open, " "))
 	}
 	return err
 }
 
-// way is what a path leads through.
-type way struct {
-	open  []string // directories that others can write
-	links int      // symlinks followed so far
+// pathWalk collects findings while a path is resolved.
+type pathWalk struct {
+	open       []string // directories that others can write
+	links      int      // symlinks followed so far
+	shared     bool     // another user could have created a component: see [othersCouldCreate]
+	trustedUID int      // a user who may own components, besides root and this process's user
 }
 
-// follow resolves a path name by name, as the kernel does, and returns it without symlinks.
-// It stops at a name that another user owns.
-func (w *way) follow(path string) (resolved string, err error) {
+// follow resolves a path one component at a time, as the kernel does, and returns it without symlinks. It
+// fails at a component that another user owns.
+func (w *pathWalk) follow(path string) (resolved string, err error) {
 	if !filepath.IsAbs(path) {
 		here, err := os.Getwd()
 		if err != nil {
@@ -97,20 +101,25 @@ func (w *way) follow(path string) (resolved string, err error) {
 }
 
 // step looks a name up in a directory whose path has no symlinks.
-func (w *way) step(dir, name string) (string, error) {
+func (w *pathWalk) step(dir, name string) (string, error) {
 	path := filepath.Join(dir, name)
 	info, err := os.Lstat(path)
 	if err != nil {
 		return "", err
 	}
+	w.shared = w.shared || othersCouldCreate(dir, info)
 	if info.IsDir() && writable(info) && reachable(path) && !slices.Contains(w.open, path) {
 		w.open = append(w.open, path)
 	}
-	if info.Mode()&fs.ModeSymlink == 0 {
-		return path, checkOwner(path, info)
+	if uid, _ := ownerOf(info); uid != w.trustedUID {
+		err = checkOwner(path, info)
 	}
-	if checkOwner(path, info) != nil {
-		return "", refuse(path, "is a symlink of another user, who could point it elsewhere: run chown -h root %s, or configure its target", message.ShellWord(path))
+	if info.Mode()&fs.ModeSymlink == 0 {
+		return path, err
+	}
+	if err != nil {
+		return "", refuse(path, "is a symlink of another user, who could point it elsewhere: run chown -h root %s, or configure its target",
+			message.ShellWord(path))
 	}
 	if w.links++; w.links > maxLinks {
 		return "", refuse(path, "is in a loop of symlinks")
@@ -129,8 +138,12 @@ func (w *way) step(dir, name string) (string, error) {
 // sticky one, such as /tmp, they cannot.
 func writable(dir fs.FileInfo) bool {
 	group, known := groupOf(dir)
-	mode, ofUsers := dir.Mode(), group >= firstUserGroup || group == usersGroup
-	return known && mode&fs.ModeSticky == 0 && (mode&0o002 != 0 || mode&Others(dir)&0o020 != 0 && ofUsers)
+	mode, isUserGroup := dir.Mode(), group >= firstUserGroup || group == usersGroup
+	if !known || mode&fs.ModeSticky != 0 {
+		return false
+	}
+	worldWritable := mode&0o002 != 0
+	return worldWritable || mode&Others(dir)&0o020 != 0 && isUserGroup
 }
 
 // reachable reports whether other users can enter all directories above a path that has

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// Error is about an existing file that breaks the rule. It says what to do.
+// Error reports an existing file with an unsafe type, owner or mode, and says how to fix it.
 type Error struct {
 	Path string
 	Text string // what is wrong, to be read after the path
@@ -34,14 +34,15 @@ func Public(path string) error {
 	return Opened(path, info)
 }
 
-// Opened is [Public] for a file that is open, which may be a pipe: info is the
-// file's own.
+// Opened is like [Public] for an open file, which may be a pipe. info must come from the open file, not from
+// its path.
 func Opened(path string, info fs.FileInfo) error {
 	if runtime.GOOS == "windows" {
 		return nil // The mode says nothing there.
 	}
 	if mode := info.Mode().Perm(); mode&Others(info)&0o022 != 0 {
-		return refuse(path, "can be written by others (mode %04o), who could make kuberelay run programs or grant access to anyone: run chmod go-w %s", mode, message.ShellWord(path))
+		return refuse(path, "can be written by others (mode %04o), who could make kuberelay run programs or grant access to anyone: run chmod go-w %s",
+			mode, message.ShellWord(path))
 	}
 	return checkOwner(path, info)
 }
@@ -54,29 +55,31 @@ func checkOwner(path string, info fs.FileInfo) error {
 		return nil
 	}
 	if reader := os.Geteuid(); owner != 0 && owner != reader {
-		return foreign(path, info.Mode(), owner, userName(owner), userName(reader))
+		return wrongOwnerError(path, info.Mode(), owner, userName(owner), userName(reader))
 	}
 	return nil
 }
 
-// ServiceUser is the user as which the packages run kuberelay.
+// ServiceUser is the user that kuberelay runs as when installed from a system package.
 const ServiceUser = "kuberelay"
 
-// foreign refuses a file that belongs neither to root nor to its reader. The advice never takes a
-// file from the service's user, and never gives it to an owner under whom the reader cannot read it.
-func foreign(path string, mode fs.FileMode, uid int, owner, reader string) error {
+// wrongOwnerError returns the error for a file that belongs neither to root nor to the user who reads it. It
+// never suggests a chown that would take the file from [ServiceUser], or leave it unreadable for reader.
+func wrongOwnerError(path string, mode fs.FileMode, uid int, owner, reader string) error {
 	const root, asRoot = "root", "who could make kuberelay run programs as root: run kuberelay as that user"
-	heir, word, owned := reader, message.ShellWord(path), fmt.Sprintf("is owned by user ID %d", uid)
+	newOwner, word, owned := reader, message.ShellWord(path), fmt.Sprintf("is owned by user ID %d", uid)
 	if mode&0o004 != 0 && !mode.IsDir() {
-		heir = root
+		newOwner = root
 	}
 	switch {
 	case owner == ServiceUser && reader == root:
 		return refuse(path, "%s (%s), %s, as systemctl start kuberelay does", owned, owner, asRoot)
 	case owner == ServiceUser:
-		return refuse(path, "%s (%s), and this command runs as %s: run it as root, or start the service with systemctl", owned, owner, reader)
+		return refuse(path, "%s (%s), and this command runs as %s: run it as root, or start the service with systemctl",
+			owned, owner, reader)
 	case reader == root:
 		return refuse(path, "%s, %s; only if it is meant to run as root, run chown root %s", owned, asRoot, word)
 	}
-	return refuse(path, "%s, neither root nor the user %s: if kuberelay runs as the user %[2]s, run chown %s %s", owned, reader, heir, word)
+	return refuse(path, "%s, neither root nor the user %s: if kuberelay runs as the user %[2]s, run chown %s %s",
+		owned, reader, newOwner, word)
 }

@@ -25,7 +25,7 @@ func TestAdviceAboutTheFileOfAnotherUser(t *testing.T) {
 		"a person's file, read by root":          {0o600, "alice", "root", "run kuberelay as that user; only if it is meant to run as root, run chown root '/a b'"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := foreign("/a b", c.mode, 1001, c.owner, c.reader); !strings.HasSuffix(err.Error(), c.want) {
+			if err := wrongOwnerError("/a b", c.mode, 1001, c.owner, c.reader); !strings.HasSuffix(err.Error(), c.want) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
 		})

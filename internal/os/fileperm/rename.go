@@ -14,8 +14,8 @@ const (
 	errAccessDenied     = syscall.Errno(5)  // ERROR_ACCESS_DENIED
 	errSharingViolation = syscall.Errno(32) // ERROR_SHARING_VIOLATION
 
-	renamePatience = 2 * time.Second
-	renamePause    = 10 * time.Millisecond
+	renameTimeout = 2 * time.Second
+	renamePause   = 10 * time.Millisecond
 )
 
 // retryWhileOpen calls rename. On Windows, it does so again for as long as another process may have
@@ -24,7 +24,7 @@ func retryWhileOpen(system string, rename func() error) error {
 	for began := time.Now(); ; time.Sleep(renamePause) {
 		err := rename()
 		open := system == "windows" && (errors.Is(err, errAccessDenied) || errors.Is(err, errSharingViolation))
-		if !open || time.Since(began) >= renamePatience {
+		if !open || time.Since(began) >= renameTimeout {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ func TestARenameWaitsOnlyForAFileThatIsOpenOnWindows(t *testing.T) {
 		lasts, took time.Duration
 	}{
 		"a reader":            {"windows", errAccessDenied, time.Second, time.Second},
-		"a reader that stays": {"windows", errSharingViolation, time.Hour, renamePatience},
+		"a reader that stays": {"windows", errSharingViolation, time.Hour, renameTimeout},
 		"another error":       {"windows", fs.ErrNotExist, time.Hour, 0},
 		"another system":      {"linux", errAccessDenied, time.Hour, 0},
 	} {

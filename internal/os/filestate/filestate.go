@@ -14,11 +14,10 @@ const (
 	// quietTime is how long a file must not have been written before it is
 	// read.
 	quietTime = 100 * time.Millisecond
-	// maxQuietWait bounds the wait for that.
+	// maxQuietWait bounds the wait for quietTime.
 	maxQuietWait = time.Second
-	// coarseTime exceeds the granularity of any file system's times: a file
-	// that was written less than that before it was checked may have been
-	// written again without looking different.
+	// coarseTime exceeds the timestamp granularity of any file system. Within that time after a write,
+	// another write may leave the modification time unchanged.
 	coarseTime = 2 * time.Second
 )
 
@@ -49,7 +48,7 @@ func LookQuietly(ctx context.Context, paths []string) State {
 	deadline := time.Now().Add(maxQuietWait)
 	for {
 		s := Look(paths)
-		age := s.youngest()
+		age := s.sinceLastWrite()
 		if age >= quietTime || s.at.After(deadline) {
 			return s
 		}
@@ -63,9 +62,9 @@ func LookQuietly(ctx context.Context, paths []string) State {
 	}
 }
 
-// youngest is the time since the last write of any file, at most coarseTime. A
+// sinceLastWrite is the time since the last write of any file, at most coarseTime. A
 // time well in the future, from a clock that disagrees, is ignored.
-func (s *State) youngest() time.Duration {
+func (s *State) sinceLastWrite() time.Duration {
 	age := coarseTime
 	for _, info := range s.files {
 		if info == nil {
@@ -82,10 +81,10 @@ func (s *State) youngest() time.Duration {
 // after the files' last write: before that, a file may be written again without
 // looking different.
 func (s *State) Unchanged(next *State) bool {
-	return s.youngest() >= coarseTime && s.Same(next)
+	return s.sinceLastWrite() >= coarseTime && s.Same(next)
 }
 
-// Holds looks at the files again, and reports whether they are [State.Unchanged].
+// Holds stats the files again, and reports whether they are [State.Unchanged].
 func (s *State) Holds() bool {
 	now := Look(slices.Collect(maps.Keys(s.files)))
 	return s.Unchanged(&now)

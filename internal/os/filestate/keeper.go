@@ -11,24 +11,25 @@ import (
 type Kept struct {
 	What string // such as "state file"
 	Path string
-	// Keep looks at the file, and makes it anew if that is needed and possible, which it
-	// reports as restored. The error is why the file cannot be used now.
+	// Keep checks the file, and recreates it if necessary and possible, which it reports as restored. An
+	// error says why the file cannot be used now.
 	Keep func() (restored bool, err error)
 }
 
-// Logged is an error of [Kept.Keep] whose beginning and end the file's owner logs.
+// Logged wraps an error of [Kept.Keep] that the [Keeper] should not log, because the code that owns the file
+// logs both the failure and the recovery.
 type Logged struct{ Err error }
 
 func (l Logged) Error() string { return l.Err.Error() }
 
-// Report is what is known of a [Kept] file.
+// Report is the status of a [Kept] file.
 type Report struct {
 	What, Path string
 	Err        error  // why it cannot be used; nil if it can
-	Restored   uint64 // how often it was made anew
+	Restored   uint64 // how often it was recreated
 }
 
-// Keeper looks after files, and reports what happens to them.
+// Keeper checks and restores files, and reports changes in their status.
 type Keeper struct {
 	Log   *zap.Logger
 	Event func(text string) // gets a sentence for operators about each change
@@ -44,7 +45,8 @@ func (k *Keeper) Reports() []Report {
 	return nil
 }
 
-// Round keeps each of the files once, and forgets all others. Only one goroutine may call it.
+// Round calls [Kept.Keep] for each file, and drops the reports of all other files. Only one goroutine may
+// call it.
 func (k *Keeper) Round(files []Kept) {
 	type key struct{ what, path string }
 	before := make(map[key]Report, len(files))
@@ -83,7 +85,7 @@ func (k *Keeper) announce(before, now Report) {
 		}
 		k.Event(name + " cannot be used: " + now.Err.Error())
 	case now.Restored > before.Restored:
-		log.Warn("a file was deleted or changed by another program, and has been made anew")
+		log.Warn("a file was deleted or changed by another program, and has been recreated")
 		k.Event(name + " was deleted or changed, and has been recreated")
 	case now.Err == nil && before.Err != nil:
 		if !errors.As(before.Err, new(Logged)) {

@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// The exit codes with which a POSIX shell reports a command that it cannot start, and the
-// number that it adds to that of a fatal signal.
+// The exit codes of a POSIX shell for a command that it cannot start. For a command that a signal has killed,
+// the code is exitSignal plus the signal's number.
 const (
 	ExitNotExecutable = 126
 	ExitNotFound      = 127

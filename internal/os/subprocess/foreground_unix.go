@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Signals returns the signals that the caller of [Foreground] has to catch. Those of job control
-// and of a resize are not among them: the terminal sends them to the whole process group.
+// Signals returns the signals that the caller of [Foreground] has to catch. Job control signals and SIGWINCH
+// are not among them: the terminal sends them to the whole process group.
 func Signals() []os.Signal {
 	return []os.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 }
@@ -95,8 +95,8 @@ func (w *witness) stop() {
 	}
 }
 
-// sawSignal reports whether the signal that has just arrived was sent to the whole group. Without
-// a witness, the signals that a terminal's keys send are assumed to be.
+// sawSignal reports whether the signal that has just arrived was sent to the whole group. Without a witness,
+// it assumes so for SIGINT and SIGQUIT, which come from the keyboard.
 func (w *witness) sawSignal(s os.Signal) bool {
 	if w.cat == nil {
 		return s == syscall.SIGINT || s == syscall.SIGQUIT

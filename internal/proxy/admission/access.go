@@ -21,33 +21,34 @@ import (
 // generation of these rules. A reload or a revocation creates a new generation, against which all
 // requests in flight are checked.
 type Access struct {
-	// Directory identifies clients by the evidence that they present.
+	// Directory authenticates clients.
 	Directory *identify.Directory
 	// Clients has the clients that the directory knows, by name.
 	Clients map[string]*Client
 	// Revoked says, by name, until when a client is refused. The zero time means until an operator
 	// lifts the revocation.
 	Revoked map[string]time.Time
-	// RevokedPeople finds the names in Revoked that a person had earlier. It may be nil.
+	// RevokedPeople finds the entries of Revoked that refer to a person by an earlier name. It may be
+	// nil.
 	RevokedPeople *identify.RevokedPeople
-	// Granted are the grants on request that are in effect.
+	// Granted has the approved access requests that are in effect.
 	Granted map[GrantName]Granted
-	// Listeners has the kinds of evidence that each shared listener accepts, by the listener's
-	// name.
+	// Listeners has the authentication methods that each shared listener accepts, by the listener's name.
 	Listeners map[string]identify.Accepted
 	// Audit gets an event for each request. If Audit is nil, no events are written.
 	Audit *audit.Log
-	// Shells is told about each exec and attach. It is required if any grant records shells.
+	// Shells is notified of each exec and attach. It is required if any grant records exec sessions.
 	Shells *recording.Recorder
 }
 
-// Client is one client's grants and limits, or those of one person of a client.
+// Client holds the grants and limits of a client. If a client represents many people, each person also has
+// a separate Client.
 type Client struct {
 	// Name has the form of [identify.Identity.Name].
 	Name string
 	// Grants has the client's permanent grants, by the cluster's name.
 	Grants map[string]*Grant
-	// OnRequest has the client's grants on request, by the cluster's name. Such a grant is in
+	// OnRequest has the grants that require an access request, by the cluster's name. Such a grant is in
 	// effect only while [Access.Granted] lists it.
 	OnRequest map[string][]*Grant
 	// Limiter, Seen and Surplus are kept from one generation to the next.
@@ -56,7 +57,7 @@ type Client struct {
 	Surplus *Surplus
 	// Allowed says whom the client may impersonate with --as.
 	Allowed header.Allowed
-	// People has the persons of a client that stands for many people. It is nil for a client that
+	// People has a Client for each person, if this client represents many people. It is nil for a client that
 	// is one person or program.
 	People *People
 }
@@ -67,7 +68,8 @@ type Seen struct {
 	requests atomic.Uint64
 	last     atomic.Int64 // Unix nanoseconds
 
-	presented atomic.Pointer[[]string] // see [Access.Presented]
+	presented atomic.Pointer[[]string]        // see [Access.Presented]
+	used      atomic.Pointer[usedCredentials] // a pointer, because the released API has Seen as a comparable type
 }
 
 func (s *Seen) note(at time.Time) {
@@ -96,40 +98,41 @@ type Grant struct {
 
 // Terms are what a grant allows, and with which credential.
 type Terms struct {
-	// RecordNotice is shown when a recorded shell with a terminal begins. Empty means no notice.
+	// RecordNotice is shown when a recorded exec session with a terminal begins. Empty means no notice.
 	RecordNotice string
 
 	Cluster    *forward.Cluster
 	Credential string // the credential's name
-	// Credentials provide the leases of the named credential, and requests are sent with no other
-	// credential. Credentials is never nil. It is compared with ==, and a reload that replaces it
-	// ends the requests in flight.
+	// Credentials supplies the current value of the named credential, and requests are sent with no other
+	// credential. Credentials is never nil. It is compared with ==, and a reload that replaces it ends the
+	// requests in flight.
 	Credentials forward.Credentials
 	Caller      bool       // the client's own token is sent to the cluster, instead of Credentials
 	As          *header.As // the user to impersonate; nil for the credential's own user
 	People      *PersonAs  // replaces As if each person is impersonated as a different user
 	Policy      *policy.Policy
 	PolicyName  string
-	Record      bool // shells are recorded
-	// KubeconfigUser is true if Credentials are the cluster's own, as under kuberelay run. The client
-	// is then their owner, and is treated as on a single listener when they fail.
+	Record      bool // exec sessions are recorded
+	// KubeconfigUser is true if Credentials come from the cluster's kubeconfig, as under kuberelay run.
+	// The credentials then belong to the client, so the client sees credential errors as it would on a
+	// single listener.
 	KubeconfigUser bool
 }
 
-// Caller is who makes a request, and what was decided about it.
+// Caller holds the authenticated client of a request and the result of its authorization.
 type Caller struct {
 	Access   *Access // the generation that made the decision
 	Listener string
 	Identity identify.Identity
 	Client   *Client
 	Grant    *Grant
-	Granted  Granted // set if the grant is a grant on request
+	Granted  Granted // set if the grant comes from an access request
 	Cluster  string
 	Prefix   string // the path's prefix, which the cluster does not see; empty at the root
 	Request  policy.Request
 	Rule     int          // the index of the policy's rule that allowed the request
 	As       *header.As   // the impersonated user, who may differ from the grant's
-	AskedAs  bool         // the client asked for that user
+	AskedAs  bool         // the client chose As itself, with --as
 	Stream   hosts.Stream // zero unless the client is a proxy that may open the stream again
 	token    clientToken  // set if the grant passes the client's own token on
 
@@ -147,8 +150,8 @@ func (a *Access) client(i *identify.Identity) *Client {
 	return client.People.Of(i.Person)
 }
 
-// revoked reports whether the identity's client, person or evidence is currently revoked. A person
-// who was revoked as one of any client is refused as one of every client.
+// revoked reports whether the identity's client, person or credential is currently revoked. A person
+// who was revoked under one client is refused under every client.
 func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
 	if len(a.Revoked) == 0 {
 		return false
@@ -157,8 +160,9 @@ func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return a.revokedName(name, now) })
 }
 
-// RevocationOf returns the name whose revocation refuses a client or CLIENT/PERSON: its own, the
-// client's, or that of the same person in another client. It returns "" if there is none.
+// RevocationOf returns the revoked name that causes a client or CLIENT/PERSON to be refused: the name
+// itself, its client's name, or the same person's name under another client. It returns "" if there is
+// none.
 func (a *Access) RevocationOf(name string, now time.Time) string {
 	client, _, _ := strings.Cut(name, "/")
 	for _, revoked := range append([]string{name, client}, a.RevokedPeople.OfName(name)...) {

@@ -26,7 +26,7 @@ type People struct {
 const (
 	// personIdle is how long a person is remembered after their last request.
 	personIdle = 10 * time.Minute
-	// personsKept is how many persons are remembered before idle ones are looked for.
+	// personsKept is how many persons are remembered before idle ones are pruned.
 	personsKept = 1000
 )
 
@@ -99,8 +99,8 @@ func (p *People) All() []*Client {
 	return all
 }
 
-// Callers returns, as CLIENT/PERSON, who has called recently. Unlike [People.All], it includes those
-// who have not called since the last reload.
+// Callers returns the names of recent callers, as CLIENT/PERSON. Unlike [People.All], it includes
+// persons who have not called since the last reload.
 func (p *People) Callers() (names []string) {
 	p.counts.mu.Lock()
 	defer p.counts.mu.Unlock()

@@ -40,7 +40,9 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	}
 	accepted, found := a.Listeners[c.Listener]
 	if !found || !c.Identity.AcceptedBy(accepted) {
-		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the listener no longer accepts the method that identified the client"}
+		return nil, &flight.EndedError{
+			Reason: flight.CloseRemoved, Message: "the listener no longer accepts the client's authentication method",
+		}
 	}
 	if ended := a.checkIdentity(c, now); ended != nil {
 		return nil, ended
@@ -58,11 +60,15 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	case ended != nil:
 		return nil, ended
 	case grant == nil:
-		return nil, &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client's grant was removed from the configuration"}
-	case grant.Record && !c.Grant.Record && isShell(&c.Request):
-		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "exec sessions are recorded from now on: open a new one"}
-	case !a.sameAs(c, client, grant):
-		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "the client may no longer act as that user"}
+		return nil, &flight.EndedError{
+			Reason: flight.CloseRemoved, Message: "the client's grant was removed from the configuration",
+		}
+	case grant.Record && !c.Grant.Record && isExecSession(&c.Request):
+		return nil, &flight.EndedError{
+			Reason: flight.ClosePolicy, Message: "exec sessions are recorded from now on: open a new one",
+		}
+	case !a.allowsSameUser(c, client, grant):
+		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "the client may no longer impersonate that user"}
 	}
 	decision := grant.Policy.Decide(&c.Request)
 	if !decision.Allowed {
@@ -72,9 +78,9 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	return &next, nil
 }
 
-// ReviewIdentity is the part of [Access.Review] that checks what can expire: the client's evidence,
-// and a grant on request. It has to be cheap, because expiry is detected by checking every request
-// in flight several times a minute.
+// ReviewIdentity is the part of [Access.Review] that checks what can expire: the client's credentials,
+// and an approved access request. It has to be cheap, because expiry is detected by checking every
+// request in flight several times a minute.
 func (a *Access) ReviewIdentity(c *Caller, now time.Time) error {
 	if ended := a.checkIdentity(c, now); ended != nil {
 		return ended
@@ -88,8 +94,9 @@ func (a *Access) ReviewIdentity(c *Caller, now time.Time) error {
 func (a *Access) checkIdentity(c *Caller, now time.Time) *flight.EndedError {
 	// An expired revocation list does not end open requests. Its expiry only means that a newer
 	// list exists, so only new requests are refused.
-	if refusal, ok := errors.AsType[*identify.Refusal](c.Identity.Withdrawn(now)); ok && refusal.Reason == identify.ReasonRevoked {
-		return &flight.EndedError{Reason: flight.CloseRevoked, Message: "the client's certificate was revoked by its authority"}
+	refusal, ok := errors.AsType[*identify.Refusal](c.Identity.Withdrawn(now))
+	if ok && refusal.Reason == identify.ReasonRevoked {
+		return &flight.EndedError{Reason: flight.CloseRevoked, Message: "the client's certificate was revoked by its CA"}
 	}
 	err := a.Directory.Review(&c.Identity, now)
 	if err == nil {
@@ -98,11 +105,13 @@ func (a *Access) checkIdentity(c *Caller, now time.Time) *flight.EndedError {
 	if refusal, ok := errors.AsType[*identify.Refusal](err); ok && refusal.Reason == identify.ReasonExpired {
 		return &flight.EndedError{Reason: flight.CloseExpired, Message: "the client's token or certificate has expired"}
 	}
-	return &flight.EndedError{Reason: flight.CloseRemoved, Message: "the configuration no longer identifies the client by the evidence it presented"}
+	return &flight.EndedError{
+		Reason: flight.CloseRemoved, Message: "the configuration no longer accepts the client's credential",
+	}
 }
 
-// sameAs reports whether the request may still be made as the same user.
-func (a *Access) sameAs(c *Caller, client *Client, grant *Grant) bool {
+// allowsSameUser reports whether the request may still be made as the same user.
+func (a *Access) allowsSameUser(c *Caller, client *Client, grant *Grant) bool {
 	own, err := grant.as(a, &c.Identity)
 	switch {
 	case err != nil:

@@ -15,9 +15,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// audit writes the only audit event of a request that admission answers itself. It returns false if
-// the event could not be written and the request must therefore have no effect. In that case the
-// client has been sent an error.
+// audit writes the only audit event of a request that is not forwarded. It returns false if the event
+// could not be written and the request must therefore have no effect. In that case the client has been
+// sent an error.
 func (in *incoming) audit(a answer.Status) bool {
 	e := in.event(a)
 	log := in.listener.Shared.Access.Load().Audit // not the log of in.access, which a reload may have closed
@@ -28,7 +28,7 @@ func (in *incoming) audit(a answer.Status) bool {
 	return true
 }
 
-// event returns the audit event of a request that admission answers itself.
+// event returns the audit event of a request that is not forwarded.
 func (in *incoming) event(a answer.Status) audit.Event {
 	e := audit.Event{
 		Stage: audit.StageResponseComplete, AuditID: in.auditID, RequestURI: in.r.RequestURI,
@@ -49,7 +49,7 @@ func (in *incoming) event(a answer.Status) audit.Event {
 		e.Annotations = append(e.Annotations,
 			audit.Annotation{Key: annotationClient, Value: in.identity.Name()},
 			audit.Annotation{Key: annotationMethod, Value: in.identity.Method()},
-			audit.Annotation{Key: annotationEvidence, Value: in.identity.ID()})
+			audit.Annotation{Key: annotationAuthID, Value: in.identity.ID()})
 	}
 	if in.request != nil {
 		e.Verb, e.Object = in.request.Info.Verb, objectOf(in.request)
@@ -87,7 +87,7 @@ func (s shared) auditStarted() {
 	}
 	e := s.event(audit.StageResponseStarted)
 	e.Code = int32(s.Result.Code)
-	_ = log.Write(&e) // the log reports errors; the request is already on record, or is a read
+	_ = log.Write(&e) // the log reports errors; the request is already audited, or is a read
 }
 
 // auditComplete records the end of the request.
@@ -167,15 +167,17 @@ func (s shared) event(stage audit.Stage) audit.Event {
 		audit.Annotation{Key: annotationReason, Value: c.allowedBy()},
 		audit.Annotation{Key: annotationClient, Value: c.Client.Name},
 		audit.Annotation{Key: annotationMethod, Value: c.Identity.Method()},
-		audit.Annotation{Key: annotationEvidence, Value: c.Identity.ID()},
+		audit.Annotation{Key: annotationAuthID, Value: c.Identity.ID()},
 		audit.Annotation{Key: annotationListener, Value: c.Listener},
 		audit.Annotation{Key: annotationCluster, Value: c.Cluster},
 		audit.Annotation{Key: annotationCredential, Value: c.Grant.Credential})
 	if s.Lease != nil {
-		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationGeneration, Value: strconv.FormatUint(s.Lease.Generation(), 10)})
+		e.Annotations = append(e.Annotations,
+			audit.Annotation{Key: annotationGeneration, Value: strconv.FormatUint(s.Lease.Generation(), 10)})
 	}
 	if s.Protocol != "" {
-		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationUpgrade, Value: s.Protocol}, commandOf(&c.Request, s.HTTP))
+		e.Annotations = append(e.Annotations,
+			audit.Annotation{Key: annotationUpgrade, Value: s.Protocol}, commandOf(&c.Request, s.HTTP))
 	}
 	return e
 }

@@ -6,8 +6,8 @@ const (
 	annotationDecision    = "authorization.k8s.io/decision"   // allow or forbid
 	annotationReason      = "authorization.k8s.io/reason"     // the rule that allowed the request, or why it was refused
 	annotationClient      = "kuberelay/client"                // the client, or CLIENT/PERSON
-	annotationMethod      = "kuberelay/auth-method"           // how the client was identified: uid, bearer, certificate or oidc; several are joined by +
-	annotationEvidence    = "kuberelay/auth-id"               // the uid, token, certificate or subject that identified the client
+	annotationMethod      = "kuberelay/auth-method"           // how the client was authenticated: uid, bearer, certificate or oidc; several are joined by +
+	annotationAuthID      = "kuberelay/auth-id"               // the uid, token, certificate or subject that authenticated the client
 	annotationListener    = "kuberelay/listener"              // the listener's name
 	annotationCluster     = "kuberelay/cluster"               // the cluster's name
 	annotationUpstream    = "kuberelay/upstream"              // the API server
@@ -20,8 +20,8 @@ const (
 	annotationSharedWatch = "kuberelay/shared-watch"          // the auditID of the last shared watch that it read from. The API server logs that ID, with the first client's User-Agent
 	annotationBytes       = "kuberelay/bytes-out"             // the bytes sent to the client, including the frames of an upgrade
 	annotationCloseReason = "kuberelay/close-reason"          // what ended the request: see [Events](#events)
-	annotationCause       = "kuberelay/cause"                 // why kuberelay itself answered a request that the policy allowed
-	annotationRequests    = "kuberelay/requests"              // how many requests a limit refused within one second; they share one event
+	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that the policy allowed
+	annotationRequests    = "kuberelay/requests"              // how many requests a limit rejected within one second; they share one event
 )
 
 // Annotations of an upgrade.

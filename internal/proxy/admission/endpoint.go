@@ -18,16 +18,18 @@ import (
 
 // This file has the helpers that kuberelay's own endpoints share.
 
-// maxGrantRequest is the maximum size of the body of a request for a grant. It leaves room for
-// escapes in the reason.
+// maxGrantRequest is the maximum body size of an access request. It leaves room for escapes in the
+// reason.
 const maxGrantRequest = 4 << 10
 
-// admit identifies the client of a GET or a POST, and counts the request as in flight. The caller
+// admit authenticates the client of a GET or a POST, and counts the request as in flight. The caller
 // has to call Limiter.Done afterwards. usage is the error message for any other method.
 func (in *incoming) admit(usage string) (*Client, bool) {
 	if in.r.Method != http.MethodPost && in.r.Method != http.MethodGet {
 		in.w.Header().Set("Allow", "GET, POST")
-		in.deny(admin.DeniedMethod, answer.Status{Code: http.StatusMethodNotAllowed, Reason: metav1.StatusReasonMethodNotAllowed, Cause: "Method", Message: usage})
+		in.deny(admin.DeniedMethod, answer.Status{
+			Code: http.StatusMethodNotAllowed, Reason: metav1.StatusReasonMethodNotAllowed, Cause: "Method", Message: usage,
+		})
 		return nil, false
 	}
 	client, ok := in.identify(in.accepted())
@@ -45,19 +47,19 @@ func (in *incoming) admit(usage string) (*Client, bool) {
 func (in *incoming) auditAndReply(state any, annotations ...audit.Annotation) {
 	in.annotations = append(in.annotations, annotations...)
 	e := in.event(answer.Status{Code: http.StatusOK})
-	// The log reports errors; a request that gives rights is already on record.
+	// The log reports errors; a request that grants permissions has already been audited.
 	_ = in.listener.Shared.Access.Load().Audit.Write(&e)
 	in.reply(state)
 }
 
-// grantRequestTime is how long a client may take to send the body of a request for a grant.
-const grantRequestTime = 5 * time.Second
+// grantRequestTimeout is how long a client may take to send the body of an access request.
+const grantRequestTimeout = 5 * time.Second
 
-// decodeBody decodes the body of a request for a grant or of an approval. typed points to the fields that
-// a person has typed, from which read removes any secrets.
+// decodeBody decodes the body of an access request or an approval. typed points to the fields that a
+// person has typed, from which decodeBody removes any secrets.
 func (in *incoming) decodeBody(into any, typed ...*string) *answer.Status {
 	// The deadline is cleared at the end of the body.
-	_ = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(grantRequestTime))
+	_ = http.NewResponseController(in.w).SetReadDeadline(time.Now().Add(grantRequestTimeout))
 	d := json.NewDecoder(http.MaxBytesReader(in.w, in.r.Body, maxGrantRequest))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
@@ -92,7 +94,7 @@ func (in *incoming) auditBeforeEffect() bool {
 func (in *incoming) reply(document any) {
 	body, err := json.Marshal(document)
 	if err != nil { // structs of strings, numbers and times always marshal
-		answer.BadRequest("the answer cannot be encoded").Write(in.w, in.auditID)
+		answer.BadRequest("the response cannot be encoded").Write(in.w, in.auditID)
 		return
 	}
 	h := in.w.Header()

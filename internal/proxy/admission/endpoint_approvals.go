@@ -13,10 +13,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// ApprovalsPath is the endpoint at which an approver decides about other clients' requests for
-// grants. A GET returns a [RequestList] of the requests that the client may decide, for all
-// clusters. A POST of an [Approval] returns the resulting [RequestState]. The path may follow
-// /clusters/NAME. The commands requests, approve and deny use this endpoint.
+// ApprovalsPath is the endpoint at which an approver decides on other clients' access requests. A GET
+// returns a [RequestList] of the requests that the client may decide, for all clusters. A POST of an
+// [Approval] returns the resulting [RequestState]. The path may follow /clusters/NAME. The commands
+// "requests", "approve" and "deny" use this endpoint.
 const ApprovalsPath = "/kuberelay/v1/approvals"
 
 // Approval is the body of an approver's decision.
@@ -26,7 +26,7 @@ type Approval struct {
 	Reason  string `json:"reason,omitempty"` // the reason for a denial, which the requester sees
 }
 
-// RequestState is a request for a grant as its approvers see it.
+// RequestState is an access request as its approvers see it.
 type RequestState struct {
 	Request    string    `json:"request"` // the request's ID
 	Client     string    `json:"client"`  // CLIENT or CLIENT/PERSON
@@ -39,8 +39,8 @@ type RequestState struct {
 	Approvals  int       `json:"approvals"`      // how many approvals the request needs
 	ApprovedBy []string  `json:"approvedBy,omitempty"`
 
-	// Hosts is what a decision has done on each host. Only the response to a POST has it, and only
-	// with gossip.
+	// Hosts is the decision's result on each host. It is set only in the response to a POST, and only if
+	// gossip is enabled.
 	Hosts *admin.Hosts `json:"hosts,omitempty"`
 }
 
@@ -84,7 +84,9 @@ func (in *incoming) approvals() {
 		operation = "deny"
 	}
 	in.annotations = []audit.Annotation{
-		{Key: annotationOperation, Value: operation}, {Key: annotationGrantRequest, Value: asked.Request}, {Key: annotationOperation + "-reason", Value: asked.Reason},
+		{Key: annotationOperation, Value: operation},
+		{Key: annotationGrantRequest, Value: asked.Request},
+		{Key: annotationOperation + "-reason", Value: asked.Reason},
 	}
 	if !asked.Deny && !in.auditBeforeEffect() {
 		answer.Audit().Write(in.w, in.auditID)
@@ -92,9 +94,11 @@ func (in *incoming) approvals() {
 	}
 	state, err := approving.Decide(in.r.Context(), in.identity, asked)
 	if err != nil {
-		in.deny(admin.DeniedForbidden, grantAnswer(err))
+		in.deny(admin.DeniedForbidden, grantErrorStatus(err))
 		return
 	}
 	in.cluster = state.Cluster
-	in.auditAndReply(state, audit.Annotation{Key: annotationGrant, Value: state.Policy}, audit.Annotation{Key: annotationOperation + "-client", Value: state.Client})
+	in.auditAndReply(state,
+		audit.Annotation{Key: annotationGrant, Value: state.Policy},
+		audit.Annotation{Key: annotationOperation + "-client", Value: state.Client})
 }

@@ -20,7 +20,7 @@ import (
 // endpoint.
 const GrantsPath = "/kuberelay/v1/grants"
 
-// GrantRequest is the body of a request for a grant.
+// GrantRequest is the body of an access request.
 type GrantRequest struct {
 	Policy string `json:"policy,omitempty"` // the grant's policy; may be empty if the cluster has only one such grant
 	For    string `json:"for,omitempty"`    // a duration, such as 1h; the default is an hour, or the maximum if that is less
@@ -28,7 +28,7 @@ type GrantRequest struct {
 	End    bool   `json:"end,omitempty"`    // ends the grant, or withdraws the request
 }
 
-// GrantState is a grant on request as its client sees it.
+// GrantState is an on-request grant as its client sees it.
 type GrantState struct {
 	Cluster    string    `json:"cluster"`
 	Policy     string    `json:"policy"`
@@ -50,7 +50,7 @@ type GrantList struct {
 	Grants []GrantState `json:"grants"`
 }
 
-// Granting decides about requests for grants. Its errors are shown to the client.
+// Granting decides on access requests. Its errors are shown to the client.
 type Granting interface {
 	// Grants returns the grants that a client can request at a cluster.
 	Grants(client, cluster string) []GrantState
@@ -58,7 +58,7 @@ type Granting interface {
 	RequestGrant(ctx context.Context, client, cluster string, r GrantRequest) (GrantState, error)
 }
 
-// GrantError is why a request for a grant is refused.
+// GrantError says why an access request is refused.
 type GrantError struct {
 	Code    int // HTTP status: 400, 403, 409, 429 or 503
 	Reason  metav1.StatusReason
@@ -91,22 +91,26 @@ func (in *incoming) grants(escaped string) {
 		return
 	}
 	in.annotations = []audit.Annotation{
-		{Key: annotationGrant, Value: asked.Policy}, {Key: annotationGrantFor, Value: asked.For}, {Key: annotationGrantReason, Value: asked.Reason},
+		{Key: annotationGrant, Value: asked.Policy},
+		{Key: annotationGrantFor, Value: asked.For},
+		{Key: annotationGrantReason, Value: asked.Reason},
 	}
-	if !asked.End && !in.auditBeforeEffect() { // giving up rights does not depend on the audit log
+	if !asked.End && !in.auditBeforeEffect() { // giving up permissions does not depend on the audit log
 		answer.Audit().Write(in.w, in.auditID)
 		return
 	}
 	state, err := granting.RequestGrant(in.r.Context(), client.Name, in.cluster, asked)
 	if err != nil {
-		in.deny(admin.DeniedForbidden, grantAnswer(err))
+		in.deny(admin.DeniedForbidden, grantErrorStatus(err))
 		return
 	}
 	in.auditAndReply(state, audit.Annotation{Key: annotationGrantRequest, Value: state.Request})
 }
 
-func grantAnswer(err error) answer.Status {
-	a := answer.Status{Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Grant", Message: err.Error()}
+func grantErrorStatus(err error) answer.Status {
+	a := answer.Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Grant", Message: err.Error(),
+	}
 	if refused, ok := errors.AsType[*GrantError](err); ok {
 		a.Code, a.Reason = refused.Code, refused.Reason
 	}

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -14,8 +15,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// asksAboutHosts reports whether a request belongs to the protocol of package hosts.
-func asksAboutHosts(r *http.Request, escaped string) bool {
+// isHostsRequest reports whether a request belongs to the protocol of package hosts.
+func isHostsRequest(r *http.Request, escaped string) bool {
 	path := trimCluster(escaped)
 	return r.Method == http.MethodGet && (path == hosts.Path || path == hosts.GroupsPath || isProbe(r))
 }
@@ -25,12 +26,11 @@ func isProbe(r *http.Request) bool {
 	return len(accept) == 1 && accept[0] == hosts.Accept
 }
 
-// aboutHosts answers a request of the hosts protocol from memory, after identifying the client.
-// Every kuberelay proxy sends such a request every two seconds, so the request is audited only if
-// it is refused. Only the list of groups, whose cost grows with the cluster, always counts towards
-// the client's rate. A cluster for which the client has no grant looks like one that does not
-// exist.
-func (in *incoming) aboutHosts(escaped string) {
+// serveHosts serves a request of the hosts protocol from memory, after authenticating the client. Every
+// kuberelay proxy sends such a request every two seconds, so the request is audited only if it is
+// refused. Only the list of groups, whose cost grows with the cluster, always counts towards the
+// client's rate limit. A cluster for which the client has no grant looks like one that does not exist.
+func (in *incoming) serveHosts(escaped string) {
 	admit := in.admitProbe
 	if trimCluster(escaped) == hosts.GroupsPath {
 		admit = in.identify
@@ -71,10 +71,10 @@ func (in *incoming) aboutHosts(escaped string) {
 	}
 }
 
-// admitProbe identifies the client of a probe. It answers 401 if the client is unknown, and 429 if
+// admitProbe authenticates the client of a probe. It responds 401 if the client is unknown, and 429 if
 // the client sends too many probes.
 func (in *incoming) admitProbe(accepted identify.Accepted) (*Client, bool) {
-	client, ok := in.recognize(accepted)
+	client, ok := in.authenticate(accepted)
 	if !ok {
 		return nil, false
 	}
@@ -97,9 +97,24 @@ func (in *incoming) deniesStream(client *Client, requestTarget string) bool {
 	return !decision.Allowed
 }
 
+// listedGroups is implemented by a [forward.Groups] that lists the cluster's APIServices.
+type listedGroups interface {
+	AwaitAPIServices(ctx context.Context) bool
+	APIServices() []byte
+}
+
+// aggregatedGroups serves [hosts.GroupsPath]. A client takes a 404 as final until its next periodic
+// refresh, so a host that has just started waits for the list.
 func (in *incoming) aggregatedGroups(client *Client, cluster string) {
 	if on := in.access.route(client, cluster, in.start); on != nil {
-		if table, ok := on.Groups.(interface{ APIServices() []byte }); ok {
+		if table, ok := on.Groups.(listedGroups); ok {
+			if !table.AwaitAPIServices(in.r.Context()) {
+				answer.Status{
+					Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout, Cause: answer.CauseTimeout,
+					Message: "this host has not read the cluster's APIServices yet",
+				}.Write(in.w, in.auditID)
+				return
+			}
 			if list := table.APIServices(); list != nil {
 				in.reply(json.RawMessage(list))
 				return

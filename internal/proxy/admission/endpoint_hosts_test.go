@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
 func TestSharedListenerAnswersQuestionsAboutHosts(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
+	r.Servers[0].Handle("/apis/apiregistration.k8s.io/v1/apiservices", fakeapi.Text(403, ""))
 	bob := testdaemon.Bearer(testdaemon.BobToken)
 	probe, stream := "\nAccept: "+hosts.Accept, "\n"+hosts.StreamHeader+": "
 	for name, c := range map[string]struct {

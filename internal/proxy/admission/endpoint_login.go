@@ -8,24 +8,25 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// Enrolling has what kuberelay login URL needs to build a person's kubeconfig.
+// Enrolling provides the data from which "kuberelay login URL" builds a person's kubeconfig.
 type Enrolling interface {
-	// Logins says where people log in. Anybody who reaches the listener is told.
+	// Logins says where people log in. The result is served without authentication.
 	Logins() hosts.Logins
 	// Clusters says how each cluster of the configuration is reached. The caller may change the slice.
 	Clusters() []hosts.Cluster
 }
 
-// enrolls reports whether a request is for one of the two paths of kuberelay login URL.
-func enrolls(r *http.Request, escaped string) bool {
+// isEnrollRequest reports whether a request is for one of the two paths that "kuberelay login URL" calls.
+func isEnrollRequest(r *http.Request, escaped string) bool {
 	return r.Method == http.MethodGet && (escaped == hosts.LoginPath || escaped == hosts.ClustersPath)
 }
 
-// enroll tells anybody where to log in, and an identified client its own clusters.
+// enroll serves [hosts.LoginPath] to anyone, and [hosts.ClustersPath] to authenticated clients. A client
+// sees only the clusters that it may use.
 func (in *incoming) enroll(escaped string) {
 	enrolling := in.listener.Shared.Enrolling
 	if escaped == hosts.LoginPath {
-		in.w.Header().Set("Connection", "close") // as for every client that is not identified
+		in.w.Header().Set("Connection", "close") // as for every unauthenticated client
 		in.reply(enrolling.Logins())
 		return
 	}
@@ -33,12 +34,16 @@ func (in *incoming) enroll(escaped string) {
 	if _, ok := in.identify(in.accepted()); !ok || !in.audit(answer.Status{Code: http.StatusOK}) {
 		return
 	}
-	in.reply(hosts.Clusters{Clusters: slices.DeleteFunc(enrolling.Clusters(), func(c hosts.Cluster) bool { return !in.mayUse(c.Name) })})
+	usable := slices.DeleteFunc(enrolling.Clusters(), func(c hosts.Cluster) bool { return !in.mayUse(c.Name) })
+	in.reply(hosts.Clusters{Clusters: usable})
 }
 
-// mayUse reports whether the identified client has a grant for a cluster, permanent or on request.
+// mayUse reports whether the authenticated client has a grant for a cluster, permanent or on request.
 func (in *incoming) mayUse(cluster string) bool {
 	identity := in.access.Directory.For(in.r.Context(), *in.identity, cluster)
 	client := in.access.client(&identity)
-	return client != nil && !in.access.revoked(&identity, in.start) && (client.Grants[cluster] != nil || len(client.OnRequest[cluster]) > 0)
+	if client == nil || in.access.revoked(&identity, in.start) {
+		return false
+	}
+	return client.Grants[cluster] != nil || len(client.OnRequest[cluster]) > 0
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// CredentialPath is the endpoint that answers a POST with a [MintedToken]. The command
-// "kuberelay credential" calls it. No path of the Kubernetes API begins with /kuberelay.
+// CredentialPath is the endpoint that responds to a POST with a [MintedToken]. The command "kuberelay
+// credential" calls it. No path of the Kubernetes API begins with /kuberelay.
 const CredentialPath = "/kuberelay/v1/credential"
 
-// MintedToken is the JSON response of [CredentialPath] to a client that is identified by the uid of
+// MintedToken is the JSON response of [CredentialPath] to a client that is authenticated by the uid of
 // its process.
 type MintedToken struct {
 	// Token is the bearer token.
@@ -28,11 +28,11 @@ type MintedToken struct {
 	Client string `json:"client"`
 }
 
-// byUID accepts only the uid of the client's process as evidence when a token is issued. In
+// byUID accepts only the uid of the client's process as a credential when a token is issued. In
 // particular, a token must not be exchanged for another token.
 var byUID = identify.NewAccepted([]identify.Method{identify.UID})
 
-// mint issues a token to a client that is identified by the uid of its process. The token is valid
+// mint issues a token to a client that is authenticated by the uid of its process. The token is valid
 // for ten minutes, and a TLS listener accepts it from processes with the same uid.
 func (in *incoming) mint() {
 	shared := in.listener.Shared
@@ -40,7 +40,7 @@ func (in *incoming) mint() {
 	case shared.Mint == nil || in.peer == nil || !in.peer.Unix:
 		in.deny(admin.DeniedBadPath, answer.Status{
 			Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
-			Message: "tokens are issued on Unix sockets that identify clients by uid",
+			Message: "tokens are issued on Unix sockets that authenticate clients by uid",
 		})
 		return
 	case in.r.Method != http.MethodPost:

@@ -3,6 +3,7 @@ package admission
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -13,10 +14,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// ForbiddenImpersonation keeps the cluster's 403, because neither a retry nor another host helps.
+// ForbiddenImpersonation is the response when the cluster does not let the grant's credential
+// impersonate the client's user. It keeps the cluster's 403, because neither a retry nor another host
+// helps.
 var ForbiddenImpersonation = answer.Status{
 	Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Cause: "Credential",
-	Message: "the cluster does not let kuberelay act as you, which is not your fault: ask kuberelay's operator to apply its roles",
+	Message: "the cluster does not let kuberelay impersonate you, which is not your fault: ask kuberelay's operator to apply its roles",
 }
 
 var errForbiddenImpersonation = errors.New("the cluster does not let the credential impersonate a client's user")
@@ -24,7 +27,9 @@ var errForbiddenImpersonation = errors.New("the cluster does not let the credent
 // Impersonates implements [forward.Impersonator]. A filtered list of namespaces handles a 403 itself.
 func (s shared) Impersonates() bool {
 	c := s.Caller
-	return c.As != nil && !c.AskedAs && !c.Grant.Caller && !c.Grant.KubeconfigUser && s.namespaces == nil
+	byGrant := c.As != nil && !c.AskedAs
+	clientsOwnCredential := c.Grant.Caller || c.Grant.KubeconfigUser
+	return byGrant && !clientsOwnCredential && s.namespaces == nil
 }
 
 // ForbiddenImpersonation implements [forward.Impersonator].
@@ -35,9 +40,13 @@ func (s shared) ForbiddenImpersonation(body []byte) *forward.Failure {
 	}
 	if _, due := s.listener.refusals.Due(grant.Credential, time.Now()); due {
 		s.listener.Log.Warn(errForbiddenImpersonation.Error()+": apply the roles that kuberelay rbac prints",
-			zap.String("cluster", s.Cluster.Name), zap.String("credential", grant.Credential), zap.String("client", s.Caller.Client.Name))
+			zap.String("cluster", s.Cluster.Name), zap.String("credential", grant.Credential),
+			zap.String("client", s.Caller.Client.Name))
 	}
 	a := ForbiddenImpersonation
+	if namespace := s.Target.Namespace; namespace != "" {
+		a.Message += fmt.Sprintf("; its Role in the namespace %q may be missing", namespace)
+	}
 	var original metav1.Status
 	if json.Unmarshal(body, &original) == nil {
 		a.Message += " (" + original.Message + ")"

@@ -27,7 +27,8 @@ func TestOnlyARefusalOfTheGrantsImpersonationBlamesTheOperator(t *testing.T) {
 			fakeapi.Text(403, `{"message":"User \"u\" cannot `+c.verb+`"}`).ServeHTTP(w, req)
 		}))
 		got := r.Do(http.MethodGet, path, "", "Authorization", "Bearer "+c.token)
-		if got.Code != http.StatusForbidden || !strings.Contains(got.Body, "cannot "+c.verb) || strings.Contains(got.Body, "operator") != c.blamed {
+		if got.Code != http.StatusForbidden || !strings.Contains(got.Body, "cannot "+c.verb) || strings.Contains(got.Body, "operator") != c.blamed ||
+			strings.Contains(got.Body, `Role in the namespace \"team-a\"`) != c.blamed {
 			t.Errorf("%s: %d %s", c.name, got.Code, got.Body)
 		}
 	}

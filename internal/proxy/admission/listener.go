@@ -31,8 +31,9 @@ type Listener struct {
 	retired      atomic.Pointer[flight.EndedError]
 
 	// The fields of a shared listener.
-	Shared   *SharedOptions
-	refusals logthrottle.Throttle // limits the log lines about each refused credential
+	Shared *SharedOptions
+
+	refusals logthrottle.Throttle // limits the log lines about refused requests and credentials
 }
 
 // Observer records the results of a listener's requests.
@@ -55,7 +56,7 @@ type Denial struct {
 	Err     error  // the cause, for the operator only; often nil
 }
 
-// Admit runs the admission checks on a request. If it returns nil, the client has been answered.
+// Admit runs the admission checks on a request. If it returns nil, it has sent the response.
 // Otherwise the caller has to forward the request, because only forwarding releases it.
 func (l *Listener) Admit(w http.ResponseWriter, r *http.Request) *Request {
 	if l.Shared != nil {

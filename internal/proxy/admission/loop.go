@@ -8,13 +8,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// cameBack reports whether this kuberelay has already sent the request to the given cluster, which
+// isLoop reports whether this kuberelay has already sent the request to the given cluster, which
 // may be nil.
-func cameBack(r *http.Request, on *forward.Cluster) bool { return on != nil && on.Mark.In(r.Header) }
+func isLoop(r *http.Request, on *forward.Cluster) bool { return on != nil && on.Mark.In(r.Header) }
 
-// denyLoop refuses a request that has come back to a shared listener.
+// denyLoop refuses a request that has looped back to a shared listener.
 func (in *incoming) denyLoop(on *forward.Cluster) bool {
-	if !cameBack(in.r, on) {
+	if !isLoop(in.r, on) {
 		return false
 	}
 	in.deny(admin.DeniedLoop, answer.Loop())

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// Registry knows the requests in flight, and who makes them.
+// Registry tracks the requests in flight and their callers.
 type Registry = flight.Registry[*Caller]
 
 // Request is a request that has passed admission.
@@ -24,11 +24,11 @@ type Request struct {
 
 	listener *Listener
 	flight   flight.Flight[*Caller]
-	begun    bool // the registry knows the request
+	begun    bool // the request was added to the registry
 
 	// The fields for a shared listener.
 	limiter *limit.Limiter // the limiter that counts the request
-	unblock func()         // see [shared.unblockOnEnd]
+	unblock func()         // see [forward.Request.UnblockOnEnd]
 	tunnel  tunnel
 
 	namespaces *namespaceList // nil unless the request is for the namespaces that a policy names
@@ -48,7 +48,9 @@ func (l *Listener) newRequest(admitted *forward.Request) *Request {
 // begin adds the request to the registry, through which it can be ended from now on.
 func (r *Request) begin() {
 	f := &r.flight
-	f.Kind, f.Listener, f.Cluster, f.Caller, f.Moves = r.StreamKind(), r.listener.Owner, r.Cluster, r.Caller, r.Resumable
+	f.Kind, f.Moves = r.StreamKind(), r.Resumable
+	f.Listener, f.Cluster, f.Caller = r.listener.Owner, r.Cluster, r.Caller
+	f.Watch = r.Target.Verb == "watch"
 	r.listener.Registry.Add(f)
 	r.begun = true
 	r.listener.Observer.Begin(r)

@@ -17,19 +17,19 @@ import (
 // NeedsPayload reports whether the request is an access or rules review, whose body admission
 // reads.
 func (s shared) NeedsPayload() bool {
-	return asksAccess(&s.Caller.Request) || asksRules(&s.Caller.Request)
+	return isAccessReview(&s.Caller.Request) || isRulesReview(&s.Caller.Request)
 }
 
-// Review handles an access review, in which the client asks about its own rights. If the cluster
-// would give a wrong answer, Review answers itself. Otherwise the review goes to the cluster with
-// the grant that the client would use for the action in question. Review also refuses a write that
-// needs more than the policy allows.
+// Review handles an access review, in which the client asks about its own permissions. If the cluster's
+// result would be wrong, Review responds itself. Otherwise the review goes to the cluster with the
+// grant that the client would use for the action in question. Review also refuses a write that needs
+// more than the policy allows.
 func (s shared) Review() (refused *forward.Failure) {
 	c := s.Caller
 	if s.namespaces != nil {
 		return s.namespaces.refused
 	}
-	if !asksAccess(&c.Request) {
+	if !isAccessReview(&c.Request) {
 		return s.checkWrite()
 	}
 	asked, ok := readReview(&c.Request, s.HTTP.Header, s.Body.Payload)
@@ -60,16 +60,18 @@ func (s shared) Review() (refused *forward.Failure) {
 	return refused
 }
 
-// Amend adjusts the cluster's responses about the client's own rights and identity, so that they
-// describe what the client may do through kuberelay.
+// Amend adjusts the cluster's responses about the client's own permissions and identity, so that they
+// describe what the client may do through kuberelay. It also warns of a credential that expires soon.
 func (s shared) Amend(resp *http.Response) {
+	s.noteExpiries(resp.Header)
 	switch c := s.Caller; {
 	case s.namespaces != nil:
 		s.namespaces.amend(s, resp)
-	case asksRules(&c.Request):
+	case isRulesReview(&c.Request):
 		s.narrowRules(resp)
-	case c.Granted != (Granted{}) && c.Request.AsksOwnRights() && !asksAccess(&c.Request): // kubectl auth whoami
-		text := "kuberelay: you are this user for what policy " + c.Grant.PolicyName + " allows, which is granted until " + c.Granted.Until.UTC().Format(time.RFC3339)
+	case c.Granted != (Granted{}) && c.Request.AsksOwnRights() && !isAccessReview(&c.Request): // kubectl auth whoami
+		text := "kuberelay: you are this user for what policy " + c.Grant.PolicyName +
+			" allows, which is granted until " + c.Granted.Until.UTC().Format(time.RFC3339)
 		resp.Header.Add("Warning", "299 - "+strconv.QuoteToASCII(text))
 	}
 }
@@ -113,15 +115,15 @@ func (s shared) otherGrants() (all []activeGrant) {
 	return all
 }
 
-// askTime is how long the cluster may take for a request on a client's behalf. It is a little more
+// askTimeout is how long the cluster may take for a request on a client's behalf. It is a little more
 // than the 34 s that the API server allows for a write.
-const askTime = 40 * time.Second
+const askTimeout = 40 * time.Second
 
 // ask returns a func that sends further requests as the given caller, with the header fields of the
 // client's request.
 func (s shared) ask(as *Caller) writecheck.Ask {
 	return func(method, target string, body []byte) (int, []byte, error) {
-		ctx, cancel := context.WithTimeout(s.HTTP.Context(), askTime)
+		ctx, cancel := context.WithTimeout(s.HTTP.Context(), askTimeout)
 		defer cancel()
 		got, err := forward.Call{
 			Method: method, Path: target, Body: body, Key: s.Account.Key, Claim: s.Account.Claim,

@@ -54,14 +54,14 @@ type accessReviewStatus struct {
 	Reason  string `json:"reason"`
 }
 
-// isReviewOf reports whether a request is for a review of the client's own rights.
+// isReviewOf reports whether a request is for a review of the client's own permissions.
 func isReviewOf(r *policy.Request, review string) bool {
 	info := r.Info
 	return info.Resource == review && info.APIGroup == "authorization.k8s.io" && info.Verb == "create"
 }
 
-// asksAccess reports whether a request is for a SelfSubjectAccessReview.
-func asksAccess(r *policy.Request) bool { return isReviewOf(r, "selfsubjectaccessreviews") }
+// isAccessReview reports whether a request is for a SelfSubjectAccessReview.
+func isAccessReview(r *policy.Request) bool { return isReviewOf(r, "selfsubjectaccessreviews") }
 
 // askedReview is an access review that a client has sent.
 type askedReview struct {
@@ -74,7 +74,7 @@ type askedReview struct {
 // decides. All other reviews go to the cluster. That includes malformed ones, for which the API
 // server explains the error.
 func readReview(r *policy.Request, in http.Header, body []byte) (asked askedReview, ok bool) {
-	if !asksAccess(r) || len(body) == 0 || !readsJSON(in) {
+	if !isAccessReview(r) || len(body) == 0 || !acceptsJSON(in) {
 		return asked, false
 	}
 	asked.apiVersion = r.Info.APIGroup + "/" + r.Info.APIVersion
@@ -89,13 +89,13 @@ func readReview(r *policy.Request, in http.Header, body []byte) (asked askedRevi
 	return asked, len(asked.requests) > 0 || asked.impersonates()
 }
 
-// impersonates reports whether a review is about impersonation. No policy decides about that. The
-// cluster cannot decide either, because it sees only the user whom kuberelay impersonates.
+// impersonates reports whether a review is about impersonation, which policies do not cover. The cluster
+// cannot decide it either, because it sees only the user whom kuberelay impersonates.
 func (a *askedReview) impersonates() bool {
 	return a.spec.Resource != nil && a.spec.Path == nil && policy.Impersonates(a.spec.Resource.Verb)
 }
 
-// impersonation answers a review about impersonation. It returns nil if the cluster has to allow
+// impersonation responds to a review about impersonation. It returns nil if the cluster has to allow
 // the impersonation too, which is the case when the cluster gets the client's own token.
 func (a *askedReview) impersonation(by *Caller) *forward.Failure {
 	of := a.spec.Resource
@@ -108,7 +108,7 @@ func (a *askedReview) impersonation(by *Caller) *forward.Failure {
 	return a.reply(true, "the client's allowImpersonation covers it")
 }
 
-// reply answers a review in the place of the cluster.
+// reply responds to a review without forwarding it to the cluster.
 func (a *askedReview) reply(allowed bool, reason string) *forward.Failure {
 	review := accessReview{
 		Kind: "SelfSubjectAccessReview", APIVersion: a.apiVersion, Spec: a.spec,
@@ -121,7 +121,7 @@ func (a *askedReview) reply(allowed bool, reason string) *forward.Failure {
 	return &forward.Failure{Answer: answer.Status{Code: http.StatusCreated, Message: review.Status.Reason, Document: document}}
 }
 
-// refuse answers a review about something that the policy does not allow. It returns nil if the
+// refuse responds to a review about something that the policy does not allow. It returns nil if the
 // policy allows it.
 func (a *askedReview) refuse(p *policy.Policy) *forward.Failure {
 	for _, request := range a.requests {
@@ -132,8 +132,8 @@ func (a *askedReview) refuse(p *policy.Policy) *forward.Failure {
 	return nil
 }
 
-// readsJSON reports whether a client accepts a response in JSON, as all known clients do.
-func readsJSON(in http.Header) bool {
+// acceptsJSON reports whether a client accepts a response in JSON, as all known clients do.
+func acceptsJSON(in http.Header) bool {
 	accepted := strings.Join(in["Accept"], ",")
 	return accepted == "" || strings.Contains(accepted, "json") || strings.Contains(accepted, "*/*")
 }
@@ -143,15 +143,15 @@ func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bo
 	kind, _, _ := mime.ParseMediaType(contentType)
 	switch kind {
 	case "application/json":
-		// Keys are case-sensitive, as for the API server, which has to answer the same question.
+		// Keys are case-sensitive, as for the API server, which has to evaluate the same review.
 		var review struct {
 			Spec accessReviewSpec `json:"spec"`
 		}
 		ok = json.Unmarshal(body, &review) == nil
 		return review.Spec, ok
 	case "application/vnd.kubernetes.protobuf":
-		envelope, is := bytes.CutPrefix(body, []byte("k8s\x00"))
-		if !is {
+		envelope, found := bytes.CutPrefix(body, []byte("k8s\x00"))
+		if !found {
 			return spec, false
 		}
 		asked := field(field(envelope, 2), 2) // field 2 of runtime.Unknown is the raw object, whose field 2 is the spec
@@ -193,7 +193,10 @@ func (s accessReviewSpec) questions() (all []policy.Question) {
 	switch {
 	case s.Resource != nil && s.Path == nil:
 		a := s.Resource
-		q = policy.Question{Verb: a.Verb, Resource: a.Resource + "." + a.Group, Subresource: a.Subresource, Namespace: a.Namespace, Name: a.Name}
+		q = policy.Question{
+			Verb: a.Verb, Resource: a.Resource + "." + a.Group, Subresource: a.Subresource,
+			Namespace: a.Namespace, Name: a.Name,
+		}
 	case s.Path != nil && s.Resource == nil && strings.HasPrefix(s.Path.Path, "/"):
 		q = policy.Question{Verb: s.Path.Verb, Resource: s.Path.Path}
 	default:

@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// rulesReview is the cluster's answer to a SelfSubjectRulesReview, from which kubectl auth can-i
+// rulesReview is the cluster's response to a SelfSubjectRulesReview, from which kubectl auth can-i
 // --list is made.
 //
 // Source: k8s.io/api/authorization/v1, types.go and generated.proto.
@@ -46,15 +46,15 @@ type nonResourceRule struct {
 	NonResourceURLs []string `json:"nonResourceURLs,omitempty"`
 }
 
-// question is a review as the client has sent it.
-type question struct {
+// sentReview is a rules review as the client has sent it.
+type sentReview struct {
 	contentType string
 	body        []byte
 	long        bool // the review is larger than forward.PayloadSize, and body is empty
 }
 
-// asksRules reports whether a request is for a SelfSubjectRulesReview.
-func asksRules(r *policy.Request) bool { return isReviewOf(r, "selfsubjectrulesreviews") }
+// isRulesReview reports whether a request is for a SelfSubjectRulesReview.
+func isRulesReview(r *policy.Request) bool { return isReviewOf(r, "selfsubjectrulesreviews") }
 
 // askInJSON requests an uncompressed JSON response, which admission can parse. For a
 // SelfSubjectRulesReview the client then gets JSON too, which every Kubernetes client can read.
@@ -63,8 +63,8 @@ func askInJSON(h http.Header) {
 	delete(h, "Accept-Encoding")
 }
 
-// maxRules is the maximum size of the cluster's response in bytes.
-const maxRules = 8 << 20
+// maxRulesSize is the maximum size of the cluster's response in bytes.
+const maxRulesSize = 8 << 20
 
 // narrowRules replaces the cluster's response to a SelfSubjectRulesReview with the rules that the
 // policy also allows. It then adds the rules of each of the client's other grants in the same way.
@@ -73,19 +73,23 @@ func (s shared) narrowRules(resp *http.Response) {
 	if resp.StatusCode != http.StatusCreated && resp.StatusCode != http.StatusOK {
 		return
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxRules+1))
-	if err != nil { // pass the error on, as if the body had broken off on its way to the client
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxRulesSize+1))
+	if err != nil { // pass the error on, as if the body had been aborted on its way to the client
 		resp.Body = forward.ReplaceBody(resp.Body, nil, err)
 		return
 	}
-	asked := question{contentType: s.HTTP.Header.Get("Content-Type"), body: s.Body.Payload, long: s.Body.Streamed()}
-	review := rulesReview{Kind: "SelfSubjectRulesReview", APIVersion: s.Caller.Request.Info.APIGroup + "/" + s.Caller.Request.Info.APIVersion}
+	asked := sentReview{contentType: s.HTTP.Header.Get("Content-Type"), body: s.Body.Payload, long: s.Body.Streamed()}
+	review := rulesReview{
+		Kind:       "SelfSubjectRulesReview",
+		APIVersion: s.Caller.Request.Info.APIGroup + "/" + s.Caller.Request.Info.APIVersion,
+	}
 	if err := review.narrow(s.Caller.Grant, asked, body); err != nil {
 		review.Status.markIncomplete(err.Error())
 	}
 	for _, other := range s.otherGrants() {
-		if answer := s.askWith(other, asked.body); review.narrow(other.Grant, asked, answer) != nil {
-			review.Status.markIncomplete("what policy " + other.PolicyName + " allows is not listed, as the cluster did not answer for its user")
+		if response := s.askWith(other, asked.body); review.narrow(other.Grant, asked, response) != nil {
+			review.Status.markIncomplete("what policy " + other.PolicyName +
+				" allows is not listed, as the cluster did not respond for its user")
 		}
 	}
 	// Both fields are required, and kubectl expects lists rather than null.
@@ -108,15 +112,15 @@ func (s shared) askWith(other activeGrant, body []byte) []byte {
 	if refused != nil {
 		return nil
 	}
-	code, answer, err := s.ask(as)(http.MethodPost, s.EscapedPath, body)
+	code, response, err := s.ask(as)(http.MethodPost, s.EscapedPath, body)
 	if err != nil || code >= http.StatusMultipleChoices {
 		return nil
 	}
-	return answer
+	return response
 }
 
 // narrow adds those rules from one response of the cluster that the policy also allows.
-func (review *rulesReview) narrow(g *Grant, asked question, answer []byte) error {
+func (review *rulesReview) narrow(g *Grant, asked sentReview, response []byte) error {
 	if asked.long {
 		return fmt.Errorf("cannot read a review of more than %d KiB: send only its namespace", forward.PayloadSize>>10)
 	}
@@ -125,31 +129,35 @@ func (review *rulesReview) narrow(g *Grant, asked question, answer []byte) error
 		return fmt.Errorf("cannot read a review of the type %.80q: send JSON", asked.contentType)
 	}
 	var theirs struct{ Status rulesReviewStatus }
-	if len(answer) > maxRules || json.Unmarshal(answer, &theirs) != nil {
-		return errors.New("cannot read the cluster's answer")
+	if len(response) > maxRulesSize || json.Unmarshal(response, &theirs) != nil {
+		return errors.New("cannot read the cluster's response")
 	}
 	review.Status.Incomplete = review.Status.Incomplete || theirs.Status.Incomplete
 	review.Status.EvaluationError = cmp.Or(review.Status.EvaluationError, theirs.Status.EvaluationError)
 	rules := make([]policy.Rule, 0, len(theirs.Status.ResourceRules)+len(theirs.Status.NonResourceRules))
 	for _, r := range theirs.Status.ResourceRules {
-		rules = append(rules, policy.Rule{Verbs: r.Verbs, APIGroups: r.APIGroups, Resources: r.Resources, ResourceNames: r.ResourceNames})
+		rules = append(rules, policy.Rule{
+			Verbs: r.Verbs, APIGroups: r.APIGroups, Resources: r.Resources, ResourceNames: r.ResourceNames,
+		})
 	}
 	for _, r := range theirs.Status.NonResourceRules {
 		rules = append(rules, policy.Rule{Verbs: r.Verbs, NonResourceURLs: r.NonResourceURLs})
 	}
 	if g.Policy.HasNamespaceList() && (g.As != nil || g.People != nil) {
-		// The cluster has answered for the impersonated user, but the credential sends that list.
+		// The cluster's rules are for the impersonated user, but namespaces are listed as the
+		// credential's own user.
 		rules = append(rules, policy.NamespaceListRule())
 	}
-	left, whole := g.Policy.Narrow(rules, namespace)
-	for _, r := range left {
+	allowed, complete := g.Policy.Narrow(rules, namespace)
+	for _, r := range allowed {
 		if len(r.NonResourceURLs) > 0 {
 			review.Status.NonResourceRules = append(review.Status.NonResourceRules, nonResourceRule{r.Verbs, r.NonResourceURLs})
 		} else {
-			review.Status.ResourceRules = append(review.Status.ResourceRules, resourceRule{r.Verbs, r.APIGroups, r.Resources, r.ResourceNames})
+			review.Status.ResourceRules = append(review.Status.ResourceRules,
+				resourceRule{r.Verbs, r.APIGroups, r.Resources, r.ResourceNames})
 		}
 	}
-	if !whole {
+	if !complete {
 		review.Status.markIncomplete("the policy has a wildcard that RBAC cannot express, and only the usual resources and subresources are listed")
 	}
 	return nil
@@ -165,7 +173,7 @@ func (s *rulesReviewStatus) markIncomplete(why string) {
 }
 
 // namespace returns the namespace that the review is about.
-func (q question) namespace() (namespace string, known bool) {
+func (q sentReview) namespace() (namespace string, known bool) {
 	kind, _, _ := mime.ParseMediaType(q.contentType)
 	switch kind {
 	case "application/json":
@@ -173,8 +181,8 @@ func (q question) namespace() (namespace string, known bool) {
 		known = json.Unmarshal(q.body, &review) == nil
 		return review.Spec.Namespace, known
 	case "application/vnd.kubernetes.protobuf":
-		envelope, is := bytes.CutPrefix(q.body, []byte("k8s\x00"))
-		return string(field(field(field(envelope, 2), 2), 1)), is
+		envelope, found := bytes.CutPrefix(q.body, []byte("k8s\x00"))
+		return string(field(field(field(envelope, 2), 2), 1)), found
 	}
 	return "", false
 }

@@ -8,23 +8,23 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
-// discoveredGroups has the further methods of [forward.Groups] that may wait for the cluster's
-// discovery documents.
+// discoveredGroups has the optional methods of a [forward.Groups]. They may block until the cluster's
+// discovery documents have been read.
 type discoveredGroups interface {
-	// ClusterWide reports whether a resource is known to be in no namespace.
+	// ClusterWide reports whether a resource is known to be cluster-scoped.
 	ClusterWide(ctx context.Context, group, resource string) bool
 	// AwaitOwner waits until it is known who serves the group version.
 	AwaitOwner(ctx context.Context, group, version string)
 }
 
-// clusterWide reports whether the cluster says that the request's resource is in no namespace.
+// clusterWide reports whether the cluster says that the request's resource is cluster-scoped.
 func clusterWide(ctx context.Context, on *forward.Cluster, r *policy.Request) bool {
 	groups, ok := on.Groups.(discoveredGroups)
 	return ok && groups.ClusterWide(ctx, r.Info.APIGroup, r.Info.Resource)
 }
 
-// correctScope removes the namespace from a question about a cluster-wide custom resource, if
-// that changes the answer of a grant. kubectl auth can-i sends a namespace with every question.
+// correctScope removes the namespace from an access review about a cluster-wide custom resource, if
+// that changes a grant's decision. kubectl auth can-i sends a namespace with every review.
 func (s shared) correctScope(asked *policy.Request) {
 	without, matters := asked.WithoutNamespace(), false
 	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(g activeGrant) bool {

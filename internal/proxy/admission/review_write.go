@@ -13,9 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// checkWrite refuses a write for which RBAC would require more permissions than the policy allows.
-// As in admission, the first of the client's grants that allows the write is used. It first notes
-// the containers that the write starts.
+// checkWrite records the containers that a write starts. It then refuses the write if RBAC would require
+// more permissions for it than the policy allows. As in [Access.choose], the first of the client's
+// grants that allows the write is used.
 func (s shared) checkWrite() *forward.Failure {
 	if s.HTTP.Method == http.MethodGet {
 		return nil
@@ -28,7 +28,8 @@ func (s shared) checkWrite() *forward.Failure {
 		return refused
 	}
 	for _, other := range s.otherGrants() {
-		if next, f := s.callerWith(other); f == nil && other.Policy.Decide(&s.Caller.Request).Allowed && s.checkWriteAs(next) == nil {
+		next, f := s.callerWith(other)
+		if f == nil && other.Policy.Decide(&s.Caller.Request).Allowed && s.checkWriteAs(next) == nil {
 			s.switchTo(next)
 			return nil
 		}
@@ -49,14 +50,16 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	if groups, ok := s.Cluster.Groups.(discoveredGroups); ok && w.OnlyAsDryRun() {
 		groups.AwaitOwner(s.HTTP.Context(), s.Target.Group, s.Target.Version)
 	}
-	w.Aggregated, w.Own = s.Cluster.Groups.Aggregated(s.Target.Group, s.Target.Version), s.Cluster.Groups.Own(s.Target.Group, s.Target.Version)
+	w.Aggregated = s.Cluster.Groups.Aggregated(s.Target.Group, s.Target.Version)
+	w.Own = s.Cluster.Groups.Own(s.Target.Group, s.Target.Version)
 	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
 	case f != nil:
 		return f
 	case !fits:
 		return &forward.Failure{Answer: answer.Status{
 			Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
-			Cause: "BadRequest", Message: "the policy has to check the request's body, which exceeds 3 MiB, the limit of API servers",
+			Cause:   "BadRequest",
+			Message: "the policy has to check the request's body, which exceeds 3 MiB, the limit of API servers",
 		}}
 	}
 	body, err := w.Check(s.Body.Payload, s.ask(c))
@@ -68,7 +71,10 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	case ended != nil:
 		return forward.FailureEnded(ended)
 	case !refused:
-		return &forward.Failure{Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.AuditID)), Cause: err}
+		return &forward.Failure{
+			Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.AuditID)),
+			Cause:  err,
+		}
 	case refusal.ByRules:
 		return &forward.Failure{Answer: answer.Policy(refusal.Message, &c.Request, ""), Refused: forward.RefusedPolicy}
 	case refusal.Status == nil && refusal.Code == http.StatusForbidden:

@@ -43,7 +43,7 @@ func TestSharedRulesReviewIsCutDownToThePolicy(t *testing.T) {
 		"a question that cannot be read": {testdaemon.BobToken, "application/cbor", inJSON, admin,
 			`{"resourceRules":[],"nonResourceRules":[],"incomplete":true,"evaluationError":"kuberelay: cannot read a review of the type \"application/cbor\": send JSON"}`},
 		"an answer that cannot be read": {testdaemon.BobToken, "application/json", inJSON, `[]`,
-			`{"resourceRules":[],"nonResourceRules":[],"incomplete":true,"evaluationError":"kuberelay: cannot read the cluster's answer"}`},
+			`{"resourceRules":[],"nonResourceRules":[],"incomplete":true,"evaluationError":"kuberelay: cannot read the cluster's response"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			answer = fakeapi.Text(201, `{"kind":"SelfSubjectRulesReview","status":`+c.status+`}`)

@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector would enlarge the stacks. hack/test.sh runs this test without it.
+// The race detector would enlarge the stacks.
 
 package admission_test
 

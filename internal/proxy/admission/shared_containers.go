@@ -21,9 +21,9 @@ type newContainers struct {
 	unreadable bool
 }
 
-// startsContainers reports whether the request adds ephemeral containers, or creates a pod that is
-// on record. kubectl debug creates pods with --copy-to and for nodes. A client can omit the header
-// that says so, and therefore all pods of a recorded grant count.
+// startsContainers reports whether the request adds ephemeral containers, or creates a pod whose
+// containers must be recorded. kubectl debug creates pods with --copy-to and for nodes. A client can
+// omit the Kubectl-Command header, so every pod counts if the grant records exec sessions.
 func (s shared) startsContainers() bool {
 	info := s.Caller.Request.Info
 	switch {
@@ -32,7 +32,8 @@ func (s shared) startsContainers() bool {
 	case info.Subresource == "ephemeralcontainers":
 		return info.Verb == "patch" || info.Verb == "update"
 	}
-	return info.Verb == "create" && info.Subresource == "" && (s.Caller.Grant.Record || s.HTTP.Header.Get("Kubectl-Command") == "kubectl debug")
+	createsPod := info.Verb == "create" && info.Subresource == ""
+	return createsPod && (s.Caller.Grant.Record || s.HTTP.Header.Get("Kubectl-Command") == "kubectl debug")
 }
 
 // readContainers reads the containers that the request starts from its body.
@@ -46,7 +47,8 @@ func (s shared) readContainers() *forward.Failure {
 	case !fits:
 		return &forward.Failure{Answer: answer.Status{
 			Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
-			Cause: "BadRequest", Message: "the pod's containers have to be recorded, but the request's body exceeds 3 MiB, the limit of API servers",
+			Cause:   "BadRequest",
+			Message: "the pod's containers have to be recorded, but the request's body exceeds 3 MiB, the limit of API servers",
 		}}
 	}
 	pod, err := recording.ReadPod(s.HTTP.Header.Get("Content-Type"), s.Body.Payload)
@@ -63,7 +65,10 @@ func (s shared) readContainers() *forward.Failure {
 // rememberContainers tells the recorder about the containers once the cluster has accepted them.
 func (s shared) rememberContainers() {
 	n, c := s.tunnel.starts, s.Caller
-	if n == nil || n.unreadable || c.Access.Shells == nil || s.Result.Code >= http.StatusMultipleChoices || s.HTTP.URL.Query().Has("dryRun") {
+	if n == nil || n.unreadable || c.Access.Shells == nil {
+		return
+	}
+	if s.Result.Code >= http.StatusMultipleChoices || s.HTTP.URL.Query().Has("dryRun") {
 		return
 	}
 	c.Access.Shells.Started(c.Cluster, c.Request.Info.Namespace, n.pod, n.containers)
@@ -73,5 +78,8 @@ func (n *newContainers) annotations() []audit.Annotation {
 	if n.unreadable {
 		return []audit.Annotation{{Key: annotationContainers, Value: "?"}}
 	}
-	return []audit.Annotation{{Key: annotationPod, Value: n.pod}, {Key: annotationContainers, Value: compactJSON(append([]recording.Container{}, n.containers...))}}
+	return []audit.Annotation{
+		{Key: annotationPod, Value: n.pod},
+		{Key: annotationContainers, Value: compactJSON(append([]recording.Container{}, n.containers...))},
+	}
 }

@@ -67,7 +67,7 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 	if s.tunnel.shell != nil {
 		s.tunnel.shell.Offer(h)
 	}
-	if asksRules(&s.Caller.Request) {
+	if isRulesReview(&s.Caller.Request) {
 		askInJSON(h)
 	}
 	return true
@@ -77,7 +77,8 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 // source. The log has the cause, and the request's audit event has the name.
 func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if errors.Is(err, forward.ErrPlainHTTP) {
-		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" + answer.LookUp(s.AuditID))
+		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" +
+			answer.LookUp(s.AuditID))
 		a.RetryAfter = 0 // the same request would fail again
 		return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
 	}
@@ -92,8 +93,9 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 		return single(s).NoCredential(err, false)
 	}
 	a := answer.Credential(detail)
-	if _, lasts := errors.AsType[lastingError](err); lasts {
+	if _, lasts := errors.AsType[permanentError](err); lasts {
 		a.RetryAfter = 0
+		s.Caller.adviseRenewal(&a, "has expired or cannot be read", s.AuditID)
 	}
 	return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
 }
@@ -114,7 +116,17 @@ func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
 			zap.String("cluster", s.Cluster.Name), zap.String("upstream", s.Result.Upstream),
 			zap.String("credential", c.Grant.Credential), zap.String("client", c.Client.Name))
 	}
-	return &forward.Failure{Answer: answer.RefusedCredential(s.AuditID), Cause: errRefusedCredential, Refused: forward.RefusedCredential}
+	a := answer.RefusedCredential(s.AuditID)
+	c.adviseRenewal(&a, "has expired or was revoked", s.AuditID)
+	return &forward.Failure{Answer: a, Cause: errRefusedCredential, Refused: forward.RefusedCredential}
+}
+
+// adviseRenewal replaces the message of a failure if kuberelay users add has stored the credential.
+func (c *Caller) adviseRenewal(a *answer.Status, problem, auditID string) {
+	if c.usesStoredCredential() {
+		a.Message = "the credential that kuberelay stores for you " + problem + answer.LookUp(auditID) +
+			": " + c.renewalAdvice()
+	}
 }
 
 // clientToken provides the token that a client has sent itself, and with which its identity was
@@ -128,7 +140,7 @@ func clientTokenOf(r *http.Request) clientToken {
 	return clientToken{}
 }
 
-var errNoToken = errors.New("the client was not identified by a token that the cluster could accept")
+var errNoToken = errors.New("the client was not authenticated by a token that the cluster could accept")
 
 // Lease implements [forward.Credentials].
 func (c clientToken) Lease(context.Context) (*auth.Lease, error) {

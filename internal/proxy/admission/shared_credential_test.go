@@ -48,7 +48,8 @@ func with(cfg *config.Configuration, client string, credential auth.CredentialCo
 func TestSharedCredentialIsRefused(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
-		with(cfg, "dave", plugin(r, "rotating", fmt.Sprintf("if [ -s %s ]; then %s; else %s; fi", r.Path("newer"), printing(testdaemon.BrokerToken), printing("stale")), 0))
+		staleOnce := fmt.Sprintf("if mkdir %s; then %s; else %s; fi", r.Path("ran"), printing("stale"), printing(testdaemon.BrokerToken))
+		with(cfg, "dave", plugin(r, "rotating", staleOnce, 0))
 	})
 	r.Servers[0].Handle("GET "+testdaemon.Pods+"/bearer", http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="kubernetes-master"`)
@@ -75,19 +76,19 @@ func TestSharedCredentialIsRefused(t *testing.T) {
 		}
 	}
 
-	r.File("newer", "yes") // with the first run's token refused, the second run's is good
-	r.File("rotating.runs", "")
+	// The first run's token is refused, and the second run's is good.
 	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": newer"+testdaemon.Bearer(testdaemon.DaveToken))
 	if got.Code != 200 {
 		t.Errorf("answer %d %s", got.Code, got.Body)
 	}
+	r.File("rotating.runs", "")
 	for range 20 { // refused for ever: the plugin is not run for each
 		r.Servers[0].Handle("GET "+testdaemon.Pods, fakeapi.Unauthorized())
 		if got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer(testdaemon.DaveToken)); got.Code != 502 {
 			t.Fatalf("answer %d %s", got.Code, got.Body)
 		}
 	}
-	if runs, err := os.ReadFile(r.Path("rotating.runs")); err != nil || len(runs) > 3 {
+	if runs, err := os.ReadFile(r.Path("rotating.runs")); err != nil || len(runs) > 2 {
 		t.Errorf("the plugin ran %d times (%v)", len(runs), err)
 	}
 }
@@ -188,9 +189,7 @@ func TestSharedTokenFileRotates(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
 	r.Servers[0].RequireToken(testdaemon.Token, "rotated")
-	if err := os.WriteFile(r.Path("broker"), []byte("rotated"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	r.File("broker", "rotated")
 	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": rotated"+testdaemon.Bearer(testdaemon.AliceToken))
 	if got.Code != 200 {
 		t.Fatalf("answer %d %s", got.Code, got.Body)

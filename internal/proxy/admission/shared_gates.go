@@ -18,13 +18,13 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
 
-// SharedOptions are what a shared listener has besides the options of all listeners.
+// SharedOptions are the options that only a shared listener has.
 type SharedOptions struct {
 	// Access points to the current generation. It is required, and never holds nil.
 	Access *atomic.Pointer[Access]
 	// Cluster is the name of the cluster at the root. If it is empty, the root serves no cluster.
 	Cluster string
-	// GraphicalClients admits requests with a browser's headers if a token identifies them.
+	// GraphicalClients admits requests with a browser's headers if a token authenticates them.
 	GraphicalClients bool
 	// Hosts are the host names that the listener accepts, in lower case and without a port. A
 	// connection's own local address is always accepted. If Hosts is nil, a Unix socket accepts
@@ -32,28 +32,27 @@ type SharedOptions struct {
 	Hosts []string
 	// Peer returns what is known of a request's connection. Required.
 	Peer func(*http.Request) *identify.Peer
-	// Stale reports whether a request's client certificate was verified with an authority that is
-	// no longer trusted. Stale is nil if the listener asks for no certificate.
+	// Stale reports whether a request's client certificate was verified with a CA that is no longer
+	// trusted. Stale is nil if the listener asks for no certificate.
 	Stale func(*http.Request) bool
 	// Mint issues a short-lived token to a client whose process has the uid. Mint is nil if this
 	// listener issues no tokens.
 	Mint func(client string, uid uint32) (token string, expires time.Time)
-	// Granting decides about requests for grants. If it is nil, [GrantsPath] is forwarded to the
-	// cluster.
+	// Granting decides on access requests. If it is nil, [GrantsPath] is forwarded to the cluster.
 	Granting Granting
 	// Approving applies approvers' decisions. If it is nil, [ApprovalsPath] is forwarded to the
 	// cluster.
 	Approving Approving
-	// Enrolling answers kuberelay login URL. If it is nil, [hosts.LoginPath] and [hosts.ClustersPath]
-	// are like any other path.
+	// Enrolling serves "kuberelay login URL". If it is nil, [hosts.LoginPath] and [hosts.ClustersPath] are
+	// like any other path.
 	Enrolling Enrolling
-	// List returns the hosts of the listener's service. If List is nil, the requests of package
+	// List returns the hosts of this installation. If List is nil, the requests of package
 	// hosts are forwarded to the cluster.
 	List func() hosts.List
 	// Report returns the response to a probe, without the list of hosts. cluster is "" if the
 	// client has no grant for the cluster. Report is required if List is set.
 	Report func(cluster string) hosts.Report
-	// Reopened gets each further attempt for a stream, before the client's limits are applied. It
+	// Reopened is called each time a client reopens a stream, before the client's limits are applied. It
 	// may be nil, and must not block.
 	Reopened func(hosts.Stream)
 }
@@ -68,8 +67,8 @@ type incoming struct {
 	auditID  string
 	peer     *identify.Peer
 
-	purpose     string             // what the client is identified for: see [identify.Directory.For]
-	identity    *identify.Identity // nil until the client is identified
+	purpose     string             // usually the requested cluster: see [identify.Directory.For]
+	identity    *identify.Identity // nil until the client is authenticated
 	request     *policy.Request    // nil until the request is parsed
 	cluster     string
 	prefix      string // /clusters/NAME, if the request's path began with that
@@ -79,7 +78,7 @@ type incoming struct {
 
 // admitShared runs the checks of a shared listener in this order: the request's form, host and
 // origin, identity, rate, cluster, path, impersonation, number of concurrent requests, policy. A
-// request that fails a check is answered, counted and audited.
+// request that fails a check is refused, counted and audited.
 func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request {
 	in := incoming{
 		listener: l, access: l.Shared.Access.Load(), w: w, r: r,
@@ -100,11 +99,11 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 	case trimCluster(escaped) == ApprovalsPath && l.Shared.Approving != nil:
 		in.approvals()
 		return nil
-	case l.Shared.Enrolling != nil && enrolls(r, escaped):
+	case l.Shared.Enrolling != nil && isEnrollRequest(r, escaped):
 		in.enroll(escaped)
 		return nil
-	case l.Shared.List != nil && asksAboutHosts(r, escaped):
-		in.aboutHosts(escaped)
+	case l.Shared.List != nil && isHostsRequest(r, escaped):
+		in.serveHosts(escaped)
 		return nil
 	}
 	client, ok := in.identify(in.accepted())
@@ -125,11 +124,11 @@ func (l *Listener) admitShared(w http.ResponseWriter, r *http.Request) *Request 
 		return nil
 	}
 	on.Arrive(r.Context())
-	return in.admitIdentified(client, on, escaped)
+	return in.admitAuthenticated(client, on, escaped)
 }
 
-// admitIdentified runs the remaining checks on the request of an identified client.
-func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped string) (admitted *Request) {
+// admitAuthenticated runs the remaining checks on the request of an authenticated client.
+func (in *incoming) admitAuthenticated(client *Client, on *forward.Cluster, escaped string) (admitted *Request) {
 	decoded, err := target.Unescape(escaped)
 	if err != nil {
 		in.deny(admin.DeniedBadPath, answer.BadRequest(err.Error()))
@@ -184,8 +183,8 @@ func (in *incoming) admitIdentified(client *Client, on *forward.Cluster, escaped
 	}
 	caller := &Caller{
 		Access: in.access, Listener: in.listener.Name, Identity: *in.identity, Client: client,
-		Grant: grant.Grant, Granted: grant.granted, Cluster: in.cluster, Prefix: in.prefix, Request: request, Rule: decision.Rule, As: as, AskedAs: as != own,
-		Stream: out.Asked.Stream,
+		Grant: grant.Grant, Granted: grant.granted, Cluster: in.cluster, Prefix: in.prefix,
+		Request: request, Rule: decision.Rule, As: as, AskedAs: as != own, Stream: out.Asked.Stream,
 	}
 	return newShared(in.listener, &out, caller)
 }
@@ -204,13 +203,14 @@ func (in *incoming) checkForm() (escaped string, ok bool) {
 		return "", false
 	}
 	if tokenInQuery(r.URL.RawQuery) && !strings.Contains(escaped, "/proxy/") {
-		in.deny(admin.DeniedBadPath, answer.BadRequest("credentials do not belong in the query, which ends up in logs: send an Authorization header"))
+		in.deny(admin.DeniedBadPath,
+			answer.BadRequest("credentials do not belong in the query, which ends up in logs: send an Authorization header"))
 		return "", false
 	}
 	return escaped, true
 }
 
-// deny answers a refused request, and writes its audit event.
+// deny responds to a refused request, and writes its audit event.
 func (in *incoming) deny(reason string, a answer.Status) {
 	in.audit(a)
 	in.refuse(reason, a)
@@ -223,7 +223,7 @@ func (in *incoming) refuse(reason string, a answer.Status) {
 	}
 	in.listener.Observer.Denied(in.r, d)
 	body := in.r.ProtoMajor == 1 && in.r.Body != nil && in.r.Body != http.NoBody
-	// A revoked client is identified, but gets 401.
+	// A revoked client has an identity, but gets 401.
 	unauthenticated := in.identity == nil || a.Code == http.StatusUnauthorized
 	if body || unauthenticated || len(in.r.Header["Upgrade"]) > 0 {
 		// Close the connection of an unauthenticated client. Also close it after a refused request

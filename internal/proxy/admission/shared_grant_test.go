@@ -154,7 +154,7 @@ func TestAResumedWatchNeedsItsGrant(t *testing.T) {
 	if reply := askFor(r, testdaemon.BobToken, `{"end":true}`); reply.Code != 200 {
 		t.Fatal(reply.Body)
 	}
-	if rest, err := lines.ReadString(0); err == nil || strings.Count(rest, "\n") != 1 || !strings.Contains(rest, "what was granted on request is over") {
+	if rest, err := lines.ReadString(0); err == nil || strings.Count(rest, "\n") != 1 || !strings.Contains(rest, "the approved access request has ended") {
 		t.Errorf("the watch got %q, %v; want only the event that says why it ends", rest, err)
 	}
 	r.AwaitCut("grant", map[string]int{"bob": 1})

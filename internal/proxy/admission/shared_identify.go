@@ -9,21 +9,21 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
-// accepted returns the kinds of evidence that the listener accepts in the request's generation. The
-// result is empty if that generation no longer has the listener.
+// accepted returns the authentication methods that the listener accepts in the request's generation.
+// The result is empty if that generation no longer has the listener.
 func (in *incoming) accepted() identify.Accepted { return in.access.Listeners[in.listener.Name] }
 
-// identify identifies the client and charges the request to the client's rate limit, or answers 401
-// or 429. The rate is checked before all later refusals, because each refusal costs a response and
-// a line in the audit log.
+// identify authenticates the client and charges the request to the client's rate limit, or responds 401
+// or 429. The rate is checked before all later refusals, because each refusal costs a response and a
+// line in the audit log.
 func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
-	client, ok := in.recognize(accepted)
+	client, ok := in.authenticate(accepted)
 	if !ok {
 		return nil, false
 	}
 	client.Seen.note(in.start)
 	if client.OnRequest != nil {
-		client.Seen.rememberEvidence(in.identity, in.access.Directory)
+		client.Seen.rememberCredentials(in.identity, in.access.Directory)
 	}
 	if err := client.Limiter.Ask(); err != nil {
 		in.denyOverLimit(client, answer.Limit(err))
@@ -32,8 +32,8 @@ func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 	return client, true
 }
 
-// recognize identifies the client, or answers 401.
-func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
+// authenticate authenticates the client, or responds 401.
+func (in *incoming) authenticate(accepted identify.Accepted) (*Client, bool) {
 	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
 	if err != nil && in.advance() { // the caller's name may have been resolved while the request waited
 		identity, err = in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
@@ -62,8 +62,8 @@ func (in *incoming) recognize(accepted identify.Accepted) (*Client, bool) {
 	return client, true
 }
 
-// advance moves the request to the current generation, if that has another directory and accepts
-// the same client credentials. It reports whether it did.
+// advance moves the request to the current generation, if that generation has a different directory and
+// accepts the same authentication methods. It reports whether it did.
 func (in *incoming) advance() bool {
 	current := in.listener.Shared.Access.Load()
 	if current.Directory == in.access.Directory || current.Listeners[in.listener.Name] != in.accepted() {

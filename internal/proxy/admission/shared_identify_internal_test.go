@@ -23,7 +23,7 @@ func TestARequestIsServedIfItsUserWasResolvedWhileItWaited(t *testing.T) {
 		w: httptest.NewRecorder(), r: httptest.NewRequest("GET", "/api", nil), peer: &identify.Peer{UID: 2001, UIDKnown: true, Loopback: true},
 	}
 	in.listener.Shared = &SharedOptions{Access: &current}
-	if _, ok := in.recognize(byUID); !ok || in.access != current.Load() {
+	if _, ok := in.authenticate(byUID); !ok || in.access != current.Load() {
 		t.Errorf("identified: %t; want that, with the current generation's revocations", ok)
 	}
 }

@@ -18,7 +18,6 @@ import (
 // two clients over the same few connections, short ones and watches, and holds
 // each that arrives to whom its path names.
 func TestSharedInterleavedRequestsKeepTheirIdentity(t *testing.T) {
-	t.Parallel()
 	r := testdaemon.StartShared(t, 1, endingStreams) // with two, each client could have its own
 	const each = 125
 	tokens := map[string]string{"alice": testdaemon.AliceToken, "bob": testdaemon.BobToken}

@@ -24,8 +24,8 @@ import (
 )
 
 // A grant with listNamespaces lets a client list and watch the namespaces that its policy names.
-// RBAC cannot allow a user a part of that list, so the request is sent as the credential's own
-// user, with a label selector.
+// RBAC cannot restrict a user to part of the namespace list, so the request is sent as the credential's
+// own user, with a label selector.
 
 // namespaceList is the state of a request whose decision is [policy.OwnNamespaces].
 type namespaceList struct {
@@ -36,9 +36,11 @@ type namespaceList struct {
 
 // chooseForNamespaces is [Access.choose] for a list or watch of namespaces. A grant whose rules
 // allow the whole list comes first. Otherwise the list has the namespaces of all grants with
-// listNamespaces, and the last of these grants is chosen, since it is the most lasting one.
+// listNamespaces, and the last of these grants is chosen, since it lasts longest.
 // namespaces are the names and patterns, sorted and separated by spaces.
-func (a *Access) chooseForNamespaces(c *Client, cluster string, request *policy.Request, now time.Time) (chosen activeGrant, d policy.Decision, namespaces string) {
+func (a *Access) chooseForNamespaces(
+	c *Client, cluster string, request *policy.Request, now time.Time,
+) (chosen activeGrant, d policy.Decision, namespaces string) {
 	var all []string
 	a.activeGrants(c, cluster, now, func(g activeGrant) bool {
 		switch next := g.Policy.Decide(request); {
@@ -56,20 +58,26 @@ func (a *Access) chooseForNamespaces(c *Client, cluster string, request *policy.
 	return chosen, d, strings.Join(slices.Compact(all), " ")
 }
 
-// namespacesChanged reports whether a list or watch of namespaces is still allowed, but has to
-// begin again: its set of namespaces differs, or the set is followed with a cluster or credential
-// that a reload has replaced.
+// namespacesChanged reports whether a list or watch of namespaces is still allowed, but has to restart.
+// That is the case if its set of namespaces has changed, or if its patterns are tracked through a
+// cluster or credential that a reload has replaced.
 func (a *Access) namespacesChanged(c *Caller, client *Client, now time.Time) bool {
 	if !c.Request.ListsNamespaces() {
 		return false
 	}
 	g, d, namespaces := a.chooseForNamespaces(client, c.Cluster, &c.Request, now)
-	selected := d.Rule == policy.OwnNamespaces
-	return d.Allowed && (selected != (c.Rule == policy.OwnNamespaces) || namespaces != c.namespaces ||
-		strings.Contains(namespaces, "*") && (g.Cluster != c.Grant.Cluster || g.Credentials != c.Grant.Credentials))
+	if !d.Allowed {
+		return false
+	}
+	filtered, wasFiltered := d.Rule == policy.OwnNamespaces, c.Rule == policy.OwnNamespaces
+	if filtered != wasFiltered || namespaces != c.namespaces {
+		return true
+	}
+	hasPatterns := strings.Contains(namespaces, "*")
+	return hasPatterns && (g.Cluster != c.Grant.Cluster || g.Credentials != c.Grant.Credentials)
 }
 
-// outdated ends a watch of namespaces with 410, after which its client lists again.
+// outdated returns the error that ends a watch of namespaces with 410, so that the client relists.
 func outdated(why error) *flight.EndedError {
 	return &flight.EndedError{Reason: flight.CloseNamespaces, Message: why.Error() + ": list them again"}
 }
@@ -91,12 +99,15 @@ func (s shared) selectNamespaces() {
 	_, _, c.namespaces = c.Access.chooseForNamespaces(c.Client, c.Cluster, &c.Request, s.Start)
 	s.namespaces = &namespaceList{}
 	if s.HTTP.Method != http.MethodGet { // below /api/v1/watch/, every method has the verb watch
-		s.namespaces.refused = &forward.Failure{Answer: answer.Forbidden("Policy", "namespaces can be listed only with GET"), Refused: forward.RefusedPolicy}
+		s.namespaces.refused = &forward.Failure{
+			Answer: answer.Forbidden("Policy", "namespaces can be listed only with GET"), Refused: forward.RefusedPolicy,
+		}
 		return
 	}
 	c.callAsCredential()
 	target := *s.HTTP.URL
-	selection, err := namespacelist.Select(s.HTTP.Context(), s.namespaceGetter(), strings.Fields(c.namespaces), target.RawQuery, s.Target.Verb == "watch")
+	selection, err := namespacelist.Select(s.HTTP.Context(), s.namespaceGetter(),
+		strings.Fields(c.namespaces), target.RawQuery, s.Target.Verb == "watch")
 	if err != nil {
 		s.namespaces.refused = s.namespaceLookupFailed(err)
 		return
@@ -127,7 +138,9 @@ func (s shared) namespaceLookupFailed(err error) *forward.Failure {
 	refused, answered := errors.AsType[*namespacelist.RefusedError](err)
 	switch {
 	case !answered || !json.Valid(refused.Body):
-		return &forward.Failure{Answer: answer.NoUpstream("the lookup of namespaces has failed" + answer.LookUp(s.AuditID)), Cause: err}
+		return &forward.Failure{
+			Answer: answer.NoUpstream("the lookup of namespaces has failed" + answer.LookUp(s.AuditID)), Cause: err,
+		}
 	case refused.Code == http.StatusForbidden:
 		return &forward.Failure{Answer: answer.Forbidden("Namespaces", s.Caller.cannotListNamespaces()), Cause: err}
 	case refused.Code == http.StatusUnauthorized:
@@ -135,14 +148,17 @@ func (s shared) namespaceLookupFailed(err error) *forward.Failure {
 			return f
 		}
 	}
-	a := answer.Status{Code: refused.Code, Reason: metav1.StatusReasonUnknown, Cause: "Namespaces", Message: err.Error(), Document: refused.Body}
+	a := answer.Status{
+		Code: refused.Code, Reason: metav1.StatusReasonUnknown, Cause: "Namespaces",
+		Message: err.Error(), Document: refused.Body,
+	}
 	if a.Code == http.StatusTooManyRequests {
 		a.RetryAfter = 1
 	}
 	return &forward.Failure{Answer: a, Cause: err}
 }
 
-// cannotListNamespaces explains the cluster's 403 for a selected list or its lookup.
+// cannotListNamespaces explains the cluster's 403 for a filtered list or its lookup.
 func (c *Caller) cannotListNamespaces() string {
 	text := "the cluster does not allow kuberelay's credential to list and watch namespaces"
 	if c.AskedAs {
@@ -154,8 +170,8 @@ func (c *Caller) cannotListNamespaces() string {
 	return text + "; try one of these with --namespace: " + message.ListFirst(policy.MaxNamed, strings.Fields(c.namespaces))
 }
 
-// amend explains the cluster's refusal of a selected request. For an accepted watch with
-// patterns, it begins to follow the selection.
+// amend adds a warning that explains the cluster's 403 for a filtered list or watch. For an accepted
+// watch with patterns, it starts to track which namespaces match.
 func (l *namespaceList) amend(s shared, resp *http.Response) {
 	switch selection := l.selection; {
 	case resp.StatusCode == http.StatusForbidden:
@@ -164,7 +180,7 @@ func (l *namespaceList) amend(s shared, resp *http.Response) {
 		// The status is not checked: after a 400, the watch may be repeated with another query.
 		ctx, stop := context.WithCancel(auth.Unattended(context.Background()))
 		l.stop = stop
-		end, why := s.flight.End, namespacelist.ErrUnknown // also after a panic
+		end, why := s.flight.End, namespacelist.ErrUnknown // why keeps this value if Follow panics
 		followingNamespaces.Go(func() { why = selection.Follow(ctx) }, func() {
 			if ctx.Err() == nil {
 				end(outdated(why))
@@ -175,7 +191,8 @@ func (l *namespaceList) amend(s shared, resp *http.Response) {
 
 var followingNamespaces = guard.At("watch of namespaces")
 
-// end stops what a selected request has begun. l is nil for other requests.
+// end stops the tracking that amend has started. l is nil unless the request is a filtered list or
+// watch.
 func (l *namespaceList) end() {
 	if l != nil && l.stop != nil {
 		l.stop()

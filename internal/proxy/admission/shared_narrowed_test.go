@@ -3,7 +3,6 @@ package admission_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -24,9 +23,6 @@ func TestSharedChangedGrantEndsStreamsThatImpersonateTheirOwnUser(t *testing.T) 
 			r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
 			tunnel := r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket+"\nImpersonate-User: alice\nImpersonate-Group: dev")
 			r.Reload(func(cfg *config.Configuration) { edit(&testdaemon.ClientOf(cfg, "alice").Grants[0]) })
-			if err := tunnel.Conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
-				t.Fatal(err)
-			}
 			if rest := tunnel.Rest(); !strings.HasPrefix(rest, "\x88") {
 				t.Errorf("before the tunnel's end came %q, want a close frame", rest)
 			}

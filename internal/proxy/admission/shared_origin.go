@@ -13,23 +13,26 @@ import (
 
 // checkNotBrowser refuses a request that a web page makes a browser send.
 //
-// A listener for graphical clients admits it with an Authorization header. Identification then fails
-// unless that is a valid bearer token, which a browser never adds by itself, as it does a certificate
-// and its uid. A proxy subresource is refused even so, whoever has sent the browser there: the graphical
-// client would serve the pod's page from its own origin, and add the token to that page's requests.
+// A listener for graphical clients admits such a request if it has an Authorization header.
+// Authentication then requires a valid bearer token. A browser never adds a token by itself, whereas it
+// presents its certificate and uid for any page. A proxy subresource is refused regardless of who sent
+// the browser there: the graphical client would serve the pod's page from its own origin, and add the
+// token to that page's requests.
 func (in *incoming) checkNotBrowser(escaped string) bool {
 	r := in.r
-	ofSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
-	ofPage := ofSite || len(r.Header["Origin"]) > 0 && !originIsFromProgram(r)
-	// Sec-Fetch-Site is none if a person types the address, or follows a link in another program.
-	graphical := in.listener.Shared.GraphicalClients && len(r.Header["Sec-Fetch-Site"]) > 0 && len(r.Header["Authorization"]) > 0
-	if !ofPage && !graphical {
+	fromSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
+	fromPage := fromSite || len(r.Header["Origin"]) > 0 && !originIsFromProgram(r)
+	// A graphical client's request must not reach a proxy subresource even if Sec-Fetch-Site is none, as it
+	// is for a typed address or a link in another program.
+	viaGraphicalClient := in.listener.Shared.GraphicalClients &&
+		len(r.Header["Sec-Fetch-Site"]) > 0 && len(r.Header["Authorization"]) > 0
+	if !fromPage && !viaGraphicalClient {
 		return true
 	}
 	var advice string
 	switch {
 	case usesProxy(r.Method, trimCluster(escaped)):
-		advice = "such a request cannot use a proxy subresource, because the pod's page could then act as you; use kubectl port-forward"
+		advice = "such a request cannot use a proxy subresource, because the pod's page could then use your permissions; use kubectl port-forward"
 	case !in.listener.Shared.GraphicalClients:
 		advice = "a program may send an Origin only with a WebSocket, and only the host that it calls; a graphical client such as Headlamp needs a listener with graphicalClients"
 	case len(r.Header["Authorization"]) == 0:
@@ -40,12 +43,13 @@ func (in *incoming) checkNotBrowser(escaped string) bool {
 		delete(r.Header, "Sec-Fetch-Site")
 		return true
 	}
-	in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite", "the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; "+advice))
+	in.deny(admin.DeniedCrossSite, answer.Forbidden("CrossSite",
+		"the request looks like one of a web page, by its Origin or Sec-Fetch-Site header; "+advice))
 	return false
 }
 
 // usesProxy reports whether a request may be for a proxy subresource. A gateway serves resources under
-// paths that Kubernetes does not read as such, so there any segment named proxy counts.
+// paths that Kubernetes parses as non-resource paths, so in those any segment named proxy counts.
 func usesProxy(method, escaped string) bool {
 	request, err := policy.Parse(method, escaped, "", false)
 	if err != nil {
@@ -70,18 +74,19 @@ func usesProxy(method, escaped string) bool {
 // not before 16.4. But every browser sends Sec-WebSocket-Extensions with a
 // WebSocket (WHATWG WebSockets, "establish a WebSocket connection"), a User-Agent
 // that begins with Mozilla/, and Accept-Language, and a page can change none of
-// them there. So an Origin passes only on a WebSocket handshake, only if it is the
-// request's own Host, but for case, and only without any of these signs. A program
-// that shows one of them is refused.
+// them there. So an Origin passes only on a WebSocket handshake, only if it equals
+// the request's Host (ignoring case), and only without any of these headers. A
+// program that sends one of them is refused.
 //
-// The scheme may be either: websocket-client before 1.3 says http over TLS.
+// Both http and https are accepted: websocket-client before 1.3 sends http even over TLS.
 func originIsFromProgram(r *http.Request) bool {
 	origin := r.Header["Origin"]
 	if len(origin) != 1 || r.Method != http.MethodGet || !strings.EqualFold(forward.UpgradeProtocol(r), "websocket") {
 		return false
 	}
 	scheme, authority, ok := strings.Cut(origin[0], "://")
-	if !ok || scheme != "http" && scheme != "https" || authority == "" || !strings.EqualFold(authority, r.Host) {
+	httpScheme := scheme == "http" || scheme == "https"
+	if !ok || !httpScheme || authority == "" || !strings.EqualFold(authority, r.Host) {
 		return false
 	}
 	for name, values := range r.Header {

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// denyOverLimit answers a request that exceeds the client's rate, or its number of open requests.
+// denyOverLimit refuses a request that exceeds the client's rate limit, or its limit of open requests.
 func (in *incoming) denyOverLimit(client *Client, a answer.Status) {
 	shared := in.listener.Shared
 	n := client.Surplus.add(func() audit.Event { return in.event(a) }, func(e *audit.Event) {
@@ -37,9 +37,9 @@ func limitKind(r *forward.Request) limit.Kind {
 }
 
 const (
-	// surplusTime is the period for which a client's refused requests are combined into one audit
+	// surplusPeriod is the period for which a client's refused requests are combined into one audit
 	// event.
-	surplusTime = time.Second
+	surplusPeriod = time.Second
 	// surplusCloseAfter is how many requests may be refused in that period before the connection is
 	// closed as well. Clients that obey Retry-After never reach this number.
 	surplusCloseAfter = 10
@@ -65,7 +65,7 @@ func (s *Surplus) add(event func() audit.Event, write func(*audit.Event)) int {
 	defer s.mu.Unlock()
 	if s.n == 0 {
 		s.first, s.write = event(), write // if event panics, nothing is counted
-		s.due = recordingSurplus.After(surplusTime, s.Flush)
+		s.due = recordingSurplus.After(surplusPeriod, s.Flush)
 	}
 	s.n++
 	return s.n

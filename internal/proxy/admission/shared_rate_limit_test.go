@@ -21,7 +21,7 @@ func TestRequestsOverTheRateAreOneAuditEventASecond(t *testing.T) {
 		}
 		ask("/first", 1)
 		ask("/other", 999)
-		time.Sleep(surplusTime + time.Millisecond)
+		time.Sleep(surplusPeriod + time.Millisecond)
 		synctest.Wait()
 		ask("/next", 2)
 		s.Flush() // at the end of the process

@@ -65,7 +65,7 @@ func TestARecordedShellAndItsAuditEvent(t *testing.T) {
 	const target = testdaemon.PodExec + "?command=sh&command=-c&command=a+%3Eb&container=app&tty=true"
 	w := openShell(r, testdaemon.AliceToken, target, testdaemon.WebSocket+"\nSec-WebSocket-Protocol: v9.channel.k8s.io, v5.channel.k8s.io\nSec-WebSocket-Extensions: permessage-deflate")
 	r.Revoke("alice")
-	if rest := w.Rest(); !strings.Contains(rest, `"message":"kuberelay has ended the shell: the client was revoked"`) || !strings.HasSuffix(rest, "\x88\x02\x03\xe8") {
+	if rest := w.Rest(); !strings.Contains(rest, `"message":"kuberelay has ended the exec session: the client was revoked"`) || !strings.HasSuffix(rest, "\x88\x02\x03\xe8") {
 		t.Errorf("the client has got %q", rest)
 	}
 

@@ -11,23 +11,23 @@ import (
 )
 
 // Redirect rewrites a Location that points to the API server's own origin, so that it points to the
-// same cluster at this listener. If the API server itself answers with any other Location, the
-// response is not passed on. An aggregated API, or a server behind …/proxy/, may redirect its
-// clients anywhere, because kuberelay's credential is not sent there.
+// same cluster at this listener. If the API server itself responds with any other Location, the
+// response is not passed on. An aggregated API, or a server behind …/proxy/, may redirect its clients
+// anywhere, because kuberelay's credential is not sent there.
 func (s shared) Redirect(h http.Header, from forward.Origin) bool {
 	locations := h["Location"]
 	if len(locations) == 0 && len(h["Refresh"]) == 0 {
 		return true
 	}
-	beyond := s.Target.ReachesBeyond() || s.MayBeAggregated()
-	if !beyond {
+	proxied := s.Target.ReachesBeyond() || s.MayBeAggregated()
+	if !proxied {
 		delete(h, "Refresh") // Refresh redirects only browsers, which are never clients
 	}
 	if len(locations) != 1 {
 		return len(locations) == 0
 	}
 	location := locations[0]
-	if beyond {
+	if proxied {
 		location = escapeLocation(location)
 	}
 	if here, ok := s.localPath(from, location); ok {
@@ -35,7 +35,7 @@ func (s shared) Redirect(h http.Header, from forward.Origin) bool {
 		return true
 	}
 	u, err := url.Parse(location)
-	return beyond && err == nil && (u.Opaque != "" || !sameOrigin(u, from.Scheme, from.Host))
+	return proxied && err == nil && (u.Opaque != "" || !sameOrigin(u, from.Scheme, from.Host))
 }
 
 // escapeLocation percent-encodes spaces and non-ASCII bytes. Web applications rely on browsers to

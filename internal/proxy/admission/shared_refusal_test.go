@@ -39,7 +39,7 @@ func TestSharedIssuerErrorIsLoggedAndNotShownToTheClient(t *testing.T) {
 			t.Fatalf("answer %d %s, want 401 without the cause", got.Code, got.Body)
 		}
 	}
-	lines := r.Logs.FilterMessage("cannot identify clients").All()
+	lines := r.Logs.FilterMessage("cannot authenticate clients").All()
 	if len(lines) != 1 {
 		t.Fatalf("%d lines for five requests, want one: %v", len(lines), lines)
 	}

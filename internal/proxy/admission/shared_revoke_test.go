@@ -62,7 +62,6 @@ func TestSharedRevocationEndsWaitingRequests(t *testing.T) {
 // being made: none that was begun after Revoke has returned arrives, and what
 // was under way ends. (What was on the wire by then may arrive.)
 func TestSharedNothingArrivesAfterARevocation(t *testing.T) {
-	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
 	r.Servers[0].Watch(testdaemon.Pods, fakeapi.Text(200, "fine"))
 	for range 8 {

@@ -29,18 +29,18 @@ func podTunnel(r *policy.Request) string {
 	return ""
 }
 
-// isShell reports whether the request is an exec or attach with an upgrade. Without an upgrade, the
+// isExecSession reports whether the request is an exec or attach with an upgrade. Without an upgrade, the
 // API server refuses such a request and runs nothing.
-func isShell(r *policy.Request) bool {
+func isExecSession(r *policy.Request) bool {
 	subresource := podTunnel(r)
 	return subresource == "exec" || subresource == "attach"
 }
 
-// begin starts recording a shell before the request is sent, because the cluster runs the command
-// even if the client never gets the 101.
+// begin starts recording an exec session before the request is sent, because the cluster runs the
+// command even if the client never gets the 101.
 func (t *tunnel) begin(s shared) *forward.Failure {
 	c := s.Caller
-	if !isShell(&c.Request) || c.Access.Shells == nil && !c.Grant.Record {
+	if !isExecSession(&c.Request) || c.Access.Shells == nil && !c.Grant.Record {
 		return nil
 	}
 	info := c.Request.Info
@@ -52,7 +52,9 @@ func (t *tunnel) begin(s shared) *forward.Failure {
 		session.As = c.As.User()
 	}
 	session.ReadQuery(s.HTTP.URL.Query())
-	request := recording.Request{Session: session, WebSocket: s.WebSocket(), HTTP: s.HTTP, Notice: c.Grant.RecordNotice, End: s.flight.End}
+	request := recording.Request{
+		Session: session, WebSocket: s.WebSocket(), HTTP: s.HTTP, Notice: c.Grant.RecordNotice, End: s.flight.End,
+	}
 	var err error
 	if t.shell, err = c.Access.Shells.Begin(request); err != nil {
 		return &forward.Failure{Answer: answer.Recording(err), Cause: errors.Unwrap(err), Refused: forward.RefusedRecording}
@@ -81,7 +83,7 @@ func (s shared) Switched(h http.Header) (forward.Tap, *forward.Failure) {
 	return nil, nil
 }
 
-// end closes the recording of a shell, and returns the audit annotations of the shell, the
+// end closes the recording of an exec session, and returns the audit annotations of the session, the
 // port-forward or the new containers.
 func (t *tunnel) end(s shared) []audit.Annotation {
 	if t.starts != nil {
@@ -112,8 +114,8 @@ func (t *tunnel) end(s shared) []audit.Annotation {
 	return annotations
 }
 
-// mayHaveRun returns false if the request for a shell was not sent, or if the API server refused
-// it.
+// mayHaveRun returns false if the request for an exec session was not sent, or if the API server
+// refused it.
 func mayHaveRun(r *forward.Result) bool {
 	refusedThere := r.Failure.Answer.Code == 0 && r.Code >= http.StatusBadRequest
 	return r.Attempts > 0 && !refusedThere && r.Code != http.StatusServiceUnavailable

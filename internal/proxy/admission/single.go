@@ -17,8 +17,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// single has the rules of kubectl proxy: anyone who reaches the listener acts as the
-// kubeconfig's user, or with a credential that they send themselves.
+// single implements the hooks of package forward with the rules of kubectl proxy: anyone who reaches the
+// listener uses the kubeconfig's credential, unless they send their own.
 type single struct{ *Request }
 
 func newSingle(l *Listener, admitted *forward.Request) *Request {
@@ -68,16 +68,16 @@ func (s single) revoked() *flight.EndedError {
 
 // Renew applies the latest reload of the listener to a stream.
 func (s single) Renew() *flight.EndedError {
-	now := s.listener.Current()
-	if ended := now.retired.Load(); ended != nil {
+	current := s.listener.Current()
+	if ended := current.retired.Load(); ended != nil {
 		return ended
 	}
-	if now != s.listener && !s.servedBy(now) {
+	if current != s.listener && !s.servedBy(current) {
 		return errNotServed
 	}
 	s.Lease = nil // the lease may have expired, or belong to the previous cluster
-	if now.Cluster != s.Cluster {
-		s.Cluster = now.Cluster
+	if current.Cluster != s.Cluster {
+		s.Cluster = current.Cluster
 		s.flight.Move(s.Cluster, nil)
 	}
 	return s.revoked()
@@ -128,8 +128,8 @@ func (s single) Header(h http.Header, scheme string) (injected bool) {
 	return injected
 }
 
-// lastingError is a failure to obtain a credential that a client cannot wait out.
-type lastingError interface {
+// permanentError is a failure to obtain a credential that retrying will not fix.
+type permanentError interface {
 	error
 	// Advice says what has failed and what to do. It may be empty.
 	Advice() string
@@ -138,7 +138,7 @@ type lastingError interface {
 func (single) NoCredential(err error, _ bool) *forward.Failure {
 	const prefix = "cannot obtain the cluster's credential: "
 	a := answer.Credential(prefix + err.Error())
-	if lasting, ok := errors.AsType[lastingError](err); ok {
+	if lasting, ok := errors.AsType[permanentError](err); ok {
 		a.Message = prefix + cmp.Or(lasting.Advice(), err.Error())
 		a.RetryAfter = 0 // kubectl would repeat each request ten times before it shows the message
 	}

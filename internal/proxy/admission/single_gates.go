@@ -5,9 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
@@ -15,12 +18,12 @@ import (
 // admitSingle runs kubectl proxy's checks on a request.
 func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request {
 	start := time.Now()
-	if cameBack(r, l.Cluster) {
+	if isLoop(r, l.Cluster) {
 		l.deny(w, r, admin.DeniedLoop, answer.Loop())
 		return nil
 	}
 	if r.URL.Path == "*" || r.URL.Path == "" && r.Method == http.MethodConnect {
-		// OPTIONS * does not get here, because the HTTP server answers it.
+		// OPTIONS * does not get here, because the HTTP server handles it.
 		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
 		return nil
 	}
@@ -81,25 +84,46 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 // forbid sends the request filter's 403, and records the denial.
 func (l *Listener) forbid(w http.ResponseWriter, r *http.Request, rule filter.Rule) {
 	l.Observer.Denied(r, Denial{Cluster: l.clusterName(), Reason: string(rule), Code: http.StatusForbidden})
+	if rule == filter.Host {
+		l.logRefusal(r, "refused a request for a host name that --accept-hosts (filter.acceptHosts) does not match",
+			"host", r.Host)
+	}
 	refuseAsKubectlProxy(w, r, answer.Filter(r, rule), filter.Forbidden)
 }
 
-// refuseAsKubectlProxy sends kubectl proxy's plain answer, which programs may rely on. A person at a
-// terminal gets the reason instead.
+// refuseAsKubectlProxy sends kubectl proxy's plain response, which programs may rely on. A person at a
+// terminal or in a browser gets the reason instead.
 func refuseAsKubectlProxy(w http.ResponseWriter, r *http.Request, reason answer.Status, plain func(http.ResponseWriter)) {
-	if answer.ToTerminal(r) {
+	if answer.ToTerminal(r) || isPageLoad(r) {
 		reason.To(r).Write(w, answer.AuditID(r))
 		return
 	}
 	plain(w)
 }
 
-// denyCrossSite refuses, if there is a filter, requests that a page of another site
-// makes a browser send.
+// isPageLoad reports whether a browser will display the response. It cannot use Sec-Fetch-Mode, which
+// browsers send over plain HTTP only to localhost.
+func isPageLoad(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && strings.HasPrefix(r.Header.Get("Accept"), "text/html")
+}
+
+// logRefusal logs a refusal with the header value that caused it. Any web page can send such requests,
+// so lines are throttled by their text alone, and the value is shortened.
+func (l *Listener) logRefusal(r *http.Request, text, key, value string) {
+	const maxValue = 200
+	if skipped, due := l.refusals.Due(text, time.Now()); due {
+		l.Log.Warn(text, zap.String("listener", l.Name), zap.String(key, message.Cut(message.OneLine(value), maxValue)),
+			zap.String("peer", r.RemoteAddr), zap.Int("skipped", skipped))
+	}
+}
+
+// denyCrossSite refuses a cross-site request from a browser if the listener has a filter, and reports
+// whether it did.
 func (l *Listener) denyCrossSite(w http.ResponseWriter, r *http.Request) bool {
 	if l.Filter == nil || !filter.CrossSite(r.Header, r.Host) {
 		return false
 	}
+	l.logRefusal(r, "refused a cross-site request from a browser", "origin", r.Header.Get("Origin"))
 	l.deny(w, r, admin.DeniedCrossSite, answer.CrossSite(r))
 	return true
 }
@@ -134,7 +158,7 @@ func (l *Listener) staticPrefix() string {
 	return l.StaticPrefix
 }
 
-// deny answers a refused request, and records the denial.
+// deny responds to a refused request, and records the denial.
 func (l *Listener) deny(w http.ResponseWriter, r *http.Request, reason string, a answer.Status) {
 	l.Observer.Denied(r, Denial{Cluster: l.clusterName(), Reason: reason, Code: a.Code, Cause: a.Message})
 	a.To(r).Write(w, answer.AuditID(r))

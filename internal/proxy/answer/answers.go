@@ -32,19 +32,25 @@ func Credential(message string) Status {
 	}
 }
 
+// The causes of [BadGateway] and [Timeout].
+const (
+	CauseLost    metav1.CauseType = "UpstreamLost"
+	CauseTimeout metav1.CauseType = "UpstreamTimeout"
+)
+
 // BadGateway is the response to a request whose upstream response was lost.
 func BadGateway(detail string) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError,
-		Cause: "UpstreamLost", Message: "the API server's answer was lost and the request may have been processed: " + detail,
+		Cause: CauseLost, Message: "the API server's response was lost and the request may have been processed: " + detail,
 	}
 }
 
-// Timeout is the response to a request that the upstream did not answer in time.
+// Timeout is the response to a request that the upstream did not respond to in time.
 func Timeout(detail string) Status {
 	return Status{
 		Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
-		Cause: "UpstreamTimeout", Message: "the API server did not answer in time and the request may have been processed: " + detail,
+		Cause: CauseTimeout, Message: "the API server did not respond in time and the request may have been processed: " + detail,
 	}
 }
 
@@ -122,7 +128,7 @@ func Ended(e *flight.EndedError) Status {
 func NoUpgrade(code int) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamUpgrade",
-		Message: fmt.Sprintf("the API server answered the upgrade with status %d", code),
+		Message: fmt.Sprintf("the API server responded to the upgrade with status %d", code),
 	}
 }
 
@@ -142,10 +148,12 @@ func Audit() Status {
 	}
 }
 
-// Recording is the response to a request for a shell that was not sent because the shell cannot be
-// recorded.
+// Recording is the response to an exec or attach that was refused because it cannot be recorded.
 func Recording(why error) Status {
-	return Status{Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Recording", Message: why.Error()}
+	return Status{
+		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable,
+		Cause: "Recording", Message: why.Error(),
+	}
 }
 
 // RefusedCredential replaces the API server's 401, because the client would think that its own
@@ -162,6 +170,6 @@ func Full(limit int) Status {
 	text := fmt.Sprintf("all %d connections of this listener are in use", limit)
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
-		Cause: "Connections", Message: text, Warning: "kuberelay: " + text, // the request is not known
+		Cause: "Connections", Message: text, Warning: "kuberelay: " + text, // [Status.To] cannot be used without the request
 	}
 }

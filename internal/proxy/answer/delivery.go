@@ -13,7 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// This file knows what clients show of an answer. test/refusals checks it with the real programs.
+// This file adapts error responses to what each client displays. test/refusals checks it with the real
+// programs.
 
 // Any prefix may come before these paths, such as /clusters/NAME.
 var (
@@ -24,13 +25,13 @@ var (
 // maxMatchedPath limits the work that a refused request can cause.
 const maxMatchedPath = 512
 
-// isDiscovery reports whether a path is one of discovery, the version or OpenAPI. The path of an
-// object with a name such as "api" is not.
+// isDiscovery reports whether path is a discovery, version or OpenAPI endpoint. It is false for an object
+// that happens to have a name such as "api".
 func isDiscovery(path string) bool {
 	return len(path) <= maxMatchedPath && discoveryPath.MatchString(path) && !resourcePath.MatchString(path)
 }
 
-// To returns the answer in a form that the client of r shows. Where the client would drop the
+// To returns the response in a form that the client of r shows. Where the client would drop the
 // message, it is repeated as a warning. Elsewhere it is not, because kubectl would print it twice.
 //
 // During discovery, kubectl's own error has a fixed text for 503 and 504, and quotes the body of a
@@ -39,9 +40,10 @@ func isDiscovery(path string) bool {
 //
 // Source: k8s.io/apimachinery, pkg/api/errors, NewGenericServerResponse.
 func (a Status) To(r *http.Request) Status {
+	lastingFailure := a.Code >= http.StatusBadGateway && a.RetryAfter == 0
 	switch {
 	case a.Warning != "", a.Code < http.StatusBadRequest, a.Message == "", !dropsBody(r):
-	case a.Code >= http.StatusBadGateway && a.RetryAfter == 0 && ToTerminal(r) && isDiscovery(r.URL.Path) && !hosts.AttemptOf(r.Header).FailsOver:
+	case lastingFailure && ToTerminal(r) && isDiscovery(r.URL.Path) && !hosts.AttemptOf(r.Header).FailsOver:
 		a.Code, a.plain = http.StatusBadGateway, true
 	default:
 		a.Warning = "kuberelay: " + a.Message
@@ -52,14 +54,17 @@ func (a Status) To(r *http.Request) Status {
 // dropsBody reports whether kubectl or Helm would drop the body of an error. They do during
 // discovery and in kubectl auth whoami. kubectl 1.29 also does when a watch is refused.
 func dropsBody(r *http.Request) bool {
-	return isDiscovery(r.URL.Path) || strings.HasSuffix(r.URL.Path, "/selfsubjectreviews") || ToTerminal(r) && r.URL.Query().Has("watch")
+	return isDiscovery(r.URL.Path) ||
+		strings.HasSuffix(r.URL.Path, "/selfsubjectreviews") ||
+		ToTerminal(r) && r.URL.Query().Has("watch")
 }
 
-// ToTerminal reports whether r comes from kubectl or Helm, which show the answer to a person. They
+// ToTerminal reports whether r comes from kubectl or Helm, which show the response to a person. They
 // get a [Status] where other clients get the bare text of kubectl proxy.
 func ToTerminal(r *http.Request) bool {
 	agent := r.UserAgent()
-	return strings.HasPrefix(agent, "kubectl/") || strings.HasPrefix(agent, "kubectl.exe/") || strings.HasPrefix(agent, "Helm/")
+	return strings.HasPrefix(agent, "kubectl/") || strings.HasPrefix(agent, "kubectl.exe/") ||
+		strings.HasPrefix(agent, "Helm/")
 }
 
 // EndOfWatch returns the Status for the last event of the watch r, which kuberelay ends. It returns
@@ -100,7 +105,7 @@ func EndOfWatch(r *http.Request, e *flight.EndedError) (Status, bool) {
 // WatchRefused is for the last event of a watch that had lost its server, and was then refused with
 // 401 or 403.
 func WatchRefused(code int) Status {
-	a := Forbidden("WatchRefused", "the watch cannot continue: the server now answers "+
+	a := Forbidden("WatchRefused", "the watch cannot continue: the server now returns "+
 		strconv.Itoa(code)+" "+http.StatusText(code)+"; start it again to see why")
 	if code == http.StatusUnauthorized {
 		a.Code, a.Reason = code, metav1.StatusReasonUnauthorized
@@ -108,8 +113,8 @@ func WatchRefused(code int) Status {
 	return a
 }
 
-// Warn adds a Warning header (RFC 7234, section 5.5). client-go drops one that has a
-// control character, and knows no escapes but those of a quote and a backslash.
+// Warn adds a Warning header (RFC 7234, section 5.5). client-go drops a warning with a control character, and
+// unescapes only quotes and backslashes.
 func Warn(h http.Header, text string) {
 	h.Add("Warning", `299 - "`+quotedText.Replace(message.Cut(message.OneLine(text), maxWarning))+`"`)
 }

@@ -115,7 +115,7 @@ func TestRefusalsSayWhatWasAskedAndHowToGoOn(t *testing.T) {
 		"the method GET; use":               Filter(get("/x"), filter.Method),
 		"the host name example.com; use":    Filter(get("/x"), filter.Host),
 		`the path "/x" is outside`:          OutsidePrefix(get("/x")),
-		"answers 401 Unauthorized; start ":  WatchRefused(http.StatusUnauthorized),
+		"returns 401 Unauthorized; start ":  WatchRefused(http.StatusUnauthorized),
 	} {
 		if !strings.Contains(got.Message, want) || strings.Contains(got.Message, "--disable-filter") {
 			t.Errorf("got %q, want %q", got.Message, want)

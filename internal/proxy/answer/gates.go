@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-// A refusal names its cause, what was asked, and the least harmful way on. Before the client is
-// identified, it quotes only the request, and nothing of the configuration.
+// Each refusal in this file states its cause, what was requested, and the safest remedy. Before the client is
+// authenticated, a refusal quotes only the request, never the configuration.
 
 // maxQuoted is how many bytes of a request's path or host a message repeats.
 const maxQuoted = 200
@@ -31,7 +31,10 @@ func Host(r *http.Request) Status {
 // Loop is for a request or a probe that this kuberelay has already sent to the same cluster.
 // Forwarding it again would never end.
 func Loop() Status {
-	return Status{Code: http.StatusLoopDetected, Reason: metav1.StatusReasonInternalError, Cause: "Loop", Message: hosts.LoopMessage}
+	return Status{
+		Code: http.StatusLoopDetected, Reason: metav1.StatusReasonInternalError,
+		Cause: "Loop", Message: hosts.LoopMessage,
+	}
 }
 
 // Cluster is for a client without a grant for a cluster. It is the same if the cluster does not
@@ -65,16 +68,18 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 	return Forbidden("Policy", reason)
 }
 
-// Impersonation is for a client that asks to be a user or in a group that it may not. flags are
-// those of kuberelay run that have made the policy, if any: there is no operator to ask then.
+// Impersonation is for a client that may not impersonate the requested user or group. If the policy comes
+// from flags of kuberelay run, flags names them, and the message does not refer to an operator.
 func Impersonation(err error, flags string) Status {
 	if flags != "" {
-		return Forbidden("Impersonation", err.Error()+" under "+flags+"; leave out --as and its related flags, or give them to kuberelay run itself")
+		return Forbidden("Impersonation",
+			err.Error()+" under "+flags+"; leave out --as and its related flags, or give them to kuberelay run itself")
 	}
-	return Forbidden("Impersonation", err.Error()+"; leave out --as and its related flags, or ask kuberelay's operator about allowImpersonation")
+	return Forbidden("Impersonation",
+		err.Error()+"; leave out --as and its related flags, or ask kuberelay's operator about allowImpersonation")
 }
 
-// CrossSite is a single listener's answer to a request that a page of another site has caused.
+// CrossSite is a single listener's response to a request that a page of another site has caused.
 func CrossSite(r *http.Request) Status {
 	advice := "serve the page from this proxy with --www, or let the page's own server forward its requests"
 	if r.Method == http.MethodGet && r.Header.Get("Sec-Fetch-Mode") == "navigate" {
@@ -95,7 +100,8 @@ func Filter(r *http.Request, rule filter.Rule) Status {
 	case filter.Path:
 	}
 	return Forbidden("Filter", fmt.Sprintf("the proxy's filter refuses the %s; use a kubeconfig that does not lead through the proxy, "+
-		"or allow just this in the proxy's %s (in a configuration file: the listener's filter)", message.Cut(message.OneLine(what), maxQuoted), setting))
+		"or allow just this in the proxy's %s (in a configuration file: the listener's filter)",
+		message.Cut(message.OneLine(what), maxQuoted), setting))
 }
 
 // OutsidePrefix is for a path that a single listener does not serve. See [ToTerminal]. The prefix
@@ -103,6 +109,7 @@ func Filter(r *http.Request, rule filter.Rule) Status {
 func OutsidePrefix(r *http.Request) Status {
 	return Status{
 		Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Prefix",
-		Message: fmt.Sprintf("the path %q is outside the proxy's --api-prefix; add that prefix to the server's URL", message.Cut(r.URL.Path, maxQuoted)),
+		Message: fmt.Sprintf("the path %q is outside the proxy's --api-prefix; add that prefix to the server's URL",
+			message.Cut(r.URL.Path, maxQuoted)),
 	}
 }

@@ -26,7 +26,9 @@ type Status struct {
 	// verb, including POST, after a 5xx with Retry-After.
 	RetryAfter int
 	Warning    string // sent as a Warning header, which kubectl shows even in discovery, where it hides Message
-	Document   []byte // if not nil, this JSON is sent in place of the Status
+	Document   []byte // if not nil, this is sent in place of the Status
+	// DocumentType is the media type of a Document that is sent byte for byte. If it is empty, Document is JSON.
+	DocumentType string
 
 	plain bool // only Message is sent, as text: see [Status.To]
 }
@@ -58,7 +60,11 @@ func (a Status) Write(w http.ResponseWriter, auditID string) {
 		h.Set("Content-Type", "text/plain; charset=utf-8")
 		h.Set("X-Content-Type-Options", "nosniff")
 	}
-	body = append(body, '\n')
+	if a.DocumentType == "" {
+		body = append(body, '\n')
+	} else {
+		h.Set("Content-Type", a.DocumentType)
+	}
 	h.Set("Cache-Control", "no-cache, private")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	h.Set(AuditIDHeader, auditID)

@@ -176,6 +176,7 @@ func TestOnlyRealDryRunsAreRetried(t *testing.T) {
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			r.Handle(c.path, fakeapi.Hangup())
 			r.Servers[1-r.Bound()].Handle(c.path, fakeapi.Text(http.StatusOK, "{}"))
+			r.Do("POST", testdaemon.Pods, "{}") // a read may have used another connection than writes do
 			if r.Do(c.method, c.path+"?dryRun=All", c.body); r.Received(c.path) != c.attempts {
 				t.Errorf("%d attempts, want %d", r.Received(c.path), c.attempts)
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
@@ -22,9 +23,22 @@ func (x *exchange) recordOutcome() {
 		x.at.outcome = x.classifyResponse(x.at.resp)
 	}
 	if u, o := x.at.Value(), x.at.outcome; o != outcomeSharedWatch {
+		if o.observe == ObservePass && !x.neededEtcd(x.at.resp) {
+			o.observe = ObserveAlive
+		}
 		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.at.err, x.at.latency)
 	}
 	x.trace(&x.at, x.at.outcome, x.at.resp)
+}
+
+// neededEtcd reports whether the API server must have reached etcd for a response. Its caches can serve
+// errors, reviews, watches, reads at a resource version, and the later pages of a list.
+func (r *Request) neededEtcd(resp *http.Response) bool {
+	if resp.StatusCode/100 != 2 || !r.Target.IsResource || r.Target.ReachesBeyond() || r.MayBeAggregated() {
+		return false
+	}
+	return r.Kind == balancer.Write && !r.safe() ||
+		r.Kind == balancer.QuorumRead && !strings.Contains(r.HTTP.URL.RawQuery, "continue=")
 }
 
 // classifyResponse returns the outcome of a response. It handles the cases that depend on the
@@ -37,7 +51,7 @@ func (x *exchange) classifyResponse(resp *http.Response) outcome {
 	if x.shared.joined {
 		return outcomeSharedWatch
 	}
-	if RetryAfter(resp) > 0 && x.mayPause() {
+	if RetryAfter(resp) > 0 && x.pauses(resp) {
 		x.Cluster.noteRetryAfter(x.at.ID(), x.Account.Claim, resp)
 	}
 	if o, own := x.classifyHostError(resp); own {

@@ -6,11 +6,14 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 // Write sends a piece of the upstream's body to the client.
 func (r *Request) Write(p []byte) error {
+	r.unblocker.beginWrite()
+	defer r.unblocker.endWrite()
 	written, err := r.Writer.Write(p)
 	r.Result.Bytes += int64(written)
 	if err != nil {
@@ -21,6 +24,8 @@ func (r *Request) Write(p []byte) error {
 
 // Flush sends what [Request.Write] has buffered.
 func (r *Request) Flush() error {
+	r.unblocker.beginWrite()
+	defer r.unblocker.endWrite()
 	err := http.NewResponseController(r.Writer).Flush()
 	if err != nil {
 		r.Result.WriteFailed = true
@@ -58,6 +63,8 @@ func (r *Request) Fail(f Failure) {
 	if !r.clientLeft() {
 		r.Result.Code, r.Result.Failure.Answer = sent.Code, f.Answer
 	} // write it even if the client has left: otherwise the HTTP server would send 200
+	r.unblocker.beginWrite()
+	defer r.unblocker.endWrite()
 	sent.Write(r.Writer, r.AuditID)
 }
 
@@ -73,11 +80,13 @@ func (r *Request) BreakOff(err, cause error) (upstreamFault bool) {
 	}
 	r.Result.BrokenBy = err
 	r.Abort()
-	return !r.Result.WriteFailed && r.HTTP.Context().Err() == nil
+	return !r.Result.WriteFailed && r.HTTP.Context().Err() == nil && !errors.Is(err, h2client.ErrEvicted)
 }
 
 // Abort flushes what was written, and then calls [Request.HangUp].
 func (r *Request) Abort() {
+	r.unblocker.beginWrite()
+	defer r.unblocker.endWrite()
 	_ = http.NewResponseController(r.Writer).Flush() // on error the connection is broken already
 	r.HangUp()
 }
@@ -89,6 +98,8 @@ func (r *Request) HangUp() {
 		stream.Abort()
 		return
 	}
+	r.unblocker.beginWrite() // Hijack flushes
+	defer r.unblocker.endWrite()
 	conn, _, err := http.NewResponseController(r.Writer).Hijack()
 	if err != nil {
 		return

@@ -78,6 +78,7 @@ type Cluster struct {
 	ServerPath func() string
 
 	gets, lists sharedDelay
+	lostHedges  lostHedges
 	configured  balancer.Claim  // shared by calls that have a configured credential, but no client
 	resumes     rate.Limiter    // limits the rate at which streams are resumed
 	waiting     fairshare.Usage // requests that wait for an upstream

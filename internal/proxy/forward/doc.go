@@ -10,6 +10,8 @@
 // A watch or a followed log may need that loop more than once, and long after its handler has
 // returned. Package resume runs the loop through a [Source].
 //
+// Package writeretry may run it once more for a write whose response was lost, through a [Write].
+//
 // docs/failover.md says which requests are sent again. The rest is here, with the defaults.
 //
 // # Limits of retries
@@ -36,7 +38,8 @@
 // also be ahead, so a hedged read can succeed while the primary would still refuse it.
 //
 // If an upstream that lost to a hedge responds to no request for another second, that is reported to
-// the health checks, even if its probes pass (hedge_loser.go).
+// the health checks, even if its probes pass (hedge_loser.go). Meanwhile the client's writes wait
+// (hedge_writes.go).
 //
 // # Dead connections
 //
@@ -44,10 +47,11 @@
 // upstream gets at most two such repeats at a time, and one of each client. At first only cheap reads
 // are repeated: single objects, lists with a limit of up to 500, discovery and logs. If the new
 // connection is no faster, the upstream is merely slow, and the client's cheap reads are not repeated
-// there for 10 minutes. Once the probes show that old connections are dead, every read is repeated,
+// there for 10 minutes. Once probes or pings show that old connections are dead, every read is repeated,
 // except through a proxy subresource.
 //
-// If the new connection responds first, the idle connections to that upstream are closed. A repeat
+// If the new connection responds first, the idle HTTP/1.1 connections to that upstream are closed, and
+// the HTTP/2 connections have to respond to a ping before their next request. A repeat
 // that fails is followed by another, within the limits above. One that got no connection does not
 // count, so the upstream is dialled again every 1.5 s while the read waits.
 //
@@ -69,6 +73,6 @@
 // # Mismatched responses
 //
 // A response with another request's Audit-Id is never passed on. An error response without any
-// Audit-Id, as load balancers send, is passed on. In both cases the connection is not reused. If a
-// client of a single listener repeats its own Audit-Id, each repetition gets a new connection.
+// Audit-Id, as load balancers send, is passed on. The connection is not reused, except for HTTP/2 in the
+// second case. If a client of a single listener repeats its own Audit-Id, no HTTP/1.1 connection carries it twice.
 package forward

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -101,10 +102,16 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	}
 	out.request.Impatient, out.request.Shareable = x.downstreamAttempt().Others, out.injected
 	out.request.Client, out.request.Write = x.Account.Key, !x.safe()
+	if x.after.set { // behind a load balancer, an open connection may lead to the server that has failed
+		out.request.Write, out.request.Fresh, out.request.Close = true, true, true
+	}
+	out.request.Bulk, out.request.MultiClient = x.isBulk(), x.Account.Client != nil
 	if x.Protocol == "" {
 		out.request.Interim = x.interim
 	}
-	if x.Body.stream != nil {
+	if x.Body.buffered != nil {
+		out.request.Payload = x.Body.buffered
+	} else if x.Body.stream != nil {
 		out.request.Body = x.Body.stream.Reader()
 		out.request.ContentLength = x.HTTP.ContentLength
 	}
@@ -115,4 +122,20 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 // server closes the whole connection after a 401.
 func (x *exchange) sharesHTTP2() bool {
 	return x.Kind == balancer.Watch && x.out.injected && x.HTTP.Method == http.MethodGet && x.Body.empty()
+}
+
+// isBulk reports whether the response may be large enough to delay others on the HTTP/2 connection. A list
+// counts only on a shared listener, because kubectl proxy's one client waits behind its own lists too.
+func (r *Request) isBulk() bool {
+	switch {
+	case r.LongRunning:
+		return true
+	case r.Account.Client == nil:
+		return false
+	case r.Target.Verb != "list":
+		return r.Path == "/openapi/v2" || r.Path == "/metrics"
+	}
+	// The watch cache ignores the limit of a list at resourceVersion 0.
+	version, _ := target.Query(r.HTTP.URL.RawQuery, "resourceVersion")
+	return version == "0" || !isShortList(r.HTTP.URL.RawQuery)
 }

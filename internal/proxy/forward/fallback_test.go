@@ -57,7 +57,6 @@ func TestTheRefusalOfAServerThatIsStartingIsNotFinal(t *testing.T) {
 }
 
 func TestEveryReadOfADeadServerIsRetried(t *testing.T) {
-	t.Parallel()
 	const reads = 100 // the budget has 50 retries for them
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	r.Handle("/api/v1/pods", fakeapi.Text(200, "fine"))

@@ -19,7 +19,7 @@ func Serve(r *Request) {
 		*x = exchange{}
 		exchanges.Put(x)
 	}()
-	if f := x.begin(r.HTTP.URL.RawQuery); f != nil {
+	if f := x.afterWrite(x.begin(r.HTTP.URL.RawQuery)); f != nil {
 		x.Fail(*f)
 		return
 	}
@@ -56,7 +56,8 @@ func (x *exchange) begin(query string) *Failure {
 			return f
 		}
 	}
-	if f := x.roundTrip(x.Start); f != nil {
+	uploadTime := x.bufferBody()
+	if f := x.roundTrip(x.Start.Add(uploadTime), x.after.avoid...); f != nil {
 		x.endAttempt()
 		return f
 	}
@@ -70,7 +71,7 @@ func (x *exchange) begin(query string) *Failure {
 func (x *exchange) end() {
 	defer x.Observer.End()
 	x.endAttempt()
-	x.Body.release()
+	x.releaseBody()
 	x.Result.SharedWatch = x.shared.leave()
 }
 
@@ -89,6 +90,7 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 	var lastErr error // why the latest attempt got no response
 	next := x.retry.pick()
 	defer next.release() // in case the attempt is never sent, as after a panic
+	x.retry.awaitLostHedge(&next)
 	for {
 		x.endAttempt()
 		if !next.ok {
@@ -140,7 +142,7 @@ func (x *exchange) send(c *choice) *Failure {
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
 	x.at = attempt{Attempt: c.Attempt, open: true, fallback: c.fallback, ctx: ctx, cancel: cancel, latency: -1}
 	c.ok = false
-	if x.Result.Code != 0 && u.Origin != x.origin {
+	if x.Result.Code != 0 && u.Origin != x.origin || x.after.set && u.Origin != x.after.origin {
 		x.at.Report(balancer.Neutral)
 		return &Failure{Cause: ErrOtherCluster}
 	}

@@ -32,7 +32,7 @@ const (
 // Source: kubectl's --chunk-size.
 const maxRepeatedList = 500
 
-// do sends a request over HTTP/1.1. If the request is a read and its response is late, do may send
+// do sends a short request. If the request is a read and its response is late, do may send
 // it a second time. Afterwards, x.at is the attempt whose result is returned.
 func (x *exchange) do(ctx context.Context, conns *upstream.Connections) (resp *http.Response, err error) {
 	var late *h1.Call
@@ -197,6 +197,7 @@ func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
 	hedgeLoser{
 		Attempt: loser.Attempt, ctx: loser.ctx, call: loser.call, cluster: x.Cluster, account: x.Account,
 		due: x.deadlineOf(loser.sent), overtaken: won && !same, mayPause: x.mayPause(),
+		replaced: won && same && !second.call.Reused(),
 	}.detach(loser.cancel)
 	if sent = second.call.Sent(); same && !sent { // the server has not seen it, so it does not count
 		x.retry.retries--

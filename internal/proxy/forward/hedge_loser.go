@@ -34,7 +34,10 @@ type hedgeLoser struct {
 	due     clientDeadline
 	// overtaken is true if this was the first attempt, and a hedge at another upstream has won.
 	overtaken bool
-	mayPause  bool // see [Request.mayPause]
+	// replaced is true if a repeat over a new connection to the same upstream has won.
+	replaced bool
+	mayPause bool   // see [Request.mayPause]
+	settle   func() // see [lostHedges.add]; set if overtaken is
 }
 
 var (
@@ -51,6 +54,9 @@ func (l hedgeLoser) detach(cancel context.CancelCauseFunc) {
 		l.ctx = context.Background()
 	}
 	cancel(nil)
+	if l.overtaken {
+		l.settle = l.cluster.lostHedges.add(l.ID(), l.account.Key)
+	}
 	hedgeLosers.Go(l.wait, l.end)
 }
 
@@ -84,9 +90,12 @@ func (l hedgeLoser) wait() {
 			closed = nil
 			l.call.Cancel(errHedgeLost)
 		case <-grace.C:
-			if reportsTimeouts {
+			switch {
+			case reportsTimeouts:
 				ticks = tick.C
-			} else {
+			case l.replaced:
+				l.call.Cancel(errors.Join(errHedgeLost, h1.ErrConnHung))
+			default:
 				l.call.Cancel(errHedgeLost)
 			}
 		case <-ticks:
@@ -105,6 +114,9 @@ func (l hedgeLoser) finish(u *upstream.Upstream) {
 	shown := l.account.deferToProbe(u, o)
 	l.Report(l.account.breakerOutcome(u, o))
 	l.cluster.attempted(u, shown, err, -1)
+	if l.overtaken && !errors.Is(err, errHedgeLost) {
+		l.settle()
+	}
 	if resp != nil {
 		defer hedgeLosers.After(loserGrace, func() { l.call.Cancel(errHedgeLost) }).Stop()
 		if l.mayPause {

@@ -51,7 +51,6 @@ func TestSharedOneClientCannotOpenABreaker(t *testing.T) {
 // One client repeats a request that every API server aborts. Another client's failed read must still
 // be retried.
 func TestSharedOneClientCannotExhaustTheRetryBudget(t *testing.T) {
-	t.Parallel()
 	r := testdaemon.StartShared(t, 3)
 	r.Handle("GET "+testdaemon.Pods+"/crash", fakeapi.RST())
 	var asked atomic.Int32
@@ -70,8 +69,8 @@ func TestSharedOneClientCannotExhaustTheRetryBudget(t *testing.T) {
 			t.Fatalf("response %+v, want 502", got)
 		}
 	}
-	// The budget covers ten seconds, and a busy machine may take longer.
-	most := 70 + 23*int(time.Since(begun)/(10*time.Second))
+	// The budget covers nine to ten seconds, and a busy machine may take longer.
+	most := 70 + 23*int(time.Since(begun)/(9*time.Second))
 	if n := r.Received("GET " + testdaemon.Pods + "/crash"); n < 50 || n > most {
 		t.Errorf("39 requests were sent %d times, want some 62: the client's share", n)
 	}

@@ -15,7 +15,10 @@ import (
 // Audit-Id of another request, once it has sent back a right one.
 func TestAResponseToAnotherRequestIsNotPassedOn(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.Start(t, withoutHTTP2(t, 2))
+	overBothProtocols(t, 2, testMismatchedResponses)
+}
+
+func testMismatchedResponses(t *testing.T, r *testdaemon.Relay) {
 	const path, secret = "/api/v1/namespaces/x/secrets/s", "another client's secret"
 	r.Handle("*", echoAuditID("", "fine"))
 	bad := r.Bound()

@@ -30,6 +30,7 @@ const (
 	ObserveShuttingDown             // the upstream says that it is shutting down
 	ObserveCertificate              // the upstream's certificate does not verify
 	ObserveDoubt                    // a request failed, perhaps because of its client; only a probe can tell
+	ObserveAlive                    // the upstream responded, but could have done so without etcd
 )
 
 // retryScope says which requests may be retried after an outcome.

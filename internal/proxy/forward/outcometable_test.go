@@ -68,6 +68,7 @@ func TestOutcomeTable(t *testing.T) {
 			t.Parallel()
 			r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 			bound := r.Bound()
+			openHTTP2(r)
 			path, _, _ := strings.Cut(c.path, "?")
 			pattern := c.method + " " + path
 			r.Servers[bound].Handle(pattern, c.fault)

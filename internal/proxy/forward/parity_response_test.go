@@ -18,7 +18,10 @@ import (
 // takes out only what belongs to one connection.
 func TestParityResponses(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t)
+	overBothProtocols(t, 1, testParityResponses)
+}
+
+func testParityResponses(t *testing.T, r *testdaemon.Relay) {
 	const date = "Tue, 01 Jan 2030 00:00:00 GMT"
 	var zipped bytes.Buffer
 	z := gzip.NewWriter(&zipped)
@@ -134,7 +137,10 @@ func TestParityInterimResponses(t *testing.T) {
 
 func TestParityTrailers(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartParity(t)
+	overBothProtocols(t, 1, testParityTrailers)
+}
+
+func testParityTrailers(t *testing.T, r *testdaemon.Relay) {
 	r.Handle("GET /api/v1/trailers", fakeapi.Trailers("body", "Grpc-Status", "0", "X-T", "1"))
 	r.Handle("GET /api/v1/unannounced",
 		testdaemon.Verbatim("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nX-T: 1\r\nGrpc-Status: 0\r\n\r\n"))
@@ -195,7 +201,7 @@ func TestParityMalformedResponses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := testdaemon.StartParity(t)
+			r := testdaemon.Start(t, withoutHTTP2(t, 1))
 			r.Handle("POST /api/v1/pods", testdaemon.Verbatim(raw))
 			got := r.Ask(t, "POST /api/v1/pods HTTP/1.1\nHost: localhost\nContent-Length: 0")
 			testdaemon.WantStatus(t, got, 502, "InternalError")

@@ -44,13 +44,24 @@ func (r *Request) mayPause() bool {
 	return !t.ReachesBeyond() && t.Subresource != "eviction" && !r.Cluster.Groups.Aggregated(t.Group, t.Version)
 }
 
+// pauses is like mayPause for one response. If the group is not known yet, it may be aggregated, so the
+// response can pause the upstream only for its own client.
+func (r *Request) pauses(resp *http.Response) bool {
+	return r.mayPause() && (!r.MayBeAggregated() || throttlesClient(resp))
+}
+
+// throttlesClient recognises a 429 of API Priority and Fairness.
+func throttlesClient(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusTooManyRequests && firstValue(resp.Header, flowSchemaHeader) != ""
+}
+
 // noteRetryAfter pauses an upstream that has responded with Retry-After, unless the reason is a
 // watch cache that is not ready. Such a cache concerns only one resource, and may stay unready for
 // as long as a conversion webhook is down.
 func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.Response) {
 	switch d := RetryAfter(resp); {
 	case d == 0 || coldCache(resp):
-	case resp.StatusCode == http.StatusTooManyRequests && firstValue(resp.Header, flowSchemaHeader) != "":
+	case throttlesClient(resp):
 		c.Pool.PauseFor(id, client, d)
 	default:
 		c.Pool.Pause(id, d)

@@ -30,3 +30,12 @@ func TestWhomARetryAfterPauses(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnknownGroupPausesOnlyItsOwnClient(t *testing.T) {
+	r := classifiedRequest("GET /apis/new.example.com/v1/things")
+	for code, want := range map[int]bool{http.StatusServiceUnavailable: false, http.StatusTooManyRequests: true} {
+		if got := r.pauses(&http.Response{StatusCode: code, Header: http.Header{flowSchemaHeader: {"batch"}}}); got != want {
+			t.Errorf("status %d may pause: %t", code, got)
+		}
+	}
+}

@@ -29,7 +29,7 @@ func (x *exchange) awaitBody() {
 	}
 }
 
-// awaitable is the body of a response of package h1.
+// awaitable is the body of a response of package h1 or h2client.
 type awaitable interface {
 	io.ReadCloser
 	ready

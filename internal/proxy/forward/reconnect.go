@@ -10,7 +10,7 @@ import (
 )
 
 // A load balancer or a NAT may stop forwarding a connection but still acknowledge its packets.
-// HTTP/1.1 has no ping, so such a dead connection looks like a slow response. A read that gets no
+// Until a ping times out, which HTTP/1.1 lacks, such a dead connection looks like a slow response. A read that gets no
 // response on a reused connection is therefore repeated at the same upstream over a new connection,
 // unless silence.Reads knows that the upstream is merely slow.
 

@@ -11,8 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-// withoutHTTP2 returns n servers, to which there is no spare connection with pings. A write takes
-// that connection if no other was in use a moment before, which depends on the machine's speed.
+// withoutHTTP2 returns n servers that speak only HTTP/1.1, so that all requests use the pool.
 func withoutHTTP2(t *testing.T, n int) (servers []*fakeapi.Server) {
 	ca := fakeapi.NewCA(t)
 	for range n {

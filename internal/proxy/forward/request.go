@@ -50,6 +50,8 @@ type Request struct {
 	Lease     *auth.Lease // nil until a lease was obtained
 	Body      Body
 	Result    Result
+	after     lostWrite  // set if the request repeats a lost write, or reads its object
+	unblocker *unblocker // set by [Request.UnblockOnEnd]
 }
 
 // Listener is what forwarding needs to know of a request's listener.
@@ -60,6 +62,8 @@ type Listener struct {
 	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
 	// negative value disables keep-alives.
 	KeepAlive time.Duration
+	// AfterWrite may replace the result of a write that was sent. It is nil except under proxy and run.
+	AfterWrite func(*Write)
 }
 
 // Classify derives the request's kind from its fields HTTP, Target and Cluster.

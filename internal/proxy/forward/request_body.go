@@ -14,8 +14,9 @@ import (
 // arrives.
 type Body struct {
 	// Payload is the whole body, if that was read before the first attempt.
-	Payload []byte
-	stream  *replay.Body // nil if there is no body, or if the body is in Payload
+	Payload  []byte
+	stream   *replay.Body // nil if there is no body, or if the body is in Payload
+	buffered []byte       // all of stream, if [Request.bufferBody] has read it
 }
 
 // Streamed reports whether the body is too large for Payload.
@@ -29,8 +30,18 @@ func (b *Body) rewindable() bool { return b.stream == nil || b.stream.Rewindable
 func (b *Body) release() {
 	if b.stream != nil {
 		b.stream.Release()
-		b.stream = nil
+		b.stream, b.buffered = nil, nil
 	}
+}
+
+// releaseBody frees the request's body. Its buffer is reused only after a single attempt over HTTP/2, because the
+// goroutine that sends a body over HTTP/1.1 may outlive its attempt.
+func (x *exchange) releaseBody() {
+	if x.Body.buffered != nil && x.Result.Attempts == 1 && x.at.resp != nil && x.at.resp.ProtoMajor == 2 {
+		discard(x.at.resp) // ends the upload
+		x.Body.stream.Recycle()
+	}
+	x.Body.release()
 }
 
 // PayloadSize is the size of the largest body that is read before the first attempt, so that the
@@ -65,6 +76,21 @@ func (r *Request) readBody() *Failure {
 	}
 	r.Body.stream = replay.NewFor(r.Account.name(), body, r.Cluster.Pool.Config().Retry.MaxBodyBytes)
 	return nil
+}
+
+// bufferBody tries to read a large body before the first attempt, because only a body in memory can use
+// HTTP/2. It returns how long that took. Pods and Services, and requests with the client's own credential, get
+// their bodies over HTTP/1.1 as they arrive.
+func (r *Request) bufferBody() time.Duration {
+	if !r.Body.Streamed() || r.LongRunning {
+		return 0
+	}
+	if injected := r.Sender.Header(http.Header{}, "https"); !injected {
+		return 0
+	}
+	began := time.Now()
+	r.Body.buffered = r.Body.stream.Buffer(r.HTTP.Context(), r.HTTP.ContentLength)
+	return time.Since(began)
 }
 
 // ReadPayload reads a streamed body into Payload. fits is false if the body has more than limit

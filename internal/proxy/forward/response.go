@@ -183,6 +183,8 @@ func (r *Request) interim(code int, header http.Header) {
 	}
 	h := r.Writer.Header()
 	copyHeader(h, header)
+	r.unblocker.beginWrite()
+	defer r.unblocker.endWrite()
 	r.Writer.WriteHeader(code)
 	dropHeader(h)
 }

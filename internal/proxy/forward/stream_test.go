@@ -109,7 +109,6 @@ func TestABrokenBodyDoesNotEndCleanly(t *testing.T) {
 // TestHugeBodies streams 40 MB, ten times what is kept for a retry, through in
 // both directions. The end-to-end tests do it with more, and look at memory.
 func TestHugeBodies(t *testing.T) {
-	t.Parallel()
 	const size = 40 << 20
 	r := testdaemon.Start(t, testdaemon.Servers(t, 1))
 	r.Handle("GET /api/v1/huge", fakeapi.Huge(size))

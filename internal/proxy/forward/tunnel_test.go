@@ -12,7 +12,6 @@ import (
 // TestTunnelsCarryEveryByte sends more through many tunnels at once than any
 // buffer on the way holds, some of it before the 101 is back.
 func TestTunnelsCarryEveryByte(t *testing.T) {
-	t.Parallel()
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	const greeting = "sent together with the head"
 	r.Handle("GET /api/v1/namespaces/x/pods/p/portforward", fakeapi.Upgrade(greeting))

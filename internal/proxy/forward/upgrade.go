@@ -69,7 +69,7 @@ func (r reply) tunnel(tap Tap) {
 	// Cancelling the attempt ends the tunnel. The API server's side is closed first, so that the
 	// last frame to the client is known before the client is sent the reason.
 	stop := endingTunnel.OnDone(ctx, func() {
-		_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout)) // an error means that it is closed already
+		_ = client.SetWriteDeadline(time.Now().Add(tunnelCloseTimeout)) // an error means that it is closed already
 		server.Close()
 	})
 	defer stop()
@@ -119,9 +119,9 @@ func (r reply) tunnel(tap Tap) {
 	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 
-// CloseTimeout is how long kuberelay waits for a client that does not read, when it ends the
-// client's request. A tunnel waits that long twice: for the last frame, and for the reason.
-const CloseTimeout = 250 * time.Millisecond
+// tunnelCloseTimeout is half of closeTimeout, because a tunnel waits twice: for its last frame, and
+// for the reason.
+const tunnelCloseTimeout = closeTimeout / 2
 
 // untilClosed writes to the server, and discards the client's bytes once that has failed. The other
 // direction then ends the tunnel, after it has passed on what the server had sent before.
@@ -179,7 +179,7 @@ func (d *direction) pass(ctx context.Context) error {
 // protocols have no message for a reason.
 func (d *direction) sendCloseReason(client net.Conn, tap Tap, webSocket bool, cause error) {
 	// On a busy machine, the deadline for the last frame may have passed by now.
-	_ = client.SetWriteDeadline(time.Now().Add(CloseTimeout))
+	_ = client.SetWriteDeadline(time.Now().Add(tunnelCloseTimeout))
 	if tap != nil && tap.Explain(cause) {
 		return
 	}

@@ -108,7 +108,7 @@ func TestRefusedUploadsDoNotCountAsIncompleteHeaders(t *testing.T) {
 			t.Fatalf("got %+v, want 403", got)
 		}
 	}
-	if warned := r.Logs.FilterMessageSnippet("incomplete request heads").Len(); warned != 0 {
+	if warned := r.Logs.FilterMessageSnippet("incomplete request headers").Len(); warned != 0 {
 		t.Error("connections were closed for heads that never end")
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 // TestAClientSeesOneVersion has a resource that only the newer of two servers knows.
 func TestAClientSeesOneVersion(t *testing.T) {
-	t.Parallel()
 	const path = "/apis/resource.k8s.io/v1/deviceclasses/gpu"
 	ca := fakeapi.NewCA(t)
 	older, newer := fakeapi.New(t, fakeapi.Options{CA: ca, Version: "v1.33.4"}),

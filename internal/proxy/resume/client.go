@@ -24,8 +24,7 @@ type client struct {
 	control  *flight.Stream // lets the registry end the stream between two frames
 	framing  stream.Framing // the format of a watch's events, for an ERROR event of kuberelay's own
 	slow     bool           // the last write took longer than slowClient
-	gzip     bool           // each write is compressed
-	batch    batch          // what the next compressed write begins with
+	gzip     *gzipEncoder   // nil unless kuberelay compresses the response
 }
 
 // register lets the registry end or move the stream during the current attempt of source. between is
@@ -51,8 +50,8 @@ func (c *client) register(source *forward.Source, between, resumable bool) {
 	}
 }
 
-// renew applies the changes since the stream was admitted, and reports whether the stream may
-// continue.
+// renew rechecks the stream against shutdown and changes of access since it was admitted, and reports whether
+// the stream may continue.
 func (c *client) renew() bool {
 	if c.draining() {
 		c.control.Stop(flight.ErrStopping)
@@ -63,10 +62,10 @@ func (c *client) renew() bool {
 	return c.control.Ending() == nil
 }
 
-// send writes the batch and p to the client, and flushes.
+// send writes any events that are batched for compression, and then p, to the client, and flushes.
 func (c *client) send(p []byte) error {
-	if c.gzip {
-		p = c.batch.compress(p)
+	if c.gzip != nil {
+		p = c.gzip.encode(p)
 	}
 	if len(p) == 0 {
 		return nil
@@ -80,6 +79,13 @@ func (c *client) send(p []byte) error {
 	return err
 }
 
+// finish completes the body of a stream that ends cleanly.
+func (c *client) finish() {
+	if c.gzip != nil {
+		_ = c.Write(c.gzip.end()) // the stream ends either way
+	}
+}
+
 // stop ends a stream on kuberelay's behalf, after a complete frame. A watch ends cleanly, so that its
 // client starts a new one; if the client has lost its access, an ERROR event says so first. A log is
 // aborted, because after a clean end the client would take the log for complete.
@@ -87,11 +93,14 @@ func (c *client) stop(cause error) {
 	c.Result.BrokenBy = cause
 	if c.Target.Verb != "watch" {
 		c.Abort()
-	} else if why, ok := errors.AsType[*flight.EndedError](cause); ok {
+		return
+	}
+	if why, ok := errors.AsType[*flight.EndedError](cause); ok {
 		if a, ok := answer.EndOfWatch(c.HTTP, why); ok {
 			c.sendError(a)
 		}
 	}
+	c.finish()
 }
 
 // sendError sends an ERROR event to a client that has only complete frames. It does nothing if the

@@ -1,13 +1,15 @@
 package resume_test
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
-	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -102,9 +104,12 @@ func TestAHostCompressesAFirstStateForAProxy(t *testing.T) {
 
 func TestSimilarEventsAreCompressedTogether(t *testing.T) {
 	t.Parallel()
-	spec := make([]byte, 3<<10)
-	rand.Read(spec)
-	events := bytes.Repeat(fmt.Appendf(nil, `{"type":"ADDED","object":{"metadata":{"resourceVersion":"5"},"spec":"%x"}}`+"\n", spec), 100)
+	var spec []byte
+	for i := range 100 {
+		spec = fmt.Appendf(spec, `{"name":"SETTING_%d","value":"%x"},`, i, sha256.Sum224([]byte{byte(i)}))
+	}
+	event := fmt.Appendf(nil, `{"type":"ADDED","object":{"metadata":{"resourceVersion":"5"},"env":[%s{}]}}`+"\n", spec)
+	events := bytes.Repeat(event, 100)
 	s := testdaemon.NewStreams(t, 1)
 	s.Servers[0].Handle(testdaemon.PodWatches, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -116,7 +121,65 @@ func TestSimilarEventsAreCompressedTogether(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Read(body, string(events)); received.Len() > len(events)/8 { // one by one, they take half
-		t.Errorf("%d bytes for %d", received.Len(), len(events))
+	s.Read(body, string(events))
+	if oneByOne := 100 * len(fakeapi.Gzip(event)); received.Len() > oneByOne/2 {
+		t.Errorf("%d bytes, and %d if compressed one by one", received.Len(), oneByOne)
+	}
+}
+
+func TestACompressedWatchIsOneGzipMember(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*testdaemon.Shared){
+		"kuberelay stops":       func(r *testdaemon.Shared) { testdaemon.Stop(r.T, r.Daemon) },
+		"the client is revoked": func(r *testdaemon.Shared) { r.Revoke("alice") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := testdaemon.StartShared(t, 2)
+			a := testdaemon.NewAudience(r.Relay)
+			initial, later := strings.Repeat("a", 1000), strings.Repeat("b", 1000)
+			a.History.Happen("ADDED", initial)
+			_, body := a.Watch(t.Context(), firstState, "Accept-Encoding", "gzip", "Authorization", "Bearer "+testdaemon.AliceToken)
+			var wire strings.Builder
+			rest := bufio.NewReader(io.TeeReader(body, &wire))
+			member, err := gzip.NewReader(rest)
+			if err != nil {
+				t.Fatal(err)
+			}
+			member.Multistream(false) // as curl
+			readFirstState(a, new(http.Response), member)
+			a.WantEvent(a.History.Happen("ADDED", later))
+			a.Servers[a.History.Serving()].Down()
+			a.WantEvent(a.History.Happen("ADDED", strings.Repeat("c", 2000)))
+			end(r)
+			if _, err := io.ReadAll(member); err != nil {
+				t.Errorf("the member ends with %v, want a valid trailer", err)
+			}
+			if more, err := io.ReadAll(rest); len(more) > 0 || err != nil {
+				t.Errorf("%q and %v follow the member", more, err)
+			}
+			if strings.Contains(wire.String(), initial) || !strings.Contains(wire.String(), later) {
+				t.Error("want only the initial events to be compressed")
+			}
+		})
+	}
+}
+
+func TestACompressedWatchThatTheServerEndsHasItsTrailer(t *testing.T) {
+	t.Parallel()
+	for _, events := range []string{"", `{"type":"ERROR","object":{"kind":"Status","code":410}}` + "\n"} {
+		s := testdaemon.NewStreams(t, 1)
+		s.Servers[0].Handle(testdaemon.PodWatches, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("Content-Encoding", "gzip")
+			w.Write(fakeapi.Gzip([]byte(events)))
+		}))
+		body, err := gzip.NewReader(stall(s, testdaemon.AllPods+"?watch=true&sendInitialEvents=true"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(body); string(got) != events || err != nil {
+			t.Errorf("got %q and %v, want %q and a clean end", got, err, events)
+		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -15,6 +14,7 @@ var errDrained = errors.New("drained")
 
 // complete finishes a stream that has ended normally.
 func (s *Stream) complete() state {
+	s.client.finish()
 	s.client.WriteTrailers(s.reader.resp.Trailer)
 	return ended
 }
@@ -27,7 +27,7 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 		s.client.stop(s.client.control.Ending())
 	case !s.client.Result.WriteFailed && whole && forward.EndedHere(cause):
 		s.client.stop(cause)
-	case s.client.BreakOff(err, cause) && !errors.Is(err, h2client.ErrEvicted):
+	case s.client.BreakOff(err, cause):
 		s.source.Broken()
 	}
 	return ended
@@ -37,7 +37,8 @@ func (s *Stream) endEarly(err, cause error, whole bool) state {
 // has lost its API server, that counts as a resumption that was impossible.
 func (s *Stream) endWithoutFollower(err error) state {
 	l := newLoss(s.client.Request, err, s.source.Cause())
-	if (l.reason == resumeLost || l.reason == resumeDown || l.reason == resumeUnread) && s.reader.resp.StatusCode == http.StatusOK && resumeEnabled(s.client.Cluster) {
+	lostServer := l.reason == resumeLost || l.reason == resumeDown || l.reason == resumeUnread
+	if lostServer && s.reader.resp.StatusCode == http.StatusOK && resumeEnabled(s.client.Cluster) {
 		s.outages.begin(l)
 		s.outages.end(resumeImpossible)
 	}
@@ -55,11 +56,14 @@ func (s *Stream) giveUp(l *loss) state {
 	case l.refusal != nil && whole && s.client.Target.Verb == "watch":
 		s.client.Result.BrokenBy = err
 		s.client.sendError(*l.refusal)
+		s.client.finish()
 		return ended
-	case errors.Is(err, errEndedEarly) && cause == nil && s.client.Target.Verb == "watch", l.reason == resumeShared && whole:
+	case errors.Is(err, errEndedEarly) && cause == nil && s.client.Target.Verb == "watch",
+		l.reason == resumeShared && whole:
 		return s.complete()
 	case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && s.sendWatchError():
 		s.client.Result.BrokenBy = err
+		s.client.finish()
 		return ended
 	case errors.Is(cause, errNoReplay):
 		err = cause

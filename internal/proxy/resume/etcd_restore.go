@@ -9,9 +9,9 @@ import (
 // errRestored ends a watch that is ahead of its cluster: see [stream.Watch.Restored].
 var errRestored = errors.New("the cluster's resource version is lower than the watch's")
 
-// checkRestored checks that the API server which has accepted a watch has reached the watch's
-// resource version. After etcd was restored from a backup, the server is behind that version, and
-// the watch would stay silent.
+// checkRestored checks that the API server which has accepted a watch has reached the watch's resource
+// version. After etcd was restored from a backup, the server is behind that version, and the watch would
+// receive no events.
 func (q *search) checkRestored() error {
 	watch, ok := q.follower.(*stream.Watch)
 	if !ok || watch.Version() == 0 {

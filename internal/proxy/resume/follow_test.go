@@ -172,7 +172,6 @@ func TestAWatchThatKuberelayOrItsTimeoutEndsIsNotResumed(t *testing.T) {
 
 // All watches of a server that dies go on, and each one has every event.
 func TestManyWatchesOutliveTheirAPIServer(t *testing.T) {
-	t.Parallel()
 	const watches = 200
 	s := testdaemon.NewStreams(t, 3)
 	var all sync.WaitGroup

@@ -67,7 +67,7 @@ func newFollower(r *forward.Request, source *forward.Source) follower {
 // resumeEnabled reports whether the cluster's streams may outlive their API server.
 func resumeEnabled(c *forward.Cluster) bool { return c.Resume != nil && c.Resume() }
 
-// refreshableGroups has the further methods of [forward.Groups] that are read from the cluster.
+// refreshableGroups is implemented by a [forward.Groups] that is read from the cluster and can be refreshed.
 type refreshableGroups interface {
 	// Unknown reports whether a refresh is needed to tell who serves the group version.
 	Unknown(group, version string) bool

@@ -9,21 +9,21 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
-// followedLog is the follower of a log. It adds to [stream.Log] what takes timers or further
+// followedLog is the follower of a log. It adds to [stream.Log] the parts that need timers or further
 // requests. The methods in this file accept a nil receiver, which stands for any other stream.
 type followedLog struct {
 	*stream.Log
-	source    *forward.Source
-	container string      // as the client has named it; empty for the pod's first container
-	began     time.Time   // by the API server's clock
-	replay    *time.Timer // runs while lines are being replayed
-	doubts    int         // how often the log has ended without a new byte, though its container may not have
+	source       *forward.Source
+	container    string      // as the client has named it; empty for the pod's first container
+	began        time.Time   // by the API server's clock
+	replay       *time.Timer // runs while lines are being replayed
+	inconclusive int         // how many checks by containerEnded have been inconclusive since the last new byte
 }
 
 // A resumed log starts at a whole second, so the next API server replays lines that the client
 // already has. If those lines do not arrive, the log was rotated or the container was replaced.
 
-// replayTimeout is how long a log may be silent during the replay.
+// replayTimeout bounds the wait for more data during the replay.
 const replayTimeout = 10 * time.Second
 
 var (

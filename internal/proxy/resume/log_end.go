@@ -12,16 +12,18 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-// A log ends in order only when its container has ended. A clean end of the API server's response
-// does not show that, so the kubelet is asked again: see [stream.Log.EndQuery].
+// A client must see a clean end of a log only if the container has terminated. But an API server also ends
+// the response cleanly when it loses the kubelet. So after each clean end, the last lines are requested
+// again: see [stream.Log.EndQuery].
 
 const (
-	// endPatience is how long a kubelet may take to end the last lines of a container that has ended.
-	// A log whose kubelet is slower is resumed, and the time doubles up to maxEndPatience.
-	endPatience    = 500 * time.Millisecond
-	maxEndPatience = 16 * time.Second
-	// maxDoubts is how often a log may be resumed only to end again without a new byte.
-	maxDoubts = 2
+	// eofTimeout bounds the wait for EOF on a terminated container's log. If it expires, the log is resumed,
+	// and the next check waits twice as long, up to maxEOFTimeout.
+	eofTimeout    = 500 * time.Millisecond
+	maxEOFTimeout = 16 * time.Second
+	// maxInconclusive is the number of inconclusive checks after which EOF alone shows that the container has
+	// terminated, even if the last lines do not match the client's.
+	maxInconclusive = 2
 	// maxLastLines bounds the bytes of a log's last lines that are compared.
 	maxLastLines = 1 << 20
 )
@@ -29,16 +31,17 @@ const (
 var (
 	errStillOpen = errors.New("the last lines of the log do not end")
 	errTooLong   = errors.New("the last lines of the log are too long to be compared")
-	lastLinesDue = guard.At("last lines of a log")
+	eofTimer     = guard.At("last lines of a log")
 )
 
-// logEnded decides what a clean end of a log's response means.
+// logEnded handles EOF on a log: it completes the stream if the container has terminated, and otherwise
+// resumes it.
 func (s *Stream) logEnded(log *followedLog) state {
 	served := s.source.Upstream()
 	log.stopReplayTimer()
 	s.outages.confirm()
 	if s.reader.progressed() {
-		log.doubts = 0
+		log.inconclusive = 0
 	}
 	s.reader.resp.Body.Close()
 	if s.client.renew() && log.containerEnded() {
@@ -49,10 +52,10 @@ func (s *Stream) logEnded(log *followedLog) state {
 	return resuming
 }
 
-// containerEnded reports whether the container has ended, and the client has all of its log. The
-// container's next life may have begun by now.
+// containerEnded reports whether the container has terminated and the client has all of its log. The
+// container may have restarted since, so its previous instance is checked too.
 func (l *followedLog) containerEnded() bool {
-	doubts := l.doubts
+	inconclusive := l.inconclusive
 	for _, previous := range []bool{false, true} {
 		query, ok := l.EndQuery(time.Now(), previous)
 		if !ok || l.source.Reopen(query) != nil {
@@ -60,26 +63,30 @@ func (l *followedLog) containerEnded() bool {
 		}
 		if code := l.source.Response().StatusCode; code != http.StatusOK {
 			l.source.Discard()
-			// The pod is gone, a pod that has no node yet has taken its name, or the kubelet says
-			// that the container has no log any more.
-			return !previous && (code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusBadRequest)
+			// 404: the pod is gone. 204: an unscheduled pod has replaced it. 400: the kubelet no longer has
+			// the log.
+			gone := code == http.StatusNotFound || code == http.StatusNoContent || code == http.StatusBadRequest
+			return gone && !previous
 		}
-		body, err := l.readLastLines(backoff.Exponential(endPatience, maxEndPatience, doubts))
-		ended := err == nil || errors.Is(err, errTooLong)
-		if err == nil && l.HasAll(body, previous) || ended && !previous && doubts >= maxDoubts {
+		body, err := l.readLastLines(backoff.Exponential(eofTimeout, maxEOFTimeout, inconclusive))
+		if err == nil && l.HasAll(body, previous) {
 			return true
 		}
-		l.doubts = doubts + 1
+		ended := err == nil || errors.Is(err, errTooLong)
+		if ended && !previous && inconclusive >= maxInconclusive {
+			return true
+		}
+		l.inconclusive = inconclusive + 1
 	}
 	return false
 }
 
 // readLastLines reads and closes the current response. Any error but errTooLong means that the
 // response has not come to a clean end in time.
-func (l *followedLog) readLastLines(patience time.Duration) ([]byte, error) {
+func (l *followedLog) readLastLines(timeout time.Duration) ([]byte, error) {
 	defer l.source.Discard()
 	cancel := l.source.Canceler()
-	defer lastLinesDue.After(patience, func() { cancel(errStillOpen) }).Stop()
+	defer eofTimer.After(timeout, func() { cancel(errStillOpen) }).Stop()
 	body, err := io.ReadAll(io.LimitReader(l.source.Response().Body, maxLastLines))
 	if err != nil || len(body) < maxLastLines {
 		return body, err
@@ -88,8 +95,8 @@ func (l *followedLog) readLastLines(patience time.Duration) ([]byte, error) {
 	return nil, cmp.Or(err, errTooLong)
 }
 
-// open sends a log's first request. Before that it reads the preceding lines, if the log needs
-// them.
+// open sends a log's first request. Before that it reads the preceding lines, if they are needed to resume
+// it: see [stream.Log.PrecedingQuery].
 func (l *followedLog) open(query string) *forward.Failure {
 	preceding, needed := l.PrecedingQuery()
 	if !needed {
@@ -99,7 +106,7 @@ func (l *followedLog) open(query string) *forward.Failure {
 		return f
 	}
 	if l.source.Response().StatusCode != http.StatusOK {
-		l.source.Discard() // the client gets the answer to its own request
+		l.source.Discard() // the client gets the response to its own request
 	} else if body, err := l.readLastLines(forward.ResumeTimeout); err == nil {
 		l.Preceding(body, time.Now())
 	}

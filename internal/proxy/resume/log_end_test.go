@@ -15,6 +15,8 @@ import (
 
 // node serves a container's log and its pod as an API server with a real kubelet does.
 type node struct {
+	t *testing.T
+
 	mu      sync.Mutex
 	lives   []*life       // guarded by mu
 	down    bool          // guarded by mu; the kubelet
@@ -33,7 +35,10 @@ type life struct {
 
 func newNode(t *testing.T) (*node, *testdaemon.Streams) {
 	s := testdaemon.NewStreams(t, 1)
-	n := &node{lives: []*life{{started: time.Now().Add(-time.Hour)}}, pod: http.StatusOK, changed: make(chan struct{}), refused: make(chan struct{}, 1)}
+	n := &node{
+		t: t, lives: []*life{{started: time.Now().Add(-time.Hour)}}, pod: http.StatusOK,
+		changed: make(chan struct{}), refused: make(chan struct{}, 1),
+	}
 	s.Servers[0].Handle("GET "+podLog, http.HandlerFunc(n.serveLog))
 	s.Servers[0].Handle("GET "+strings.TrimSuffix(podLog, "/log"), http.HandlerFunc(n.servePod))
 	return n, s
@@ -65,7 +70,11 @@ func (n *node) restart() {
 // withoutKubelet makes a change while the kubelet is down.
 func (n *node) withoutKubelet(do func(current *life)) {
 	n.change(func(*life) { n.down, n.killed = true, n.killed+1 })
-	<-n.refused
+	select {
+	case <-n.refused:
+	case <-time.After(time.Minute):
+		n.t.Fatal("the log was not requested again within a minute")
+	}
 	n.change(func(current *life) { do(current); n.down = false })
 }
 

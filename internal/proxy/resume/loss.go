@@ -44,16 +44,15 @@ func newLoss(r *forward.Request, err, cause error) *loss {
 // another one.
 func (l *loss) blamesServer() bool { return l.mayHaveRestarted() && l.reason != resumeUnread }
 
-// mayHaveRestarted reports whether whatever served the stream may have lost its state since the client's
-// last event.
+// mayHaveRestarted reports whether the stream's server may have lost its state since the client's last event.
 func (l *loss) mayHaveRestarted() bool { return l.reason != resumeShared && l.reason != resumePlain }
 
 // routine reports whether the loss is part of normal operation, so that the resumption is neither
 // delayed nor counted. When a shared watch is renewed, all its clients share one request.
 func (l *loss) routine() bool { return l.reason == resumePlain || errors.Is(l.err, share.ErrRenewal) }
 
-// otherLines reports whether the API server has not sent again what the client already has.
-func (l *loss) otherLines() bool {
+// replayFailed reports whether the API server has not sent again what the client already has.
+func (l *loss) replayFailed() bool {
 	return errors.Is(l.err, stream.ErrMismatch) || errors.Is(l.err, errNoReplay) || errors.Is(l.cause, errNoReplay)
 }
 
@@ -62,9 +61,8 @@ func (l *loss) mayBeRevocation() bool {
 	return l.reason == resumeLost || l.reason == resumeEnded || l.reason == resumeShared || l.reason == resumeUnread
 }
 
-// MinResumeInterval is the minimum time from one API server accepting a stream until the next
-// server is asked for it. Without this pause, a server that ends or breaks off all watches would be
-// asked in a tight loop.
+// MinResumeInterval is the minimum time from one API server accepting a stream until the next server is asked
+// for it. Without this pause, a server that ends or aborts all watches would be asked in a tight loop.
 const MinResumeInterval = time.Second
 
 // interrupted decides whether a stream is resumed after reading has failed.
@@ -82,13 +80,14 @@ func (s *Stream) interrupted(err error) state {
 	switch {
 	case l.reason == "":
 		return s.giveUp(l)
-	case log != nil && l.otherLines() && log.TryPrevious():
-	case s.outages.hopeless(l):
+	case log != nil && l.replayFailed() && log.TryPrevious():
+	case s.outages.shouldGiveUp(l):
 		s.outages.begin(l)
 		s.outages.end(resumeImpossible)
 		return s.giveUp(l)
 	}
-	if l.reason == resumeEnded || (l.reason == resumeLost || l.reason == resumeUnread) && !served {
+	brokeAtOnce := !served && (l.reason == resumeLost || l.reason == resumeUnread)
+	if l.reason == resumeEnded || brokeAtOnce {
 		l.notBefore = s.reader.since.Add(MinResumeInterval)
 	}
 	s.loss = l

@@ -33,7 +33,7 @@ type outage struct {
 	began time.Time
 	from  string // the upstream that the client has read from
 
-	accepted time.Time   // when the current API server answered 200; zero during a search
+	accepted time.Time   // when the current API server returned 200; zero during a search
 	timer    *time.Timer // counts a quiet watch as resumed; nil if no timer is running
 	counted  sync.Once
 }
@@ -46,15 +46,15 @@ type outages struct {
 	refused []string // upstreams that refused to continue the stream with an ERROR event
 }
 
-// hopeless reports whether asking more API servers is useless. It also records a refusal. Each API
+// shouldGiveUp reports whether asking more API servers is useless. It also records a refusal. Each API
 // server is asked once, but at least two attempts are made in all, because one address may stand
 // for several servers.
-func (r *outages) hopeless(l *loss) bool {
+func (r *outages) shouldGiveUp(l *loss) bool {
 	if l.reason == resumeExpired {
 		r.refused = append(r.refused, r.source.Upstream())
 		return len(r.refused) >= max(2, r.client.Cluster.Pool.Eligible())
 	}
-	return l.otherLines()
+	return l.replayFailed()
 }
 
 // begin records the loss of the current API server. If that server never continued the stream, the

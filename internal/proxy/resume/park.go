@@ -26,8 +26,8 @@ type detacher interface {
 	Detach() (finish func())
 }
 
-// parks reports whether a stream can be parked while it reads from the body.
-func parks(body io.Reader) bool {
+// canPark reports whether a stream that reads from body can be parked.
+func canPark(body io.Reader) bool {
 	_, ok := body.(waker)
 	return ok
 }
@@ -38,7 +38,7 @@ func idle(body io.Reader) bool {
 	return ok && !w.Ready()
 }
 
-// parking is what a watch needs in order to live without its handler's goroutine.
+// parking holds the state of a watch that runs without its handler's goroutine.
 type parking struct {
 	queue *workQueue
 	next  *Stream // the next stream in the queue

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
+	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // bufferSize is small, because a stream over HTTP/1.1 may hold its buffer for minutes while it
@@ -34,7 +35,7 @@ type reader struct {
 	frames       frame.Watch    // tracks frame boundaries if there is no follower
 	since        time.Time      // when reading from resp began
 	bytesAtStart int64          // how many bytes the client had received by then
-	resumable    bool           // what the body of resp was last told by markResumable
+	resumable    bool           // the last value that markResumable passed to the body of resp
 }
 
 // log returns the follower if it follows a log, and nil otherwise.
@@ -117,8 +118,8 @@ func (r *reader) attach() error {
 	return r.client.Flush() // send the header now, without waiting for an event
 }
 
-// markResumable tells the body whether its eviction would end the stream. It precedes each write, since
-// the client may stall in any of them.
+// markResumable tells an HTTP/2 body whether the stream could be resumed after [h2client.ErrEvicted]. It is
+// called before each write, since the client may stall in any write.
 func (r *reader) markResumable() {
 	if resumable := r.follower.Resumable(); resumable != r.resumable {
 		r.resumable = resumable
@@ -189,19 +190,29 @@ func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
 func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	log := r.log()
 	wasReplaying := log.replaying()
+	r.endCompression()
 	frames, rest, broken := r.follower.Pass(p, flush)
 	if len(frames) > 0 || wasReplaying && !log.replaying() && broken == nil {
 		r.outages.confirm()
 	}
 	log.resetReplayTimer() // before the write, which may take longer than the timer
 	r.markResumable()
-	if r.client.gzip && forward.Ready(r.resp.Body) && r.client.batch.add(frames) {
+	if r.client.gzip != nil && forward.Ready(r.resp.Body) && r.client.gzip.add(frames) {
 		return rest, broken
 	}
 	if err := r.client.send(frames); err != nil {
 		return rest, err
 	}
 	return rest, broken
+}
+
+// endCompression turns compression off once the client has been sent all initial events.
+func (r *reader) endCompression() {
+	gzip := r.client.gzip
+	if watch, ok := r.follower.(*stream.Watch); ok && gzip != nil && !gzip.store && gzip.batched == 0 {
+		version, _ := watch.Position()
+		gzip.store = version > 0
+	}
 }
 
 // frameBuffer holds the start of an incomplete frame. A stream that cannot be parked blocks in
@@ -214,7 +225,7 @@ type frameBuffer struct {
 }
 
 func newFrameBuffer(body io.Reader) (b frameBuffer) {
-	if parks(body) {
+	if canPark(body) {
 		b.grow()
 	} else {
 		b.small = make([]byte, 256)

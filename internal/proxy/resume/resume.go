@@ -24,7 +24,7 @@ const (
 	// stream, and does not count.
 	MaxRejected = 5
 
-	// The pause between two attempts doubles from firstPause to maxPause.
+	// firstPause and maxPause bound the exponential backoff between attempts.
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
 )
@@ -44,7 +44,10 @@ type search struct {
 
 // resume continues the stream at another API server, or ends the stream.
 func (s *Stream) resume() state {
-	q := search{loss: s.loss, client: &s.client, source: &s.source, follower: s.reader.follower, began: time.Now(), from: s.source.Upstream()}
+	q := search{
+		loss: s.loss, client: &s.client, source: &s.source, follower: s.reader.follower,
+		began: time.Now(), from: s.source.Upstream(),
+	}
 	s.loss = nil
 	if q.blamesServer() {
 		q.avoid = append(slices.Clone(s.outages.refused), q.from)
@@ -52,7 +55,7 @@ func (s *Stream) resume() state {
 	s.client.Debug("stream lost its API server", zap.String("upstream", q.from), zap.String("reason", q.reason))
 	s.outages.begin(q.loss)
 	s.reader.resp.Body.Close()
-	if q.reason == resumeLost && !q.otherLines() {
+	if q.reason == resumeLost && !q.replayFailed() {
 		s.source.Broken()
 	}
 	s.source.Leave()
@@ -66,7 +69,7 @@ func (s *Stream) resume() state {
 	return s.attach()
 }
 
-// findUpstream asks API servers until one accepts the stream, with growing pauses.
+// findUpstream asks API servers until one accepts the stream, with exponential backoff.
 func (q *search) findUpstream(deadline time.Time) (result string) {
 	if _, ok := q.follower.Query(q.began); !ok {
 		if q.mayBeRevocation() {
@@ -76,7 +79,10 @@ func (q *search) findUpstream(deadline time.Time) (result string) {
 	}
 	ctx, cancel := context.WithDeadline(q.client.HTTP.Context(), deadline)
 	defer cancel()
-	if !q.routine() && !q.awaitTurn(ctx) || q.mayBeRevocation() && q.revoked(ctx) {
+	if !q.routine() && !q.awaitTurn(ctx) {
+		return resumeFailed
+	}
+	if q.mayBeRevocation() && q.revoked(ctx) {
 		return resumeFailed
 	}
 	for pause := firstPause; ; pause = backoff.Next(pause, firstPause, maxPause) {
@@ -103,8 +109,8 @@ func (q *search) findUpstream(deadline time.Time) (result string) {
 	}
 }
 
-// awaitTurn waits until notBefore, and then for the stream's turn among all that are resumed. It
-// reports false if ctx ends first.
+// awaitTurn waits until notBefore, and then for the rate limit on resumptions. It reports false if ctx ends
+// first.
 func (q *search) awaitTurn(ctx context.Context) bool {
 	return sleep(ctx, time.Until(q.notBefore)) && q.source.Pace(ctx) == nil
 }
@@ -148,14 +154,16 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	}
 	resp, at := q.source.Response(), q.source.Upstream()
 	var err error
-	if resp.StatusCode == http.StatusOK && (q.mayHaveRestarted() || at != q.from || time.Since(q.began) > forward.VersionAge) {
+	mayBeRestored := q.mayHaveRestarted() || at != q.from || time.Since(q.began) > forward.VersionAge
+	if resp.StatusCode == http.StatusOK && mayBeRestored {
 		err = q.checkRestored()
 	}
 	if log, ok := q.follower.(*followedLog); ok && resp.StatusCode == http.StatusOK && q.reason != resumePlain {
-		err = log.checkLife()
+		err = log.checkInstance()
 	}
 	switch {
-	case errors.Is(err, errOtherLife), q.otherLines() && resp.StatusCode == http.StatusBadRequest: // there is no previous life
+	case errors.Is(err, errOtherInstance), q.replayFailed() && resp.StatusCode == http.StatusBadRequest:
+		// A 400 means that the container has no previous instance.
 		q.source.Discard()
 		return resumeImpossible
 	case errors.Is(err, errRestored):
@@ -163,7 +171,8 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 		q.loss = &loss{err: stream.ErrRefused, reason: resumeExpired} // the client gets a 410
 		return resumeImpossible
 	case err != nil:
-		q.client.Debug("API server does not tell whether the stream can continue", zap.String("upstream", at), zap.Error(err))
+		q.client.Debug("API server does not tell whether the stream can continue",
+			zap.String("upstream", at), zap.Error(err))
 		q.source.Discard()
 	case canContinue(q.follower, resp):
 		q.source.Accept()
@@ -178,7 +187,7 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 // reject discards a response that does not continue the stream.
 func (q *search) reject(ctx context.Context, resp *http.Response) {
 	code, at := resp.StatusCode, q.source.Upstream()
-	q.client.Debug("API server does not go on with the stream", zap.String("upstream", at), zap.Int("code", code))
+	q.client.Debug("API server refused to resume the stream", zap.String("upstream", at), zap.Int("code", code))
 	// The balancer keeps the stream away from a paused server. A Retry-After that concerns only
 	// one resource, such as that of a watch cache that is starting, pauses no server, so this
 	// stream has to wait by itself.

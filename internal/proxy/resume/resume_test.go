@@ -61,7 +61,6 @@ func TestAWatchWaitsForAServerThatLags(t *testing.T) {
 // TestALargeObjectOutlivesItsServers: etcd stores at most 1.5 MiB by default, and the
 // largest configured limits are twice that.
 func TestALargeObjectOutlivesItsServers(t *testing.T) {
-	t.Parallel()
 	s := testdaemon.NewStreams(t, 2)
 	large := strings.Repeat("x", 3<<20)
 	events := s.Watch("&resourceVersion=100")

@@ -14,7 +14,6 @@ import (
 )
 
 func TestAClientDroppedFromASharedWatchGetsItsOwnWatch(t *testing.T) {
-	t.Parallel()
 	a := testdaemon.NewAudience(testdaemon.Start(t, testdaemon.Servers(t, 1)))
 	a.Join()
 	a.Join()

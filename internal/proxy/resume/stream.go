@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/frame"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -34,7 +35,7 @@ type Listener struct {
 	queue    workQueue
 }
 
-// NewListener returns the Listener for a func that reports whether the listener is stopping.
+// NewListener returns a Listener. draining reports whether the listener is stopping.
 func NewListener(draining func() bool) *Listener {
 	l := &Listener{draining: draining}
 	l.queue.call.L = &l.queue.mu
@@ -71,15 +72,18 @@ type Stream struct {
 	parking parking
 }
 
-// Open begins a watch or a followed log. If the stream can be parked, Open also passes it on until
-// then. The caller has to call [Stream.Serve] next, and may do so on another goroutine.
+// Open begins a watch or a followed log. If the stream can be parked, Open also forwards it until it is idle.
+// The caller has to call [Stream.Serve] next, and may do so on another goroutine.
 func (l *Listener) Open(r *forward.Request) *Stream {
-	s := &Stream{state: opening, source: forward.NewSource(r), client: client{Request: r, draining: l.draining}, parking: parking{queue: &l.queue}}
+	s := &Stream{
+		state: opening, source: forward.NewSource(r),
+		client: client{Request: r, draining: l.draining}, parking: parking{queue: &l.queue},
+	}
 	s.outages = outages{client: &s.client, source: &s.source}
 	s.reader = reader{client: &s.client, source: &s.source, outages: &s.outages}
 	handedOver := false
 	defer s.closeUnless(&handedOver)
-	if s.state = s.open(); s.state == reading && parks(s.reader.resp.Body) {
+	if s.state = s.open(); s.state == reading && canPark(s.reader.resp.Body) {
 		s.run()
 	}
 	handedOver = true
@@ -157,8 +161,10 @@ func (s *Stream) open() state {
 	if follower != nil && canContinue(follower, resp) {
 		s.reader.follower = follower
 	}
-	if s.reader.follower != nil && resp.Uncompressed && httpguts.HeaderValuesContainsToken(s.client.HTTP.Header["Accept-Encoding"], "gzip") {
-		s.client.gzip = true
+	if s.reader.follower != nil && resp.Uncompressed &&
+		httpguts.HeaderValuesContainsToken(s.client.HTTP.Header["Accept-Encoding"], "gzip") {
+		isKuberelay := s.client.Asked.FailsOver || s.client.HTTP.Header[hosts.ViaHeader] != nil
+		s.client.gzip = &gzipEncoder{memberPerBatch: isKuberelay}
 		s.client.Writer.Header().Set("Content-Encoding", "gzip")
 	}
 	if log := s.reader.log(); log != nil {

@@ -5,7 +5,7 @@
 // request finds the processor's caches cold. If goroutines yield before they write, those that are
 // ready parse one after the other, and then write one after the other.
 //
-// Nothing waits for a batch to fill: a goroutine lets only those pass that can run already.
+// Nothing waits for a batch to fill: a goroutine yields only to those that are already runnable.
 package batch
 
 import (
@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 )
 
-// A yield wakes an idle thread, which adds a third to the CPU time of a lone request. So Yield
-// usually does nothing until a trial has found other goroutines ready.
+// A yield wakes an idle thread, which adds a third to the CPU time of a lone request. So Yield usually does
+// nothing. Every 64th call yields as a trial, and yielding stays on while it finds other goroutines ready.
 const (
-	trialEvery = 64 // calls
-	enough     = 3  // calls by others during one yield, which show that the process is busy
+	trialEvery    = 64 // calls
+	busyThreshold = 3  // calls by others during one yield, which show that the process is busy
 )
 
 // counter decides which calls yield.
@@ -38,7 +38,7 @@ func (c *counter) yield(gosched func()) {
 		return
 	}
 	gosched()
-	if now := c.calls.Load(); now-n >= enough {
+	if now := c.calls.Load(); now-n >= busyThreshold {
 		c.until.Store(now + trialEvery)
 	}
 }

@@ -25,7 +25,7 @@ func TestOnlyABusyProcessYields(t *testing.T) {
 	if n := yields(0); n != 10 {
 		t.Errorf("an idle process yielded %d times, want only its 10 trials", n)
 	}
-	if n := yields(enough); n < 9*trialEvery {
+	if n := yields(busyThreshold); n < 9*trialEvery {
 		t.Errorf("a busy process yielded %d times, want every time from its first trial on", n)
 	}
 	if n := yields(0); n > trialEvery+10 {

@@ -1,9 +1,8 @@
 // Package cancelable is [context.WithCancelCause] for the data path.
 //
-// A standard context makes a channel and a map as soon as anything depends on it, which
-// takes 4 % of a short request's CPU time and 1 KiB of each watch's memory. One of this
-// package has a list instead, and makes a standard one only if it is asked for its channel
-// or its cause. All of package context works with it.
+// A standard context makes a channel and a map as soon as anything depends on it, which takes 4 % of a short
+// request's CPU time and 1 KiB of each watch's memory. This package's contexts use a linked list instead, and
+// create a standard context only when Done or the cause is needed. All of package context works with it.
 package cancelable
 
 import (
@@ -12,17 +11,17 @@ import (
 	"sync/atomic"
 )
 
-// WithCause is [context.WithCancelCause]. It saves nothing unless the parent was made here,
-// too, or never ends.
+// WithCause is [context.WithCancelCause]. It saves nothing unless the parent also comes from this package, or
+// is never cancelled.
 func WithCause(parent context.Context) (context.Context, context.CancelCauseFunc) {
-	above, ours := parent.(*scope)
+	parentScope, ours := parent.(*scope)
 	if !ours && parent.Done() != nil {
 		return context.WithCancelCause(parent)
 	}
 	s := &scope{Context: parent}
 	if ours {
-		s.inParent = dependent{of: above, child: s}
-		s.inParent.enter()
+		s.inParent = dependent{of: parentScope, child: s}
+		s.inParent.register()
 	}
 	return s, s.cancel
 }
@@ -36,7 +35,7 @@ type scope struct {
 	mu       sync.Mutex // guards what follows, and the links of the dependents
 	cause    error
 	first    *dependent
-	standard *standard // nil: nobody has needed it
+	standard *standard // nil until it is needed
 }
 
 // standard is a context of the standard library that ends with a scope.
@@ -45,7 +44,7 @@ type standard struct {
 	cancel context.CancelCauseFunc
 }
 
-// dependent waits for the end of a scope: it is a child or a func.
+// dependent is a child context or a callback that waits for a scope to be cancelled.
 type dependent struct {
 	of         *scope
 	child      *scope
@@ -53,8 +52,8 @@ type dependent struct {
 	prev, next *dependent
 }
 
-// enter has d notified at the end of its scope, which may be now.
-func (d *dependent) enter() {
+// register registers d to be notified when its scope ends, or notifies d now if the scope has ended.
+func (d *dependent) register() {
 	s := d.of
 	s.mu.Lock()
 	cause := s.cause
@@ -69,8 +68,8 @@ func (d *dependent) enter() {
 	}
 }
 
-// leave reports whether it has kept d from being notified.
-func (d *dependent) leave() bool {
+// unregister removes d from its scope, and reports whether that prevented the notification.
+func (d *dependent) unregister() bool {
 	s := d.of
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,19 +115,19 @@ func (s *scope) cancel(cause error) {
 		d.notify(cause)
 	}
 	if s.inParent.of != nil {
-		s.inParent.leave()
+		s.inParent.unregister()
 	}
 }
 
 // OnEnd is [context.AfterFunc], for package guard.
 func (s *scope) OnEnd(f func()) (stop func() bool) {
 	d := &dependent{of: s, f: f}
-	d.enter()
-	return d.leave
+	d.register()
+	return d.unregister
 }
 
-// asStandard returns the standard context, which has ended if the scope has. Unless it is
-// needed, it is nil while there is none and the scope goes on.
+// asStandard returns a standard context that ends with the scope. It creates that context lazily: only if
+// needed is true or the scope has ended. Until then it returns nil.
 func (s *scope) asStandard(needed bool) *standard {
 	s.mu.Lock()
 	if s.standard == nil && (needed || s.cause != nil) {

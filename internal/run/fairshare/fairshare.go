@@ -11,8 +11,9 @@ type Usage struct {
 	byClient map[string]int64 // has no zero entries
 }
 
-// TryAcquire gives a client n more units, unless it would then hold over 7/8 of what the others leave
-// of limit. The client "" stands for callers that are not told apart, and may have all that is left.
+// TryAcquire gives a client n more units, unless it would then hold over 7/8 of its available share: limit
+// minus the other clients' usage. The client "" stands for all anonymous callers, and may use that whole
+// share.
 func (u *Usage) TryAcquire(client string, n, limit int64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -15,8 +15,8 @@ var ErrPanicked = errors.New("it failed because of a bug in kuberelay (a panic):
 // A Place is one kind of work that runs on goroutines of its own. Its methods
 // are safe for concurrent use.
 //
-// If a method takes a func named then, it runs after f on the same goroutine,
-// whether f returned or panicked, to deliver the result that others wait for.
+// Some methods take funcs in a parameter named "then". Those run after f on the same goroutine, whether f
+// returned or panicked, to deliver the result that other goroutines wait for.
 type Place struct {
 	name    string
 	planted atomic.Pointer[planted] // nil except in tests
@@ -31,8 +31,8 @@ type planted struct {
 // Name is the place's name in the metric and the log.
 func (p *Place) Name() string { return p.name }
 
-// Do runs f on the caller's goroutine, and reports whether it returned: false
-// means that it panicked, which has been reported. runtime.Goexit passes.
+// Do runs f on the caller's goroutine, and reports whether it returned: false means that it panicked, which
+// has been reported. runtime.Goexit is not intercepted.
 func (p *Place) Do(f func()) (returned bool) {
 	defer func() {
 		if returned {
@@ -88,14 +88,14 @@ func (p *Place) GoLoop(ctx context.Context, loop func()) { go p.Keep(ctx, loop) 
 
 // After is time.AfterFunc. If f panics, it is tried again, see [attempts].
 func (p *Place) After(d time.Duration, f func()) *time.Timer {
-	return time.AfterFunc(d, func() { p.insist(f) })
+	return time.AfterFunc(d, func() { p.doWithRetries(f) })
 }
 
 // OnDone is context.AfterFunc. If f panics, it is tried again, see [attempts].
 func (p *Place) OnDone(ctx context.Context, f func(), then ...func()) (stop func() bool) {
 	return afterFunc(ctx, func() {
 		defer p.finish(then)
-		p.insist(f)
+		p.doWithRetries(f)
 	})
 }
 
@@ -110,26 +110,25 @@ func afterFunc(ctx context.Context, f func()) (stop func() bool) {
 // OnDoneWith is [Place.OnDone] for code that runs for every request: f gets its
 // data as an argument, which saves the allocation of a closure.
 func OnDoneWith[T any](ctx context.Context, p *Place, f func(T, context.Context), with T) (stop func() bool) {
-	return afterFunc(ctx, func() { p.insist(func() { f(with, ctx) }) })
+	return afterFunc(ctx, func() { p.doWithRetries(func() { f(with, ctx) }) })
 }
 
 // pause is the time between a panic and the next attempt, so that work which
 // panics at once does not use up a core.
 const pause = time.Second
 
-// attempts is how often the func of a timer or of a context's end is tried:
-// nothing else would do its work later.
+// attempts is how often a timer's or context's callback is tried if it panics. Nothing else would do its
+// work.
 const attempts = 3
 
-func (p *Place) insist(f func()) {
+func (p *Place) doWithRetries(f func()) {
 	for n := 1; !p.Do(f) && n < attempts; n++ {
 		time.Sleep(pause)
 	}
 }
 
-// Keep runs a loop on the caller's goroutine until it returns. If it panics, it
-// starts again after a second, unless ctx has ended: its work must not stop for
-// the rest of the process's life.
+// Keep runs a loop on the caller's goroutine until it returns. If it panics, it starts again after a second,
+// unless ctx has ended: its work must not stop permanently.
 func (p *Place) Keep(ctx context.Context, loop func()) {
 	for !p.Do(loop) {
 		select {
@@ -140,9 +139,8 @@ func (p *Place) Keep(ctx context.Context, loop func()) {
 	}
 }
 
-// Plant makes the next runs at this place panic with the text before they do
-// anything. It is for tests, see package plant. The returned func ends that,
-// and returns how many of the runs have not happened.
+// Plant makes the next runs at this place panic with the text before they do anything. It is for tests, see
+// package plant. The returned func cancels the remaining panics, and returns how many have not happened.
 func (p *Place) Plant(text string, runs int) (clear func() (left int)) {
 	next := &planted{text: text}
 	next.left.Store(int64(runs))

@@ -14,13 +14,13 @@ type listener struct {
 // Accept implements [net.Listener].
 func (l *listener) Accept() (c net.Conn, err error) {
 	if !l.place.Do(func() { c, err = l.Listener.Accept() }) {
-		return nil, passing{ErrPanicked}
+		return nil, temporaryError{ErrPanicked}
 	}
 	return c, err
 }
 
-// passing is an error that a server treats as temporary.
-type passing struct{ error }
+// temporaryError is an error that a server treats as temporary.
+type temporaryError struct{ error }
 
-func (passing) Temporary() bool { return true }
-func (passing) Timeout() bool   { return false }
+func (temporaryError) Temporary() bool { return true }
+func (temporaryError) Timeout() bool   { return false }

@@ -20,10 +20,9 @@ const (
 	maxTrace = 8 << 10
 )
 
-// Text describes the panic without anything that may come from a client or a
-// credential. The runtime's own errors contain only numbers and names of types.
-// Other values may quote a header or an answer, so only their type is named;
-// the trace leads to the line of code.
+// Text describes the panic without anything that may come from a client or a credential. The runtime's own
+// errors contain only numbers and names of types. Other values may quote a header or a response, so only
+// their type is named; the trace leads to the line of code.
 func (p Panic) Text() string {
 	text := fmt.Sprintf("a value of type %T", p.Value)
 	if err, ok := p.Value.(runtime.Error); ok {

@@ -1,5 +1,4 @@
-// Package logthrottle keeps repeated log lines apart where clients or faults could
-// cause thousands of them.
+// Package logthrottle rate-limits log lines that clients or failures could cause thousands of times.
 package logthrottle
 
 import (
@@ -19,10 +18,10 @@ type Throttle struct {
 	Max int
 
 	mu   sync.Mutex
-	last map[string]*line // by what it is about; guarded by mu
+	last map[string]*line // by subject; guarded by mu
 }
 
-// line is the last one about one thing.
+// line records the last log line about a subject.
 type line struct {
 	at      time.Time
 	skipped int // since then

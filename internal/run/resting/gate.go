@@ -8,30 +8,30 @@ import (
 	"sync/atomic"
 )
 
-// Gate is open while clients use a proxy, and closed while the proxy rests. The zero value is open.
-// A nil Gate stays open, and only [Gate.Rest] must not be called on it.
+// Gate is open while clients use a proxy, and closed while the proxy is in idle mode. The zero value is open.
+// A nil Gate stays open, and supports all methods except [Gate.Rest].
 type Gate struct {
-	// Watched keeps the gate open during a rest too, because somebody monitors the proxy. It is
-	// set before the first use.
+	// Watched keeps the gate open in idle mode too, because somebody monitors the proxy. It is set before the
+	// first use.
 	Watched bool
 
 	resting atomic.Bool
 
 	mu      sync.Mutex
 	woken   chan struct{}         // nil while the gate is open; guarded by mu
-	running map[*stopper]struct{} // the calls of Run that are at work; guarded by mu
+	running map[*stopper]struct{} // the loops that Run is currently running; guarded by mu
 }
 
 type stopper struct{ stop context.CancelFunc }
 
-// Rest begins or ends a rest.
+// Rest enters or leaves idle mode.
 func (g *Gate) Rest(on bool) {
 	for s := range g.set(on) {
 		s.stop()
 	}
 }
 
-// set returns the work that has to stop.
+// set records the mode, and returns the loops that have to stop.
 func (g *Gate) set(resting bool) (running map[*stopper]struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -46,7 +46,7 @@ func (g *Gate) set(resting bool) (running map[*stopper]struct{}) {
 	return running
 }
 
-// Resting reports whether the proxy rests, watched or not. It takes no lock.
+// Resting reports whether the proxy is in idle mode, watched or not. It takes no lock.
 func (g *Gate) Resting() bool { return g != nil && g.resting.Load() }
 
 // Closed reports whether periodic work has to wait. It takes no lock.
@@ -77,8 +77,8 @@ func (g *Gate) Wait(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// Run runs a loop while the gate is open: a rest ends the loop's context, and the loop is started
-// again afterwards. Run returns when the loop returns for another reason, or ctx ends.
+// Run runs a loop while the gate is open: idle mode cancels the loop's context, and the loop is started again
+// afterwards. Run returns when the loop returns for another reason, or ctx ends.
 func (g *Gate) Run(ctx context.Context, loop func(context.Context)) {
 	if g == nil {
 		loop(ctx)
@@ -88,8 +88,8 @@ func (g *Gate) Run(ctx context.Context, loop func(context.Context)) {
 	}
 }
 
-// once runs the loop unless the gate is closed, and reports whether a rest has kept it from ending
-// by itself.
+// once runs the loop unless the gate is closed, and reports whether idle mode prevented or interrupted the
+// run.
 func (g *Gate) once(ctx context.Context, loop func(context.Context)) (rested bool) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

@@ -6,15 +6,14 @@ import (
 	"time"
 )
 
-// Subject is what the beats of several goroutines belong to, such as gossip.
-// Beats of the zero value do nothing.
+// Subject groups the heartbeats of one component, such as gossip. The zero value monitors nothing.
 type Subject struct {
 	monitor *Monitor
 	name    string
 }
 
-// Beat begins to monitor a part of the subject, which is idle at first. The
-// caller, usually the goroutine itself, calls [Beat.End] when the part ends.
+// Beat registers a heartbeat for the named part of the component, usually a goroutine. The heartbeat has no
+// deadline until [Beat.Within] sets one. Call [Beat.End] when the part stops.
 func (s Subject) Beat(part string) *Beat {
 	if s.monitor == nil {
 		return nil
@@ -24,32 +23,31 @@ func (s Subject) Beat(part string) *Beat {
 	return b
 }
 
-// Beat is how one part reports progress. Its methods may be called from any
-// goroutine, and do nothing on a nil Beat.
+// Beat is a heartbeat with a deadline. A part that misses the deadline is reported as stalled. The methods
+// are safe for concurrent use, and do nothing on a nil Beat.
 type Beat struct {
 	monitor    *Monitor
 	what, part string
 
-	moved atomic.Int64 // on the monitor's clock
-	due   atomic.Int64 // likewise; zero while it is idle
+	progressAt atomic.Int64 // the time of the last progress, on the monitor's clock
+	due        atomic.Int64 // the deadline, on the same clock; zero if there is none
 }
 
-// Grace is added to the time given to [Beat.Within], to allow for scheduling,
-// garbage collection and a busy machine, unless the monitor has its own.
+// Grace is the default of [Monitor.Grace]. It extends each deadline, to allow for scheduling, garbage
+// collection and a busy machine.
 const Grace = 10 * time.Second
 
-// Within reports progress, and promises more within d.
+// Within records progress, and sets the deadline for the next call to d from now, plus the grace period.
 func (b *Beat) Within(d time.Duration) {
 	if b == nil {
 		return
 	}
 	now := b.monitor.clock.Load()
-	b.moved.Store(now)
+	b.progressAt.Store(now)
 	b.due.Store(now + int64(d+cmp.Or(b.monitor.Grace, Grace)))
 }
 
-// Rest reports that the part is idle until something happens, which may take
-// any time.
+// Rest clears the deadline. Call it before a wait that may take any time.
 func (b *Beat) Rest() {
 	if b != nil {
 		b.due.Store(0)
@@ -63,10 +61,10 @@ func (b *Beat) End() {
 	}
 }
 
-// idle is how long the part has made no progress; zero if it is not overdue.
+// idle returns the time since the last progress if the deadline has passed, and zero otherwise.
 func (b *Beat) idle(now int64) time.Duration {
 	if due := b.due.Load(); due == 0 || now <= due {
 		return 0
 	}
-	return time.Duration(now - b.moved.Load())
+	return time.Duration(now - b.progressAt.Load())
 }

@@ -1,5 +1,5 @@
-// Package stall detects parts of the process that are stuck: a goroutine that
-// waits for a lock for ever, or for an answer that never comes.
+// Package stall detects parts of the process that are stuck: a goroutine that waits for a lock for ever, or
+// for a response that never comes.
 //
 // Each part has a [Beat] and reports, whenever it makes progress, how soon it
 // will do so again. A part that is overdue is stuck. A report is one atomic

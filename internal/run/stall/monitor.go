@@ -31,8 +31,8 @@ type Monitor struct {
 
 // Stall is a part that is stuck.
 type Stall struct {
-	What  string // the subject
-	Part  string // of the subject; may be empty
+	What  string // the component: see [Subject]
+	Part  string // the part of the component; may be empty
 	Since time.Time
 }
 
@@ -110,8 +110,8 @@ func (m *Monitor) Err() error {
 	return errors.New(strings.Join(texts, "; "))
 }
 
-// Run checks all parts once a second until ctx ends. It calls no hooks and
-// waits only for its own clock, so that no fault elsewhere can stop it.
+// Run checks all parts once a second until ctx ends. It calls no hooks and waits only for its own clock, so
+// that no bug elsewhere can stop it.
 func (m *Monitor) Run(ctx context.Context) {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -122,15 +122,14 @@ func (m *Monitor) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		now := time.Now()
-		m.look(now, now.Sub(last))
+		m.check(now, now.Sub(last))
 		last = now
 	}
 }
 
-// look finds the parts that are stuck. If the whole process was paused, this
-// check is as late as all parts are, so at most two ticks of the time since the
-// last check count.
-func (m *Monitor) look(wall time.Time, elapsed time.Duration) {
+// check finds the parts that are stuck. It advances the clock by at most two ticks, so that a pause of the
+// whole process does not make every part look overdue.
+func (m *Monitor) check(wall time.Time, elapsed time.Duration) {
 	var stalls []Stall
 	now := m.clock.Add(int64(min(elapsed, 2*tick)))
 	for _, b := range m.all() {

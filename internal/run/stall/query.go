@@ -14,9 +14,8 @@ const QueryTimeout = time.Second
 
 var querying = guard.At("status")
 
-// Query makes a call that may hang, such as for a state behind a lock, and returns in
-// bounded time: with the previous result, if there is no newer one.
-// The fields are set before the first Start.
+// Query wraps a call that may hang, such as reading state behind a lock. If the call does not return in time,
+// Query returns the previous result. Set the fields before the first Start.
 type Query[T any] struct {
 	// Read is called on a goroutine of its own. It may be called several
 	// times at once.
@@ -32,13 +31,13 @@ type Query[T any] struct {
 
 // How a read ends; the first to happen counts.
 const (
-	answered  = 1
+	completed = 1
 	abandoned = 2
 )
 
-// Start starts the query, and returns a func that waits for the answer; call that
-// once. If there is no new answer in time, it returns false with the old one,
-// or the zero value; while a read hangs, it does so at once.
+// Start starts the query, and returns a func that waits for the result and must be called once. After the
+// timeout, the func returns the previous result, or the zero value, and false. While an earlier read still
+// hangs, it does so without waiting.
 func (a *Query[T]) Start() (wait func() (value T, current bool)) {
 	if a.overdue.Load() > 0 {
 		return func() (T, bool) { return a.old(), false }
@@ -47,14 +46,13 @@ func (a *Query[T]) Start() (wait func() (value T, current bool)) {
 	done := make(chan T, 1)
 	var end atomic.Int32
 	querying.Go(func() {
-		defer func() { // also after a panic
-			if !end.CompareAndSwap(0, answered) && a.overdue.Add(-1) == 0 {
-				a.Beat.Rest()
-			}
-		}()
 		value := a.Read()
 		a.last.Store(&value)
 		done <- value
+	}, func() { // also after a panic
+		if !end.CompareAndSwap(0, completed) && a.overdue.Add(-1) == 0 {
+			a.Beat.Rest()
+		}
 	})
 	return func() (T, bool) {
 		defer timer.Stop()
@@ -62,7 +60,7 @@ func (a *Query[T]) Start() (wait func() (value T, current bool)) {
 		case value := <-done:
 			return value, true
 		case <-timer.C:
-			if len(done) > 0 { // both, as the caller has waited for something else first
+			if len(done) > 0 { // both channels can be ready if the caller waits late
 				return <-done, true
 			}
 		}

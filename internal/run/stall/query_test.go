@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
 func TestIfAQuestionHangsTheOldAnswerIsReturned(t *testing.T) {
@@ -66,6 +67,17 @@ func TestAQuestionThatPanicsIsAskedAgain(t *testing.T) {
 		}
 		if v, ok := a.Get(); v != 2 || !ok {
 			t.Errorf("Get after the panic = %d, %v; want 2, true", v, ok)
+		}
+	})
+}
+
+func TestAPanicBeforeTheReadIsNoHang(t *testing.T) {
+	plant.At(t, "status")
+	synctest.Test(t, func(t *testing.T) {
+		a := Query[int]{Read: func() int { return 1 }}
+		a.Get()
+		if v, ok := a.Get(); v != 1 || !ok {
+			t.Errorf("Get after the panic = %d, %v; want 1, true", v, ok)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxDump bounds what is taken from the runtime: some ten thousand goroutines.
+// maxDump bounds the size of the runtime's stack dump. It fits roughly ten thousand goroutines.
 const maxDump = 16 << 20
 
 // Stacks summarises the stacks of all goroutines in at most limit bytes, for a log.
@@ -29,7 +29,7 @@ func Stacks(limit int) string {
 // stackGroup is a stack that one or more goroutines have.
 type stackGroup struct {
 	count int
-	state string // of the one found first, such as "sync.Mutex.Lock, 3 minutes"
+	state string // of the first goroutine, such as "sync.Mutex.Lock, 3 minutes"
 	calls string // one a line, the innermost first
 }
 

@@ -88,7 +88,7 @@ func TestAPauseOfTheWholeProcessCausesNoAlarm(t *testing.T) {
 	last := now
 	for _, pause := range []time.Duration{time.Second, time.Hour, time.Second, 9 * time.Hour, time.Second} {
 		now = now.Add(pause)
-		m.look(now, now.Sub(last))
+		m.check(now, now.Sub(last))
 		last = now
 	}
 	if err := m.Err(); err != nil {
@@ -96,7 +96,7 @@ func TestAPauseOfTheWholeProcessCausesNoAlarm(t *testing.T) {
 	}
 	for range 10 { // but a part that is stuck after them is found
 		now = now.Add(time.Second)
-		m.look(now, time.Second)
+		m.check(now, time.Second)
 	}
 	if m.Err() == nil {
 		t.Error("what stands still after a pause is not found")

@@ -6,11 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
 // PortForward is the path of an upgrade that the default filter accepts.
@@ -22,6 +25,10 @@ func Verbatim(raw string) http.Handler {
 		if _, err := io.Copy(io.Discard, r.Body); err != nil {
 			return
 		}
+		if r.ProtoMajor == 2 {
+			translate(w, r, raw)
+			return
+		}
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -30,6 +37,24 @@ func Verbatim(raw string) http.Handler {
 		defer conn.Close()
 		_, _ = io.WriteString(conn, raw) // the client may be gone
 	})
+}
+
+// translate sends an HTTP/1.1 response over HTTP/2. If it is malformed, translate closes the connection.
+func translate(w http.ResponseWriter, r *http.Request, raw string) {
+	resp, err := http.ReadResponse(bufio.NewReader(strings.NewReader(raw)), r)
+	if err != nil {
+		fakeapi.Hangup().ServeHTTP(w, r)
+		return
+	}
+	defer resp.Body.Close()
+	resp.Header.Del(resp.Header.Get("Connection"))
+	maps.Copy(w.Header(), resp.Header)
+	w.WriteHeader(resp.StatusCode)
+	_, _ = io.Copy(w, resp.Body) // the client may be gone
+	for name, values := range resp.Trailer {
+		w.Header().Add("Trailer", name)
+		w.Header()[name] = values
+	}
 }
 
 // AnswerWith answers with a status code and a JSON body.

@@ -124,7 +124,7 @@ type withToken struct{ Anonymous }
 
 func (withToken) Lease(context.Context) (*auth.Lease, error) { return auth.CallerLease("token"), nil }
 
-// Open returns the body of a stream.
+// Open returns the body of a stream. A read that waits for a minute fails the test.
 func (s *Streams) Open(uri string) io.Reader {
 	s.T.Helper()
 	request, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, s.URL+uri, nil)
@@ -139,7 +139,22 @@ func (s *Streams) Open(uri string) io.Reader {
 	if resp.StatusCode != http.StatusOK {
 		s.T.Fatalf("status %d", resp.StatusCode)
 	}
-	return resp.Body
+	return timedBody{s.T, resp.Body}
+}
+
+// timedBody is a response body whose reads have a deadline.
+type timedBody struct {
+	t    testing.TB
+	body io.ReadCloser
+}
+
+func (b timedBody) Read(p []byte) (int, error) {
+	deadline := time.AfterFunc(time.Minute, func() { b.body.Close() })
+	n, err := b.body.Read(p)
+	if !deadline.Stop() {
+		b.t.Error("the stream has neither continued nor ended within a minute")
+	}
+	return n, err
 }
 
 // Read fails the test unless these bytes come next.

@@ -184,6 +184,7 @@ func Lines(text string) string {
 // Rest is everything up to the connection's end.
 func (w *Wire) Rest() string {
 	w.t.Helper()
+	w.renewDeadline()
 	rest, err := io.ReadAll(w.In)
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {

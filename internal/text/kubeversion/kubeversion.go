@@ -1,4 +1,4 @@
-// Package kubeversion reads an API server's answer to GET /version.
+// Package kubeversion reads an API server's response to GET /version.
 package kubeversion
 
 import (
@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// Version is zero for a server that does not say its version.
+// Version is an API server's version. It is zero if the server does not report one.
 type Version struct {
 	// Release is the program's version, such as v1.33.4-eks-e386d34.
 	Release string
@@ -21,7 +21,8 @@ func (v Version) AtLeast(major, minor uint) bool {
 }
 
 var (
-	// release also keeps what could harm a log, a terminal or a label out of them.
+	// release matches gitVersion. It allows only characters that are safe in logs, terminals and metric
+	// labels.
 	release = regexp.MustCompile(`^v?(\d{1,3}\.\d{1,3})[-+.\w]{0,56}$`)
 	// minorRelease allows for the "33+" of builds with patches.
 	minorRelease = regexp.MustCompile(`^(\d{1,3})\.(\d{1,3})\+?$`)

@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// MaxListed is how many words of a list are named.
+// MaxListed is how many words [List] shows.
 const MaxListed = 5
 
-// List names the first words, and says how many others there are.
+// List joins the first [MaxListed] words, and says how many more there are.
 func List(words []string) string { return ListFirst(MaxListed, words) }
 
-// ListFirst is [List] with another number of words.
+// ListFirst is like [List] with a custom limit.
 func ListFirst(most int, words []string) string {
 	if rest := len(words) - most; rest > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(words[:most], ", "), rest)

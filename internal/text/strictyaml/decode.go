@@ -2,11 +2,14 @@ package strictyaml
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
 	"regexp"
+	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -37,9 +40,9 @@ func Decode(data []byte, into any) (*Document, error) {
 	}
 	document := &Document{root: root}
 	d := decoder{types: map[reflect.Type]*fields{}}
-	d.value(root, target.Elem(), place{})
+	d.value(root, target.Elem(), valueContext{})
 	if d.omitted > 0 {
-		d.problems = append(d.problems, &Problem{Line: d.last.Line, Column: d.last.Column,
+		d.problems = append(d.problems, &Problem{Line: d.firstOmitted.Line, Column: d.firstOmitted.Column,
 			Err: fmt.Errorf("%d more problems are not shown", d.omitted)})
 	}
 	d.problems.Sort()
@@ -61,7 +64,8 @@ func parse(data []byte) (*yaml.Node, *Problem) {
 	}
 	switch err := decoder.Decode(&second); {
 	case err == nil:
-		return nil, &Problem{Line: second.Line, Column: second.Column, Err: errors.New("a second document begins here: only one is allowed")}
+		return nil, &Problem{Line: second.Line, Column: second.Column,
+			Err: errors.New("a second document begins here: only one is allowed")}
 	case !errors.Is(err, io.EOF):
 		return nil, syntaxProblem(data, err)
 	}
@@ -70,7 +74,8 @@ func parse(data []byte) (*yaml.Node, *Problem) {
 	}
 	root := document.Content[0]
 	if root.Kind != yaml.MappingNode {
-		return nil, &Problem{Line: root.Line, Column: root.Column, Err: fmt.Errorf("want fields (name: value), found %s", describe(root, false))}
+		return nil, &Problem{Line: root.Line, Column: root.Column,
+			Err: fmt.Errorf("want fields (name: value), found %s", describe(root, false))}
 	}
 	return root, nil
 }
@@ -94,15 +99,20 @@ func syntaxProblem(data []byte, err error) *Problem {
 		p.Line, _ = strconv.Atoi(m[1]) // an overflow would only misplace the message
 		text = text[len(m[0]):]
 		if strings.HasPrefix(text, "did not find expected ") {
-			p.Line++ // its parser, unlike its scanner, counts from 0
+			p.Line++ // yaml's parser, unlike its scanner, counts lines from 0
 		}
 		p.Line = min(p.Line, 1+bytes.Count(bytes.TrimSuffix(data, []byte("\n")), []byte("\n")))
 	}
 	text = strings.TrimPrefix(text, "yaml: ")
-	if line := lineOf(data, p.Line); bytes.ContainsRune(line[:len(line)-len(bytes.TrimLeft(line, " \t"))], '\t') {
+	if text == "did not find expected key" || text == "did not find expected '-' indicator" {
+		p.Line = cmp.Or(firstFailingLine(data, err), p.Line)
+	}
+	line := lineOf(data, p.Line)
+	indent := line[:len(line)-len(bytes.TrimLeft(line, " \t"))]
+	if bytes.ContainsRune(indent, '\t') {
 		text += ": the line is indented with a tab, but YAML requires spaces"
 	}
-	if bytes.HasPrefix(bytes.TrimSpace(lineOf(data, p.Line)), []byte("```")) {
+	if bytes.HasPrefix(bytes.TrimSpace(line), []byte("```")) {
 		text += ": the line is a code fence of Markdown: delete it"
 	}
 	if text == "did not find expected key" {
@@ -110,6 +120,24 @@ func syntaxProblem(data []byte, err error) *Problem {
 	}
 	p.Err = fmt.Errorf("is not valid YAML: %s", text)
 	return p
+}
+
+// firstFailingLine returns the least number of lines of data that fail to parse with err, or 0 if that is unknown.
+// Package yaml reports a misplaced line at the start of the enclosing mapping or list, which may be far above it.
+func firstFailingLine(data []byte, err error) int {
+	const maxSearched = 256 << 10 // bytes: the binary search parses them repeatedly
+	if len(data) > maxSearched {
+		return 0
+	}
+	lines := slices.Collect(bytes.Lines(data))
+	count := sort.Search(len(lines)+1, func(n int) bool {
+		got := yaml.Unmarshal(slices.Concat(lines[:n]...), new(yaml.Node))
+		return got != nil && got.Error() == err.Error()
+	})
+	if count > len(lines) {
+		return 0
+	}
+	return count
 }
 
 // lineOf returns a line of data, counted from 1, nil if there is none.

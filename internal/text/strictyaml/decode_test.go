@@ -117,6 +117,8 @@ func TestProblems(t *testing.T) {
 		{"a tab", "chef:\n\tname: x", "line 2: is not valid YAML: found character that cannot start any token: the line is indented with a tab, but YAML requires spaces"},
 		{"a field that begins nowhere", "title: a\n}", "line 2: is not valid YAML: did not find expected key"},
 		{"a field that is indented", "dishes:\n- name: a\n chef: {}", "line 3: is not valid YAML: did not find expected key: is this line, or one before it, indented"},
+		{"an appended list item", "# menu\n\ntitle: a\nchef: {}\n- name: b\n\n# end", "line 5: is not valid YAML"},
+		{"a field among list items", "dishes:\n  - name: a\n  - name: b\n  chef: {}", "line 4: is not valid YAML"},
 		{"a bracket that stays open", "title: a\ntags: [a, b", "line 2: is not valid YAML: did not find expected ',' or ']'"},
 		{"invalid text", "title: \xff", "line 1: is not valid YAML: invalid leading UTF-8 octet"},
 	} {

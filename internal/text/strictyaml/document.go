@@ -53,8 +53,8 @@ func (d *Document) Has(path string) bool {
 	return true
 }
 
-// child returns the node that names a child of a node, and the child's value:
-// the same for an element of a list. Both are nil if there is no such child.
+// child returns the key node and the value node of a child of n. For a list element, both are the element.
+// Both are nil if there is no such child.
 func child(n *yaml.Node, key string, index int) (at, value *yaml.Node) {
 	switch {
 	case n.Kind == yaml.MappingNode && index < 0:
@@ -91,7 +91,7 @@ func nextStep(path string) (key string, index int, rest string) {
 	return path, -1, ""
 }
 
-// pathKey is how a key stands in a path, after what precedes it.
+// pathKey formats a key as a step of a path, including its separator. first is true for the first step.
 func pathKey(key string, first bool) string {
 	key = message.Cut(key, maxQuoted)
 	switch {

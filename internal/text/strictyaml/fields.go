@@ -9,10 +9,10 @@ import (
 // field is a struct field that a document can set.
 type field struct {
 	name  string
-	index []int // as of reflect.Value.FieldByIndex
+	index []int // for reflect.Value.FieldByIndex
 }
 
-// fields are those of one struct type.
+// fields holds the settable fields of one struct type.
 type fields struct {
 	list   []field
 	byName map[string]int // index into list
@@ -32,8 +32,8 @@ func (f *fields) names() []string {
 	return names
 }
 
-// fieldsOf returns the fields of a struct type, with those of embedded structs
-// and the siblings of its structs.
+// fieldsOf returns the fields of a struct type. They include the fields of embedded structs, and the fields
+// of nested structs that are tagged strict:"sibling".
 func fieldsOf(t reflect.Type) *fields {
 	f := &fields{byName: map[string]int{}}
 	f.collect(t, nil)

@@ -100,7 +100,7 @@ func (s *pastedSearch) visit(v reflect.Value) {
 		s.visit(v.Elem())
 	case reflect.Slice:
 		for i := range v.Len() {
-			s.below("["+strconv.Itoa(i)+"]", v.Index(i))
+			s.visitChild("["+strconv.Itoa(i)+"]", v.Index(i))
 		}
 	case reflect.Map:
 		entries := map[string][2]reflect.Value{}
@@ -109,7 +109,7 @@ func (s *pastedSearch) visit(v reflect.Value) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(entries)) {
 			for _, part := range entries[name] {
-				s.below(pathKey(name, false), part)
+				s.visitChild(pathKey(name, false), part)
 			}
 		}
 	case reflect.Struct:
@@ -118,14 +118,14 @@ func (s *pastedSearch) visit(v reflect.Value) {
 		}
 		for _, f := range s.types[v.Type()].list {
 			if v.Type().FieldByIndex(f.index).Tag.Get("prose") != "true" {
-				s.below(pathKey(f.name, len(s.path) == 0), v.FieldByIndex(f.index))
+				s.visitChild(pathKey(f.name, len(s.path) == 0), v.FieldByIndex(f.index))
 			}
 		}
 	default:
 	}
 }
 
-func (s *pastedSearch) below(step string, v reflect.Value) {
+func (s *pastedSearch) visitChild(step string, v reflect.Value) {
 	s.path = append(s.path, step)
 	s.visit(v)
 	s.path = s.path[:len(s.path)-1]

@@ -84,9 +84,10 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 	mismatch := func() error { return fmt.Errorf("want %s, found %s", wanted(t), describe(n, secret)) }
 	switch t.Kind() {
 	case reflect.String:
-		// A date looks like one only to YAML 1.1, and its text is kept.
-		// A type with a name has a few values: its own check names them, and quotes do not help.
-		if n.Tag != stringTag && n.Tag != timeTag && (n.Tag != boolTag || t.PkgPath() == "") {
+		// Only YAML 1.1 has dates, so a date is accepted as text. A named string type is an enum: its own
+		// validation lists the valid values, which helps more than advice to quote a boolean.
+		boolForEnum := n.Tag == boolTag && t.PkgPath() != ""
+		if n.Tag != stringTag && n.Tag != timeTag && !boolForEnum {
 			return fmt.Errorf("%w: put it in quotes", mismatch())
 		}
 		v.SetString(n.Value)
@@ -99,28 +100,32 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 		v.SetBool(truth == "true")
 	case reflect.Float32, reflect.Float64:
 		f, err := strconv.ParseFloat(n.Value, t.Bits())
-		if n.Tag != floatTag && n.Tag != intTag || err != nil || math.IsNaN(f) || math.IsInf(f, 0) {
+		isNumber := n.Tag == floatTag || n.Tag == intTag
+		if !isNumber || err != nil || math.IsNaN(f) || math.IsInf(f, 0) {
 			return mismatch()
 		}
 		v.SetFloat(f)
 	default:
-		return setWhole(n, v, func() error { return advise(mismatch(), inDigits(n.Value), secret) })
+		return setInteger(n, v, func() error { return advise(mismatch(), inDigits(n.Value), secret) })
 	}
 	return nil
 }
 
-// setWhole sets a whole number, in decimal: others, such as 010, mean different
-// numbers to different readers of YAML.
-func setWhole(n *yaml.Node, v reflect.Value, mismatch func() error) error {
+// setInteger sets an integer. It accepts only plain decimal notation, because YAML parsers disagree about
+// forms such as 010.
+func setInteger(n *yaml.Node, v reflect.Value, mismatch func() error) error {
 	digits := strings.TrimPrefix(n.Value, "-")
-	if n.Tag != intTag || digits == "" || strings.Trim(digits, "0123456789") != "" || len(digits) > 1 && digits[0] == '0' {
+	onlyDigits := digits != "" && strings.Trim(digits, "0123456789") == ""
+	leadingZero := len(digits) > 1 && digits[0] == '0'
+	if n.Tag != intTag || !onlyDigits || leadingZero {
 		return mismatch()
 	}
 	t := v.Type()
 	if v.CanUint() {
 		number, err := strconv.ParseUint(n.Value, 10, t.Bits())
 		if err != nil {
-			return fmt.Errorf("%s is out of range: want 0 to %d", message.Cut(n.Value, maxQuoted), uint64(math.MaxUint64)>>(64-t.Bits()))
+			highest := uint64(math.MaxUint64) >> (64 - t.Bits())
+			return fmt.Errorf("%s is out of range: want 0 to %d", message.Cut(n.Value, maxQuoted), highest)
 		}
 		v.SetUint(number)
 		return nil
@@ -146,7 +151,7 @@ func setDuration(n *yaml.Node, v reflect.Value, secret bool) error {
 	return nil
 }
 
-// advise adds to an error how to write the value, if that is known and no secret.
+// advise adds the correct spelling of a value to err, unless the spelling is empty or may be a secret.
 func advise(err error, value string, secret bool) error {
 	if value == "" || secret {
 		return err
@@ -161,7 +166,9 @@ func setTime(n *yaml.Node, v reflect.Value, secret bool) error {
 	text := strings.Replace(n.Value, " ", "T", 1) // RFC 3339 allows a blank, and date --rfc-3339 prints one
 	t, err := time.Parse(time.RFC3339, text)
 	t = t.UTC()
-	if err != nil || !rfc3339.MatchString(text) || n.Tag != stringTag && n.Tag != timeTag || t.Year() < 0 || t.Year() > 9999 {
+	isText := n.Tag == stringTag || n.Tag == timeTag
+	yearInRange := t.Year() >= 0 && t.Year() <= 9999
+	if err != nil || !rfc3339.MatchString(text) || !isText || !yearInRange {
 		return fmt.Errorf("want %s, found %s", wanted(v.Type()), describe(n, secret))
 	}
 	v.Set(reflect.ValueOf(t))
@@ -204,7 +211,8 @@ func describe(n *yaml.Node, secret bool) string {
 // Most secrets are longer.
 const maxQuoted = 40
 
-// conceal replaces text, which is about value, where value must not be shown.
+// conceal returns text, an error message that may quote value. If value must not be shown, it returns a
+// generic message instead.
 func conceal(text, value string, secret bool) string {
 	if secret || len(value) > maxQuoted {
 		return "has a value that cannot be read"

@@ -8,16 +8,16 @@ import (
 )
 
 var (
-	// longDuration has a unit that package time lacks, and may go on as in 1d12h.
+	// longDuration matches a duration that starts with a unit that package time lacks, such as 90d or 1d12h.
 	longDuration = regexp.MustCompile(`^(\d{1,5}(?:\.\d{1,3})?) ?(d|days?|w|weeks?|y|years?)(\d[\d.hms]{0,12})?$`)
 	hoursOf      = map[byte]int64{'d': 24, 'w': 7 * 24, 'y': 365 * 24}
 
-	// scaledNumber has underscores, an exponent, or a unit of Kubernetes' quantities. With a leading
-	// zero, it may be meant as octal.
+	// scaledNumber matches a number with underscores, an exponent, or a Kubernetes quantity suffix. It
+	// rejects a leading zero, which may be meant as octal.
 	scaledNumber = regexp.MustCompile(`^((?:0|[1-9][\d_]{0,25})(?:\.\d{1,9})?(?:[eE]\+?\d\d?)?) ?(?:([kKMGT])(i?))?B?$`)
 )
 
-// inHours returns a duration such as 90d as it must be written; "" if text is none.
+// inHours converts a duration such as 90d to the accepted form, 2160h. It returns "" for any other text.
 func inHours(text string) string {
 	m := longDuration.FindStringSubmatch(text)
 	if m == nil {
@@ -33,7 +33,7 @@ func inHours(text string) string {
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(total.String())
 }
 
-// inDigits returns a whole number such as 10G as it must be written; "" if text is none.
+// inDigits converts an integer such as 10G to plain digits. It returns "" for any other text.
 func inDigits(text string) string {
 	m := scaledNumber.FindStringSubmatch(text)
 	if m == nil {

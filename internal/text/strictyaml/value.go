@@ -13,15 +13,15 @@ import (
 
 // decoder walks a document and a Go value side by side.
 type decoder struct {
-	types    map[reflect.Type]*fields
-	path     []string // the steps to the current node, as printed
-	problems Problems
-	omitted  int        // problems beyond maxProblems
-	last     *yaml.Node // of the first of those
+	types        map[reflect.Type]*fields
+	path         []string // the steps to the current node, as printed
+	problems     Problems
+	omitted      int        // problems beyond maxProblems
+	firstOmitted *yaml.Node // the node of the first omitted problem
 }
 
-// place is what follows from a value's position.
-type place struct {
+// valueContext holds the properties that a value gets from its position in the document.
+type valueContext struct {
 	depth int
 	// secret means that the value may be a secret: it is never quoted.
 	secret bool
@@ -30,7 +30,7 @@ type place struct {
 func (d *decoder) fail(n *yaml.Node, err error) {
 	if len(d.problems) == maxProblems {
 		if d.omitted++; d.omitted == 1 {
-			d.last = n
+			d.firstOmitted = n
 		}
 		return
 	}
@@ -46,8 +46,8 @@ var (
 )
 
 // value decodes n into v, which is settable.
-func (d *decoder) value(n *yaml.Node, v reflect.Value, p place) {
-	if err := foreign(n); err != nil {
+func (d *decoder) value(n *yaml.Node, v reflect.Value, p valueContext) {
+	if err := checkSupported(n); err != nil {
 		d.fail(n, err)
 		return
 	}
@@ -89,9 +89,9 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, p place) {
 
 var errAlias = errors.New("aliases (*name) are not supported: write the value out")
 
-// foreign refuses YAML features that a configuration does not need. Aliases can
+// checkSupported refuses YAML features that a configuration does not need. Aliases can
 // make a small document huge; tags change what a value means.
-func foreign(n *yaml.Node) error {
+func checkSupported(n *yaml.Node) error {
 	switch {
 	case n.Kind == yaml.AliasNode:
 		return errAlias
@@ -103,7 +103,7 @@ func foreign(n *yaml.Node) error {
 	return nil
 }
 
-func (d *decoder) structure(n *yaml.Node, v reflect.Value, p place) {
+func (d *decoder) structure(n *yaml.Node, v reflect.Value, p valueContext) {
 	if n.Kind != yaml.MappingNode {
 		d.fail(n, fmt.Errorf("want fields (name: value), found %s", describe(n, p.secret)))
 		return
@@ -121,7 +121,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, p place) {
 		}
 		d.push(pathKey(key.Value, len(d.path) == 0))
 		if index, ok := known.byName[key.Value]; ok {
-			d.value(value, v.FieldByIndex(known.list[index].index), place{p.depth + 1, mayBeSecret(key.Value)})
+			d.value(value, v.FieldByIndex(known.list[index].index), valueContext{p.depth + 1, mayBeSecret(key.Value)})
 		} else {
 			d.fail(key, unknownField(key.Value, known.names()))
 		}
@@ -133,7 +133,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, p place) {
 // the problem otherwise.
 func (d *decoder) key(n *yaml.Node, i int, seen *keys) bool {
 	key := n.Content[i]
-	err := foreign(key)
+	err := checkSupported(key)
 	switch {
 	case err != nil:
 		d.fail(key, err)
@@ -153,7 +153,7 @@ func (d *decoder) key(n *yaml.Node, i int, seen *keys) bool {
 	return false
 }
 
-func (d *decoder) list(n *yaml.Node, v reflect.Value, p place) {
+func (d *decoder) list(n *yaml.Node, v reflect.Value, p valueContext) {
 	if n.Kind != yaml.SequenceNode {
 		d.fail(n, fmt.Errorf("want %s, found %s", wanted(v.Type()), describe(n, p.secret)))
 		return
@@ -162,13 +162,13 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, p place) {
 	for i, element := range n.Content {
 		d.push("[" + strconv.Itoa(i) + "]")
 		setDefaults(list.Index(i))
-		d.value(element, list.Index(i), place{p.depth + 1, p.secret})
+		d.value(element, list.Index(i), valueContext{p.depth + 1, p.secret})
 		d.pop()
 	}
 	v.Set(list)
 }
 
-func (d *decoder) mapping(n *yaml.Node, v reflect.Value, p place) {
+func (d *decoder) mapping(n *yaml.Node, v reflect.Value, p valueContext) {
 	if n.Kind != yaml.MappingNode {
 		form := "fields (name: value)"
 		if v.Type().Elem().Kind() == reflect.Slice {
@@ -188,7 +188,8 @@ func (d *decoder) mapping(n *yaml.Node, v reflect.Value, p place) {
 		d.push(pathKey(name, len(d.path) == 0))
 		element := reflect.New(t.Elem()).Elem()
 		setDefaults(element)
-		d.value(n.Content[i+1], element, place{p.depth + 1, true}) // such as an environment's
+		// Map values may be secrets, such as environment variables.
+		d.value(n.Content[i+1], element, valueContext{p.depth + 1, true})
 		m.SetMapIndex(reflect.ValueOf(name).Convert(t.Key()), element)
 		d.pop()
 	}
@@ -202,8 +203,8 @@ func setDefaults(v reflect.Value) {
 	}
 }
 
-// keys finds duplicate keys in a mapping. In small mappings, which are the
-// rule, it compares with all previous keys.
+// keys finds duplicate keys in a mapping. In small mappings, the usual case, it compares with all previous
+// keys.
 type keys struct{ lines map[string]*yaml.Node }
 
 const fewKeys = 16

@@ -1,7 +1,6 @@
-// Package terminal makes what a stranger's program has written to a terminal safe for the
-// reader's terminal. [Filter] keeps what draws on the screen, and [Margin] fits that to a wider
-// terminal. [Text] emulates the screen and keeps only its text. [EscapeJSON] and [Quote] spell
-// control characters out.
+// Package terminal makes an untrusted program's terminal output safe to display. [Filter] keeps only text and
+// drawing sequences, and [Margin] fits the result to a wider terminal. [Text] emulates the screen and keeps
+// only its text. [EscapeJSON] and [Quote] escape control characters.
 //
 // # The text of a recording
 //

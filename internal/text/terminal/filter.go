@@ -7,16 +7,15 @@ import (
 	"unicode/utf8"
 )
 
-// Filter passes text and the sequences that draw on the screen: cursor movement, erasing,
-// scrolling, colours, line drawing and the alternate screen. It drops everything else, such as
-// what sets the title or the clipboard, makes the terminal answer, changes what keys and the
-// mouse send, prints, rings, or erases the scrollback.
+// Filter passes text and the sequences that draw on the screen: cursor movement, erasing, scrolling, colors,
+// line drawing and the alternate screen. It drops everything else, such as sequences that set the title or
+// the clipboard, query the terminal, change keyboard and mouse modes, print, ring the bell, or erase the
+// scrollback.
 //
 // Only whole sequences are passed, so the terminal is never left within one. The zero value is ready.
 type Filter struct {
-	// KeepColumn writes a line feed that follows no carriage return as IND. That is for text
-	// which was written to a terminal in raw mode, and is shown on one that is not: its driver
-	// would add a carriage return.
+	// KeepColumn replaces a bare line feed with IND (ESC D), which moves down in the same column. Use it to
+	// show output from a raw-mode terminal on a cooked-mode one, whose driver would add a carriage return.
 	KeepColumn bool
 
 	parser    parser
@@ -28,20 +27,20 @@ type Filter struct {
 	origin    bool // DECOM is set
 }
 
-// Pass returns what is safe of the next piece of text. The result is valid until the next call.
+// Pass filters the next piece of text. The result is valid until the next call.
 func (f *Filter) Pass(text string) []byte {
 	f.out = f.out[:0]
 	f.parser.parse(text, f)
 	return f.out
 }
 
-// defaults undoes what may have been passed, and leaves the cursor where it is: margins (between
-// saving and restoring the cursor), attributes, character sets, insertion, reverse video,
-// wrapping, and the cursor's visibility and shape.
+// defaults resets the modes that filtered output can change, without moving the cursor: margins (between
+// saving and restoring the cursor), attributes, character sets, insertion, reverse video, wrapping, and the
+// cursor's visibility and shape.
 const defaults = "\x1b7\x1b[?69l\x1b[r\x1b8\x1b[0m\x0f\x1b(B\x1b)B\x1b[4l\x1b[?5l\x1b[?7h\x1b[?25h\x1b[0 q"
 
-// Restore returns what puts the terminal back into its usual state, at the start of a line. After
-// whole lines of plain text, that is nothing.
+// Restore returns the bytes that put the terminal back into its default state, at the start of a line. The
+// result is empty after whole lines of plain text.
 func (f *Filter) Restore() []byte {
 	f.out = f.out[:0]
 	if f.sequences {
@@ -97,7 +96,7 @@ func (f *Filter) control(body []byte, final byte) {
 	rest, private := bytes.CutPrefix(body, []byte("?"))
 	parameters, plain := numbers(make([]int, 0, 8), rest)
 	switch {
-	case final == 'm' && len(bytes.Trim(body, "0123456789;:")) == 0, // colours and attributes
+	case final == 'm' && len(bytes.Trim(body, "0123456789;:")) == 0, // colors and attributes
 		final == 'p' && string(body) == "!",                                                  // soft reset
 		final == 'q' && len(body) == 2 && body[0] >= '0' && body[0] <= '6' && body[1] == ' ': // the cursor's shape
 		f.sequence(csi, body, final)

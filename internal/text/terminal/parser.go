@@ -121,7 +121,8 @@ func (p *parser) finish(final byte, h handler) {
 		h.escape(p.body, final)
 	case final == '[':
 		p.begin(control)
-	case final == ']' || final == 'P' || final == '_' || final == '^' || final == 'X' || final == 'k': // k: the title, in screen and tmux
+	case final == ']' || final == 'P' || final == '_' || final == '^' || final == 'X' || final == 'k':
+		// OSC, DCS, APC, PM and SOS. ESC k sets the title in screen and tmux.
 		p.state, p.osc = payload, final == ']' || final == 'k'
 	default:
 		h.escape(nil, final)

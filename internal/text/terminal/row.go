@@ -70,12 +70,14 @@ func (r *row) appendText(text []byte, next *row) []byte {
 	r.pad(r.wrapAt)
 	cells := r.cells
 	// Line editors fill the last column with a blank if a wide character does not fit there.
-	if n := len(cells); r.wrapAt > 0 && n > 1 && cells[n-1] == blank && cells[n-2] == rightHalf &&
-		next != nil && len(next.cells) > 1 && next.cells[1] == rightHalf {
+	n := len(cells)
+	endsInPadding := r.wrapAt > 0 && n > 1 && cells[n-1] == blank && cells[n-2] == rightHalf
+	nextStartsWide := next != nil && len(next.cells) > 1 && next.cells[1] == rightHalf
+	if endsInPadding && nextStartsWide {
 		cells = cells[:n-1]
 	}
 	for _, c := range cells {
-		if c-1 < utf8.RuneSelf-1 {
+		if c-1 < utf8.RuneSelf-1 { // ASCII without marks; rightHalf wraps around
 			text = append(text, byte(c))
 			continue
 		}

@@ -10,10 +10,10 @@ import (
 const (
 	// maxWidth and maxHeight bound the screen, whose size a client chooses, to 2 MiB of cells.
 	maxWidth, maxHeight = 1024, 256
-	// maxLine is about where a line is broken, in bytes.
+	// maxLine is the approximate length in bytes at which a line is split.
 	maxLine = 1 << 16
-	// creditPerByte and maxCredit bound how much text is reported for each byte of output. Without
-	// a bound, a few bytes could have a line that fills the screen reported again and again.
+	// creditPerByte and maxCredit bound how much text is reported for each byte of output. Without a bound, a
+	// few bytes could cause a screen-sized line to be reported again and again.
 	creditPerByte, maxCredit = 16, 4 << 20
 )
 
@@ -31,7 +31,7 @@ type Line struct {
 // a command, it leaves the screen, or a full-screen program overwrites it. So the intermediate states
 // of a line editor or a progress bar are left out. A line that changes later is reported again.
 //
-// Until [Text.Resize] is called, the output is taken for that of a program without a terminal.
+// Until [Text.Resize] is called, Text assumes that the program has no terminal.
 type Text struct {
 	Line func(Line)    // receives each line; may be nil
 	Now  time.Duration // the time of the output that is added next
@@ -42,7 +42,7 @@ type Text struct {
 	x, y          int // the cursor; x equals width while a wrap is pending
 	savedX        int
 	savedY        int
-	top, bottom   int  // the scrolling region, without bottom
+	top, bottom   int  // the scrolling region; bottom is exclusive
 	last          rune // the last graphic character, which REP repeats
 	sized         bool // Resize was called
 	insert        bool // IRM is set
@@ -77,8 +77,8 @@ func (t *Text) start() {
 	}
 }
 
-// Resize changes the size of the screen. As in xterm, rows are not wrapped anew: bash and zsh rely
-// on that when they draw their line again.
+// Resize changes the size of the screen. As in xterm, rows are not rewrapped: bash and zsh rely on that when
+// they draw their line again.
 func (t *Text) Resize(width, height int) {
 	t.sized = true
 	t.resize(min(max(width, 2), maxWidth), min(max(height, 2), maxHeight))
@@ -155,25 +155,26 @@ func (t *Text) report(line Line) {
 	}
 }
 
-// keep reports a row's line if a full-screen program is about to overwrite it.
-func (t *Text) keep(y int) {
+// reportBeforeOverwrite reports a row's line if a full-screen program is about to overwrite it.
+func (t *Text) reportBeforeOverwrite(y int) {
 	if r := t.rows[y]; r.changed && r.jumps != t.jumps {
 		t.reportLine(y)
 	}
 }
 
-// edit returns the cursor's row, which the caller changes from a column on.
+// edit marks the cursor's row as changed, and returns it. from is the first column that the caller changes.
 func (t *Text) edit(from int) *row {
 	r := t.rows[t.y]
 	if from < len(r.cells) {
-		t.keep(t.y)
+		t.reportBeforeOverwrite(t.y)
 	}
 	r.used, r.changed, r.at, r.jumps = true, true, t.Now, t.jumps
 	t.unchangedRows = min(t.unchangedRows, t.y)
 	return r
 }
 
-// lineFeed finishes the lines above, unless the cursor moves within rows that a line editor has used.
+// lineFeed moves the cursor down. It reports the lines above as finished, unless the cursor stays within rows
+// that a line editor has used.
 func (t *Text) lineFeed() {
 	from := t.rows[t.y]
 	empty, ends, typed := !from.used, from.wrapAt == 0, from.typed
@@ -245,10 +246,10 @@ func (t *Text) scroll(top, n int) {
 	slices.Reverse(region)
 }
 
-// clearRows empties the rows from first up to, but without, end.
+// clearRows empties the rows in [first, end).
 func (t *Text) clearRows(first, end int) {
 	for y := first; y < end; y++ {
-		t.keep(y)
+		t.reportBeforeOverwrite(y)
 		t.rows[y].reset()
 	}
 	if first == 0 && end > 0 {

@@ -24,9 +24,9 @@ func (t *Text) joinAtMargin() {
 	t.dosLines = endsInCRCRLF
 }
 
-// hasPrompt reports whether the row has the end of a shell's usual prompt. A prompt is mostly
-// recognised by its question for the cursor's position. But BusyBox does not ask if keys are waiting,
-// or if it was built without that feature.
+// hasPrompt reports whether the row contains the end of a typical shell prompt. It is the fallback for
+// [Text.prompted]: BusyBox does not query the cursor's position if input is pending, or if it was built
+// without that feature.
 func (r *row) hasPrompt() bool {
 	for x := 1; x < len(r.cells); x++ {
 		if c := r.cells[x-1]; r.cells[x] == blank && (c == '#' || c == '$' || c == '>' && x == 1) {
@@ -49,10 +49,11 @@ func (t *Text) prompted() {
 // never gets, so the cursor follows the line instead.
 func (t *Text) backspace() {
 	r := t.rows[t.y]
+	atWrap := t.x == 0 && t.y > 0 && t.rows[t.y-1].wrapAt > 0
 	switch {
 	case t.fullScreen || t.literal:
 		t.moveTo(min(t.x, t.width-1)-1, t.y)
-	case t.x == 0 && t.y > 0 && t.rows[t.y-1].wrapAt > 0 && !slices.ContainsFunc(r.cells, func(c cell) bool { return c != blank }):
+	case atWrap && !slices.ContainsFunc(r.cells, func(c cell) bool { return c != blank }):
 		above := t.rows[t.y-1]
 		r.reset()
 		t.moveTo(above.wrapAt-1, t.y-1)

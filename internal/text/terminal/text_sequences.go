@@ -124,11 +124,11 @@ func (t *Text) insertBlanks(n int) {
 	}
 }
 
-// erase blanks the cursor's row from one column up to, but without, another.
+// erase blanks the columns [from, to) of the cursor's row.
 func (t *Text) erase(from, to int) {
 	r := t.rows[t.y]
 	if from < len(r.cells) {
-		t.keep(t.y) // while the line is still whole
+		t.reportBeforeOverwrite(t.y) // while the line is still whole
 	}
 	if to >= t.width && from < t.width {
 		r.wrapAt = 0
@@ -228,7 +228,7 @@ func (t *Text) mode(private bool, n int, set bool) {
 	}
 }
 
-// move carries out a control sequence if that moves the cursor.
+// move executes the control sequences that move the cursor, and ignores all others.
 func (t *Text) move(final byte, first, second int) {
 	n, x := max(first, 1), min(t.x, t.width-1)
 	switch final {
@@ -269,7 +269,7 @@ func (t *Text) move(final byte, first, second int) {
 	}
 }
 
-// change carries out a control sequence if that changes the screen's content.
+// change executes the control sequences that change the screen's content, and ignores all others.
 func (t *Text) change(final byte, first int) {
 	switch n := max(first, 1); final {
 	case 'J':
@@ -316,9 +316,10 @@ func (t *Text) eraseRow(part int) {
 func (t *Text) eraseScreen(part int) {
 	switch part {
 	case 0:
-		t.keep(t.y)
+		t.reportBeforeOverwrite(t.y)
 		t.clearRows(t.y+1, len(t.rows))
-		if t.x == 0 && t.y > 0 && !t.rows[t.y-1].typed { // zsh wraps an unfinished line of output, and then begins its prompt like this
+		// zsh wraps an unfinished line of output, and then begins its prompt with this sequence.
+		if t.x == 0 && t.y > 0 && !t.rows[t.y-1].typed {
 			t.rows[t.y-1].wrapAt = 0
 		}
 		t.eraseRow(0)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Match reports whether the whole of name is as the pattern says.
+// Match reports whether pattern matches all of name.
 func Match(pattern, name string) bool {
 	first, rest, wild := strings.Cut(pattern, "*")
 	if !wild {
@@ -31,12 +31,12 @@ func Match(pattern, name string) bool {
 	}
 }
 
-// foreign finds what has a meaning in regular expressions and in a shell's patterns.
-var foreign = regexp.MustCompile(`^\^|\$$|[?\[\]{}\\]|\*\*|\(.*\|.*\)|(^|[-/:@])\.[*+]`)
+// unsupportedSyntax matches regular expression and shell glob syntax.
+var unsupportedSyntax = regexp.MustCompile(`^\^|\$$|[?\[\]{}\\]|\*\*|\(.*\|.*\)|(^|[-/:@])\.[*+]`)
 
 // Check returns an error for a pattern that is empty or written in another syntax.
 func Check(pattern string) error {
-	switch found := foreign.FindString(pattern); {
+	switch found := unsupportedSyntax.FindString(pattern); {
 	case pattern == "":
 		return errors.New("is empty: enter a pattern such as refs/tags/v*")
 	case found != "":

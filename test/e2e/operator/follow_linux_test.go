@@ -67,7 +67,7 @@ var namesACommand = regexp.MustCompile(`kuberelay (certificates|check|hosts|kube
 
 // notFollowedHere has parts of the advice that these tests cannot follow, with the reason.
 var notFollowedHere = map[string]string{
-	"systemctl":          "test/systemd follows it",
+	"systemctl":          "test/lab/systemd follows it",
 	"timedatectl":        "the hosts share this machine's clock",
 	"kubeadm":            "the cluster's certificates are the lab's",
 	"journalctl":         "it only shows more",

@@ -8,16 +8,20 @@ import (
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
-// firstWithBundles is the first release that has kuberelay join.
-const firstWithBundles = "v0.3.0"
+// v0.3.0 is the first release that has kuberelay join.
+func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
+	for _, version := range []string{"v0.3.0", "v0.6.0"} {
+		t.Run(version, func(t *testing.T) { upgradeFrom(t, version) })
+	}
+}
 
 // The release is built from git's history, unless KUBERELAY_E2E_JOIN_RELEASE names its program.
-func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
+func upgradeFrom(t *testing.T, version string) {
 	source, given := t.TempDir(), os.Getenv("KUBERELAY_E2E_JOIN_RELEASE")
 	if given == "" {
-		must(t, lab.ExtractRelease(t.Context(), firstWithBundles, source))
+		must(t, lab.ExtractRelease(t.Context(), version, source))
 	}
-	release, err := program("release", given, "cd "+source)
+	release, err := program(version, given, "cd "+source)
 	must(t, err)
 	hosts := newHosts(t, 3, release)
 	upgraded, old, joined := hosts[0], hosts[1], hosts[2]
@@ -52,7 +56,7 @@ func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
 		allow("alice", false)
 		lift := hosts[(i+1)%len(hosts)].run("kuberelay revoke $CONFIG --lift alice")
 		allow("alice", true)
-		if strings.Contains(revocation+lift, "no answer") {
+		if out := revocation + lift; strings.Contains(out, "no response") || strings.Contains(out, "no answer") {
 			t.Errorf("not all hosts have confirmed:\n%s%s", revocation, lift)
 		}
 	}

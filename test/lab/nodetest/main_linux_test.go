@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/testing/polling"
+
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
@@ -68,9 +70,8 @@ func prepareAndIsolate() (int, error) {
 		return 1, err
 	}
 	if *binary == "" {
-		out, err := exec.CommandContext(ctx, "go", "-C", "../../..", "build", "-pgo=off", "-ldflags=-w", "-o", dir+"/kuberelay", "./cmd/kuberelay").CombinedOutput()
-		if err != nil {
-			return 1, fmt.Errorf("build kuberelay: %w\n%s", err, out)
+		if err := lab.BuildKuberelay(ctx, dir+"/kuberelay"); err != nil {
+			return 1, err
 		}
 	}
 	return lab.Isolate(ctx, dir)
@@ -111,14 +112,7 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain until %s", what)
-		}
-	}
-}
+var eventually = polling.Schedule{Interval: 100 * time.Millisecond, Timeout: patience}.UntilTrue
 
 // command returns a command whose home is a new directory.
 func command(t *testing.T, args ...string) *exec.Cmd {

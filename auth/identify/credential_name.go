@@ -1,0 +1,79 @@
+package identify
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// credentialForms has the syntax of each kind of credential name, as [Identity.ID] writes it.
+var credentialForms = map[string]struct {
+	form    *regexp.Regexp // matches the part after the colon
+	example string
+}{
+	"uid":         {regexp.MustCompile(`^(0|[1-9][0-9]{0,9})$`), "uid:1001"},
+	"token":       {regexp.MustCompile(`^[0-9a-f]{8}$`), "token:3fa9c1d2"},
+	"certificate": {regexp.MustCompile(`^[0-9a-f]{1,64}(@[0-9a-f]{8})?$`), "certificate:1f00c3@9c41d2e0"},
+	"oidc":        {regexp.MustCompile(`^https://([!-~]+)#([!#$&-*,-\[\]-~]|%[0-9A-F]{2})+$`), "oidc:https://login.example.org#7f3a"},
+}
+
+// maxCredentialName limits the length of a credential's name in bytes, because peers gossip these
+// names.
+const maxCredentialName = 320
+
+// shortHash returns the first length bytes of the SHA-256 of data, in hex. It stands in for values that
+// are too long for a name.
+func shortHash(data []byte, length int) string {
+	sum := sha256.Sum256(data)
+	return hex.EncodeToString(sum[:length])
+}
+
+// IsEvidence reports whether a name refers to a client credential, and not to a client or person.
+func IsEvidence(name string) bool {
+	kind, _, found := strings.Cut(name, ":")
+	_, known := credentialForms[kind]
+	return found && known
+}
+
+// CleanName converts a name to the form that revocations use. The name may have been copied from
+// the audit log, or from openssl's output for a certificate.
+func CleanName(name string) string {
+	name = strings.TrimPrefix(name, "minted:")
+	if serial, is := strings.CutPrefix(name, "certificate:"); is {
+		serial = strings.TrimLeft(strings.ReplaceAll(strings.ToLower(serial), ":", ""), "0")
+		return "certificate:" + serial
+	}
+	return name
+}
+
+// CheckEvidence returns an error unless name is a well-formed name of a client credential.
+func CheckEvidence(name string) error {
+	kind, rest, _ := strings.Cut(name, ":")
+	switch syntax := credentialForms[kind]; {
+	case syntax.form == nil:
+		return errors.New("a client credential is a uid, a token, a certificate or an oidc subject")
+	case len(name) > maxCredentialName:
+		return fmt.Errorf("the name has %d bytes, and may have %d", len(name), maxCredentialName)
+	case !syntax.form.MatchString(rest):
+		return fmt.Errorf("%.80q: want the form %s, as the audit log has it in kuberelay/auth-id", name, syntax.example)
+	}
+	return nil
+}
+
+// Evidence returns the names of the identity's credentials. A minted token has the name of the uid that
+// it was minted for. A certificate has two names: one with its CA, and one without.
+func (i *Identity) Evidence() (names []string) {
+	for _, e := range i.credentials {
+		if e == nil {
+			break
+		}
+		names = append(names, strings.TrimPrefix(e.id(), "minted:"))
+		if c, is := e.(*certificate); is {
+			names = append(names, c.serial())
+		}
+	}
+	return names
+}

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+func TestUsersAreAddedListedAndRemoved(t *testing.T) {
+	s := fakeapi.New(t, fakeapi.Options{})
+	s.Handle("GET /version", fakeapi.Text(200, `{"major":"1","minor":"37"}`))
+	s.Handle(whoami, fakeapi.WhoAmI("system:serviceaccount:team:robot"))
+	file, own := granted(t, s.Kubeconfig("probe")), filepath.Join(t.TempDir(), "own")
+	k, err := clientcmd.LoadFromFile(s.Kubeconfig("very-secret"))
+	if err != nil || api.FlattenConfig(k) != nil || clientcmd.WriteToFile(*k, own) != nil {
+		t.Fatal("cannot write the user's kubeconfig: ", err)
+	}
+	for _, c := range []struct {
+		args           string
+		code           int
+		stdout, stderr string
+	}{
+		{"users list", 0, "", "There are no users"},
+		{"users add root", exitUsage, "", "is not a person"},
+		{"users add ann --replace", exitUsage, "", "need --credential-from"},
+		{"users add ann --credential-from=", exitUsage, "", "is empty"},
+		{"users add ann --cluster-role=view", 0, "resourceNames: [alice, ann]", "ClusterRole view to: user ann"},
+		{"users add ben --policy=read --credential-from=" + own, 0, "", `a token of the user "system:serviceaccount:team:robot"`},
+		{"users list", 0, "ann prod read impersonation ann - ben prod read own token system:serviceaccount:team:robot unknown", ""},
+		{"rbac", 0, "kuberelay-probes", "credential user.prod.ben gets no role"},
+		{"users remove ann", 0, "", "kuberelay rbac --cluster=prod"},
+		{"users remove ben", 0, "", "delete serviceaccount robot --namespace=team"},
+		{"users remove ben", 1, "", `there is no user "ben"`},
+	} {
+		r := run(t, "kuberelay", append(strings.Fields(c.args), "--config", file)...)
+		if r.code != c.code || !strings.Contains(strings.Join(strings.Fields(r.stdout), " "), c.stdout) ||
+			!strings.Contains(r.stderr, c.stderr) || strings.Contains(r.stdout+r.stderr, "very-secret") ||
+			strings.Contains(r.stdout, "user.prod.ben") {
+			t.Errorf("%+v, want %+v", r, c)
+		}
+	}
+}
+
+func TestAnOrdinaryUserIsToldToUseSudo(t *testing.T) {
+	if os.Geteuid() != 0 {
+		return // only root can run a command as another user
+	}
+	file := granted(t, fakeapi.New(t, fakeapi.Options{}).Kubeconfig("probe"))
+	for _, mode := range []os.FileMode{0o700, 0o755} {
+		for _, path := range []string{file, filepath.Dir(file), filepath.Dir(filepath.Dir(file))} {
+			os.Chmod(path, mode)
+		}
+		for _, name := range []string{"doctor", "check"} {
+			cmd := command(t, "kuberelay", name, "--config", file)
+			cmd.Path = "/proc/self/exe" // the user cannot reach it by its path
+			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 61234, Gid: 61234}}
+			r := execute(t, cmd)
+			if text := r.stdout + r.stderr; r.code != 1 || !strings.Contains(text, " sudo") || strings.Contains(text, "run ch") {
+				t.Errorf("%s: %+v", name, r)
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+func newUsersRemove(s streams) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "remove NAME [--config=FILE]",
+		Short: "Remove a user, and delete the user's stored credentials",
+		Long: `Remove a Unix user from config.yaml, for all clusters, and delete the user's
+stored credentials. A running kuberelay ends the user's watches and exec
+sessions. If a step fails, no file is changed.
+
+Run this command as root on the host where you ran "kuberelay init". It does not
+contact the cluster. Instead, it prints what you should delete there.
+
+Other hosts serve the user until you update them. To lock a user out of all
+hosts at once, run "kuberelay revoke" first.`,
+		Example: `COMMAND carol
+
+# Then update each additional host
+kuberelay hosts add --replace bastion-2.example.org |
+  ssh bastion-2.example.org kuberelay renew --with-config -`,
+		DisableFlagsInUseLine: true,
+		Args:                  exactly("NAME"),
+		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+			if cfg, err := readConfiguration(file); err == nil && len(args) == 0 {
+				for _, u := range setup.Users(cfg) {
+					names = append(names, u.Name)
+				}
+			}
+			return slices.Compact(names), cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, stop := untilSignal(cmd.Context())
+			defer stop()
+			r, err := setup.RemoveUser(ctx, file, args[0])
+			if err != nil {
+				return err
+			}
+			if err := writeOutcome(s, r.Warnings, removedUser(r)); err != nil {
+				return err
+			}
+			return reloadIfRunning(ctx, s, r.Config)
+		},
+	}
+	cmd.Flags().StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	return cmd
+}
+
+// removedUser says what was removed, and what is left to do.
+func removedUser(r setup.RemovedUser) string {
+	text := fmt.Sprintf("Removed %s from %s", r.Grants[0].Name, r.Config)
+	if len(r.Deleted) > 0 {
+		text += ", and deleted " + strings.Join(r.Deleted, " and ")
+	}
+	steps := updatePeers(r.Configuration.Host, r.Config)
+	for _, u := range r.Grants {
+		for _, step := range cleanUpGrant(r, u) {
+			if !slices.Contains(steps, step) {
+				steps = append(steps, step)
+			}
+		}
+	}
+	return text + ".\n" + nextSteps(steps)
+}
+
+// cleanUpGrant returns the steps that remove what is left of a grant in its cluster.
+func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
+	const indent, kubectl = "\n     ", "kubectl --kubeconfig=ADMIN "
+	in := "In the cluster " + u.Cluster + ", "
+	unbind := func(user string) string {
+		return fmt.Sprintf("%sdelete the user %q from its role bindings. To find them:", in, user) + indent + kubectl +
+			"get clusterrolebindings,rolebindings -A -o wide | grep -Fw -- " + message.ShellWord(message.OneLine(user))
+	}
+	inUse := slices.ContainsFunc(rbac.Of(r.Configuration, u.Credential), func(n rbac.Needs) bool {
+		return n.Cluster == u.Cluster
+	})
+	switch {
+	case u.Impersonate.User != "":
+		command := "kuberelay rbac --cluster=" + u.Cluster + configFlag(r.Config) + " | " + kubectl + "apply -f -"
+		if !inUse { // kuberelay rbac would print no role that replaces the present one
+			command = kubectl + "delete clusterrolebinding,clusterrole " +
+				rbac.Name(r.Configuration, "kuberelay:"+u.Credential)
+		}
+		return []string{in + "stop kuberelay from impersonating the user:" + indent + command, unbind(u.Impersonate.User)}
+	case u.Cluster == "" || inUse:
+		return nil
+	case u.File == "":
+		return []string{in + "revoke the credential " + u.Credential + ". Then delete its entry and its files."}
+	case u.Stored == nil:
+		return []string{in + "revoke the user's own credential."}
+	}
+	valid := "The user's own " + u.Stored.Kind() + " still works without kuberelay. "
+	if account := rbac.SubjectOf(u.Stored.User); account.Kind == "ServiceAccount" {
+		return []string{valid + in + "delete its service account, unless others use it:" + indent +
+			deleteAccount("ADMIN", &setup.Account{Namespace: account.Namespace, Name: account.Name})}
+	}
+	return []string{valid + "Revoke it if its issuer can.", unbind(u.Stored.User)}
+}

@@ -1,0 +1,316 @@
+package doctor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// clusterState holds the state of one cluster's checks.
+type clusterState struct {
+	config     config.Cluster
+	kubeconfig *auth.Kubeconfig
+	endpoint   *auth.Endpoint
+	lease      *auth.Lease // of the kubeconfig's user; nil if it cannot be obtained
+	as         *header.As  // the user to impersonate, if any
+	userAgent  string
+	timeout    time.Duration
+	viaHosts   bool      // the servers are kuberelay hosts
+	responsive []*server // the servers that respond, in order
+	failover   endpoints.Failover
+	cached     cluster.CachedServers
+}
+
+// server is one API server of a cluster.
+type server struct {
+	id         string // host:port
+	url        *url.URL
+	address    string // IP:port, if the URL's name has several
+	serverName string // the name that its certificate is verified for
+	accept     string // the Accept header, if it is not JSON
+	ready      bool   // it responded, and accepted the credential
+	failing    bool   // its health check has failed
+	discovered bool   // known only through discovery
+	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
+	responds   bool   // it has sent a response, or at least a certificate
+	wrongName  bool   // its certificate is for another name
+}
+
+// clusters examines all clusters, and returns the state of each one that responds.
+func (d *doctor) clusters(ctx context.Context, clusters []config.Cluster) ([]Finding, map[string]*clusterState) {
+	var mu sync.Mutex
+	states := make(map[string]*clusterState)
+	found := inParallel(clusters, func(c config.Cluster) []Finding {
+		found, s := d.cluster(ctx, c)
+		if s != nil {
+			mu.Lock()
+			states[c.Name] = s
+			mu.Unlock()
+		}
+		return found
+	})
+	return found, states
+}
+
+func closeAll(states map[string]*clusterState) {
+	for _, s := range states {
+		s.kubeconfig.Close()
+	}
+}
+
+// cluster examines one cluster: its kubeconfig, its servers, then everything
+// that needs a server that responds.
+func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clusterState) {
+	f := &findings{of: "cluster " + c.Name}
+	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
+	if err != nil {
+		f.fail("kubeconfig", "correct it: kubectl config view shows how kubectl reads it", "%v", err)
+		return f.list, nil
+	}
+	s := &clusterState{
+		config: c, kubeconfig: k, endpoint: k.Endpoint(), userAgent: auth.UserAgent(d.options.Version) + " doctor",
+		timeout: d.options.Timeout,
+	}
+	d.kubeconfig(ctx, f, s)
+	servers, err := s.servers(ctx, d, d.hosts(f, s))
+	if err != nil {
+		f.fail("servers", "correct the URL", "%v", err)
+		return f.list, s
+	}
+	s.cached = d.readCache(s)
+	examine := func(target *server) []Finding { return d.server(ctx, s, target) }
+	list := slices.Concat(f.list, inParallel(servers, examine))
+	s.responsive = responding(servers)
+	if len(s.responsive) == 0 || s.responsive[0].failing {
+		cached, found := d.examineCached(ctx, s, slices.Concat(s.cached.Listed, s.cached.Unlisted), servers)
+		servers, list = append(servers, cached...), append(list, found...)
+		s.responsive = responding(servers)
+	}
+	f.list = nil
+	if len(s.responsive) == 0 || s.lease == nil && d.options.Fallback == "" { // refusals would say nothing about the user
+		return list, s
+	}
+	more := d.discovery(ctx, f, s, servers)
+	ofMore := inParallel(more, examine)
+	if arePrivate(more) {
+		ofMore = slices.DeleteFunc(ofMore, func(f Finding) bool { return f.Verdict == OK })
+		for i := range ofMore {
+			ofMore[i].Verdict, ofMore[i].Do = OK, ""
+			ofMore[i].Text = "is not used, which is normal behind a load balancer: " + ofMore[i].Text
+		}
+	}
+	unlisted, ofUnlisted := d.examineCached(ctx, s, s.cached.Unlisted, slices.Concat(servers, more))
+	d.failover(ctx, f, s, slices.Concat(servers, more, unlisted))
+	if !d.serversOnly {
+		d.groups(ctx, f, s)
+		d.progress(ctx, f, s)
+	}
+	return slices.Concat(list, f.list, ofMore, ofUnlisted), s
+}
+
+// kubeconfig examines the connection and its user's credential.
+func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *clusterState) {
+	if d.options.Fallback != "" { // nothing can be said about a user
+		f.warn("kubeconfig", "name one: --kubeconfig=FILE, or set KUBECONFIG", "%s", d.options.Fallback)
+		return
+	}
+	switch e := s.endpoint; {
+	case e.TLS == nil:
+		f.warn("kubeconfig", "use https: no credential is sent in clear text", "%s is not encrypted", e.URL.Redacted())
+	case e.TLS.InsecureSkipVerify:
+		f.warn("kubeconfig", "put the cluster's certificate-authority-data into the kubeconfig",
+			"the certificate of %s is not verified (insecure-skip-tls-verify)", e.URL.Redacted())
+	default:
+		f.ok("kubeconfig", "points to %s", e.URL.Redacted())
+	}
+	ctx, cancel := context.WithTimeout(ctx, credentialTimeout)
+	defer cancel()
+	lease, err := s.kubeconfig.Lease(ctx)
+	if err != nil {
+		f.fail("credential",
+			"the kubeconfig's user needs a credential that can be obtained without a terminal: if it comes from a plugin, run that by hand",
+			"%v", err)
+		return
+	}
+	s.lease = lease
+	what := credentialKind(lease)
+	if what == "" {
+		f.warn("credential", "give the kubeconfig a user: health checks and discovery need one on most clusters",
+			"the kubeconfig's user has none: probes are anonymous")
+		return
+	}
+	if !d.ownCertificate(f, lease) {
+		d.validity(f, what, lease.Expiry(), s.needsManualRenewal(lease.Expiry()), s.config.Kubeconfig.Path)
+	}
+}
+
+// hosts returns the kubeconfig's server and, if that is a host of an installation, the other known hosts.
+func (d *doctor) hosts(f *findings, s *clusterState) []cluster.KnownHost {
+	if s.config.Discovery.Mode != config.DiscoverEndpoints || s.config.Connection.Hosts == nil {
+		return cluster.KnownHosts(s.endpoint, nil, "")
+	}
+	seeds, err := s.config.Connection.Hosts()
+	if err != nil {
+		f.warn("hosts", "write the kubeconfig again with kuberelay kubeconfig", "%v", err)
+	}
+	known := cluster.KnownHosts(s.endpoint, seeds, d.options.CacheDirectory)
+	if hostPort(known[0].URL) != hostPort(s.endpoint.URL) {
+		f.warn("hosts", "get a new kubeconfig: kubectl still sends the credential there",
+			"an operator has removed the host %s", s.endpoint.URL.Host)
+		s.viaHosts = true
+	}
+	if s.viaHosts = s.viaHosts || len(known) > 1; s.viaHosts {
+		f.ok("hosts", "the installation has %s", message.Count(len(known), "known host"))
+	}
+	return known
+}
+
+// servers are the known hosts, and those that the configuration names.
+func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.KnownHost) ([]*server, error) {
+	var all []*server
+	add := func(u *url.URL) {
+		addresses := d.addresses(ctx, s, u)
+		if len(addresses) == 0 {
+			addresses = []string{""}
+		}
+		for _, address := range addresses {
+			id := cmp.Or(address, hostPort(u))
+			if !slices.ContainsFunc(all, func(other *server) bool { return other.id == id }) {
+				all = append(all, &server{id: id, url: u, address: address, serverName: u.Hostname()})
+			}
+		}
+	}
+	for i, h := range known {
+		before := len(all)
+		add(h.URL)
+		for _, added := range all[before:] {
+			added.serverName, added.discovered = h.ServerName, i > 0
+		}
+	}
+	for _, value := range s.config.Servers {
+		u, err := config.ParseServer(value)
+		if err != nil {
+			return nil, err
+		}
+		add(u)
+	}
+	return all, nil
+}
+
+// response is an HTTP response whose body has been read.
+type response struct {
+	code int
+	body []byte
+	date string
+	tls  *tls.ConnectionState
+}
+
+// maxResponseBytes limits how much of a response body is read.
+const maxResponseBytes = 8 << 20
+
+// errNoServer means that no request can be sent.
+var errNoServer = errors.New("no API server of the cluster responds")
+
+// request sends a request to the first server that responds. It authenticates with other or, if other is
+// nil, with the kubeconfig's credential.
+func (s *clusterState) request(ctx context.Context, other *auth.Lease, method, path string, body []byte) (response, error) {
+	err := errNoServer
+	for _, target := range s.responsive {
+		var a response
+		if a, err = s.requestAt(ctx, target, other, method, path, body); err == nil {
+			return a, nil
+		}
+	}
+	return response{}, err
+}
+
+func (s *clusterState) requestAt(
+	ctx context.Context, target *server, other *auth.Lease, method, path string, body []byte,
+) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	base := target.url.Scheme + "://" + target.url.Host + strings.TrimRight(target.url.EscapedPath(), "/")
+	r, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(body))
+	if err != nil {
+		return response{}, err
+	}
+	header.RebuildShared(r.Header, nil, header.New(header.Parts{}), header.SharedOptions{As: s.as})
+	r.Header.Set("User-Agent", s.userAgent)
+	r.Header.Set("Accept", cmp.Or(target.accept, "application/json"))
+	if body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	transport := &http.Transport{Proxy: s.endpoint.Proxy, DisableKeepAlives: true, TLSClientConfig: s.tls(target, other)}
+	if target.address != "" {
+		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, target.address)
+		}
+	}
+	lease := other
+	if lease == nil {
+		lease = s.lease
+	}
+	if lease != nil && target.url.Scheme == "https" && !lease.Authorization().IsEmpty() {
+		r.Header.Set("Authorization", lease.Authorization().Reveal())
+	}
+	resp, err := transport.RoundTrip(r)
+	if err != nil {
+		return response{}, err
+	}
+	defer resp.Body.Close()
+	read, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
+		return response{}, fmt.Errorf("read the response: %w", err)
+	}
+	return response{resp.StatusCode, read, resp.Header.Get("Date"), resp.TLS}, nil
+}
+
+// tls returns the TLS configuration to verify a server, with the client
+// certificate of the credential in use.
+func (s *clusterState) tls(target *server, other *auth.Lease) *tls.Config {
+	if s.endpoint.TLS == nil || target.url.Scheme != "https" {
+		return &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	c := s.endpoint.TLS.Clone()
+	if c.ServerName == "" {
+		c.ServerName = target.serverName
+	}
+	if target.perNode {
+		endpoints.AcceptNodeCertificate(c, target.id, func(bool) {})
+	}
+	if other != nil { // not as the kubeconfig's user
+		c.Certificates, c.GetClientCertificate = nil, nil
+		if own := other.Certificate(); own != nil {
+			c.Certificates = []tls.Certificate{*own}
+		}
+	}
+	return c
+}
+
+func hostPort(u *url.URL) string {
+	if u.Port() != "" {
+		return u.Host
+	}
+	if u.Scheme == "http" {
+		return u.Host + ":80"
+	}
+	return u.Host + ":443"
+}

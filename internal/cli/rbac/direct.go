@@ -1,0 +1,113 @@
+package rbac
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// A direct grant is one without impersonation. Its role gives the credential's own user all that the
+// grant's policy allows, and that user may be a person who also reaches the cluster without kuberelay.
+
+// withoutGrants returns a copy of a configuration that lacks some grants.
+func withoutGrants(cfg *config.Configuration, unwanted func(config.Grant) bool) *config.Configuration {
+	next := *cfg
+	next.Clients = slices.Clone(cfg.Clients)
+	for i := range next.Clients {
+		next.Clients[i].Grants = slices.DeleteFunc(slices.Clone(next.Clients[i].Grants), unwanted)
+	}
+	return &next
+}
+
+// directRoles returns the roles that a cluster's direct grants need.
+func directRoles(cfg *config.Configuration, cluster string) (all []Role) {
+	direct := withoutGrants(cfg, func(g config.Grant) bool { return g.Cluster != cluster || g.Impersonate.User != "" })
+	for i := range cfg.Credentials {
+		c := &cfg.Credentials[i]
+		if needs := Of(direct, c.Name); len(needs) > 0 && !c.Caller {
+			r := Role{Credential: c.Name, rules: ruleSet{}}
+			r.addNeeds(direct, needs[0], false)
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// WithoutUnsafeGrants returns a copy of cfg without the cluster's direct grants whose roles are unsafe to
+// print by default, and a note for each omitted role. users maps credentials to their user names, where
+// known.
+func WithoutUnsafeGrants(
+	cfg *config.Configuration, cluster string, users map[string]string,
+) (_ *config.Configuration, notes []string) {
+	stored, omitted := make(map[string]bool), make(map[string]bool)
+	for i := range cfg.Credentials {
+		c := &cfg.Credentials[i]
+		stored[c.Name] = c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path)
+	}
+	for _, r := range directRoles(cfg, cluster) {
+		var why string
+		switch user := users[r.Credential]; {
+		case stored[r.Credential]:
+			why = "it is a user's own credential, whose permissions the role would widen"
+		case r.rules.allowsEverything():
+			why = "the role would allow its user everything"
+		case user != "" && SubjectOf(user).Kind != "ServiceAccount":
+			why = fmt.Sprintf("its user %q is not a service account, and may be a person", user)
+		default:
+			continue
+		}
+		omitted[r.Credential] = true
+		notes = append(notes, fmt.Sprintf("credential %s gets no role for its grants without impersonation: %s "+
+			"(kuberelay rbac --credential=%[1]s prints the omitted role)", r.Credential, why))
+	}
+	return withoutGrants(cfg, func(g config.Grant) bool {
+		return g.Cluster == cluster && g.Impersonate.User == "" && omitted[g.Credential]
+	}), notes
+}
+
+// DirectPermissions describes, by credential, the permissions in the roles for a cluster's direct grants.
+func DirectPermissions(cfg *config.Configuration, cluster string) map[string]string {
+	notes := make(map[string]string)
+	for _, r := range directRoles(cfg, cluster) {
+		if len(r.rules) > 0 {
+			notes[r.Credential] = fmt.Sprintf("the role of credential %s gives its own user these permissions, "+
+				"which also apply without kuberelay: %s", r.Credential, r.rules)
+		}
+	}
+	return notes
+}
+
+// allowsEverything reports whether the rules allow writing every resource in the cluster. Whoever may
+// do that can get all other permissions.
+func (s ruleSet) allowsEverything() bool {
+	writes := func(verb string) bool { return verb == "create" || verb == "update" || verb == "patch" }
+	return slices.ContainsFunc(s[""], func(r Rule) bool {
+		return slices.Contains(r.Groups, wildcard) && slices.Contains(r.Resources, wildcard) && len(r.Names) == 0 &&
+			slices.ContainsFunc(r.Verbs, writes)
+	})
+}
+
+// String summarizes the rules on one line.
+func (s ruleSet) String() string {
+	var all []string
+	for _, namespace := range s.namespaces() {
+		for _, r := range s[namespace] {
+			what := message.List(slices.Concat(r.Resources, r.URLs))
+			if slices.Contains(r.Resources, wildcard) {
+				what = fmt.Sprintf("all resources of the API groups %q", r.Groups)
+			}
+			if len(r.Names) > 0 {
+				what += " named " + message.List(r.Names)
+			}
+			if namespace != "" {
+				what += " in the namespace " + namespace
+			}
+			all = append(all, strings.Join(r.Verbs, ", ")+" on "+what)
+		}
+	}
+	return strings.Join(all, "; ")
+}

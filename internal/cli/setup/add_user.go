@@ -1,0 +1,237 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// UserOptions say which Unix user gets access to a cluster.
+type UserOptions struct {
+	// Config is the path of this host's configuration file.
+	Config string
+	// Name is the Unix user's name. Cluster may be empty if there is only one. An empty Policy selects the default.
+	Name, Cluster, Policy string
+	// CredentialFrom is the path of the user's kubeconfig, and Context its context. Without a kubeconfig,
+	// the user is impersonated.
+	CredentialFrom, Context string
+	// Replace renews a stored credential.
+	Replace bool
+	// ClusterRole is what PrintRoles binds the user to; "": nothing.
+	ClusterRole string
+	// PrintRoles is called for an impersonated user. If it fails, nothing is changed.
+	PrintRoles func(*AddedUser) error
+}
+
+// AddedUser says what was added.
+type AddedUser struct {
+	User
+	// Client is the name of the user's client.
+	Client string
+	// Config is the absolute path of the configuration file, and Configuration its parsed content.
+	Config        string
+	Configuration *config.Configuration
+	// ClientKubeconfig is the path of the users' kubeconfig; "" if there is none.
+	ClientKubeconfig string
+	Warnings         []string
+}
+
+// addition is the state of [AddUser].
+type addition struct {
+	*userEdit
+	AddedUser
+	options UserOptions
+	cluster *config.Cluster
+	client  int // the index of the user's client; -1 if it is new
+	disk    disk
+	files   []replacement
+}
+
+// AddUser gives a Unix user a grant, or renews the user's stored credential. After an error, all files
+// are as they were.
+func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
+	e, err := editUsers(ctx, o.Config)
+	if err != nil {
+		return nil, err
+	}
+	defer e.unlock()
+	a := &addition{userEdit: e, options: o, client: findUser(e.old, o.Name), disk: disk{owner: secretsOwner(e.old)}}
+	a.Config, a.Name, a.Client = e.path, o.Name, clientName(o.Name)
+	if a.client >= 0 {
+		a.Name, a.Client = unixUserOf(&e.old.Clients[a.client]), e.old.Clients[a.client].Name
+	}
+	if path := filepath.Join(e.dir, clientKubeconfig); fileExists(path) {
+		a.ClientKubeconfig = path
+	}
+	if err := a.run(ctx); err != nil {
+		return nil, errors.Join(err, a.disk.undo())
+	}
+	return &a.AddedUser, nil
+}
+
+func (a *addition) run(ctx context.Context) error {
+	if err := a.chooseCluster(); err != nil {
+		return err
+	}
+	if err := a.editGrant(); err != nil {
+		return err
+	}
+	file, cfg, err := a.result()
+	if err != nil {
+		return err
+	}
+	a.Configuration = cfg
+	if err := a.checkAccount(); err != nil {
+		return err
+	}
+	if a.options.CredentialFrom == "" {
+		err = a.options.PrintRoles(&a.AddedUser)
+	} else {
+		err = a.store(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if !a.options.Replace || a.options.Policy != "" {
+		a.files = append(a.files, file)
+	}
+	return a.disk.replace(a.files)
+}
+
+func (a *addition) warn(format string, args ...any) {
+	a.Warnings = append(a.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (a *addition) chooseCluster() error {
+	names := clusterNames(a.old)
+	a.Cluster = cmp.Or(a.options.Cluster, names[0])
+	i := slices.Index(names, a.Cluster)
+	switch h := a.old.Host; {
+	case h != nil && len(h.Directories) > 0:
+		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: "+
+			"add users on one that has its files there", h.Directories[0].From)
+	case a.options.Cluster == "" && len(names) > 1:
+		return fmt.Errorf("choose one cluster with --cluster: %s", message.List(names))
+	case i < 0:
+		return fmt.Errorf("--cluster: there is no cluster %q: the configuration has %s", a.Cluster, message.List(names))
+	}
+	a.cluster = &a.old.Clusters[i]
+	return nil
+}
+
+// isOrdinary reports whether a grant is for the cluster, and needs no access request.
+func (a *addition) isOrdinary(g config.Grant) bool {
+	return g.Cluster == a.Cluster && g.OnRequest == nil
+}
+
+// editGrant adds the user's grant, or updates the one whose credential is replaced.
+func (a *addition) editGrant() error {
+	var grants []config.Grant
+	if a.client >= 0 {
+		grants = a.old.Clients[a.client].Grants
+	}
+	i := slices.IndexFunc(grants, a.isOrdinary)
+	switch {
+	case i < 0 && a.options.Replace:
+		return fmt.Errorf("%q is not a user of the cluster %s: leave out --replace to add one", a.Name, a.Cluster)
+	case i < 0:
+		return a.addGrant()
+	}
+	switch a.Grant, a.File = grants[i], storedFile(a.old, grants[i].Credential); {
+	case a.File == "":
+		return fmt.Errorf("%s is already a user of the cluster %s, without a stored credential: "+
+			"to set the user up differently, run kuberelay users remove first", a.Name, a.Cluster)
+	case !a.options.Replace:
+		return fmt.Errorf("%s is already a user of the cluster %s: "+
+			"to renew the credential, use --replace with --credential-from", a.Name, a.Cluster)
+	}
+	a.Policy = cmp.Or(a.options.Policy, a.Policy)
+	a.root.field("clients").item(a.client).field("grants").item(i).field("policy").setText(a.Policy)
+	return a.ensurePolicy(a.Policy)
+}
+
+func (a *addition) addGrant() error {
+	impersonate := ""
+	if a.options.CredentialFrom != "" {
+		a.Credential, a.Policy = usercred.Name(a.Cluster, a.Client), cmp.Or(a.options.Policy, everything)
+		a.File = filepath.Join(a.dir, usercred.File(a.Cluster, a.Client))
+		a.root.list("credentials").add(fmt.Sprintf("{name: %q, kubeconfig: {path: %q}}", a.Credential, a.File))
+	} else {
+		if err := a.chooseImpersonation(); err != nil {
+			return err
+		}
+		impersonate = fmt.Sprintf("impersonate: {user: %q}, ", a.Name)
+	}
+	grant := fmt.Sprintf("{cluster: %q, credential: %q, %spolicy: %q}", a.Cluster, a.Credential, impersonate, a.Policy)
+	if clients := a.root.list("clients"); a.client >= 0 {
+		clients.item(a.client).list("grants").add(grant)
+	} else {
+		match := fmt.Sprintf("{unixUser: %q}", a.Name)
+		if a.old.Host != nil {
+			match += fmt.Sprintf(", {certificate: {commonName: %q}}", a.Name)
+		}
+		clients.add(fmt.Sprintf("name: %q\nmatch: [%s]\ngrants: [%s]", a.Client, match, grant))
+	}
+	if anyGrant(a.old, func(g config.Grant) bool { return a.isOrdinary(g) && g.Record }) {
+		a.warn("other clients' exec sessions are recorded, but not those of %s: add record: true to the new grant", a.Name)
+	}
+	return a.ensurePolicy(a.Policy)
+}
+
+// chooseImpersonation chooses the credential and the policy of an impersonated user, from those of the
+// cluster's other impersonated clients.
+func (a *addition) chooseImpersonation() error {
+	var credentials, policies []string
+	for i := range a.old.Clients {
+		for _, g := range a.old.Clients[i].Grants {
+			if a.isOrdinary(g) && g.Impersonate.User != "" {
+				credentials, policies = append(credentials, g.Credential), append(policies, g.Policy)
+			}
+		}
+	}
+	_, token := clusterFiles(a.dir, a.Cluster)
+	switch own := credentialOf(a.old, a.Cluster); {
+	case own != nil && own.TokenFile == token:
+		a.Credential = own.Name
+	case len(credentials) == 0:
+		return fmt.Errorf("kuberelay has no credential that impersonates users at the cluster %s, "+
+			"so each user needs their own: add --credential-from=KUBECONFIG", a.Cluster)
+	case len(slices.Compact(credentials)) > 1:
+		return fmt.Errorf("several credentials impersonate users at the cluster %s: "+
+			"add the client to %s yourself, or use --credential-from", a.Cluster, a.path)
+	default:
+		a.Credential = credentials[0]
+	}
+	if policies = slices.Compact(policies); len(policies) != 1 {
+		policies = []string{readOnly}
+	}
+	a.Policy = cmp.Or(a.options.Policy, policies[0])
+	a.Warnings = append(a.Warnings, narrowerThanRole(a.Policy, a.options.ClusterRole)...)
+	return nil
+}
+
+// checkAccount looks the users up, as a reload does. It rejects the user nobody, and a UID shared by two clients.
+func (a *addition) checkAccount() error {
+	issuers := identify.NewIssuers(nil)
+	defer issuers.Close()
+	d, err := identify.NewDirectory(a.Configuration.Identities(), identify.Options{Issuers: a.old.Issuers, OIDC: issuers})
+	if err != nil {
+		return a.invalid(err)
+	}
+	for _, warning := range d.Absent() {
+		if strings.Contains(warning, strconv.Quote(a.Name)) {
+			a.Warnings = append(a.Warnings, warning)
+		}
+	}
+	return nil
+}

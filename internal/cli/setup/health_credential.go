@@ -1,0 +1,139 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+)
+
+// After kuberelay init --own-credentials, a cluster has no service account. Its kubeconfig has a copy of
+// somebody's credential, which only health checks and discovery use.
+
+const adminWarning = "the credential for health checks is an administrator's, so whoever steals it from this host " +
+	"controls the cluster: replace it with a less privileged one, using kuberelay renew --kubeconfig=FILE"
+
+// healthCredential returns a cluster's copied credential; nil unless it was set up with --own-credentials.
+func healthCredential(c *config.Cluster) *kubecred.Credential {
+	return kubecred.LoadForHealthChecks(c.Kubeconfig.Path)
+}
+
+// setUpWithoutAccount implements init --own-credentials. It changes nothing in the cluster.
+func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error) {
+	source, err := kubecred.FromOperator(o.Admin, o.Context)
+	if err != nil {
+		return err
+	}
+	if r.HealthCredential, err = source.Credential(); err != nil {
+		return err
+	}
+	if err := prepareServer(source.Server); err != nil {
+		return fmt.Errorf("the context %w", err)
+	}
+	admin, err := verifyCredential(ctx, r.HealthCredential, source.Server, nil, nil)
+	if err != nil {
+		return err
+	}
+	if r.Warnings = loopbackWarnings(r.Host); admin {
+		r.Warnings = append(r.Warnings, adminWarning)
+	}
+	kubeconfig, err := r.HealthCredential.EncodeForHealthChecks(o.Name, source.Server)
+	if err != nil {
+		return err
+	}
+	d := &disk{owner: o.Layout.Owner}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, d.undo())
+		}
+	}()
+	text, cfg, err := o.writeHost(d, kubeconfig, r)
+	if err != nil {
+		return err
+	}
+	r.Configuration = cfg
+	if d.public(r.Config, text); d.err != nil {
+		return d.err
+	}
+	return o.Layout.checkLoads(r.Config)
+}
+
+// fromKubeconfig renews the credential of the cluster that the operator's kubeconfig is for, and commits.
+func (r *renewal) fromKubeconfig(ctx context.Context) error {
+	var mismatch error
+	borrowed := false
+	for i := range r.cfg.Clusters {
+		c := &r.cfg.Clusters[i]
+		if healthCredential(c) == nil {
+			continue
+		}
+		source, err := kubecred.FromOperator(r.Admin, r.Context)
+		if err != nil {
+			return err
+		}
+		borrowed = source.Borrowed()
+		var server *api.Cluster
+		if server, mismatch = matchServer(r.cfg, c, source.Server); mismatch != nil && !borrowed {
+			server = serverAfterRotation(ctx, c, source.Server)
+		}
+		if server != nil {
+			return r.replaceHealthCredential(ctx, c, server, source)
+		}
+	}
+	switch {
+	case mismatch != nil && len(tokenFiles(r.cfg)) == 0:
+		return fmt.Errorf("cannot use %s: %w. %s", kubecred.Describe(r.Admin), mismatch, rotationAdvice)
+	case borrowed: // as an administrator's kubeconfig, it could run a plugin as root
+		return fmt.Errorf("%w. To renew another cluster's token, use a kubeconfig that no other user can change", mismatch)
+	}
+	return r.withNewTokens(ctx, r.commit)
+}
+
+func (r *renewal) replaceHealthCredential(
+	ctx context.Context, c *config.Cluster, server *api.Cluster, source *kubecred.Source,
+) error {
+	next, err := source.Credential()
+	if err != nil {
+		return err
+	}
+	if !source.Borrowed() {
+		server = r.withCurrentCAs(ctx, c, server, source.Server, nil)
+	} else if added := trustedCAs(source.Server).without(trustedCAs(server)); len(added) > 0 {
+		// Whoever chooses a CA could intercept every user's credential.
+		return fmt.Errorf("another user controls the kubeconfig, and it adds %s: "+
+			"if that is the cluster's, pass a copy that only root can change", describeCA(added[0]))
+	}
+	admin, err := verifyCredential(ctx, next, server, c.Servers, r.cfg)
+	if err != nil {
+		return err
+	}
+	if admin {
+		r.warn(adminWarning)
+	}
+	text, err := next.EncodeForHealthChecks(c.Name, server)
+	if err != nil {
+		return err
+	}
+	r.files = append(r.files, replacement{c.Kubeconfig.Path, text})
+	r.Changes = append(r.Changes, fmt.Sprintf("%s has %s", c.Kubeconfig.Path, next))
+	r.warnOfOtherCredentials(c.Name)
+	return r.commit()
+}
+
+// serverAfterRotation returns a cluster's stored server if the CAs in given verify it, and it still
+// accepts the stored credential for health checks; otherwise nil. That is the only way to tell a CA
+// rotation from a rebuilt cluster.
+func serverAfterRotation(ctx context.Context, c *config.Cluster, given *api.Cluster) *api.Cluster {
+	stored, err := serverOf(c)
+	if err != nil || !hasAddress(c, kubecred.BaseURL(given.Server)) {
+		return nil
+	}
+	if _, err := healthCredential(c).Verify(ctx, trustedCAs(given).trustedBy(stored), nil); err != nil {
+		return nil
+	}
+	return stored
+}

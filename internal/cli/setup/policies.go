@@ -1,0 +1,71 @@
+package setup
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// The policies that the configuration's template defines.
+const (
+	readOnly   = "read-only"
+	everything = "everything"
+)
+
+// PolicyNames returns the policies that a new user can get.
+func PolicyNames(cfg *config.Configuration) []string {
+	names := []string{readOnly, everything}
+	for _, p := range cfg.Policies {
+		if !slices.Contains(names, p.Name) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// builtInPolicy returns a policy of the template.
+func builtInPolicy(name string) (_ node, ok bool) {
+	text, err := render("policy", name)
+	if err != nil || name != readOnly && name != everything {
+		return node{}, false
+	}
+	return literal(string(text)).item(0), true
+}
+
+// ensurePolicy adds a built-in policy, unless the configuration has a policy of that name.
+func (e *userEdit) ensurePolicy(name string) error {
+	for _, p := range e.old.Policies {
+		if p.Name == name {
+			return nil
+		}
+	}
+	policy, ok := builtInPolicy(name)
+	if !ok {
+		return fmt.Errorf("--policy: there is no policy %q: choose among %s", name, message.List(PolicyNames(e.old)))
+	}
+	e.root.list("policies").addNode(policy)
+	return nil
+}
+
+// removePolicies removes unused, unmodified built-in policies. [userEdit.ensurePolicy] can add them again.
+func (e *userEdit) removePolicies(unused func(name string) bool) {
+	list := e.root.field("policies")
+	list.removeItems(func(i int) bool {
+		name := e.old.Policies[i].Name
+		original, ok := builtInPolicy(name)
+		return ok && unused(name) && len(list.Content) > 1 && reflect.DeepEqual(original.clone(), list.item(i).clone())
+	})
+}
+
+// narrowerThanRole returns a warning if a policy refuses what a ClusterRole is likely to allow.
+func narrowerThanRole(policy, clusterRole string) []string {
+	if policy != readOnly || clusterRole == "" || clusterRole == "view" {
+		return nil
+	}
+	return []string{fmt.Sprintf("the policy read-only refuses writes, exec and Secrets, even where the ClusterRole %s "+
+		"allows them. With --policy=everything, the cluster's RBAC alone decides; to change the policy now, "+
+		"see docs/policies.md", clusterRole)}
+}

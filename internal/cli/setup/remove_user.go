@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// RemovedUser says what was removed.
+type RemovedUser struct {
+	// Config is the absolute path of the configuration file, and Configuration its parsed content.
+	Config        string
+	Configuration *config.Configuration
+	// Grants are the grants that the user had.
+	Grants []User
+	// Deleted are the paths of the files that were deleted.
+	Deleted  []string
+	Warnings []string
+}
+
+// RemoveUser removes a Unix user's client and stored credentials from this host, and calls no cluster.
+// After an error, all files are as they were.
+func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err error) {
+	e, err := editUsers(ctx, path)
+	if err != nil {
+		return r, err
+	}
+	defer e.unlock()
+	client := findUser(e.old, name)
+	if client < 0 {
+		return r, fmt.Errorf("there is no user %q: kuberelay users list shows the users; "+
+			"to remove another kind of client, edit %s", name, e.path)
+	}
+	r.Config, r.Grants = e.path, grantsOf(e.old, &e.old.Clients[client])
+	e.removeClient(client)
+	var file replacement
+	if file, r.Configuration, err = e.result(); err != nil {
+		return r, err
+	}
+	d := new(disk)
+	if err := d.replace([]replacement{file}); err != nil {
+		return r, errors.Join(err, d.undo())
+	}
+	r.Deleted, r.Warnings = deleteUserCredentials(e.path, e.old, sharedFiles(r.Configuration))
+	r.warnOfRemainingAccess()
+	return r, nil
+}
+
+// removeClient removes a client, and the stored credentials and built-in policies that only it uses.
+func (e *userEdit) removeClient(client int) {
+	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.old.Clients), client, client+1)}
+	only := func(uses func(config.Grant) bool) bool { return anyGrant(e.old, uses) && !anyGrant(others, uses) }
+	e.root.removeKeepingComments("clients", client)
+	e.root.field("credentials").removeItems(func(i int) bool {
+		name := e.old.Credentials[i].Name
+		return storedFile(e.old, name) != "" && only(func(g config.Grant) bool { return g.Credential == name })
+	})
+	e.removePolicies(func(name string) bool { return only(func(g config.Grant) bool { return g.Policy == name }) })
+}
+
+// warnOfRemainingAccess says where the user's credential is still in use, and how the user may still have access.
+func (r *RemovedUser) warnOfRemainingAccess() {
+	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
+	cfg := r.Configuration
+	for _, u := range r.Grants {
+		if u.Stored == nil {
+			continue
+		}
+		health := healthCredential(&cfg.Clusters[slices.Index(clusterNames(cfg), u.Cluster)])
+		if health != nil && health.SameUser(u.Stored) {
+			warn("health checks and discovery of the cluster %s still use a credential of %s, and failover depends on it: "+
+				"replace it with kuberelay renew --kubeconfig=FILE before you revoke it", u.Cluster, u.Name)
+		}
+		if credentialOf(cfg, u.Credential) != nil {
+			warn("%s is kept, because another client uses the credential %s", u.File, u.Credential)
+		}
+	}
+	var byGroup []string
+	for i := range cfg.Clients {
+		if slices.ContainsFunc(cfg.Clients[i].Match, func(m identify.Match) bool { return m.UnixGroup != "" }) {
+			byGroup = append(byGroup, cfg.Clients[i].Name)
+		}
+	}
+	if len(byGroup) > 0 {
+		warn("%s may still have access through the Unix groups of these clients: %s", r.Grants[0].Name, message.List(byGroup))
+	}
+}

@@ -1,0 +1,73 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"reflect"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+)
+
+// takeCluster installs a cluster's CAs and credential from a bundle, as renewed by renew --kubeconfig on
+// the first host. It removes the entries that it has handled from bundled.
+func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]bundleFile) error {
+	_, tokenFile := clusterFiles(r.dir, c.Name)
+	written := generatedServer(c.Kubeconfig.Path, c.Name, tokenFile) != nil || healthCredential(c) != nil
+	current, _ := os.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
+	ours, theirs := parseKubeconfigFor(current, c.Name), parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, c.Name)
+	if !written || ours == nil || theirs == nil {
+		return nil
+	}
+	server := theirs.Clusters[c.Name]
+	oldToken, _ := os.ReadFile(tokenFile) // there is none after init --own-credentials
+	token := bundled[tokenFile].Content
+	// Unless the account or a CA is the same, the cluster was replaced, which needs --with-config.
+	sameAccount := claimsOf(string(oldToken)).accountUID() == claimsOf(string(token)).accountUID()
+	if !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[c.Name])) {
+		if err := r.mergeKubeconfig(c, ours, theirs); err != nil {
+			return err
+		}
+		if server = ours.Clusters[c.Name]; reflect.DeepEqual(ours, theirs) {
+			delete(bundled, c.Kubeconfig.Path)
+		}
+	}
+	if oldToken != nil && token != nil && !bytes.Equal(oldToken, token) {
+		r.addToken(tokenFile, string(token), sameAccount && refuses(ctx, server, oldToken))
+		delete(bundled, tokenFile)
+	}
+	return nil
+}
+
+// parseKubeconfigFor parses a kubeconfig. It returns nil if the text is invalid, or lacks the named cluster.
+func parseKubeconfigFor(text []byte, name string) *api.Config {
+	if k, err := clientcmd.Load(text); err == nil && k.Clusters[name] != nil {
+		return k
+	}
+	return nil
+}
+
+// mergeKubeconfig copies the CAs and the credential for health checks from theirs to ours. This host keeps
+// its server address and proxy.
+func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) error {
+	server, given, changes := ours.Clusters[c.Name], theirs.Clusters[c.Name], len(r.Changes)
+	if !sharesCA(server, given) && !hasAddress(c, kubecred.BaseURL(given.Server)) {
+		return nil // the file is reported as kept
+	}
+	if len(server.CertificateAuthorityData) > 0 && len(given.CertificateAuthorityData) > 0 {
+		server = r.trust(c, server, trustedCAs(given))
+	}
+	if healthCredential(c) != nil && ours.CurrentContext == theirs.CurrentContext &&
+		!reflect.DeepEqual(ours.AuthInfos, theirs.AuthInfos) {
+		ours.AuthInfos, ours.Contexts = theirs.AuthInfos, theirs.Contexts
+		r.Changes = append(r.Changes, c.Kubeconfig.Path+" has the bundle's credential")
+	}
+	if len(r.Changes) == changes {
+		return nil
+	}
+	return r.storeServer(c, ours, server)
+}

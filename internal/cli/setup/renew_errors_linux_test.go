@@ -1,0 +1,78 @@
+package setup
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
+)
+
+// wantRenewError renews with a kubeconfig file. It checks the error's text, and that no file has changed.
+func (h *host) wantRenewError(t *testing.T, path, context string, want ...string) {
+	t.Helper()
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
+		&clientcmd.ClientConfigLoadingRules{ExplicitPath: path}, &clientcmd.ConfigOverrides{CurrentContext: context})
+	before := h.files(t)
+	_, err := Renew(t.Context(), RenewOptions{Config: h.paths().Config, Admin: kubeconfig, Context: context})
+	t.Log(err)
+	for _, text := range want {
+		if !mentions(err, text) {
+			t.Errorf("the error lacks %q", text)
+		}
+	}
+	for _, text := range []string{"struct", "canary", "--service-account"} { // renew has no such flag
+		if mentions(err, text) {
+			t.Errorf("the error has %q", text)
+		}
+	}
+	if diff := cmp.Diff(before, h.files(t)); diff != "" {
+		t.Errorf("the files have changed:\n%s", diff)
+	}
+}
+
+func TestRenewExplainsAnUnusableKubeconfig(t *testing.T) {
+	withAccount, r := firstHost(t)
+	write(t, r.Token, withAccount.issues(Lifetime))
+	withOwnCredentials, _ := ownCredentials(t, "ann-canary")
+	otherCA := api.Cluster{CertificateAuthorityData: pki.NewAuthority("other").PEM}
+	for _, h := range []*host{withAccount, withOwnCredentials} {
+		path := h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, otherCA)
+		h.wantRenewError(t, path, "", path, h.api.URL, "rotation", "both the old and the new CA")
+		h.wantRenewError(t, path, "typo", path, `no context "typo"`, "--context: c")
+		h.wantRenewError(t, path+"-missing", "", path+"-missing", "cannot read", "--kubeconfig")
+		h.wantRenewError(t, h.root, "", h.root, "is a directory", "--kubeconfig")
+
+		valid := string(must(os.ReadFile(path)))
+		for _, c := range []struct{ content, want string }{
+			{"canary", "not YAML or JSON with a kubeconfig's fields"},
+			{"users: [canary", "syntax error near line 1"},
+			{"", "has no contexts"},
+			{strings.Replace(valid, "current-context: c", "", 1), "no current context"},
+		} {
+			write(t, path, c.content)
+			h.wantRenewError(t, path, "", path, c.want)
+		}
+	}
+}
+
+func TestRenewNamesThePermissionsAfterA403(t *testing.T) {
+	forbidden := fakeapi.Text(403, `{"message":"not for ann"}`)
+	h, r := firstHost(t)
+	path := h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, api.Cluster{})
+	for _, route := range []string{"GET " + account, "POST " + accounts, "POST " + account + "/token"} {
+		write(t, r.Token, h.issues(Lifetime))
+		h.api.Handle(route, forbidden)
+		h.wantRenewError(t, path, "", path, h.api.URL, "not for ann", "serviceaccounts/token in the namespace kube-system")
+	}
+
+	h, _ = ownCredentials(t, "ann-canary")
+	h.api.Handle("POST /apis/authentication.k8s.io/v1/selfsubjectreviews", forbidden)
+	path = h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, api.Cluster{})
+	h.wantRenewError(t, path, "", h.api.URL, "403", "kubectl auth whoami")
+}

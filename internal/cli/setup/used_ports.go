@@ -1,0 +1,72 @@
+package setup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"path/filepath"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
+)
+
+// portsFile stores [usedPorts]. It is separate from the configuration file, so that it survives manual
+// edits. Every later release must be able to read it.
+const portsFile = "ports.json"
+
+// usedPorts maps each port at which a cluster is or was served to that cluster's name. Users' kubeconfigs
+// may still point at such a port, so it must not be reused for another cluster.
+type usedPorts map[int]string
+
+// readUsedPorts returns the ports recorded in dir, and the ports that cfg uses.
+func readUsedPorts(dir string, cfg *config.Configuration) (usedPorts, error) {
+	used := usedPorts{}
+	// Earlier releases kept no record, but added each cluster to the kubeconfig of the machine's users.
+	if k, err := clientcmd.LoadFromFile(filepath.Join(dir, clientKubeconfig)); err == nil {
+		for name, c := range k.Clusters {
+			if server, err := url.Parse(c.Server); err == nil {
+				used.add(server.Host, name)
+			}
+		}
+	}
+	path := filepath.Join(dir, portsFile)
+	var recorded usedPorts
+	text, err := textfile.Read(path)
+	if err == nil {
+		err = json.Unmarshal(text, &recorded)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read from %s which ports clusters have had: %w: restore the file from your backup or from another host",
+			path, err)
+	}
+	maps.Copy(used, recorded)
+	used.addListeners(cfg)
+	return used, nil
+}
+
+func (u usedPorts) add(address, cluster string) {
+	if port, isTCP := portOf(address); isTCP && cluster != "" {
+		u[port] = cluster
+	}
+}
+
+func (u usedPorts) addListeners(cfg *config.Configuration) {
+	for i := range cfg.Listeners {
+		l := &cfg.Listeners[i]
+		if advertised, err := url.Parse(l.AdvertiseURL); err == nil {
+			u.add(advertised.Host, l.Cluster)
+		}
+		u.add(l.Address, l.Cluster)
+	}
+}
+
+// file encodes u as portsFile.
+func (u usedPorts) file() bundleFile {
+	text, _ := json.MarshalIndent(u, "", "  ") // numbers and strings always marshal
+	return bundleFile{Name: portsFile, Content: append(text, '\n')}
+}

@@ -1,0 +1,128 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+)
+
+// User is one grant of a client that matches exactly one Unix user.
+type User struct {
+	Name string
+	config.Grant
+	// File is the path of the credential that [AddUser] has stored; "" for any other credential.
+	File string
+	// Stored is that credential; nil if there is none, or if it cannot be read.
+	Stored *kubecred.Credential
+}
+
+// Users returns the grants of a configuration's Unix users. A user without any has one empty grant.
+func Users(cfg *config.Configuration) (all []User) {
+	for i := range cfg.Clients {
+		all = append(all, grantsOf(cfg, &cfg.Clients[i])...)
+	}
+	return all
+}
+
+func grantsOf(cfg *config.Configuration, c *config.Client) (all []User) {
+	name := unixUserOf(c)
+	if name == "" {
+		return nil
+	}
+	if len(c.Grants) == 0 {
+		return []User{{Name: name}}
+	}
+	for _, g := range c.Grants {
+		u := User{Name: name, Grant: g, File: storedFile(cfg, g.Credential)}
+		if u.File != "" {
+			u.Stored = kubecred.Load(u.File)
+		}
+		all = append(all, u)
+	}
+	return all
+}
+
+// storedFile returns the path of a credential that [AddUser] has stored; "" for any other.
+func storedFile(cfg *config.Configuration, credential string) string {
+	if c := credentialOf(cfg, credential); c != nil && c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path) {
+		return c.Kubeconfig.Path
+	}
+	return ""
+}
+
+// unixUserOf returns the Unix user that a client matches, or "" unless there is exactly one.
+func unixUserOf(c *config.Client) (name string) {
+	for _, m := range c.Match {
+		switch {
+		case c.People != nil, m.UnixGroup != "", m.UnixUser != "" && name != "":
+			return ""
+		case m.UnixUser != "":
+			name = m.UnixUser
+		}
+	}
+	return name
+}
+
+// findUser returns the index of a Unix user's client, or -1. name is the user's or the client's name.
+func findUser(cfg *config.Configuration, name string) int {
+	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return unixUserOf(&c) == name })
+	if i >= 0 && name != "" {
+		return i
+	}
+	return slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name && unixUserOf(&c) != "" })
+}
+
+// anyGrant reports whether a configuration has a grant that matches.
+func anyGrant(cfg *config.Configuration, matches func(config.Grant) bool) bool {
+	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool { return slices.ContainsFunc(c.Grants, matches) })
+}
+
+// userEdit is a configuration file while a command changes its users.
+type userEdit struct {
+	*document
+	path, dir string
+	old       *config.Configuration
+	unlock    func()
+}
+
+func editUsers(ctx context.Context, path string) (_ *userEdit, err error) {
+	if path, err = filepath.Abs(path); err != nil {
+		return nil, err
+	}
+	e := &userEdit{path: path, dir: filepath.Dir(path)}
+	if e.unlock, err = lockClusters(ctx, e.dir); err != nil {
+		return nil, err
+	}
+	var text []byte
+	if text, e.old, err = readConfiguration(path); err == nil {
+		e.document, err = parseDocument(text)
+	}
+	if err != nil {
+		e.unlock()
+		return nil, err
+	}
+	return e, nil
+}
+
+// result returns the edited file as text and parsed.
+func (e *userEdit) result() (replacement, *config.Configuration, error) {
+	text, err := e.encode()
+	if err != nil {
+		return replacement{}, nil, err
+	}
+	cfg, err := config.Parse(text, e.path)
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		err = e.invalid(fmt.Errorf("%s: %w", problems[0].Path, problems[0].Err))
+	}
+	return replacement{e.path, text}, cfg, err
+}
+
+func (e *userEdit) invalid(problem error) error {
+	return fmt.Errorf("that would make %s invalid, so nothing was changed: %w", e.path, problem)
+}

@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// A cluster stops listing an API server that has stopped or crashed. Such a server is retained as a
+// member, so that it shows in the status and the metrics, and can take over after a restart. Its address
+// may be reassigned, so the member is on standby until package verify has verified it again.
+
+const (
+	// retention is how long an unlisted server is retained.
+	retention = 24 * time.Hour
+	// replacementWindow is how long a new server may be listed before the one that it replaces leaves.
+	replacementWindow = time.Hour
+	// maxUnlisted limits the retained servers, and maxSeen the addresses that are known not to be new.
+	// The oldest ones are dropped first.
+	maxUnlisted = 16
+	maxSeen     = 256
+)
+
+// listChange records when an address has left or joined the cluster's list.
+type listChange struct {
+	address string
+	at      time.Time
+}
+
+func addressesOf(changes []listChange) (addresses []string) {
+	for _, c := range changes {
+		addresses = append(addresses, c.address)
+	}
+	return addresses
+}
+
+// listHistory tells a replaced server from a failed one, by the addresses that earlier lookups returned.
+type listHistory struct {
+	seen  []string     // empty before the first lookup; the most recently listed come last
+	added []listChange // new addresses that have replaced no server yet
+}
+
+// advance records a lookup that has returned listed, and returns the unlisted servers to retain.
+func (h *listHistory) advance(before serverList, listed []string, worked func(string) bool, now time.Time) []listChange {
+	isListed := func(address string) bool { return slices.Contains(listed, address) }
+	first, known := len(h.seen) == 0, slices.Concat(h.seen, before.addresses, addressesOf(before.unlisted))
+	h.added = slices.DeleteFunc(h.added, func(c listChange) bool {
+		return !isListed(c.address) || now.Sub(c.at) > replacementWindow
+	})
+	for _, address := range listed {
+		if !slices.Contains(known, address) {
+			h.added = append(h.added, listChange{address, now})
+		}
+	}
+	if first {
+		h.seen = known
+	}
+	h.seen = lastN(append(slices.DeleteFunc(h.seen, isListed), listed...), maxSeen)
+
+	takeReplacement := func() (ok bool) {
+		if ok = len(h.added) > 0; ok {
+			h.added = h.added[1:]
+		}
+		return ok
+	}
+	var left, earlier []listChange
+	for _, address := range before.addresses {
+		if !isListed(address) && !takeReplacement() && worked(address) {
+			left = append(left, listChange{address, now})
+		}
+	}
+	for _, c := range before.unlisted {
+		if !isListed(c.address) && !c.expired(now) && !takeReplacement() {
+			earlier = append(earlier, c)
+		}
+	}
+	if first { // these may have been listed for years, so they replace only servers from the cache
+		h.added = nil
+	}
+	return lastN(append(earlier, left...), maxUnlisted)
+}
+
+func (c listChange) expired(now time.Time) bool { return now.Sub(c.at) >= retention }
+
+func lastN[T any](s []T, n int) []T { return s[max(0, len(s)-n):] }
+
+// DropUnlisted stops retaining a server that the cluster no longer lists. It ignores other upstreams.
+func (c *Cluster) DropUnlisted(id string) {
+	c.discovery.dropUnlisted(func(s listChange) bool { return s.address == id })
+}
+
+func (d *discovery) dropUnlisted(matches func(listChange) bool) {
+	c := d.cluster
+	d.mu.Lock()
+	list := d.found.load()
+	found := slices.ContainsFunc(list.unlisted, matches)
+	if found {
+		list.unlisted = slices.DeleteFunc(slices.Clone(list.unlisted), matches)
+		d.store(list)
+	}
+	d.mu.Unlock()
+	if !found {
+		return
+	}
+	if err := c.members.refresh(); err != nil {
+		c.log.Warn("cannot drop an unlisted API server", zap.Error(err))
+	}
+	c.tasks.run(func(context.Context) { c.hooks.Changed() }) // the caller of a drain may hold the hook's lock
+}
+
+// onStandby reports whether the member is retained and not verified. It then gets no requests, and has no
+// effect on other members.
+func (m *member) onStandby() bool { return m != nil && m.retained && !m.verified() }
+
+// class returns the member's balancer class for a health state.
+func (m *member) class(s health.State, cause health.ResultKind) balancer.Class {
+	if m.onStandby() {
+		return balancer.Down
+	}
+	return class(s, cause)
+}
+
+// activeServers returns the health of the members that are not on standby.
+func (c *Cluster) activeServers() []health.Status {
+	return slices.DeleteFunc(c.group.Snapshot(), func(s health.Status) bool { return c.member(s.ID).onStandby() })
+}
+
+// onlyRetainedLeft reports whether no member is usable and responsive, apart from retained ones.
+func (c *Cluster) onlyRetainedLeft() bool {
+	return !slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool {
+		m := c.member(s.ID)
+		return m != nil && !m.retained && class(s.State, s.Cause) < balancer.Down && !c.group.LastResort(s.ID)
+	})
+}
+
+// probeRetained probes the retained members whose standby may have to end, because no other member is
+// READY, or to begin, because another is: see [verify.Probe.LastResort].
+func (c *Cluster) probeRetained() {
+	for id, m := range c.members.all() {
+		if m.retained && m.onStandby() != c.hasOtherReady(id) {
+			c.group.ProbeNow(id)
+		}
+	}
+}

@@ -1,0 +1,209 @@
+package configdiff
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// Rights describes whose permissions differ between two configurations. Clients with the same change share a
+// sentence. A client's effective permissions also depend on the cluster's RBAC. The last sentences describe
+// changes to recordings: see [AboutRecordings].
+func Rights(old, now *config.Configuration) (sentences []string) {
+	of := comparison{
+		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
+		after:  byName(now.Policies, func(p *policy.Config) string { return p.Name }),
+		known:  make(map[[2]string][]difference),
+	}
+	clients := byName(old.Clients, func(c *config.Client) string { return c.Name })
+	same := make(map[string][]string) // client names, by description of the change
+	var order []string
+	compare := func(name string, before, after *config.Client) {
+		for _, change := range of.client(before, after) {
+			if same[change] == nil {
+				order = append(order, change)
+			}
+			same[change] = append(same[change], name)
+		}
+	}
+	for i := range now.Clients {
+		c := &now.Clients[i]
+		before := clients[c.Name]
+		if delete(clients, c.Name); before == nil {
+			before = &config.Client{}
+		}
+		compare(c.Name, before, c)
+	}
+	for i := range old.Clients {
+		if c := &old.Clients[i]; clients[c.Name] != nil {
+			compare(c.Name, c, &config.Client{})
+		}
+	}
+	sentences, less := listenerPermissions(old, now)
+	for _, change := range order {
+		sentence := message.List(same[change]) + ": " + change
+		if strings.HasPrefix(change, mayNoLonger) {
+			less = append(less, sentence)
+		} else {
+			sentences = append(sentences, sentence)
+		}
+	}
+	// Only the removed permissions are shortened. New permissions are always listed in full.
+	return slices.Concat(sentences, shorten(less, "permissions that are gone"), earlierRecordings(old, now))
+}
+
+const (
+	// mayNow and mayNoLonger begin the descriptions of added and removed permissions.
+	mayNow, mayNoLonger = "may now ", "may no longer "
+	// maxListed limits how many removed permissions of a policy are listed, and how many items of each.
+	maxListed = 10
+)
+
+// comparison holds the policies of two configurations by name, and caches their differences.
+type comparison struct {
+	before, after map[string]*policy.Config
+	known         map[[2]string][]difference // by the names of the policy before and after
+}
+
+// client says what has changed for one client.
+func (of *comparison) client(before, after *config.Client) (changes []string) {
+	had := byName(before.Grants, grantKey)
+	for i := range after.Grants {
+		g := &after.Grants[i]
+		b := had[grantKey(g)]
+		delete(had, grantKey(g))
+		switch {
+		case b == nil && g.OnRequest != nil:
+			changes = append(changes, fmt.Sprintf("may now request policy %s at cluster %s, %s%s",
+				g.Policy, g.Cluster, termsText(g.OnRequest), recordedText(g)))
+		case b == nil:
+			changes = append(changes, fmt.Sprintf("may now use cluster %s (policy %s)%s", g.Cluster, g.Policy, recordedText(g)))
+		default:
+			changes = append(changes, of.grant(b, g)...)
+		}
+	}
+	for i := range before.Grants {
+		switch g := &before.Grants[i]; {
+		case had[grantKey(g)] == nil:
+		case g.OnRequest != nil:
+			changes = append(changes, fmt.Sprintf(mayNoLonger+"request policy %s at cluster %s", g.Policy, g.Cluster))
+		default:
+			changes = append(changes, mayNoLonger+"use cluster "+g.Cluster)
+		}
+	}
+	hasGrants := len(before.Grants) > 0 && len(after.Grants) > 0
+	if hasGrants && !reflect.DeepEqual(before.AllowImpersonation, after.AllowImpersonation) {
+		changes = append(changes, "may use --as for other users or groups than before")
+	}
+	switch existed := before.Name != "" && after.Name != ""; {
+	case existed && after.FallThrough && !before.FallThrough:
+		changes = append(changes, mayNow+"use the clusters of other clients that they match (fallThrough)")
+	case existed && before.FallThrough && !after.FallThrough:
+		changes = append(changes, mayNoLonger+"use the clusters of other clients that they match (fallThrough)")
+	}
+	return changes
+}
+
+// grantKey identifies a grant among those of one client. For a requestable grant, it includes the policy.
+func grantKey(g *config.Grant) string {
+	if g.OnRequest != nil {
+		return g.Cluster + " " + g.Policy // no name has a space
+	}
+	return g.Cluster
+}
+
+// grant says what has changed in a grant.
+func (of *comparison) grant(before, after *config.Grant) (changes []string) {
+	at, whom := "at cluster "+after.Cluster, ""
+	if after.OnRequest != nil {
+		at, whom = "on request "+at, " when using policy "+after.Policy+" on request"
+		if !reflect.DeepEqual(before.OnRequest, after.OnRequest) {
+			changes = append(changes, fmt.Sprintf("may request policy %s at cluster %s on other terms: %s",
+				after.Policy, after.Cluster, termsText(after.OnRequest)))
+		}
+	}
+	for _, d := range of.policies(before.Policy, after.Policy) {
+		changes = append(changes, fmt.Sprintf("%s %s %s", d.what, at, d.source))
+	}
+	if had, has := listedNamespaces(before, of.before), listedNamespaces(after, of.after); !slices.Equal(had, has) {
+		if len(has) > 0 {
+			changes = append(changes,
+				fmt.Sprintf(mayNow+"list the namespaces %s %s (listNamespaces)", strings.Join(has, ", "), at))
+		} else {
+			changes = append(changes,
+				fmt.Sprintf(mayNoLonger+"list the namespaces %s %s (listNamespaces)", message.ListFirst(maxListed, had), at))
+		}
+	}
+	credentialUserChanged := after.Impersonate.User == "" && before.Credential != after.Credential
+	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || credentialUserChanged {
+		changes = append(changes, "is another user, or in other groups, at cluster "+after.Cluster+whom)
+	}
+	switch {
+	case after.Record && !before.Record:
+		changes = append(changes, "exec sessions are now recorded at cluster "+after.Cluster+whom)
+	case before.Record && !after.Record:
+		changes = append(changes, "new exec sessions are no longer recorded at cluster "+after.Cluster+whom)
+	}
+	return changes
+}
+
+// listedNamespaces returns the names and patterns that a grant's listNamespaces lets its client list.
+func listedNamespaces(g *config.Grant, policies map[string]*policy.Config) []string {
+	if g.ListNamespaces != config.ListNamespacesAllowed {
+		return nil
+	}
+	return policies[g.Policy].Namespaces()
+}
+
+func recordedText(g *config.Grant) string {
+	if g.Record {
+		return "; exec sessions are recorded"
+	}
+	return ""
+}
+
+func termsText(o *config.OnRequest) string {
+	if o.Approvals == 0 {
+		return "for up to " + message.Duration(o.MaxFor) + " without approval"
+	}
+	return fmt.Sprintf("for up to %s, approvals: %d of %s",
+		message.Duration(o.MaxFor), o.Approvals, message.List(slices.Sorted(maps.Keys(o.Approvers))))
+}
+
+// difference is what one policy allows and another does not.
+type difference struct {
+	what   string // "may no longer delete pods"
+	source string // "(rules[2] of policy ops)"
+}
+
+// policies returns the permissions that are added and removed when the policy named after replaces the
+// policy named before.
+func (of *comparison) policies(before, after string) (all []difference) {
+	key := [2]string{before, after}
+	if known, found := of.known[key]; found {
+		return known
+	}
+	b, a := of.before[before], of.after[after]
+	add := func(may string, permissions []policy.Right, by string) {
+		for _, r := range permissions {
+			all = append(all, difference{may + r.What, fmt.Sprintf("(rules[%d] of policy %s)", r.Rule, by)})
+		}
+	}
+	if !reflect.DeepEqual(b.Rules, a.Rules) {
+		add(mayNow, a.Beyond(*b, math.MaxInt), after)
+		gone := b.Beyond(*a, maxListed)
+		add(mayNoLonger, gone[:min(len(gone), maxListed)], before)
+		if more := len(gone) - maxListed; more > 0 {
+			all = append(all, difference{fmt.Sprintf(mayNoLonger+"do %d other things", more), "(policy " + before + ")"})
+		}
+	}
+	of.known[key] = all
+	return all
+}

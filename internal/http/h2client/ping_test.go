@@ -1,0 +1,68 @@
+package h2client
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+)
+
+func TestALatePingEndsAWriteOnlyAfter45Seconds(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		watch, _ := s.watch()
+		write, last := s.send(Request{Method: "DELETE", Target: "/", Host: "a", Write: true}), time.Now()
+		for i, c := range []*call{watch, write} {
+			fails(t, c, ErrPingTimeout)
+			if took, want := time.Since(last), []time.Duration{10 * time.Second, 45 * time.Second}[i]; took != want || s.Ready() {
+				t.Errorf("request %d ended after %v, want %v and no room for another", i, took, want)
+			}
+		}
+	})
+}
+
+func (s *scene) liveness() Liveness { return s.State(time.Now()).Liveness }
+
+func TestOnlyAnAcknowledgementSatisfiesRequirePing(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		_, p := s.watch()
+		s.RequirePing()
+		p.data(1, false, "an event that was on its way")
+		next := s.get()
+		if p.got("PING ack=false"); s.liveness() != Stale {
+			t.Errorf("liveness %d before the acknowledgement, want Stale", s.liveness())
+		}
+		changed := s.State(time.Now()).Changed
+		_ = p.WritePing(true, [8]byte{})
+		if <-changed; s.liveness() != Live {
+			t.Errorf("liveness %d after the acknowledgement, want Live", s.liveness())
+		}
+		p.got("HEADERS 3")
+		p.serves(3, next)
+	})
+}
+
+func TestAfterIdleModeAReadGoesOutWithAPing(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		s.evidence = func() silence.Evidence { return silence.Evidence{Resting: true} }
+		c, p := s.watch()
+		c.body().Close()
+		p.got("CANCEL 1")
+		<-time.After(silence.RestingPingAfter - time.Second)
+		p.got()
+		<-time.After(time.Second)
+		p.got("PING ack=false")
+		_ = p.WritePing(true, [8]byte{})
+		<-time.After(20 * time.Second)
+		if s.liveness() != Idle {
+			t.Errorf("liveness %d, want Idle", s.liveness())
+		}
+		p.got() // taking a snapshot sends nothing
+		read := s.get()
+		p.got("PING ack=false", "HEADERS 3")
+		<-time.After(wakeTimeout)
+		if p.got("CANCEL 3"); s.liveness() != Stale {
+			t.Errorf("liveness %d after the ping's timeout, want Stale", s.liveness())
+		}
+		s.accept().serves(1, read)
+	})
+}

@@ -1,0 +1,125 @@
+package h2client
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+)
+
+// Liveness says whether a connection is known to work. A higher value is better.
+type Liveness uint8
+
+const (
+	// None means that no connection has room for another stream.
+	None Liveness = iota
+	// Stale means that the connection has to respond to a ping before it is used. A ping is overdue, this
+	// machine's source address has changed, or [Transport.RequirePing] was called.
+	Stale
+	// Idle means that the connection has had few pings because of idle mode. A read may use it, and fails
+	// with [ErrRefused] unless the connection responds within wakeTimeout.
+	Idle
+	// Live means that the connection's pings are current.
+	Live
+)
+
+// Recently is how long received data alone shows that a connection works.
+const Recently = time.Second
+
+// State is a snapshot of a [Transport] and its best connection, for a caller that chooses between
+// this and other connections. Times are zero for what has not happened.
+type State struct {
+	DialBegan  time.Time // the start of the dial that is under way
+	DialFailed time.Time // when a dial last failed
+	// Changed is closed when a dial ends, a ping gets its response, or a connection ends.
+	Changed <-chan struct{}
+
+	Liveness  Liveness
+	Conn      Conn      // valid unless Liveness is None, like the fields below
+	Dialed    time.Time // when the connection's dial began
+	LastFrame time.Time
+	PingSent  time.Time // when the outstanding ping was sent
+	Busy      bool      // a short request is in flight, or its response has not been read
+}
+
+// State returns the current state. It sends nothing, and does not wait.
+func (t *Transport) State(now time.Time) (s State) {
+	t.mu.Lock()
+	conns := t.conns
+	s.DialFailed, s.Changed = t.dialFailed, t.changed
+	if t.dialing != nil {
+		s.DialBegan = t.dialing.began
+	}
+	t.mu.Unlock()
+	for _, c := range conns {
+		if other := c.describe(s, now); other.Liveness > s.Liveness {
+			s = other
+		}
+		if s.Liveness == Live {
+			break
+		}
+	}
+	return s
+}
+
+// describe returns s with the fields of this connection.
+func (c *conn) describe(s State, now time.Time) State {
+	c.mu.Lock()
+	s.Conn, s.Dialed, s.LastFrame, s.PingSent, s.Busy = Conn{c}, c.dialed, c.lastFrame, c.pingSent, c.short > 0
+	room, needsAck, idle := c.hasRoom(), c.needsAck, c.waking || c.idleMode && c.timeoutFrom.IsZero()
+	c.mu.Unlock()
+	// Only the wall clock counts a laptop's sleep.
+	switch quiet := max(now.Sub(s.LastFrame), now.Sub(s.LastFrame.Round(0))); {
+	case !room:
+		s.Liveness = None
+	case needsAck:
+		s.Liveness = Stale
+	case quiet < Recently, quiet < silence.PingOverdue && silence.SourceUnchanged(c.socket):
+		s.Liveness = Live
+	case idle:
+		s.Liveness = Idle
+	default:
+		s.Liveness = Stale
+	}
+	return s
+}
+
+// Conn is one connection of a [Transport]. It is safe for concurrent use.
+type Conn struct{ c *conn }
+
+// Peer returns the server's address, and when the connection was opened.
+func (c Conn) Peer() (net.Addr, time.Time) { return c.c.socket.RemoteAddr(), c.c.opened }
+
+// Ping sends a ping unless one is outstanding.
+func (c Conn) Ping() {
+	c.c.mu.Lock()
+	defer c.c.mu.Unlock()
+	c.c.ensurePing()
+}
+
+// Send starts a request, whose response [Body.Response] returns. The stream ends when ctx does. An error
+// means that nothing was sent.
+func (c Conn) Send(ctx context.Context, r *Request) (*Body, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	return c.c.open(ctx, r)
+}
+
+// Drain keeps new streams off the connection, and closes it after its last one.
+func (c Conn) Drain() {
+	c.c.drain()
+	c.c.closeIdle(true)
+}
+
+// GotGoAway reports whether the server has sent a GOAWAY frame.
+func (c Conn) GotGoAway() bool {
+	c.c.mu.Lock()
+	defer c.c.mu.Unlock()
+	return c.c.gotGoAway
+}
+
+// Echoes returns a flag in which the caller records that the server echoes request IDs on this connection.
+func (c Conn) Echoes() *atomic.Bool { return &c.c.echoes }

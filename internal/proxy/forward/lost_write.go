@@ -1,0 +1,157 @@
+package forward
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"regexp"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+)
+
+// Write is a client's write after its attempts, and before the client gets the result. Through it, package
+// writeretry can try again. It is valid during the call of [Listener.AfterWrite].
+type Write struct {
+	*Request
+	// Failure is what the client will get. If it is nil, the client gets the upstream's response.
+	Failure *Failure
+	x       *exchange
+}
+
+// lostWrite says where a write has lost its response. The requests that follow it up go to the same cluster,
+// over new and verified connections, and to another upstream if possible.
+type lostWrite struct {
+	set    bool
+	origin string // see [upstream.Options.Origin]
+	avoid  []string
+}
+
+// afterWrite lets the listener replace the result of a write.
+func (x *exchange) afterWrite(f *Failure) *Failure {
+	if x.Listener.AfterWrite == nil || x.Result.Attempts == 0 || x.LongRunning || x.safe() {
+		return f
+	}
+	w := Write{x.Request, f, x}
+	x.Listener.AfterWrite(&w)
+	if w.Failure != nil {
+		w.dropResponse()
+	}
+	return w.Failure
+}
+
+// Payload returns the request's body. ok is false if that is not in memory.
+func (w *Write) Payload() (body []byte, ok bool) {
+	return w.x.out.request.Payload, w.x.out.request.Body == nil
+}
+
+// ResponseCode returns the upstream's status code. It is valid only while Failure is nil.
+func (w *Write) ResponseCode() int { return w.x.at.resp.StatusCode }
+
+// ResponseHeader returns the upstream's headers. It is valid only while Failure is nil.
+func (w *Write) ResponseHeader() http.Header { return w.x.at.resp.Header }
+
+// AwaitResponse reads the response into memory, up to 16 MiB. If the response is truncated, it sets Failure.
+func (w *Write) AwaitResponse() {
+	if w.Failure != nil {
+		return
+	}
+	at := &w.x.at
+	body, err := io.ReadAll(io.LimitReader(at.resp.Body, callLimit))
+	if err == nil {
+		at.resp.Body = &peekedBody{ReadCloser: at.resp.Body, unread: body, seen: body}
+		return
+	}
+	at.outcome = w.deadlineOf(at.sent).ignoreClientTimeout(classifyError(at.ctx, err))
+	w.Cluster.observe(at.Value(), at.outcome, err)
+	w.dropResponse()
+	w.Failure = &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
+}
+
+// dropResponse ends the current attempt, whose response the client does not get.
+func (w *Write) dropResponse() {
+	if w.x.at.open {
+		w.x.discardAttempt()
+		w.x.endAttempt()
+	}
+}
+
+// Lost returns the 502 or 504 of a write whose response was lost, here or behind a kuberelay host. It returns
+// nil after any other result, and for a write that was cancelled or revoked.
+func (w *Write) Lost() *Failure {
+	at := &w.x.at
+	switch {
+	case w.HTTP.Context().Err() != nil, w.Failure != nil && EndedHere(w.Failure.Cause):
+		return nil
+	case w.Failure == nil:
+		return lostAtHost(at.resp)
+	}
+	switch at.outcome {
+	case outcomeReset, outcomeStaleConn, outcomeMismatched, outcomeTimeout, outcomeAbandoned:
+		return w.Failure
+	}
+	return nil
+}
+
+// transportError matches the text of an [h1.Error] for a request that was sent. In every release, a host's
+// 502 for a revoked write differs from that for a lost one only in lacking such a text.
+var transportError = regexp.MustCompile(`:\d+, (write|response header)[: ]`)
+
+// lostAtHost returns the failure that a response stands for, if a kuberelay host has lost the real one.
+func lostAtHost(resp *http.Response) *Failure {
+	if resp.StatusCode != http.StatusBadGateway && resp.StatusCode != http.StatusGatewayTimeout {
+		return nil
+	}
+	var s metav1.Status
+	if json.Unmarshal(peekBody(resp), &s) != nil || s.Details == nil || len(s.Details.Causes) != 1 {
+		return nil
+	}
+	cause := s.Details.Causes[0].Type
+	if cause != answer.CauseLost && cause != answer.CauseTimeout || !transportError.MatchString(s.Message) {
+		return nil
+	}
+	return &Failure{Answer: answer.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message}}
+}
+
+// BeginRetry charges the retry of a lost write to the budget, and counts it. It returns false if the retry is
+// not allowed. Otherwise the caller may call [Write.Repeat] once and [Write.ReadBack], and has to set Failure
+// unless the repeat succeeds.
+func (w *Write) BeginRetry() bool {
+	x := w.x
+	if !x.retry.hasAttemptsLeft(x.maxRetries(), false) || x.Permit.Check() != nil ||
+		!x.retry.chargeRetry(new(attempt), false) {
+		return false
+	}
+	x.after = lostWrite{set: true, origin: x.at.Value().Origin}
+	if w.Failure != nil { // a host that has reported the loss is itself alive
+		x.after.avoid = []string{x.at.ID()}
+	}
+	w.dropResponse()
+	if count := x.Cluster.Hooks.Retry; count != nil {
+		count("lost_write")
+	}
+	return true
+}
+
+// Repeat sends the write again, and awaits the whole response. A body that is not nil is JSON, and replaces
+// the client's.
+func (w *Write) Repeat(body []byte) {
+	x := w.x
+	if body != nil {
+		x.Body.release()
+		x.Body.Payload, x.out.scheme = body, ""
+		x.HTTP.Header.Set("Content-Type", "application/json")
+	}
+	if w.Failure = x.roundTrip(time.Now(), x.after.avoid...); w.Failure != nil {
+		x.endAttempt()
+	}
+	w.AwaitResponse()
+}
+
+// ReadBack serves a read that decides the write's result.
+func (w *Write) ReadBack(read *Request) {
+	read.after = w.after
+	Serve(read)
+}

@@ -1,0 +1,57 @@
+package forward_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+var retryWrites = testdaemon.EditListener(func(l *config.Listener) { l.RetryWrites = new(true) })
+
+func TestWhatCountsAsLost(t *testing.T) {
+	t.Parallel()
+	fromHost := func(s answer.Status) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Write(w, r.Header.Get("Audit-Id")) })
+	}
+	for name, test := range map[string]struct {
+		first http.Handler
+		code  int
+		moves bool
+	}{
+		"a reset":              {fakeapi.RST(), 200, true},
+		"a truncated response": {fakeapi.RSTMidBody(100_000, 50_000), 200, true},
+		"a host's 502":         {fromHost(answer.BadGateway("a:443, response header (reused connection): EOF")), 200, false},
+		"a host's 504":         {fromHost(answer.Timeout("a:443, response header: the server is DOWN")), 200, false},
+		"a host's revocation":  {fromHost(answer.BadGateway("an operator has revoked the client")), 502, false},
+		"a gateway's 502":      {fakeapi.Text(502, "bad gateway"), 502, false},
+		"the server's own 504": {fakeapi.Timeout504(), 504, false},
+		"a leader change":      {fakeapi.Text(500, "etcdserver: leader changed"), 500, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const put = "PUT " + testdaemon.Pods + "/a"
+			r := testdaemon.Start(t, testdaemon.Servers(t, 2), retryWrites)
+			bound := r.Bound()
+			r.Servers[bound].Handle(put, test.first, fakeapi.Text(200, "same"))
+			r.Servers[1-bound].Handle(put, fakeapi.Text(200, "other"))
+			if got := r.Do("PUT", testdaemon.Pods+"/a", "{}"); got.Code != test.code || (got.Body == "other") != test.moves {
+				t.Errorf("got %d %.200q, want %d, from the other server: %t", got.Code, got.Body, test.code, test.moves)
+			}
+		})
+	}
+}
+
+func TestTheOnlyAddressGetsTheRepeatOverANewConnection(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
+	r.Do("GET", testdaemon.Pods+"?watch=true", "") // it waits for an HTTP/2 connection
+	r.Handle("PUT "+testdaemon.Pods+"/a", fakeapi.ResetStreamMidBody(1), fakeapi.Text(200, "{}"))
+	got, sent := r.Do("PUT", testdaemon.Pods+"/a", "{}"), r.Servers[0].Requests("PUT "+testdaemon.Pods+"/a")
+	if got.Code != 200 || len(sent) != 2 || sent[1].Reused {
+		t.Errorf("got %+v after %+v", got, sent)
+	}
+}

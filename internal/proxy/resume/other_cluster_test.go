@@ -1,0 +1,28 @@
+package resume_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+// The pool still has the previous cluster's servers, so no check of an upstream would end the watch.
+func TestAWatchIsNotResumedOnceTheKubeconfigNamesAnotherCluster(t *testing.T) {
+	t.Parallel()
+	s := testdaemon.NewStreams(t, 2)
+	var origin atomic.Value
+	origin.Store("")
+	s.Cluster.Origin = func() string { return origin.Load().(string) }
+	events := s.Watch("&resourceVersion=100")
+	s.Next(events, s.History.Happen("ADDED", "a"))
+
+	origin.Store("another cluster")
+	s.Servers[s.History.Serving()].Down()
+	s.History.Happen("ADDED", "b")
+	if event, err := fakeapi.ReadPodEvent(events); err == nil {
+		t.Errorf("the watch continues with %+v", event)
+	}
+	s.WantResumes("lost impossible")
+}

@@ -1,0 +1,213 @@
+package writeretry_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// event is what happens to one request at a simulated cluster.
+type event int
+
+const (
+	served     event = iota
+	lostBefore       // the server dies before it processes the request
+	lostAfter        // it dies before it responds
+	truncated        // it dies during its response
+	refused          // it responds 429
+	replaced         // another client replaces the object, and then the request is served
+	events
+)
+
+// store is a cluster with one object, whose clock is an hour ahead of kuberelay's.
+type store struct {
+	mu     sync.Mutex
+	script []event // for the next requests; later ones are served
+	object *metav1.ObjectMeta
+
+	requests, writes int
+	applied          bool // a write has changed the object
+	lostSuccessor    bool // a repeated DELETE has removed another client's object
+}
+
+func serverTime() metav1.Time { return metav1.NewTime(time.Now().Add(time.Hour).UTC()) }
+
+func (s *store) dial(context.Context, string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	go func() {
+		defer server.Close()
+		if r, err := http.ReadRequest(bufio.NewReader(server)); err == nil {
+			body, _ := io.ReadAll(r.Body)
+			<-time.After(70 * time.Millisecond)
+			io.WriteString(server, s.serve(r.Method, body))
+		}
+	}()
+	return client, nil
+}
+
+func (s *store) serve(method string, body []byte) (wire string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e, code := served, http.StatusTooManyRequests
+	if s.requests++; len(s.script) > 0 {
+		e, s.script = s.script[0], s.script[1:]
+	}
+	if method != "GET" {
+		s.writes++
+	}
+	if e == replaced {
+		s.object = &metav1.ObjectMeta{Name: "a", UID: "successor", CreationTimestamp: serverTime()}
+	}
+	if e != lostBefore && e != refused {
+		code = s.apply(method, body)
+	}
+	text := []byte(notFound)
+	if s.object != nil {
+		text, _ = json.Marshal(metav1.PartialObjectMetadata{ObjectMeta: *s.object})
+	}
+	wire = fmt.Sprintf("HTTP/1.1 %d -\r\nDate: %s\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
+		code, serverTime().Format(http.TimeFormat), len(text), text)
+	switch e {
+	case lostBefore, lostAfter:
+		return ""
+	case truncated:
+		return wire[:len(wire)-1]
+	default:
+		return wire
+	}
+}
+
+func (s *store) apply(method string, body []byte) (code int) {
+	var sent struct {
+		Metadata      metav1.ObjectMeta
+		Preconditions metav1.Preconditions
+	}
+	_ = json.Unmarshal(body, &sent) // a GET has no body
+	switch uid := sent.Preconditions.UID; {
+	case method == "POST" && s.object == nil:
+		s.object = &metav1.ObjectMeta{Name: "a", UID: "created", CreationTimestamp: serverTime(), Labels: sent.Metadata.Labels}
+	case s.object == nil:
+		return http.StatusNotFound
+	case method == "GET":
+		return http.StatusOK
+	case method == "POST", uid != nil && *uid != s.object.UID:
+		return http.StatusConflict
+	case method == "DELETE":
+		s.lostSuccessor, s.object = s.writes > 1 && s.object.UID == "successor", nil
+	}
+	s.applied = true
+	return http.StatusOK
+}
+
+// write sends a request for the object through a proxy, and returns the status.
+func write(t *testing.T, c *proxy.Cluster, flag bool, method string) int {
+	path, body := pods+"/a", `{"metadata":{"name":"a","labels":{"by":"client"}}}`
+	switch method {
+	case "POST":
+		path = pods
+	case "DELETE":
+		body = ""
+	}
+	w := httptest.NewRecorder()
+	proxy.NewHandler(proxy.Options{
+		Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
+		RetryWrites: &flag,
+	}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body)))
+	return w.Code
+}
+
+// TestEverySequenceOfFaults loses a write's first response, and tries all events for the next three requests.
+func TestEverySequenceOfFaults(t *testing.T) {
+	for _, method := range []string{"POST", "PUT", "DELETE"} {
+		for _, first := range []event{lostBefore, lostAfter, truncated} {
+			for n := range events * events * events {
+				script := []event{first, n % events, n / events % events, n / events / events}
+				synctest.Test(t, func(t *testing.T) { checkSequence(t, method, script) })
+			}
+		}
+	}
+}
+
+func checkSequence(t *testing.T, method string, script []event) {
+	<-time.After(time.Duration(script[3]) * 190 * time.Millisecond) // timestamps are rounded to seconds
+	run := func(flag bool) (*store, int) {
+		s := &store{script: script}
+		if method != "POST" {
+			s.object = &metav1.ObjectMeta{Name: "a", UID: "old", CreationTimestamp: serverTime()}
+		}
+		<-time.After(2 * time.Second)
+		return s, write(t, testdaemon.ClusterOf(t, s.dial, "a.test:80", "b.test:80"), flag, method)
+	}
+	without, _ := run(false)
+	s, code := run(true)
+	for violation, found := range map[string]bool{
+		"a second request without the flag": without.requests != 1,
+		"a third write":                     s.writes > 2,
+		"a successor was deleted":           s.lostSuccessor,
+		"a success without an effect":       code < 300 && !s.applied,
+		"a refusal was passed on":           code >= 300 && code != http.StatusBadGateway,
+		"a failure after a single fault":    code >= 300 && script[1] == served && script[2] == served,
+	} {
+		if found {
+			t.Errorf("%s with the events %v, status %d: %s", method, script, code, violation)
+		}
+	}
+}
+
+func TestRetriesStayWithinTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{script: make([]event, 400)}
+		for i := range s.script {
+			s.script[i] = lostBefore
+		}
+		c := testdaemon.ClusterOf(t, s.dial, "a.test:80", "b.test:80")
+		var all sync.WaitGroup
+		for range 200 {
+			all.Go(func() { write(t, c, true, "PUT") })
+		}
+		if all.Wait(); s.writes <= 200 || s.writes > 200+200/5+30 {
+			t.Errorf("200 writes arrived %d times, want a fifth and 30 more at most", s.writes)
+		}
+	})
+}
+
+// Another cluster lacks the object, so its 404 would confirm a DELETE.
+func TestNoRetryReachesAnotherCluster(t *testing.T) {
+	for name, options := range map[string]upstream.Options{
+		"the kubeconfig was switched": {Origin: "other"},
+		"the address is not verified": {Vouch: func(context.Context, net.Addr, time.Time) error { return errors.New("no UID") }},
+	} {
+		for _, method := range []string{"PUT", "DELETE"} {
+			synctest.Test(t, func(t *testing.T) {
+				own, other := &store{script: []event{lostBefore}}, new(store)
+				c := testdaemon.ClusterOf(t, own.dial, "a.test:80")
+				options.ID, options.URL, options.Dial = "b.test:80", &url.URL{Scheme: "http", Host: "b.test:80"}, other.dial
+				u := upstream.New(options)
+				defer u.Close()
+				c.Hooks.Retry = func(string) { c.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}}) }
+				if code := write(t, c, true, method); code != 502 || own.requests != 1 || other.requests != 0 {
+					t.Errorf("%s, %s: %d after %d requests to the other cluster", name, method, code, other.requests)
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package upstream
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+)
+
+// The name server fails after the first request. kubectl would go on over its open connection.
+func TestRequestsGoOnWhenNoNewConnectionCanBeMade(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		io.WriteString(w, r.Proto+" "+r.Method+" "+string(body))
+	}))
+	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
+	defer server.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	var failing, alternative atomic.Bool
+	address, _ := url.Parse(server.URL)
+	u := New(Options{
+		URL: address, TLS: &tls.Config{RootCAs: roots},
+		Evidence: func() silence.Evidence { return silence.Evidence{Direct: true, Alternative: alternative.Load()} },
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if failing.Load() {
+				return nil, errors.New("no such host")
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+	})
+	defer u.Close()
+	send := func(do func(context.Context, *h1.Request) (*http.Response, error), method, body string) string {
+		resp, err := do(t.Context(), &h1.Request{Method: method, Target: "/", Host: address.Host, Payload: []byte(body), Shareable: true, Bulk: true})
+		if err != nil {
+			return err.Error()
+		}
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		if err != nil {
+			return err.Error()
+		}
+		return string(text)
+	}
+	if u.Connected() || u.Own().Connect(t.Context()) != nil || !u.Connected() {
+		t.Fatal("Connect has not opened the first connection")
+	}
+	if got := send(u.Own().Follow, "GET", ""); got != "HTTP/2.0 GET " {
+		t.Fatalf("a followed log: %s", got)
+	}
+	for since := time.Now(); !u.Heard(since); runtime.Gosched() { // the server answers the ping
+		u.Own().Keep()
+	}
+	failing.Store(true)
+	u.CloseUnpinged()
+	body := strings.Repeat("x", 16<<10)
+	for range 10 { // more than the protocol's first window
+		if got := send(u.Own().Do, "POST", body); got != "HTTP/2.0 POST "+body {
+			t.Fatalf("a write: %.80s", got)
+		}
+	}
+	if got := send(u.Own().Do, "HEAD", ""); got != "" {
+		t.Errorf("a HEAD: %s", got)
+	}
+	alternative.Store(true)
+	if got := send(u.Own().Do, "POST", "{}"); !strings.Contains(got, "no such host") {
+		t.Errorf("a write that another server can take: %s", got)
+	}
+}

@@ -1,0 +1,77 @@
+package upstream
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+)
+
+var errNoFurtherConnection = errors.New("no further connection")
+
+// withOneWatch returns an upstream whose only connection carries a watch. Its server answers /slow
+// after ten seconds.
+func withOneWatch(t *testing.T) *Upstream {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/watch":
+			http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		case "/slow":
+			select {
+			case <-r.Context().Done():
+			case <-time.After(10 * time.Second):
+			}
+		}
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	address, _ := url.Parse(server.URL)
+	var dialed atomic.Bool
+	u := New(Options{
+		URL: address, TLS: &tls.Config{RootCAs: roots},
+		Evidence: func() silence.Evidence { return silence.Evidence{Direct: true} },
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if dialed.Swap(true) {
+				return nil, errNoFurtherConnection
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+	})
+	t.Cleanup(u.Close)
+	watch, err := u.Own().Watch(t.Context(), &h1.Request{Method: "GET", Target: "/watch", Host: address.Host})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { watch.Body.Close() })
+	return u
+}
+
+func TestTheHeaderTimeoutHoldsOverHTTP2(t *testing.T) {
+	u := withOneWatch(t)
+	_, err := u.Own().Do(t.Context(), &h1.Request{Method: "POST", Target: "/slow", Host: "api", Shareable: true, HeaderTimeout: time.Millisecond})
+	if failed, ok := errors.AsType[*h1.Error](err); !ok || !errors.Is(err, h1.ErrHeaderTimeout) || failed.NothingWritten() {
+		t.Errorf("got %v, want the timeout of a request that was sent", err)
+	}
+}
+
+func TestNoRequestUsesAConnectionFromBeforeCloseConnections(t *testing.T) {
+	u := withOneWatch(t)
+	u.CloseConnections()
+	if _, err := u.Own().Do(t.Context(), &h1.Request{Method: "POST", Target: "/", Host: "api", Shareable: true}); !errors.Is(err, errNoFurtherConnection) {
+		t.Errorf("got %v, want the error of a new connection", err)
+	}
+}

@@ -3,13 +3,10 @@ package upstream
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -22,17 +19,11 @@ import (
 
 // The name server fails after the first request. kubectl would go on over its open connection.
 func TestRequestsGoOnWhenNoNewConnectionCanBeMade(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, address, roots := startHTTP2Server(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		io.WriteString(w, r.Proto+" "+r.Method+" "+string(body))
-	}))
-	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
-	server.StartTLS()
-	defer server.Close()
-	roots := x509.NewCertPool()
-	roots.AddCert(server.Certificate())
+	})
 	var failing, alternative atomic.Bool
-	address, _ := url.Parse(server.URL)
 	u := New(Options{
 		URL: address, TLS: &tls.Config{RootCAs: roots},
 		Evidence: func() silence.Evidence { return silence.Evidence{Direct: true, Alternative: alternative.Load()} },

@@ -19,10 +19,22 @@ import (
 
 var errNoFurtherConnection = errors.New("no further connection")
 
+// startHTTP2Server starts a TLS server that also speaks HTTP/1.1, and returns it with its URL and CA.
+func startHTTP2Server(t *testing.T, handler http.HandlerFunc) (*httptest.Server, *url.URL, *x509.CertPool) {
+	server := httptest.NewUnstartedServer(handler)
+	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	roots := x509.NewCertPool()
+	roots.AddCert(server.Certificate())
+	address, _ := url.Parse(server.URL)
+	return server, address, roots
+}
+
 // withOneWatch returns an upstream whose only connection carries a watch. Its server answers /slow
 // after ten seconds.
 func withOneWatch(t *testing.T) *Upstream {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, address, roots := startHTTP2Server(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/watch":
 			http.NewResponseController(w).Flush()
@@ -33,13 +45,7 @@ func withOneWatch(t *testing.T) *Upstream {
 			case <-time.After(10 * time.Second):
 			}
 		}
-	}))
-	server.EnableHTTP2 = true
-	server.StartTLS()
-	t.Cleanup(server.Close)
-	roots := x509.NewCertPool()
-	roots.AddCert(server.Certificate())
-	address, _ := url.Parse(server.URL)
+	})
 	var dialed atomic.Bool
 	u := New(Options{
 		URL: address, TLS: &tls.Config{RootCAs: roots},

@@ -22,6 +22,9 @@ const (
 	underLoad = 2
 	// http2Backoff is how long writes use the pool after an HTTP/2 dial has failed.
 	http2Backoff = time.Second
+	// shutdownWindow is how long a stopping server's HTTP/1.1 connections may seem open after its GOAWAY.
+	// net/http keeps an unused one for about 6 s, but serves no request on it.
+	shutdownWindow = 10 * time.Second
 )
 
 // connAction is the next step of a request that needs a connection.
@@ -142,7 +145,7 @@ func (in *choiceInput) preferHTTP2() connAction {
 func (in *choiceInput) usePool() connAction {
 	r, p := &in.request, &in.pool
 	progressing := in.within(progressWithin, p.lastReturned) || in.within(progressWithin, p.lastConnected)
-	mayQueue := p.canQueue && !r.upgrade && r.dial != dialFailed && (progressing || !in.canFailOver())
+	mayQueue := p.canQueue && !in.mustDial() && r.dial != dialFailed && (progressing || !in.canFailOver())
 	seemsDown := p.lastDialFailed || in.health.Down && !in.within(joinDialWithin, p.lastConnected)
 	switch {
 	case in.idleUsable():
@@ -228,12 +231,19 @@ func (in *choiceInput) http2Responded() bool { return !in.http2.LastFrame.Before
 func (in *choiceInput) idleUsable() bool {
 	r, used := &in.request, in.pool.idleSince
 	switch {
-	case used.IsZero(), r.fresh, r.upgrade:
+	case used.IsZero(), r.fresh, in.mustDial():
 		return false
 	case !r.write && !r.longRunning, r.began.Sub(used) <= h2client.Recently:
 		return true
 	}
 	return in.http2.Liveness == h2client.Live && !used.Before(in.http2.Dialed)
+}
+
+// mustDial reports whether the request may take no pooled connection, even at a connection limit. After a
+// GOAWAY, only a new connection shows that a write will not be lost to the server's shutdown.
+func (in *choiceInput) mustDial() bool {
+	r := &in.request
+	return r.upgrade || r.write && r.shareable && !r.bulk && in.within(shutdownWindow, in.http2.LastGoAway)
 }
 
 // canFailOver reports whether another server or host could take the request.

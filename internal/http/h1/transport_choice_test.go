@@ -56,6 +56,7 @@ func TestChooseConn(t *testing.T) {
 	pinged := func(d time.Duration) fact { return func(in *choiceInput) { in.http2.PingSent = ago(d) } }
 	h2Dial := func(d time.Duration) fact { return func(in *choiceInput) { in.http2.DialBegan = ago(d) } }
 	h2Failed := func(d time.Duration) fact { return func(in *choiceInput) { in.http2.DialFailed = ago(d) } }
+	goAway := func(d time.Duration) fact { return func(in *choiceInput) { in.http2 = h2client.State{LastGoAway: ago(d)} } }
 	dials := func(n int, d time.Duration) fact {
 		return func(in *choiceInput) { in.pool.dials, in.pool.oldestDial, in.pool.newestDial = n, ago(d), ago(d) }
 	}
@@ -105,6 +106,15 @@ func TestChooseConn(t *testing.T) {
 	check("a write takes the pool if that is declined", actionDial, write, closed, declined)
 	check("a later write dials HTTP/2 again", actionDialHTTP2, write, closed, h2Failed(s))
 	check("a write fails when both dials have", actionFail, write, closed, h2Failed(2*s), timedOut)
+
+	check("after GOAWAY and a failed dial, a write reuses nothing", actionDial, write, goAway(9*s), h2Failed(0), idle(0))
+	check("nor after a slow dial", actionDial, write, goAway(s), h2Dial(s), idle(0))
+	check("nor at what seems to be a limit", actionFail, write, goAway(0), idle(0), atLimit, refused)
+	check("after GOAWAY, a write takes its new connection", actionUseDialed, write, goAway(0), idle(0), succeeded)
+	check("an old GOAWAY was no shutdown", actionReuse, write, goAway(10*s), h2Failed(0), idle(0))
+	check("a read ignores GOAWAY", actionReuse, goAway(0), idle(0))
+	check("so does an exclusive write", actionReuse, exclusive, write, goAway(0), idle(0))
+	check("so does a write to a pod", actionReuse, bulk, write, goAway(0), idle(0))
 
 	check("pings cover a pooled connection", actionReuse, exclusive, write, idle(20*s))
 	check("pings do not cover an older one", actionDial, exclusive, write, idle(21*s))

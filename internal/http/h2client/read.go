@@ -70,6 +70,7 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 		}
 	case *http2.GoAwayFrame:
 		c.gotGoAway = true
+		c.t.lastGoAway.Store(new(c.lastFrame))
 		c.goAway(f.LastStreamID)
 	case *http2.PushPromiseFrame:
 		err = violation("the server pushes")

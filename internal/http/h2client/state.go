@@ -33,6 +33,7 @@ const Recently = time.Second
 type State struct {
 	DialBegan  time.Time // the start of the dial that is under way
 	DialFailed time.Time // when a dial last failed
+	LastGoAway time.Time // when any connection last received a GOAWAY frame
 	// Changed is closed when a dial ends, a ping gets its response, or a connection ends.
 	Changed <-chan struct{}
 
@@ -60,6 +61,9 @@ func (t *Transport) State(now time.Time) (s State) {
 		if s.Liveness == Live {
 			break
 		}
+	}
+	if at := t.lastGoAway.Load(); at != nil { // read last, in case it has just retired a connection
+		s.LastGoAway = *at
 	}
 	return s
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/silence"
@@ -34,6 +35,8 @@ type Transport struct {
 
 	connect  func(context.Context) (net.Conn, error)
 	evidence silence.Source
+
+	lastGoAway atomic.Pointer[time.Time]
 
 	mu         sync.Mutex // guards the rest
 	conns      []*conn    // replaced, never changed

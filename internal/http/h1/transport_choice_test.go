@@ -56,7 +56,9 @@ func TestChooseConn(t *testing.T) {
 	pinged := func(d time.Duration) fact { return func(in *choiceInput) { in.http2.PingSent = ago(d) } }
 	h2Dial := func(d time.Duration) fact { return func(in *choiceInput) { in.http2.DialBegan = ago(d) } }
 	h2Failed := func(d time.Duration) fact { return func(in *choiceInput) { in.http2.DialFailed = ago(d) } }
-	goAway := func(d time.Duration) fact { return func(in *choiceInput) { in.http2 = h2client.State{LastGoAway: ago(d)} } }
+	goAway := func(d time.Duration) fact {
+		return func(in *choiceInput) { in.http2 = h2client.State{LastGoAway: ago(d)} }
+	}
 	dials := func(n int, d time.Duration) fact {
 		return func(in *choiceInput) { in.pool.dials, in.pool.oldestDial, in.pool.newestDial = n, ago(d), ago(d) }
 	}

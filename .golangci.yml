@@ -113,6 +113,9 @@ linters:
       - path: ^cli/kuberc\.go$
         linters: [gosec]
         text: G703 # The user names a file of their own.
+      - path: ^internal/cli/setup/renew_token\.go$
+        linters: [gosec]
+        text: G703 # The operator's kubeconfig names its CA file. gosec reports this only in some runs.
       - path: (^|/)manpages/main\.go$
         linters: [gosec]
         text: G70[23] # The program and the directory are those that the build names.

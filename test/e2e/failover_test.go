@@ -55,7 +55,8 @@ func (r *relay) bound() *lab.Server {
 	after := metric()
 	for _, s := range cluster.Servers {
 		for series, value := range after {
-			if strings.Contains(series, s.Address()) && before[series] != value {
+			lostHedge := strings.Contains(series, "overtaken")
+			if strings.Contains(series, s.Address()) && before[series] != value && !lostHedge {
 				return s
 			}
 		}

@@ -31,6 +31,7 @@ func openStreams(t *testing.T, r *relay, name, namespace, pod string) *streams {
 		watch: r.startKubectl("get", "configmaps", "-w", "-n", namespace),
 		shell: r.startKubectl("exec", "-i", pod, "--", "cat"),
 	}
+	o.watchAlive(t) // this object may still come from kubectl's list
 	o.alive(t)
 	return o
 }

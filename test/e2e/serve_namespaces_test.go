@@ -106,6 +106,8 @@ func TestServeListsOwnNamespaces(t *testing.T) {
 		}
 	}
 	wantEvents("ADDED team-a", "ADDED team-a-db", "ADDED team-a-web")
+	asAdmin(t, "", "annotate", "namespace", "team-a", "watched=yes")
+	wantEvents("MODIFIED team-a") // the lines above came from kubectl's list, before its watch was open
 	create("team-d")
 	remove("team-a-db")
 	wantEvents("MODIFIED team-a-db", "DELETED team-a-db")

@@ -92,9 +92,10 @@ type AuditTail struct {
 }
 
 type tailedFile struct {
-	path   string
-	offset int64
-	rest   []byte // an incomplete line
+	path    string
+	offset  int64
+	rest    []byte // an incomplete line
+	midLine bool   // the next line began before the tail did, and is skipped
 }
 
 // TailAudit returns a tail of the API servers' audit logs, from now on.
@@ -114,9 +115,9 @@ func TailAuditFiles(paths ...string) (*AuditTail, error) {
 		f := &tailedFile{path: path}
 		info, err := os.Stat(path)
 		switch {
-		case err == nil:
-			f.offset = info.Size()
-		case !errors.Is(err, fs.ErrNotExist):
+		case err == nil && info.Size() > 0:
+			f.offset, f.midLine = info.Size()-1, true // the last line may be only partly written
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return nil, err
 		}
 		t.files = append(t.files, f)
@@ -163,7 +164,10 @@ func (f *tailedFile) next() ([][]byte, error) {
 	end := bytes.LastIndexByte(f.rest, '\n') + 1
 	var lines [][]byte
 	for line := range bytes.Lines(f.rest[:end]) {
-		lines = append(lines, line)
+		if !f.midLine {
+			lines = append(lines, line)
+		}
+		f.midLine = false
 	}
 	f.rest = bytes.Clone(f.rest[end:])
 	return lines, nil

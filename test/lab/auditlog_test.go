@@ -112,6 +112,11 @@ func TestAuditTailWaitsForWholeLines(t *testing.T) {
 	if got := next(early); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("of the other half: %v, want b", got)
 	}
+	write("{\"auditID\":\"c\"}\n")
+	if got := next(late); !slices.Equal(got, []string{"c"}) {
+		t.Errorf("from the middle of a line: %v, want c", got)
+	}
+	write("{\"audit\n")
 	if _, err := late.Next(); err == nil {
 		t.Error("half a line passes for an event")
 	}

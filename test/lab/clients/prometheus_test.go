@@ -2,11 +2,12 @@ package clients
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
 
 const prometheusFormat = `- {job_name: kuberelay, static_configs: [{targets: [%q]}]}
@@ -61,8 +62,7 @@ func holds(address, query string) func() error {
 // freePort is for programs that do not say which port they got.
 func freePort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := launch.FreeAddress("127.0.0.1:0")
 	check(t, err)
-	defer l.Close()
-	return strings.TrimPrefix(l.Addr().String(), "127.0.0.1:")
+	return strings.TrimPrefix(address, "127.0.0.1:")
 }

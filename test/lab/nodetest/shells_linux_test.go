@@ -113,7 +113,7 @@ func TestSearchFindsWhatWasTyped(t *testing.T) {
 func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 	t.Parallel()
 	host := serve(t, "127.0.0.1:8444", "")
-	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "app", Script: "sleep 1000"}, lab.Pod{Name: "job", Script: "read line; sleep 2; echo $line; read more; exit 7", Stdin: true}))
+	check(t, cluster.Node.Run(step(t), lab.Pod{Name: "app", Script: "sleep 1000"}, lab.Pod{Name: "job", Script: "read line; sleep 5; echo $line; read more; exit 7", Stdin: true}))
 	stream := func(n float64) fields { return fields{"bytes": n} }
 	seen := map[string]int{}
 	for _, tc := range []struct {
@@ -132,7 +132,7 @@ func TestRecordsSayWhatTheNodeReports(t *testing.T) {
 		// the input before the output. It ends only after a further line, because an attach can lose
 		// what a container writes just before its end, even without kuberelay.
 		{"job", "attach -iq job", "bye\n", 0, "detached", "bye\n", fields{"subresource": "attach", "streams": fields{"stdin": stream(5), "stdout": stream(4)}}},
-		{"app", "debug -iq app --container=debugger --image=" + lab.Image + " -- sh", "sleep 2; echo hi; read more; exit\n", 0, "detached", "hi\n", fields{
+		{"app", "debug -iq app --container=debugger --image=" + lab.Image + " -- sh", "sleep 5; echo hi; read more; exit\n", 0, "detached", "hi\n", fields{
 			"subresource": "attach", "container": "debugger", "image": lab.Image, "command": []any{"sh"}, "streams": fields{"stdin": stream(35), "stdout": stream(3)}}},
 	} {
 		routes, began := []route{host}, time.Now()

@@ -197,6 +197,13 @@ func (u *Upstream) Heard(since time.Time) (received bool) {
 	return received
 }
 
+// Finishing reports whether the server has sent a GOAWAY frame, and has yet to finish a request that it
+// accepted before. Watches and followed logs do not count.
+func (u *Upstream) Finishing() (finishing bool) {
+	u.each(false, func(t *h1.Transport) { finishing = finishing || t.Finishing() })
+	return finishing
+}
+
 // CloseIdle closes the connections that carry no request.
 func (u *Upstream) CloseIdle() { u.each(false, (*h1.Transport).CloseIdle) }
 

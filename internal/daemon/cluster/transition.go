@@ -115,9 +115,32 @@ func (c *Cluster) closeForeign(m *member) {
 // onReplaced aborts the requests to a DOWN server once another server responds. Until then they could not
 // be retried anywhere, so they wait as long as package silence allows.
 func (c *Cluster) onReplaced(id string) {
-	if m := c.member(id); m != nil {
+	switch m := c.member(id); {
+	case m == nil:
+	case c.stoppingBehindLoadBalancer(m):
+		c.tasks.run(func(ctx context.Context) { c.abortWhenFinished(ctx, m) })
+	default:
 		c.abortRequests(m)
 	}
+}
+
+// abortWhenFinished lets a stopping server finish its short requests, and then aborts the others.
+func (c *Cluster) abortWhenFinished(ctx context.Context, m *member) {
+	const interval = 500 * time.Millisecond // also lets the last response reach its client
+	for stopping := true; stopping; {
+		stopping = c.stoppingBehindLoadBalancer(m)
+		if !sleep(ctx, nil, time.After(interval)) || c.group.State(m.upstream.ID) != health.Down {
+			return
+		}
+	}
+	c.abortRequests(m)
+}
+
+// stoppingBehindLoadBalancer reports whether a DOWN server is finishing its requests. Package health assumes
+// so if the port is closed, but a TCP load balancer or a tunnel turns that into a reset connection.
+func (c *Cluster) stoppingBehindLoadBalancer(m *member) bool {
+	status, _ := c.group.Status(m.upstream.ID)
+	return status.Cause == health.Reset && m.upstream.Finishing()
 }
 
 // onUnresponsive moves an unresponsive server's watches and waiting requests to other servers, if that is safe.

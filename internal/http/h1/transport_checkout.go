@@ -126,7 +126,7 @@ func (x *exchange) step(in *choiceInput) (action connAction, c *conn) {
 	w.fresh = w.fresh || x.echoUsed
 	in.request, in.pool, in.offered = w.requestState, t.poolState(in.now, w.err != nil), in.offered && !t.retired
 	action = chooseConn(in)
-	w.awaitsIdle = action == actionQueue || action == actionWait && !w.fresh && !w.upgrade
+	w.awaitsIdle = action == actionQueue || action == actionWait && !w.fresh && !in.mustDial()
 	switch {
 	case action == actionUseHTTP2:
 		return action, nil

@@ -69,6 +69,9 @@ type requestState struct {
 	dial        dialState
 }
 
+// http2Write reports whether the request is a write that uses the pool only if it cannot use HTTP/2.
+func (r *requestState) http2Write() bool { return r.write && r.shareable && !r.bulk }
+
 // dialState is the state of a request's latest HTTP/1.1 dial.
 type dialState uint8
 
@@ -114,7 +117,7 @@ func chooseConn(in *choiceInput) connAction {
 // preferHTTP2 has the rules that come before the pool.
 func (in *choiceInput) preferHTTP2() connAction {
 	r, h2 := &in.request, &in.http2
-	if !r.write || r.bulk {
+	if !r.http2Write() {
 		alone := !h2.Busy && !r.bulk && in.pool.reads < underLoad
 		if in.http2Usable() && !r.fresh && (alone || in.health.SlowToConnect()) {
 			return actionUseHTTP2
@@ -242,8 +245,7 @@ func (in *choiceInput) idleUsable() bool {
 // mustDial reports whether the request may take no pooled connection, even at a connection limit. After a
 // GOAWAY, only a new connection shows that a write will not be lost to the server's shutdown.
 func (in *choiceInput) mustDial() bool {
-	r := &in.request
-	return r.upgrade || r.write && r.shareable && !r.bulk && in.within(shutdownWindow, in.http2.LastGoAway)
+	return in.request.upgrade || in.request.http2Write() && in.within(shutdownWindow, in.http2.LastGoAway)
 }
 
 // canFailOver reports whether another server or host could take the request.

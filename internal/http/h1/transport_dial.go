@@ -43,6 +43,8 @@ func (t *Transport) dialed(d *dialing, c *conn, err *Error, canceled bool) {
 		result = classifyDial(err)
 	}
 	refused := result == dialRefused || result == dialRejected
+	// A stopping server completes the handshakes that it has begun, but serves no request after them.
+	beforeGoAway := d.began.Before(t.http2.LastGoAway())
 	t.mu.Lock()
 	q := &t.queue
 	q.dials = slices.DeleteFunc(q.dials, func(other *dialing) bool { return other == d })
@@ -56,12 +58,16 @@ func (t *Transport) dialed(d *dialing, c *conn, err *Error, canceled bool) {
 		t.setLimit()
 	}
 	for _, w := range q.waiters {
-		if w.dialing == d {
+		switch {
+		case w.dialing != d:
+		case beforeGoAway && w.http2Write():
+			w.endDial(nil, result, err)
+		default:
 			w.endDial(c, result, err)
 			c = nil
 		}
 	}
-	if i := slices.IndexFunc(q.waiters, (*waiter).needsNew); c != nil && i >= 0 {
+	if i := slices.IndexFunc(q.waiters, (*waiter).needsNew); c != nil && i >= 0 && !beforeGoAway {
 		q.waiters[i].endDial(c, result, nil)
 		c = nil
 	}

@@ -38,6 +38,9 @@ func (t *Transport) noteRequest(now time.Time) {
 // ping, so that a later call can tell.
 func (t *Transport) Ping(since time.Time) bool { return t.http2.Ping(since) }
 
+// Finishing is [h2client.Transport.Finishing].
+func (t *Transport) Finishing() bool { return t.http2.Finishing() }
+
 // dialHTTP2 opens a TLS connection on which the server has chosen HTTP/2.
 func (t *Transport) dialHTTP2(ctx context.Context) (net.Conn, error) {
 	conn, err := t.o.Evidence.Dial(ctx, t.o.DialTimeout, func(ctx context.Context) (net.Conn, error) {

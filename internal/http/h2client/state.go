@@ -62,10 +62,26 @@ func (t *Transport) State(now time.Time) (s State) {
 			break
 		}
 	}
-	if at := t.lastGoAway.Load(); at != nil { // read last, in case it has just retired a connection
-		s.LastGoAway = *at
-	}
+	s.LastGoAway = t.LastGoAway() // read last, in case it has just retired a connection
 	return s
+}
+
+// LastGoAway returns [State.LastGoAway].
+func (t *Transport) LastGoAway() time.Time {
+	if at := t.lastGoAway.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
+// Finishing reports whether a short request is in flight on a connection that has received a GOAWAY frame.
+func (t *Transport) Finishing() (finishing bool) {
+	for _, c := range t.connections() {
+		c.mu.Lock()
+		finishing = finishing || c.gotGoAway && c.short > 0
+		c.mu.Unlock()
+	}
+	return finishing
 }
 
 // describe returns s with the fields of this connection.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -148,7 +149,9 @@ func caller(t *testing.T, d desk, issuer *fakeissuer.Issuer, name string) func(l
 	roots.AppendCertsFromPEM([]byte(read(t, d.dir+"/tls.crt")))
 	clients := map[bool]*http.Client{}
 	for _, lasting := range []bool{false, true} {
-		clients[lasting] = &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: lasting, DisableKeepAlives: !lasting}}
+		clients[lasting] = &http.Client{Timeout: patience, Transport: &http.Transport{
+			DialContext: dialFromNewPort, TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: lasting, DisableKeepAlives: !lasting,
+		}}
 		t.Cleanup(clients[lasting].CloseIdleConnections)
 	}
 	return func(lasting bool) error {
@@ -165,6 +168,18 @@ func caller(t *testing.T, d desk, issuer *fakeissuer.Issuer, name string) func(l
 		}
 		return err
 	}
+}
+
+// firstSourcePort is above the lab's ports and the ephemeral ones.
+const firstSourcePort = 61000
+
+var usedSourcePorts atomic.Int32
+
+// dialFromNewPort uses no source port twice. Linux may keep the conntrack entry of a reset connection for five
+// minutes, and sends a new connection from the same port to that entry's pod, even if the pod is gone.
+func dialFromNewPort(ctx context.Context, network, address string) (net.Conn, error) {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: firstSourcePort + int(usedSourcePorts.Add(1))}}
+	return dialer.DialContext(ctx, network, address)
 }
 
 // readAllTheTime makes both kinds of calls until done is called. None may fail.

@@ -69,8 +69,19 @@ func (l *ledger) revoked(r revocation) {
 	l.revocations = append(l.revocations, r)
 }
 
+func (l *ledger) lifted(r revocation) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lifts = append(l.lifts, r)
+}
+
+// liftedBy reports whether an operator had lifted a revocation by a time, at any relay. mu is held.
+func (l *ledger) liftedBy(r revocation, by time.Duration) bool {
+	return slices.ContainsFunc(l.lifts, func(lift revocation) bool { return lift.client == r.client && r.at < lift.at && lift.at <= by })
+}
+
 // judgeRevocations checks that no proxy has gone on at another relay with a watch that a
-// revocation had ended.
+// revocation had ended, unless that was lifted.
 func (l *ledger) judgeRevocations() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,7 +94,7 @@ func (l *ledger) judgeRevocations() {
 				continue
 			}
 			for _, a := range all {
-				if a.relay != r.relay && a.sent > r.at && a.disturbed < r.at-cutIn {
+				if a.relay != r.relay && a.sent > r.at && a.disturbed < r.at-cutIn && !l.liftedBy(r, a.sent) {
 					l.finding("revocation outrun", "relay %d ended %s at %v, and relay %d went on with it at %v", r.relay, id, r.at, a.relay, a.sent)
 				}
 			}

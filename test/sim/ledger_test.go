@@ -31,6 +31,7 @@ type ledger struct {
 	begun       map[string]time.Duration // guarded by mu; when the client sent each request
 	watches     map[string][]*attempt    // guarded by mu; those through a proxy, by their names
 	revocations []revocation             // guarded by mu
+	lifts       []revocation             // guarded by mu
 	ways        ways                     // guarded by mu
 }
 

@@ -212,6 +212,7 @@ func (r *relay) revoke(client int, on bool) {
 	name := clientName(client)
 	if !on {
 		r.bars.lift(r.n, name)
+		r.ledger.lifted(revocation{r.n, name, r.now()})
 		if err := d.Unrevoke(name); err != nil && !errors.Is(err, peering.ErrNotSent) && !r.removed(client) {
 			r.finding("an order fails", "%s cannot give %s its rights back: %v", r.name(), name, err)
 		}

@@ -75,7 +75,8 @@ func (l *ledger) lifted(r revocation) {
 	l.lifts = append(l.lifts, r)
 }
 
-// liftedBy reports whether an operator had lifted a revocation by a time, at any relay. mu is held.
+// liftedBy reports whether an operator had lifted a revocation by a time. Lifts spread by gossip, so one at
+// any relay counts, even if that relay had not heard of the revocation. mu is held.
 func (l *ledger) liftedBy(r revocation, by time.Duration) bool {
 	return slices.ContainsFunc(l.lifts, func(lift revocation) bool { return lift.client == r.client && r.at < lift.at && lift.at <= by })
 }

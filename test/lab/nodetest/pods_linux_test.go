@@ -177,6 +177,7 @@ var usedSourcePorts atomic.Int32
 
 // dialFromNewPort uses no source port twice. Linux may keep the conntrack entry of a reset connection for five
 // minutes, and sends a new connection from the same port to that entry's pod, even if the pod is gone.
+// launch.FreeAddress does not fit: a process that is being forked may still hold its listener.
 func dialFromNewPort(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: firstSourcePort + int(usedSourcePorts.Add(1))}}
 	return dialer.DialContext(ctx, network, address)

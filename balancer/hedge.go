@@ -1,29 +1,17 @@
 package balancer
 
-import (
-	"cmp"
-	"slices"
-)
-
 // Hedge chooses a second upstream for a read that is slow at the last upstream in r.Tried. The second
 // upstream must be Ready, not paused, and of the same version. Hedge returns false if there is none,
 // if the fraction share of all requests has already been hedged, or if the retry budget is exhausted.
 // The limits keep hedging from overloading a cluster that is slow as a whole.
 func (p *Pool[T]) Hedge(r Request, share float64) (Attempt[T], bool) {
-	s := p.current.Load()
-	version := s.version
+	slow := ""
 	if n := len(r.Tried); n > 0 {
-		if slow := find(s.entries, r.Tried[n-1]); slow != nil {
-			version = cmp.Or(slow.version, version)
-		}
-	}
-	i := slices.IndexFunc(s.groups, func(g group[T]) bool { return g.tier == tierReady && g.version == version })
-	if i < 0 {
-		return Attempt[T]{}, false
+		slow = r.Tried[n-1]
 	}
 	var buf [8]*entry[T]
 	now := p.clock.now()
-	candidates := unpaused(buf[:0], untried(buf[:0], s.groups[i].entries, &r), r.Claim, now)
+	candidates := unpaused(buf[:0], untried(buf[:0], p.current.Load().readyLike(slow), &r), r.Claim, now)
 	if share <= 0 || len(candidates) == 0 || !p.budget.hedge(now, share, r.Claim) {
 		return Attempt[T]{}, false
 	}

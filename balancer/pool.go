@@ -261,11 +261,6 @@ func (p *Pool[T]) Status() []MemberStatus {
 	return status
 }
 
-// Retry takes one retry from the budget, and returns false if the budget is exhausted. c is the
-// client's claim, or nil. Set exempt if no upstream has processed the request: such a retry adds no
-// load, and is always allowed.
-func (p *Pool[T]) Retry(exempt bool, c *Claim) bool { return exempt || p.budget.take(p.clock.now(), c) }
-
 // stillWaitingInterval is the time between two calls of Options.StillWaiting.
 const stillWaitingInterval = 250 * time.Millisecond
 

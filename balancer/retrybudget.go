@@ -57,18 +57,40 @@ func (b *budget) count(now time.Duration, c *Claim) {
 	}
 }
 
-// take counts a retry and returns true, if both the budget and the optional claim have one left.
-func (b *budget) take(now time.Duration, c *Claim) bool {
+// The parts of the budget up to which a retry may use it.
+const (
+	wholeBudget = 1.0
+	spareBudget = 0.5
+)
+
+// Retry takes one retry from the budget, and returns false if the budget is exhausted. c is the
+// client's claim, or nil. Set exempt if no upstream has processed the request: such a retry adds no
+// load, and is always allowed.
+func (p *Pool[T]) Retry(exempt bool, c *Claim) bool {
+	return exempt || p.budget.take(p.clock.now(), c, wholeBudget)
+}
+
+// SpareRetry is [Pool.Retry] for a retry that is less likely to help. It returns false once half of the
+// budget or of the claim is used, so that the rest remains for other retries.
+func (p *Pool[T]) SpareRetry(c *Claim) bool { return p.budget.take(p.clock.now(), c, spareBudget) }
+
+// HasSpareRetry reports whether [Pool.SpareRetry] would now return true.
+func (p *Pool[T]) HasSpareRetry(c *Claim) bool {
+	p.budget.mu.Lock()
+	defer p.budget.mu.Unlock()
+	return p.budget.allows(p.clock.now(), c, spareBudget)
+}
+
+// take counts a retry and returns true, if the budget allows it.
+func (b *budget) take(now time.Duration, c *Claim, part float64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.takeLocked(now, c)
+	return b.takeLocked(now, c, part)
 }
 
 // takeLocked is take for a caller that holds the lock.
-func (b *budget) takeLocked(now time.Duration, c *Claim) bool {
-	const minRetries = budgetFloor * budgetSeconds
-	if !b.hasRetryLeft(b.requests, b.retries, minRetries, now) ||
-		c != nil && !b.hasRetryLeft(c.requests[:], c.retries[:], minRetries/2, now) {
+func (b *budget) takeLocked(now time.Duration, c *Claim, part float64) bool {
+	if !b.allows(now, c, part) {
 		return false
 	}
 	b.retries.add(now)
@@ -99,7 +121,7 @@ func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 		c.hedges = min(c.hedges+share*float64(c.uncredited.Swap(0)), clientBurst)
 	}
 	reserved := c != nil && c.hedges < rounding && b.hedges <= reservedHedges
-	if reserved || b.hedges < rounding || !b.takeLocked(now, c) {
+	if reserved || b.hedges < rounding || !b.takeLocked(now, c, wholeBudget) {
 		return false
 	}
 	b.hedges--
@@ -109,8 +131,12 @@ func (b *budget) hedge(now time.Duration, share float64, c *Claim) bool {
 	return true
 }
 
-// hasRetryLeft reports whether the given number of requests allows one more retry. The caller holds the
-// lock.
-func (b *budget) hasRetryLeft(requests, retries window, minRetries float64, now time.Duration) bool {
-	return float64(retries.sum(now)) < b.share*float64(requests.sum(now))+minRetries
+// allows reports whether less than the given part of both the budget and the optional claim is used. The
+// caller holds the lock.
+func (b *budget) allows(now time.Duration, c *Claim, part float64) bool {
+	const minRetries = budgetFloor * budgetSeconds
+	within := func(requests, retries window, floor float64) bool {
+		return float64(retries.sum(now)) < part*(b.share*float64(requests.sum(now))+floor)
+	}
+	return within(b.requests, b.retries, minRetries) && (c == nil || within(c.requests[:], c.retries[:], minRetries/2))
 }

@@ -101,7 +101,7 @@ func TestBudgetIsExactUnderConcurrency(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for range 2000 {
-				if b.take(0, nil) {
+				if b.take(0, nil, wholeBudget) {
 					taken.Add(1)
 				}
 			}

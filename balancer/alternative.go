@@ -1,0 +1,52 @@
+package balancer
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Alternatives returns the IDs of the members that could serve a request in place of the member id: those
+// that are Ready, of the same version, not paused for the client, and not in r.Tried. The policy's choice is
+// first. Under the sticky policy it depends only on r.Key, so that a client uses one alternative at a time.
+func (p *Pool[T]) Alternatives(id string, r Request) []string {
+	now := p.clock.now()
+	candidates := unpaused(nil, untried(nil, p.current.Load().readyLike(id), &r), r.Claim, now)
+	candidates = slices.DeleteFunc(candidates, func(e *entry[T]) bool { return e.id == id })
+	if len(candidates) == 0 {
+		return nil
+	}
+	first := chooseByHash(candidates, p.bindings.hash(r.Key))
+	if p.config.Load().Policy != PolicySticky {
+		first = p.lessLoaded(candidates, r.Kind.Stream(), now)
+	}
+	ids := []string{first.id}
+	for _, e := range candidates {
+		if e != first {
+			ids = append(ids, e.id)
+		}
+	}
+	return ids
+}
+
+// readyLike returns the Ready members that have the version of the member id, or else of the pool.
+func (s *snapshot[T]) readyLike(id string) []*entry[T] {
+	version := s.version
+	if e := find(s.entries, id); e != nil {
+		version = cmp.Or(e.version, version)
+	}
+	for _, g := range s.groups {
+		if g.tier == tierReady && g.version == version {
+			return g.entries
+		}
+	}
+	return nil
+}
+
+// Rebind moves the sticky binding of a [Request.Key] from one member to another. It returns false, and
+// changes nothing, unless the key is bound to from.
+func (p *Pool[T]) Rebind(key, from, to string) bool {
+	entries, identity, now := p.current.Load().entries, p.bindings.hash(key), p.clock.now()
+	old, next := find(entries, from), find(entries, to)
+	return old != nil && next != nil && p.bindings.get(identity, now) == old.tag &&
+		p.bindings.bind(identity, old.tag, next.tag, now) == next.tag
+}

@@ -34,7 +34,7 @@ const (
 // Event is something that an operator may want to know about.
 type Event struct {
 	At       time.Time `json:"at,omitzero"`
-	Kind     string    `json:"kind"` // state, breaker, mismatch, reload, drain, revoke, grant, peer, isolated, route, credential, file or process
+	Kind     string    `json:"kind"` // state, breaker, move, mismatch, reload, drain, revoke, grant, peer, isolated, route, credential, file or process
 	Cluster  string    `json:"cluster,omitempty"`
 	Upstream string    `json:"upstream,omitempty"`
 	Client   string    `json:"client,omitempty"`

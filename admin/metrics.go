@@ -46,6 +46,9 @@ type Metrics struct {
 	mismatched       *prometheus.CounterVec
 	upstreamState    *prometheus.GaugeVec
 	breakerState     *prometheus.GaugeVec
+	breakerChanges   *prometheus.CounterVec
+	upstreamFailing  *prometheus.GaugeVec
+	clientMoves      *prometheus.CounterVec
 	upstreamInfo     *prometheus.GaugeVec
 	upstreams        upstreamSet
 
@@ -109,6 +112,14 @@ func NewMetrics(b Build) *Metrics {
 			"cluster", "upstream", "version", "api_version"),
 		breakerState: gauge("breaker_state",
 			"1 for the state an API server's circuit breaker is in, 0 for the others.", "cluster", "upstream", "state"),
+		breakerChanges: counter("breaker_transitions_total",
+			"Changes of an API server's circuit breaker, by the new state.", "cluster", "upstream", "state"),
+		upstreamFailing: gauge("upstream_failing",
+			"1 for 10 minutes after an API server has repeatedly failed requests that another one served.",
+			"cluster", "upstream"),
+		clientMoves: counter("client_moves_total",
+			"Clients that left an API server because another one served a request that it had failed.",
+			"cluster", "upstream"),
 
 		retries: counter("retries_total",
 			"Retries, by the reason that the previous attempt failed.", "cluster", "reason"),
@@ -142,6 +153,7 @@ func NewMetrics(b Build) *Metrics {
 	m.registry.MustRegister(
 		m.requests, m.outcomes, m.limited, m.requestDuration, m.inFlight, streams,
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
+		m.breakerChanges, m.upstreamFailing, m.clientMoves,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused,
 		m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),

@@ -43,10 +43,11 @@ const (
 	RetryUnavailable  = "unavailable"   // 502, 503 or 504
 	RetryUnauthorized = "unauthorized"  // repeated with a refreshed credential
 	retryLostWrite    = "lost_write"    // --retry-writes
+	retryServerError  = "server_error"  // an error that another API server might not give
 )
 
 var retryReasons = []string{RetryConnect, RetryCertificate, RetryUnprocessed, RetryStale, RetryNoResponse,
-	RetryShuttingDown, RetryInitializing, RetryUnavailable, RetryUnauthorized, retryLostWrite}
+	RetryShuttingDown, RetryInitializing, RetryUnavailable, RetryUnauthorized, retryLostWrite, retryServerError}
 
 // Results of [Metrics.StreamResumed].
 const (

@@ -52,6 +52,10 @@ type UpstreamMetrics struct {
 	state    *oneHot
 	breaker  *oneHot
 	info     info
+	failing  prometheus.Gauge
+	moves    prometheus.Counter
+
+	breakerChanges map[string]prometheus.Counter // by the new state; immutable
 }
 
 type upstreamKey struct{ cluster, upstream string }
@@ -159,10 +163,28 @@ func (u *UpstreamMetrics) State(state string) {
 }
 
 // Breaker sets the state of the upstream's circuit breaker: closed, half-open or
-// open. With any other word no state is 1.
+// open. With any other word no state is 1. A change of the state is counted.
 func (u *UpstreamMetrics) Breaker(state string) {
+	if u != nil && u.breaker.set(state) && u.breakerChanges[state] != nil {
+		u.breakerChanges[state].Inc()
+	}
+}
+
+// Failing sets whether the upstream's status has [UpstreamStatus.Failing].
+func (u *UpstreamMetrics) Failing(failing bool) {
+	switch {
+	case u == nil:
+	case failing:
+		u.failing.Set(1)
+	default:
+		u.failing.Set(0)
+	}
+}
+
+// ClientMoved counts a client that has left the upstream after an error response.
+func (u *UpstreamMetrics) ClientMoved() {
 	if u != nil {
-		u.breaker.set(state)
+		u.moves.Inc()
 	}
 }
 
@@ -183,6 +205,13 @@ func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 		state:    newOneHot(m.upstreamState, cluster, upstream, upstreamStates),
 		breaker:  newOneHot(m.breakerState, cluster, upstream, breakerStates),
 		info:     info{vec: m.upstreamInfo, labels: [4]string{cluster, upstream}},
+		failing:  m.upstreamFailing.WithLabelValues(cluster, upstream),
+		moves:    m.clientMoves.WithLabelValues(cluster, upstream),
+
+		breakerChanges: make(map[string]prometheus.Counter, len(breakerStates)),
+	}
+	for _, state := range breakerStates {
+		u.breakerChanges[state] = m.breakerChanges.WithLabelValues(cluster, upstream, state)
 	}
 	for _, outcome := range outcomes {
 		u.requests[outcome] = m.upstreamRequests.WithLabelValues(cluster, upstream, outcome)
@@ -198,6 +227,9 @@ func (m *Metrics) deleteUpstream(key upstreamKey) {
 	m.mismatched.DeletePartialMatch(match)
 	m.upstreamState.DeletePartialMatch(match)
 	m.breakerState.DeletePartialMatch(match)
+	m.breakerChanges.DeletePartialMatch(match)
+	m.upstreamFailing.DeletePartialMatch(match)
+	m.clientMoves.DeletePartialMatch(match)
 }
 
 // info is an upstream's one series of kuberelay_upstream_info.
@@ -231,6 +263,7 @@ func (i *info) end() {
 type oneHot struct {
 	mu     sync.Mutex
 	gauges map[string]prometheus.Gauge // immutable
+	state  string                      // guarded by mu
 }
 
 func newOneHot(vec *prometheus.GaugeVec, cluster, upstream string, states []string) *oneHot {
@@ -241,7 +274,7 @@ func newOneHot(vec *prometheus.GaugeVec, cluster, upstream string, states []stri
 	return o
 }
 
-func (o *oneHot) set(state string) {
+func (o *oneHot) set(state string) (changed bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for name, g := range o.gauges {
@@ -251,4 +284,6 @@ func (o *oneHot) set(state string) {
 		}
 		g.Set(value)
 	}
+	changed, o.state = state != o.state, state
+	return changed
 }

@@ -135,6 +135,17 @@ type UpstreamStatus struct {
 	// Through is the peer through which this host reaches the API server at URL. Such a route is
 	// listed while it is in use, with the ID "HOST:PORT through PEER".
 	Through string `json:"through,omitempty"`
+
+	// Failing is present if it has repeatedly failed requests that another server has served. It has no
+	// effect on the state.
+	Failing *FailingStatus `json:"failing,omitempty"`
+}
+
+// FailingStatus says which requests an API server has failed.
+type FailingStatus struct {
+	Kind  string    `json:"kind"`           // such as "get secrets in namespace web", or a path
+	Code  int       `json:"code"`           // the HTTP status code
+	Until time.Time `json:"until,omitzero"` // when this expires, unless the server fails again
 }
 
 // Runs formats the upstream's version for display, such as "v1.34.3" or "v1.34.3 (as 1.33)".

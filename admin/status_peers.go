@@ -89,6 +89,7 @@ type ObservationStatus struct {
 	State    string    `json:"state"`
 	Since    time.Time `json:"since,omitzero"`
 	Through  string    `json:"through,omitempty"` // the peer through which it reaches the server; State is that of this route
+	Breaker  string    `json:"breaker,omitempty"` // its circuit breaker for the server: closed, half-open or open
 }
 
 // tidyPeers is the part of tidy that concerns peers.

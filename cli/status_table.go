@@ -167,7 +167,13 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", "", c.Reason})
 		}
 		for _, u := range c.Upstreams {
-			state := u.State
+			state, reason := u.State, u.Reason
+			if f := u.Failing; f != nil {
+				state += ",FAILING"
+				if u.State == "READY" {
+					reason = fmt.Sprintf("returned %d for %s, which another server served", f.Code, f.Kind)
+				}
+			}
 			if u.Draining {
 				state += ",DRAINING"
 			}
@@ -176,7 +182,7 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			}
 			rows = append(rows, []any{
 				c.Name, u.ID, state, age(u.Since, now), u.Breaker,
-				u.InFlight, u.Streams, latency(u.Latency), u.Runs(), u.Reason,
+				u.InFlight, u.Streams, latency(u.Latency), u.Runs(), reason,
 			})
 		}
 	}
@@ -342,6 +348,9 @@ func observationRows(s admin.Status, now time.Time) (rows [][]any) {
 			state := o.State
 			if o.Through != "" {
 				state += " through " + o.Through
+			}
+			if o.Breaker != "" && o.Breaker != "closed" {
+				state += ", breaker " + o.Breaker
 			}
 			rows = append(rows, []any{o.Cluster, o.Upstream, p.Name, state, age(o.Since, now)})
 		}

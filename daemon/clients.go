@@ -20,8 +20,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/signingkey"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -90,6 +92,20 @@ func (cs *clients) checkCredential(ctx context.Context, use credcheck.Use) (refu
 		err = errors.New(http.StatusText(status))
 	}
 	return status == http.StatusUnauthorized, err
+}
+
+// Package forward finds a grant's credential through this interface.
+var _ forward.WrappedCredential = credcheck.Watched{}
+
+// disagreement says which API servers refuse a credential that others accept. It returns "" if there are none.
+func (g *generation) disagreement(credential string) string {
+	for _, c := range g.clusters {
+		if accepting, refusing := forward.Dispute(c.Route(), g.credentials[credential].live); refusing != nil {
+			return "the API servers of cluster " + c.Config().Name + " disagree: accepted by " + message.List(accepting) +
+				", but not by " + message.List(refusing) + "; compare their service account keys and client CAs"
+		}
+	}
+	return ""
 }
 
 // watchIssuers keeps the JWKS of each OpenID Connect issuer current. It reports when fetching starts to

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -45,7 +46,9 @@ func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 	g := r.current.Load()
 	for _, c := range g.config.Credentials {
-		all = append(all, r.clients.refusals.Describe(g.credentials[c.Name].status()))
+		s := r.clients.refusals.Describe(g.credentials[c.Name].status())
+		s.Error = cmp.Or(s.Error, g.disagreement(c.Name))
+		all = append(all, s)
 	}
 	for _, c := range g.clusters {
 		name := r.options.kubeconfigCredential(c.Config().Name)

@@ -59,13 +59,13 @@ const fine = 4;
 function rank(c, routesOf) {
   if (!c.ready) return 0;
   if (!c.upstreams.some(u => u.state === 'READY' && !u.through)) return 1;
-  if (c.upstreams.some(u => u.state !== 'READY' || u.breaker !== 'closed')) return 2;
+  if (c.upstreams.some(u => u.state !== 'READY' || u.breaker !== 'closed' || u.failing)) return 2;
   return c.upstreams.some(u => u.draining || routesOf(c, u).some(r => r.level !== 'good')) ? 3 : fine;
 }
 
 function matches(c, routesOf, terms) {
   const text = [c.name, c.ready ? '' : 'not served', ...c.upstreams.flatMap(u =>
-    [u.id, u.name, u.state, u.reason, u.version, u.draining ? 'drained' : '', ...routesOf(c, u).map(r => r.text)])].join(' ').toLowerCase();
+    [u.id, u.name, u.state, u.reason, u.version, u.draining ? 'drained' : '', u.failing ? 'failing' : '', ...routesOf(c, u).map(r => r.text)])].join(' ').toLowerCase();
   return terms.every(term => text.includes(term));
 }
 
@@ -106,6 +106,7 @@ function server(u) {
 
 function health(u, now) {
   return [state(u.state), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
+    u.failing ? label('warn', '!', 'failing') : '',
     u.unlisted ? label('warn', '‖', u.name ? 'no longer in DNS' : 'no longer listed') : '',
     u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '', small(u.reason)];
 }

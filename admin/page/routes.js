@@ -2,9 +2,10 @@
 // the document.
 
 // route describes how a host reaches a server, which is in a state by that route.
-function route({ state, through }) {
+function route({ state, through, breaker }) {
   if (state === 'DOWN') return { level: 'bad', sign: '✗', text: 'unreachable' };
-  const text = (through ? `through ${through}` : 'direct') + (state === 'READY' ? '' : `, ${state}`);
+  const text = (through ? `through ${through}` : 'direct') + (state === 'READY' ? '' : `, ${state}`) +
+    (breaker && breaker !== 'closed' ? `, breaker ${breaker}` : '');
   return { level: text === 'direct' ? 'good' : 'warn', sign: through ? '↪' : '→', text };
 }
 
@@ -14,7 +15,7 @@ export function servers(c) {
   return c.upstreams.filter(u => !u.through).map(u => {
     const others = u.state === 'DOWN' ? c.upstreams.filter(r => r.id === `${u.id} through ${r.through}` && r.state !== 'DOWN') : [];
     const used = others.find(r => r.state === 'READY') ?? others[0];
-    return used ? { ...u, state: used.state, through: used.through } : u;
+    return used ? { ...u, state: used.state, through: used.through, breaker: used.breaker } : u;
   });
 }
 

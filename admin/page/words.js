@@ -100,6 +100,11 @@ export function warnings(s, now = Date.now()) {
   });
   if (relayed.length > named) w.push(`This host reaches ${relayed.length} clusters through peers.`);
   else if (relayed.length > 0) w.push(`This host reaches ${relayed.join(', ')}.`);
+  for (const c of s.clusters) {
+    for (const u of c.upstreams.filter(u => u.failing)) {
+      w.push(`API server ${u.id} of cluster ${c.name} returned ${u.failing.code} for ${u.failing.kind}, which another server served.`);
+    }
+  }
   if (s.adminError) w.push(`The admin server has failed; the control socket still answers: ${s.adminError}.`);
   if (s.audit?.error) {
     const refused = s.audit.blocksReads ? 'all requests' : 'requests that change something';

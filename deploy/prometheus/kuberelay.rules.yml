@@ -197,6 +197,14 @@ groups:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} is flapping, as seen from {{ $labels.instance }}.
       description: It changed between ready and not ready {{ $value }} times in 15 minutes. Its watches break each time.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamflapping
+  - alert: KuberelayUpstreamFailing
+    expr: last_over_time(kuberelay_upstream_failing[2m]) == 1
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} fails requests that other servers serve, as seen from {{ $labels.instance }}.
+      description: Its health check may pass. The affected clients use other servers. kuberelay status names the requests.
+      runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamfailing
   - alert: KuberelayBreakerOpen
     expr: avg_over_time(kuberelay_breaker_state{state="closed"}[10m]) < 0.5
     for: 5m

@@ -304,6 +304,22 @@ tests:
   - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443", state="READY"}', values: '1x8 0x2 1x20'}
   alert_rule_test:
   - {eval_time: 14m, alertname: KuberelayUpstreamFlapping, exp_alerts: []}
+- name: one server is marked as failing, and the mark of another is soon withdrawn
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_failing{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443"}', values: '0x4 1x9 0x5'}
+  - {series: 'kuberelay_upstream_failing{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443"}', values: '0x4 1 1 0x13'}
+  alert_rule_test:
+  - {eval_time: 6m, alertname: KuberelayUpstreamFailing, exp_alerts: []}
+  - eval_time: 7m
+    alertname: KuberelayUpstreamFailing
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.11:6443", severity: "warning"}
+      exp_annotations:
+        summary: "API server 10.0.0.11:6443 of cluster prod fails requests that other servers serve, as seen from bastion-1:9801."
+        description: "Its health check may pass. The affected clients use other servers. kuberelay status names the requests."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamfailing"
+  - {eval_time: 15m, alertname: KuberelayUpstreamFailing, exp_alerts: []}
 - name: a breaker opens again and again
   interval: 1m
   input_series:

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
@@ -136,6 +137,8 @@ type Cluster struct {
 	everReady atomic.Bool // some server has been READY since the start
 	outage    outage
 	failover  failoverLog
+	started   atomicValue[time.Time]
+	progress  broadcast // sent after each probe, change of state and discovery
 
 	unresponsiveLog logthrottle.Throttle // rate-limits logUnresponsive
 	mismatchLog     logthrottle.Throttle // rate-limits onMismatch
@@ -181,6 +184,9 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 	})
 	c.route = newRoute(c)
+	forward.SetComparisonHooks(c.route, forward.ComparisonHooks{
+		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
+	})
 	c.prober = prober{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
 		TLS:         c.probeTLS,
 		Dial:        dialForProbe,
@@ -257,6 +263,7 @@ var (
 // [Cluster.Close] ends it.
 func (c *Cluster) Start(ctx context.Context) {
 	ctx = c.tasks.start(ctx)
+	c.started.store(time.Now())
 	run := func(what *guard.Place, f func(context.Context)) { what.Loop(ctx, &c.tasks.all, func() { f(ctx) }) }
 	runLogged := func(what *guard.Place, f func(context.Context) error) {
 		run(what, func(ctx context.Context) {

@@ -123,6 +123,7 @@ func (d *discovery) setResult(result endpoints.Discovery) {
 		d.cluster.failover.due.Store(true)
 	}
 	d.cluster.logFailover()
+	d.cluster.progress.send()
 }
 
 // enabled reports whether discovery is configured, and safe to use with the current kubeconfig.

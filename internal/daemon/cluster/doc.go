@@ -44,6 +44,7 @@
 //   - API group discovery. Watches of an unknown group trigger it at most every 2 s. Failures are
 //     retried with exponential backoff from 5 s.
 //   - Hedges, second connections, and retries after an error response.
+//   - A GET of /api at each other READY server after a 401 for a configured credential, at most every 30 s.
 //   - Resumed streams. To detect a restored etcd, they are preceded by a list of one object, once a
 //     second for each resource and server.
 //   - A list of one object of a watched custom resource, at each other READY server after its

@@ -65,6 +65,7 @@ type memberState struct {
 	probes       atomic.Int64           // how many probes have ended
 	worked       atomic.Bool            // some probe has passed, or found the server running but not ready
 	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
+	failing      atomic.Bool            // it was marked as failing at the last call of [Cluster.reportFailing]
 	endingStale  atomic.Bool            // a call of [Hooks.EndStale] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 

@@ -81,6 +81,25 @@ func (s signal) send() {
 	}
 }
 
+// broadcast wakes any number of goroutines. The zero value is ready to use.
+type broadcast struct{ waiting atomic.Pointer[chan struct{}] }
+
+// next returns a channel that the next send closes.
+func (b *broadcast) next() <-chan struct{} {
+	for {
+		if ch := b.waiting.Load(); ch != nil {
+			return *ch
+		}
+		b.waiting.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+}
+
+func (b *broadcast) send() {
+	if ch := b.waiting.Swap(nil); ch != nil {
+		close(*ch)
+	}
+}
+
 // atomicValue is a typed [atomic.Value] that initially holds T's zero value. Stored values must not be modified.
 type atomicValue[T any] struct{ p atomic.Pointer[T] }
 

@@ -49,6 +49,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	}
 	c.members.mu.Unlock()
 	forward.StateChanged(c.route, t.ID)
+	c.progress.send()
 	c.router.wake.send()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
@@ -226,6 +227,8 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	}
 	c.markProbed(id)
 	c.recordForFailover(m, r)
+	c.progress.send()
+	c.reportFailing(id)
 	if r.Kind != health.Pass && r.Kind != health.Timeout {
 		m.restarts.Add(1)
 	}

@@ -60,6 +60,9 @@ func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error
 	return w.Credential.Refused(ctx, l)
 }
 
+// Unwrap returns the credential.
+func (w Watched) Unwrap() *auth.Credential { return w.Credential }
+
 // Doubt marks the credential as suspect, so that the monitor checks it.
 func (w Watched) Doubt() { w.monitor.suspect.Store(w.use, nil) }
 

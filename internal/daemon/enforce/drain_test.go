@@ -56,6 +56,7 @@ func TestADrainWarnsIfTheOtherServerIsNoBetter(t *testing.T) {
 	for name, impair := range map[string]func(r *testdaemon.Relay, server int){
 		"open breaker": func(r *testdaemon.Relay, server int) {
 			r.Servers[server].Handle("GET "+testdaemon.Pods, fakeapi.Text(503, "overloaded"))
+			r.Servers[1-server].Handle("GET "+testdaemon.Pods, fakeapi.Text(200, "fine"))
 			r.Await("its breaker is open", func() bool {
 				r.Do("GET", testdaemon.Pods, "")
 				return r.State(server).Breaker == "open"

@@ -37,6 +37,7 @@ func (m *Mesh) Status() (s admin.Status) {
 		for _, p := range k.upstreams[o.Upstream] {
 			observations[o.Node] = append(observations[o.Node], admin.ObservationStatus{
 				Cluster: p.name(), Upstream: p.id, State: string(o.State), Since: o.Since, Through: o.Via,
+				Breaker: o.Breaker,
 			})
 		}
 	}

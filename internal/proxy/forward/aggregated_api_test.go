@@ -155,7 +155,8 @@ func TestErrorsOfAnUnknownGroupAreCountedAgainstNoServer(t *testing.T) {
 	for range 10 {
 		r.Do("GET", unknownGroup, "")
 	}
-	if n := r.Received(unknownGroup); n != 10 || r.State(0).Breaker != "closed" || r.State(1).Breaker != "closed" {
+	// The first error is compared with the other server's response.
+	if n := r.Received(unknownGroup); n != 11 || r.State(0).Breaker != "closed" || r.State(1).Breaker != "closed" {
 		t.Errorf("10 requests made %d attempts, and the breakers are %s and %s", n, r.State(0).Breaker, r.State(1).Breaker)
 	}
 }

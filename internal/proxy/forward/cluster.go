@@ -86,6 +86,10 @@ type Cluster struct {
 	caches      watchCaches
 	refused     atomic.Pointer[auth.Lease] // the last lease for which a lookup got 401
 	retired     atomic.Pointer[flight.EndedError]
+
+	comparisons      comparisonTable
+	comparisonHooks  ComparisonHooks
+	credentialChecks credentialChecks
 }
 
 // Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.
@@ -176,6 +180,12 @@ func (c *Cluster) outlook() (why string, wait, retry bool) {
 		return "", true, retry
 	}
 	return why, wait, retry
+}
+
+func (c *Cluster) retried(reason string) {
+	if f := c.Hooks.Retry; f != nil {
+		f(reason)
+	}
 }
 
 func (c *Cluster) hedged(result string) {

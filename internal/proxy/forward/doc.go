@@ -7,6 +7,9 @@
 // (retry_decision.go) decides whether there is another attempt, and retry.go applies the decision.
 // response.go and upgrade.go then pass the response on, or failure.go makes an error response.
 //
+// An error that only one server may give is compared with another server's response: see comparison.go
+// and disputed_credential.go.
+//
 // A watch or a followed log may need that loop more than once, and long after its handler has
 // returned. Package resume runs the loop through a [Source].
 //

@@ -24,6 +24,8 @@ type exchange struct {
 	shared sharedWatch
 	origin string       // the [upstream.Options.Origin] of the upstream at which a stream began
 	stream hosts.Stream // identifies the stream to a kuberelay host
+
+	failedAt []string // the upstreams that have responded with a [serverError], also while resuming a stream
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that
@@ -56,6 +58,8 @@ type attempt struct {
 	err      error          // why no response arrived
 	latency  time.Duration  // the time from sending to the response headers; negative if none arrived
 	outcome  outcome
+
+	tunnelError *serverError // see [kubeletError]
 }
 
 // breakerOutcome returns what the circuit breaker counts for the attempt.

@@ -24,6 +24,7 @@ func Serve(r *Request) {
 		return
 	}
 	x.reply().serve()
+	x.endExecComparison()
 }
 
 // begin runs the request until an upstream's response headers have arrived in x.at.resp. It sends none
@@ -87,6 +88,7 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 	if x.downstreamAttempt().Again {
 		x.retry.retries = x.maxRetries()
 	}
+	x.beginComparison()
 	var lastErr error // why the latest attempt got no response
 	next := x.retry.pick()
 	defer next.release() // in case the attempt is never sent, as after a panic
@@ -127,12 +129,18 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 			return f
 		}
 		x.recordOutcome()
+		x.compareAttempt()
 		var more bool
 		if next, more = x.nextAttempt(); !more {
-			return x.finalFailure()
+			break
 		}
 		lastErr = x.at.err
 	}
+	if f := x.rescue(); f != nil {
+		return f
+	}
+	x.endComparison()
+	return x.finalFailure()
 }
 
 // send makes an attempt at the chosen upstream, and waits for response headers or an error.
@@ -158,6 +166,9 @@ func (x *exchange) send(c *choice) *Failure {
 	}
 	if x.Result.Code != 0 { // a stream is being resumed, and its client gets nothing until then
 		defer timeouts.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
+	}
+	if x.retry.rescuing {
+		defer limitRescue(cancel)()
 	}
 	x.at.sent = time.Now()
 	conns := x.Sender.Connections(u)

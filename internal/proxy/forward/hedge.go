@@ -38,6 +38,8 @@ func (x *exchange) do(ctx context.Context, conns *upstream.Connections) (resp *h
 	var late *h1.Call
 	hedgeAfter := x.hedgeAfter(x.at.sent)
 	switch {
+	case x.retry.rescuing:
+		return conns.Do(ctx, &x.out.request)
 	case hedgeAfter > 0:
 		resp, late, err = conns.DoWithin(ctx, &x.out.request, hedgeAfter)
 	case x.mayReconnect():
@@ -105,15 +107,19 @@ func (x *exchange) pickHedge() (c choice) {
 		x.Cluster.hedged(hedgeDenied)
 		return choice{}
 	}
-	u := c.Value()
-	ctx, cancel := context.WithCancel(x.HTTP.Context())
-	cancel() // do not wait for a new credential: a hedge is only sent with the current one
-	lease, err := x.Sender.LeaseAt(ctx, u)
-	if err != nil || lease != x.Lease || u.URL.Scheme != x.out.scheme || x.Permit.Check() != nil {
+	if !x.sameLeaseAt(c.Value()) || x.Permit.Check() != nil {
 		c.release()
 		return choice{}
 	}
 	return c
+}
+
+// sameLeaseAt reports whether another upstream may get the request with the current attempt's credential.
+func (x *exchange) sameLeaseAt(u *upstream.Upstream) bool {
+	ctx, cancel := context.WithCancel(x.HTTP.Context())
+	cancel() // do not wait for a new credential
+	lease, err := x.Sender.LeaseAt(ctx, u)
+	return err == nil && lease == x.Lease && u.URL.Scheme == x.out.scheme
 }
 
 // isShortList reports whether a list's limit is at most maxRepeatedList.

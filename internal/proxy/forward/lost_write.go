@@ -129,9 +129,7 @@ func (w *Write) BeginRetry() bool {
 		x.after.avoid = []string{x.at.ID()}
 	}
 	w.dropResponse()
-	if count := x.Cluster.Hooks.Retry; count != nil {
-		count("lost_write")
-	}
+	x.Cluster.retried("lost_write")
 	return true
 }
 

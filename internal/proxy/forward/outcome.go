@@ -208,7 +208,11 @@ func classifyStatus(t target.Target, aggregated bool, resp *http.Response) outco
 // unavailableGroup recognises the response that the API server's aggregator gives for a group whose
 // server is unavailable. A request for a core or custom resource never gets this response.
 func unavailableGroup(t target.Target, resp *http.Response) bool {
-	return t.Group != "" && resp.Header.Get("Content-Type") == "text/plain; charset=utf-8" &&
+	return t.Group != "" && fromAggregator(resp)
+}
+
+func fromAggregator(resp *http.Response) bool {
+	return resp.Header.Get("Content-Type") == "text/plain; charset=utf-8" &&
 		bytes.HasPrefix(peekBody(resp), []byte("service unavailable"))
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
@@ -39,7 +40,8 @@ type Call struct {
 	background bool // no client waits for the call, so it obeys Retry-After
 	fresh      bool // the call is sent over a new connection
 	accept     string
-	own        bool // the call has the cluster's own credential and connections
+	own        bool     // the call has the cluster's own credential and connections
+	refusing   []string // see [Cluster.serversRefusing]
 }
 
 // Get fetches a path with the cluster's own credential, from any upstream that responds. kuberelay
@@ -52,7 +54,7 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	if c.refused.Load() == lease && c.ReadyServers != nil && len(c.ReadyServers()) == 0 {
 		return nil, http.StatusUnauthorized, nil // the probes find out when the credential is accepted again
 	}
-	got, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true, background: true})
+	got, _, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true, background: true})
 	if got.Status == http.StatusUnauthorized {
 		c.refused.Store(lease)
 	}
@@ -61,7 +63,8 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 
 // Post sends a JSON body to a path of the cluster with a configured credential. The request goes to
 // another upstream only if the previous one has provably not processed it. After a 401, it is sent
-// once more if there is a newer credential. The response's body is at most 16 MiB.
+// once more if there is a newer credential, and once more if another server accepts the credential. The
+// response's body is at most 16 MiB.
 func (c *Cluster) Post(ctx context.Context, with Credentials, path string, body []byte) (source.Answer, error) {
 	return Call{Method: http.MethodPost, Path: path, Body: body, accept: "application/json"}.Send(ctx, c, with)
 }
@@ -83,7 +86,7 @@ func PostAs(
 }
 
 // Authenticate returns the status of a GET that only an API server serves, with a configured
-// credential. The status is 401 if the cluster refuses the credential and there is no newer one.
+// credential. The status is 401 if no READY server accepts the credential, and there is no newer one.
 func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status int, err error) {
 	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json"}.Send(ctx, c, with)
 	return got.Status, err
@@ -99,47 +102,65 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 	if err != nil {
 		return source.Answer{}, err
 	}
-	got, err := c.call(ctx, lease, q)
-	if err != nil || got.Status != http.StatusUnauthorized {
+	q.refusing = c.serversRefusing(with)
+	got, at, err := c.call(ctx, lease, q)
+	if got.Status != http.StatusUnauthorized {
 		return got, err
 	}
-	if newer, refused := with.Refused(ctx, lease); refused == nil {
-		return c.call(ctx, newer, q)
+	if newer, refused := with.Refused(ctx, lease); refused == nil { // otherwise the log says why there is none
+		lease = newer
+		if got, at, err = c.call(ctx, lease, q); got.Status != http.StatusUnauthorized {
+			return got, err
+		}
 	}
-	return got, nil // the log says why there is no newer credential
+	if other := c.pickAccepting(ctx, with, at, q.balancerRequest(nil)); other.ok {
+		return c.callAt(ctx, other.Attempt, lease, q)
+	}
+	return got, nil
 }
 
-func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got source.Answer, err error) {
+func (q Call) balancerRequest(tried []string) balancer.Request {
+	r := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Tried: tried, Own: q.background, Claim: q.Claim}
+	if q.Stream != nil {
+		r.Kind, r.Own = balancer.Watch, true
+	}
+	return r
+}
+
+// call returns the first response to a call, and the upstream that gave it.
+func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got source.Answer, at string, err error) {
 	var tried []string
 	err = ErrNoUpstream
 	if q.background && c.Pool.AllPausedFor(q.Claim) {
-		return got, ErrRetryAfter
-	}
-	kind := balancer.CachedRead
-	if q.Stream != nil {
-		kind = balancer.Watch
+		return got, "", ErrRetryAfter
 	}
 	for {
-		request := balancer.Request{
-			Key: cmp.Or(q.Key, "kuberelay"), Kind: kind, Tried: tried, Own: q.background || q.Stream != nil,
-			Claim: q.Claim,
+		next := c.pickForCall(q, tried)
+		if !next.ok {
+			return got, "", err
 		}
-		a, ok := c.Pool.Pick(request)
-		if !ok {
-			if a, ok = c.LastTry(request); !ok {
-				return got, err
-			}
-		}
-		got, err = c.callAt(ctx, a, lease, q)
+		got, err = c.callAt(ctx, next.Attempt, lease, q)
 		if err == nil || ctx.Err() != nil || q.Body != nil && classifyError(ctx, err).retry != retryAll {
-			return got, err
+			return got, next.ID(), err
 		}
 		if classifyError(ctx, err).staysReady && !q.fresh {
 			q.fresh = true // one bad connection is no reason to leave the upstream
 			continue
 		}
-		tried = append(tried, a.ID())
+		tried = append(tried, next.ID())
 	}
+}
+
+func (c *Cluster) pickForCall(q Call, tried []string) (next choice) {
+	if next.Attempt, next.ok = c.Pool.Pick(q.balancerRequest(tried)); !next.ok {
+		next.Attempt, next.ok = c.LastTry(q.balancerRequest(tried))
+	} else if slices.Contains(q.refusing, next.ID()) {
+		if other := c.pickAlternative(next.ID(), q.balancerRequest(slices.Concat(tried, q.refusing))); other.ok {
+			next.release()
+			return other
+		}
+	}
+	return next
 }
 
 func (c *Cluster) callAt(

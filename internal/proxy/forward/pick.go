@@ -13,6 +13,7 @@ import (
 type retryState struct {
 	*Request
 	retryHistory
+	comparison
 	repeating bool      // see [Source.Repeat]
 	tried     []string  // upstreams that are not chosen again
 	buffer    [4]string // backs tried, to save an allocation
@@ -38,6 +39,9 @@ func (c *choice) release() {
 // pick asks the balancer for an upstream that was not tried.
 func (s *retryState) pick() (c choice) {
 	c.Attempt, c.ok = s.Cluster.Pool.Pick(s.balancerRequest())
+	if c.ok && len(s.avoid)+len(s.refusing) > 0 {
+		s.steer(&c)
+	}
 	return c
 }
 

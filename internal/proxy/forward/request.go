@@ -115,6 +115,9 @@ func (r *Request) isGetOrHead() bool {
 	return r.HTTP.Method == http.MethodGet || r.HTTP.Method == http.MethodHead
 }
 
+// isRead reports whether the request is a GET or HEAD that is not an upgrade.
+func (r *Request) isRead() bool { return r.isGetOrHead() && r.Protocol == "" }
+
 // safe reports whether the request may be processed twice.
 func (r *Request) safe() bool {
 	query := r.HTTP.URL.RawQuery

@@ -21,7 +21,7 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 	s.retryHistory = history
 	switch action {
 	case actionStop:
-		return choice{}, false
+		return x.retryRefused()
 	case actionUsePrimary:
 		x.discardAttempt()
 		next = s.pick()
@@ -29,7 +29,7 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 		return next, true
 	case actionRenew:
 		if !x.renewLease() {
-			return choice{}, false
+			return x.retryRefused()
 		}
 		x.discardForRetry(reason)
 		return s.pick(), true
@@ -61,7 +61,7 @@ func (x *exchange) retryInput() retryInput {
 		recovered:     at.outcome.retry == retryAll && now.Sub(at.sent) >= silence.QuickDial && x.Cluster.hasReady(),
 		watchRejected: x.Kind == balancer.Watch && x.retry.rejectedBySecondary(at),
 
-		read: x.isGetOrHead() && x.Protocol == "", safe: x.safe(), upgrade: x.Protocol != "",
+		read: x.isRead(), safe: x.safe(), upgrade: x.Protocol != "",
 		rewindable: x.Body.rewindable(), canceled: x.HTTP.Context().Err() != nil, maxRetries: x.maxRetries(),
 		// A resumed stream accepts only a successful response, so any upstream will do.
 		pinned: x.sticky() && !x.retry.resuming() && !x.isConsistentRead(),
@@ -70,9 +70,7 @@ func (x *exchange) retryInput() retryInput {
 
 func (x *exchange) discardForRetry(reason string) {
 	x.discardAttempt()
-	if f := x.Cluster.Hooks.Retry; f != nil {
-		f(reason)
-	}
+	x.Cluster.retried(reason)
 }
 
 func (r *Request) maxRetries() int { return r.Cluster.Pool.Config().Retry.MaxAttempts - 1 }

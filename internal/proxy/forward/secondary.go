@@ -14,7 +14,8 @@ import (
 // the client is bound to, called its primary, until that upstream fails.
 //
 // For a hedge, the retry of a read, or a shared watch, a secondary upstream may be used although the
-// primary is READY. The secondary may lag, so its 4xx responses never reach the client.
+// primary is READY. The secondary may lag, so its 4xx responses never reach the client. The
+// exception is a request that is steered, because the primary fails its kind: see comparison.go.
 
 // errRejectedBySecondary is the cause of the 503 that replaces a secondary's 4xx.
 var errRejectedBySecondary = errors.New(
@@ -26,8 +27,12 @@ func (r *Request) sticky() bool { return r.Cluster.Pool.Config().Policy == balan
 // That holds for reads of the latest state of built-in resources. It does not hold for custom
 // resources, from which a lagging server would drop a new field.
 func (r *Request) isConsistentRead() bool {
-	return r.Kind == balancer.QuorumRead && !r.LongRunning &&
-		apigroups.Builtin(r.Target.Group) && r.Cluster.Groups.Own(r.Target.Group, r.Target.Version)
+	return r.Kind == balancer.QuorumRead && !r.LongRunning && r.isBuiltin()
+}
+
+// isBuiltin reports whether the request is for a resource that is compiled into the API server.
+func (r *Request) isBuiltin() bool {
+	return r.Target.IsResource && apigroups.Builtin(r.Target.Group) && r.Cluster.Groups.Own(r.Target.Group, r.Target.Version)
 }
 
 // setPrimary records that further attempts are made in place of the upstream id, which stays READY.

@@ -74,7 +74,7 @@ func TestASecondarys4xxNeverReachesTheClient(t *testing.T) {
 }
 
 // A server that lags would drop a field that the definition has just gained.
-func TestACustomResourceIsReadFromOneServer(t *testing.T) {
+func TestASlowReadOfACustomResourceIsNotHedged(t *testing.T) {
 	t.Parallel()
 	const path = "/apis/example.org/v1/widgets/a"
 	servers := testdaemon.Servers(t, 2)
@@ -86,8 +86,8 @@ func TestACustomResourceIsReadFromOneServer(t *testing.T) {
 	r := testdaemon.Start(t, servers, testdaemon.Hedging)
 	r.Await("the list of API services",
 		func() bool { return r.Received("GET /apis/apiregistration.k8s.io/v1/apiservices") > 0 })
-	r.Handle(path, fakeapi.Delay(200*time.Millisecond, fakeapi.Text(http.StatusBadGateway, "no")))
-	if got := r.Do("GET", path, ""); got.Code != http.StatusBadGateway || r.Received(path) != 1 {
+	r.Handle(path, fakeapi.Delay(200*time.Millisecond, fakeapi.Text(http.StatusOK, "{}")))
+	if got := r.Do("GET", path, ""); got.Code != http.StatusOK || r.Received(path) != 1 {
 		t.Errorf("got %+v after %d attempts, want the first server's answer", got, r.Received(path))
 	}
 }

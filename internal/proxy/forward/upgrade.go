@@ -78,7 +78,7 @@ func (r reply) tunnel(tap Tap) {
 		r.Result.BrokenBy = err
 		return
 	}
-	down := direction{dst: client, src: server, frames: new(frame.WebSocket)}
+	down := direction{dst: client, src: server, frames: new(frame.WebSocket), findsError: r.isWebSocketExec()}
 	up := direction{dst: &untilClosed{server: server}, src: buffered.Reader}
 	if tap != nil {
 		up.src, down.dst = tap.Join(up.src, down.dst)
@@ -115,7 +115,7 @@ func (r reply) tunnel(tap Tap) {
 	}
 	server.Close()
 	directions.Wait() // the deadline, or closing the connections, ends the other direction
-	r.Result.Bytes, r.Result.BytesIn = down.bytes, up.bytes
+	r.Result.Bytes, r.Result.BytesIn, r.at.tunnelError = down.bytes, up.bytes, down.kubeletError
 	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 
@@ -144,6 +144,9 @@ type direction struct {
 	src    io.Reader
 	bytes  int64
 	frames *frame.WebSocket // tracks frame boundaries; nil if they are not needed
+
+	findsError   bool // kubeletError is wanted
+	kubeletError *serverError
 }
 
 // pass copies until either side or ctx ends.
@@ -157,6 +160,9 @@ func (d *direction) pass(ctx context.Context) error {
 		// client that the command has succeeded.
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
+		}
+		if d.findsError && d.bytes < peekLimit && d.kubeletError == nil {
+			d.kubeletError = kubeletError((*buf)[:min(n, peekLimit)])
 		}
 		if n > 0 {
 			written, werr := d.dst.Write((*buf)[:n])

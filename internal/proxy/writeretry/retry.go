@@ -39,6 +39,10 @@ func Retry(admit Admit) func(*forward.Write) {
 			return
 		}
 		w.AwaitResponse()
+		if w.RepeatAfterWebhookError() && w.Failure == nil {
+			answer.Warn(w.ResponseHeader(), "kuberelay: an API server could not call a webhook for "+
+				w.HTTP.Method+" "+covered.path+"; it was sent to another server")
+		}
 		lost, lostAt := w.Lost(), w.Result.Upstream
 		if lost == nil || !w.BeginRetry() {
 			return

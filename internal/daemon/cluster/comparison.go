@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+)
+
+// Package forward compares the responses of READY servers. This file tells it which servers there are to
+// compare, and reports the results to the operator.
+
+// startupWait is for how long after the start a failed request may wait for a second server. Each kuberelay
+// run is a new process, whose command does not wait until all servers are verified.
+const startupWait = 2 * time.Second
+
+// sameServer implements [forward.ComparisonHooks.SameServer]. Routes through peers may lead to one server. So
+// do all addresses of a cluster that lists a single server, unless the user has named another.
+func (c *Cluster) sameServer(a, b string) bool {
+	m, n := c.member(a), c.member(b)
+	return m != nil && n != nil &&
+		(m.key == n.key || len(c.discovery.found.load().all()) == 1 && !m.configured() && !n.configured())
+}
+
+// starting implements [forward.ComparisonHooks.Starting].
+func (c *Cluster) starting(except string) (until time.Time, changed <-chan struct{}) {
+	if until = c.started.load().Add(startupWait); time.Now().After(until) {
+		return time.Time{}, nil
+	}
+	changed = c.progress.next()
+	if c.discovery.useful() && c.discovery.result.load() == endpoints.Pending {
+		return until, changed
+	}
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	for id, m := range c.members.all() {
+		if !m.announced && !m.retained && (m.probes.Load() == 0 || m.worksNow()) && !c.sameServer(id, except) {
+			return until, changed
+		}
+	}
+	return time.Time{}, nil
+}
+
+// onMove implements [forward.ComparisonHooks.Moved]. One move does not show that the server is at fault.
+func (c *Cluster) onMove(m forward.Move) {
+	c.metrics.Upstream(c.name, m.From).ClientMoved()
+	log := c.log
+	if m.Client != "" {
+		log = log.With(zap.String("client", m.Client))
+	}
+	log.Info("client moves to another API server after an error", zap.String("upstream", m.From),
+		zap.String("to", m.To), zap.String("kind", m.Kind), zap.Int("code", m.Code), zap.String("error", m.Message))
+	c.hooks.Event(admin.Event{
+		Kind: "move", Cluster: c.name, Upstream: m.From, Client: m.Client,
+		Text: fmt.Sprintf("client moved to %s after %d for %s", m.To, m.Code, m.Kind),
+	})
+	c.reportFailing(m.From)
+}
+
+// failing returns an upstream's mark for the status, or nil.
+func (c *Cluster) failing(id string) *admin.FailingStatus {
+	if f, ok := forward.FailingAt(c.route, id); ok {
+		return &admin.FailingStatus{Kind: f.Kind, Code: f.Code, Until: f.Until.UTC()}
+	}
+	return nil
+}
+
+// reportFailing updates the metric of an upstream's mark, and logs a new mark. It is also called after each
+// probe, because a mark expires without an event.
+func (c *Cluster) reportFailing(id string) {
+	f, failing := forward.FailingAt(c.route, id)
+	c.metrics.Upstream(c.name, id).Failing(failing)
+	if m := c.member(id); m != nil && !m.failing.Swap(failing) && failing {
+		c.log.Warn("API server fails requests that another one serves", zap.String("upstream", id),
+			zap.String("kind", f.Kind), zap.Int("code", f.Code), zap.String("error", f.Message))
+	}
+}

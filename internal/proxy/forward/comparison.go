@@ -1,0 +1,222 @@
+package forward
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
+)
+
+// A READY server may fail requests that the others serve, as when it cannot reach a webhook. The same error may
+// also come from all servers, and only a comparison tells the two apart. There are two ways to compare:
+//
+//   - A failed read is sent to another server at once. If it succeeds there, it is "rescued" (rescue.go).
+//   - The client's next request of the same kind is "steered" to another server, whose response is final.
+//
+// server_error.go says which errors are compared, [decideComparison] decides, and [comparisonTable] remembers.
+// This file connects them with the retry loop.
+
+// ComparisonHooks connect the comparison of servers with the cluster's owner. Each may be nil.
+type ComparisonHooks struct {
+	// SameServer reports whether two upstreams are known to lead to one API server.
+	SameServer func(a, b string) bool
+	// Starting returns until when a request may wait for servers that a new process is still finding and
+	// verifying, and a channel that is closed when that has progressed. The time is zero if there are none.
+	Starting func(except string) (until time.Time, changed <-chan struct{})
+	// Moved reports a move.
+	Moved func(Move)
+}
+
+// Move says that a client has left a server that failed its request, for one that served it.
+type Move struct {
+	Client   string // empty if the listener does not tell clients apart
+	From, To string
+	Kind     string
+	Code     int
+	Message  string
+}
+
+// SetComparisonHooks must be called before the cluster's first request.
+func SetComparisonHooks(c *Cluster, h ComparisonHooks) { c.comparisonHooks = h }
+
+// comparison is the state of one run of the retry loop.
+type comparison struct {
+	failed      []string // the upstreams that have failed the request's kind
+	avoid       []string // the upstreams from which the request is steered away
+	refusing    []string // the upstreams that refuse its credential, although another accepts it
+	steeredFrom string
+
+	firstError balancer.Attempt[*upstream.Upstream] // the first attempt that got a [serverError]
+	hasError   bool                                 // there is such an attempt
+	counted    bool                                 // its breaker counts it even without a rescue
+	resend     bool                                 // [comparisonActions.resend] for the latest attempt
+	rescuing   bool                                 // the current attempt is that of [exchange.rescue]
+}
+
+// beginComparison finds the upstreams that the request should avoid.
+func (x *exchange) beginComparison() {
+	s := &x.retry
+	s.refusing = x.Cluster.serversRefusing(x.Sender.Credentials())
+	switch known := x.Cluster.comparisons.lookup(x.Request); {
+	case len(x.failedAt) > 0 && (x.Result.Code != 0 || !x.isRead()): // a resumed stream, or a repeated write
+		s.avoid = x.failedAt
+	case known != nil:
+		s.failed = known.failed
+		// Do not send a read where it has just failed if there is no budget to rescue it.
+		if known.steer || known.rescues > 0 && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim) {
+			s.avoid = known.failed
+		}
+	}
+}
+
+// steer replaces the balancer's choice if the request should avoid that upstream, and another is available.
+func (s *retryState) steer(c *choice) {
+	c.final = true // identical watches may be at such an upstream
+	from := c.ID()
+	refuses := slices.Contains(s.refusing, from)
+	if !refuses && !slices.Contains(s.avoid, from) {
+		return
+	}
+	other := s.pickAlternative(from, s.avoid)
+	if !other.ok {
+		return
+	}
+	c.release()
+	if *c = other; refuses {
+		s.moveWithCredential(from, other.ID())
+	} else {
+		s.steeredFrom = from
+	}
+}
+
+// alternatives returns the other API servers that could take an upstream's place, the best first.
+func (c *Cluster) alternatives(id string, r balancer.Request) []string {
+	same := c.comparisonHooks.SameServer
+	return slices.DeleteFunc(c.Pool.Alternatives(id, r), func(other string) bool { return same != nil && same(id, other) })
+}
+
+// pickAlternative begins an attempt at the best of [Cluster.alternatives].
+func (c *Cluster) pickAlternative(id string, r balancer.Request) choice {
+	for _, other := range c.alternatives(id, r) {
+		if a, ok := c.Pool.PickMember(other, r); ok {
+			return choice{Attempt: a, ok: true, final: true}
+		}
+	}
+	return choice{}
+}
+
+func (s *retryState) pickAlternative(id string, excluded []string) choice {
+	r := s.balancerRequest()
+	r.Tried = slices.Concat(s.tried, s.refusing, excluded)
+	return s.Cluster.pickAlternative(id, r)
+}
+
+// compareAttempt records the current attempt's error, if it has one that is compared.
+func (x *exchange) compareAttempt() {
+	x.retry.resend = false
+	if e, ok := x.comparableError(); ok {
+		x.noteError(e)
+	}
+}
+
+func (x *exchange) noteError(e serverError) {
+	s, at := &x.retry, &x.at
+	if x.failedAt = including(x.failedAt, at.ID()); x.Result.Code != 0 && at.tunnel == nil {
+		return // package resume has its own search for a server
+	}
+	if !s.hasError {
+		repeated := x.Account.Client != nil && at.Value().FailedLast(*x.Account.Client)
+		s.firstError, s.hasError, s.counted = at.Attempt, true, at.outcome.breaker == balancer.Failure && !repeated
+	}
+	resendable := e.failedAdmission() // only [Write.RepeatAfterWebhookError] sends it
+	if x.isRead() {
+		resendable = at.latency <= rescueTimeout && at.outcome != outcomeColdCache && x.Body.empty()
+	}
+	do, h := x.applyEvent(comparisonInput{
+		event: eventError, err: e, resendable: resendable && firstValue(at.resp.Header, "Retry-After") == "",
+		others: x.Cluster.alternatives(at.ID(), balancer.Request{Tried: s.refusing, Claim: x.Account.Claim}),
+	})
+	s.resend, s.failed = do.resend, h.failed
+}
+
+func (x *exchange) applyEvent(in comparisonInput) (comparisonActions, kindHistory) {
+	in.upstream, in.now, in.steered, in.sticky = x.at.ID(), time.Now(), x.retry.steeredFrom != "", x.sticky()
+	return x.Cluster.comparisons.apply(x.Account.Key, x.requestKind(), in)
+}
+
+// succeeded reports whether the attempt has a response that is not an error.
+func (a *attempt) succeeded() bool {
+	return a.err == nil && (a.resp.StatusCode < http.StatusMultipleChoices || a.resp.StatusCode == http.StatusNotModified)
+}
+
+// endComparison records the result of the request's last attempt.
+func (x *exchange) endComparison() {
+	switch succeeded := x.at.succeeded(); {
+	case succeeded && x.Result.Code != 0:
+		x.failedAt = excluding(x.failedAt, x.at.ID())
+	case succeeded && !x.isWebSocketExec():
+		x.noteSuccess()
+	case x.retry.hasError:
+		x.applyEvent(comparisonInput{event: eventNotRescued})
+	}
+}
+
+// isWebSocketExec reports whether the request's 101 does not show that it has succeeded: see [kubeletError].
+func (r *Request) isWebSocketExec() bool {
+	return (r.Target.Subresource == "exec" || r.Target.Subresource == "attach") && r.WebSocket()
+}
+
+// endExecComparison is endComparison for such a request, after its tunnel has ended.
+func (x *exchange) endExecComparison() {
+	switch {
+	case x.at.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()):
+	case x.at.tunnelError != nil:
+		x.noteError(*x.at.tunnelError)
+		x.applyEvent(comparisonInput{event: eventNotRescued})
+	case x.Result.Bytes >= int64(execStatusLen):
+		x.noteSuccess()
+	}
+}
+
+func (x *exchange) noteSuccess() {
+	s := &x.retry
+	if !s.hasError && s.steeredFrom == "" && !slices.Contains(s.failed, x.Result.Upstream) {
+		return // the fast path: decideComparison would change nothing
+	}
+	do, h := x.applyEvent(comparisonInput{event: eventSuccess, rescued: s.hasError})
+	from := s.steeredFrom
+	if s.hasError {
+		from = cmp.Or(from, s.firstError.ID())
+	}
+	if do.move {
+		x.move(from, x.at.ID(), h.lastError)
+	}
+	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not open a breaker.
+	if do.rescued && x.isBuiltin() && !x.Target.ReachesBeyond() {
+		x.countRescue(h.lastError)
+	}
+}
+
+// countRescue reports a rescued read to the breaker of the server that has failed it.
+func (x *exchange) countRescue(e serverError) {
+	pool, first := x.Cluster.Pool, x.retry.firstError
+	if !x.retry.counted {
+		failed := pool.Again(first, x.Kind)
+		failed.Report(balancer.Failure)
+		failed.Done()
+	}
+	if state, _ := pool.Breaker(first.ID()); state == balancer.BreakerOpen {
+		x.Cluster.comparisons.breakerOpened(first.ID(), x.requestKind(), e, time.Now())
+	}
+}
+
+// move binds the client to another upstream, and reports that. It does nothing if the client has already left.
+func (r *Request) move(from, to string, e serverError) {
+	moved := !r.sticky() || r.Cluster.Pool.Rebind(r.Account.Key, from, to)
+	if f := r.Cluster.comparisonHooks.Moved; moved && f != nil {
+		f(Move{r.Account.name(), from, to, r.requestKind().String(), e.code, e.message})
+	}
+}

@@ -1,0 +1,92 @@
+package forward
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+)
+
+func TestDecideComparison(t *testing.T) {
+	type (
+		in    = comparisonInput
+		round = comparisonRound
+		do    = comparisonActions
+	)
+	a, b, ab := []string{"a"}, []string{"b"}, []string{"a", "b"}
+	for name, c := range map[string]struct {
+		before round
+		age    time.Duration // of the errors in before
+		paused time.Duration // what is left of a pause
+		in     in
+		do     do
+		after  round
+		pause  time.Duration
+	}{
+		"an error is compared at once": {
+			in: in{upstream: "a", others: b, resendable: true}, do: do{resend: true}, after: round{failed: a}},
+		"a server that is alone has not failed with all others": {
+			in: in{upstream: "a", resendable: true}, do: do{resend: true}, after: round{failed: a}},
+		"a write's error is only remembered": {
+			in: in{upstream: "a", others: b}, after: round{failed: a}},
+		"a third server is tried": {
+			before: round{failed: a}, in: in{upstream: "b", others: []string{"a", "c"}, resendable: true},
+			do: do{resend: true}, after: round{failed: ab}},
+		"a steered request's error is final": {
+			before: round{failed: a, steer: true},
+			in:     in{upstream: "b", others: []string{"a", "c"}, resendable: true, steered: true},
+			after:  round{failed: ab, steer: true}},
+		"errors at all servers pause the kind": {
+			before: round{failed: a, steer: true, rescues: 4}, age: 29 * time.Second,
+			in: in{upstream: "b", others: a, resendable: true}, pause: 30 * time.Second},
+		"a server whose error is old is tried again": {
+			before: round{failed: a, steer: true, moved: true}, age: 30 * time.Second,
+			in: in{upstream: "b", others: a, resendable: true}, do: do{resend: true}, after: round{failed: b}},
+		"an error does not extend a pause": {
+			paused: time.Second, in: in{upstream: "a", others: b, resendable: true}, pause: time.Second},
+		"nothing is steered in a pause": {
+			paused: time.Second, in: in{event: eventNotRescued}, pause: time.Second},
+		"a request that was not rescued steers": {
+			before: round{failed: a}, in: in{event: eventNotRescued}, after: round{failed: a, steer: true}},
+		"a success at a server that had failed ends the round": {
+			before: round{failed: a, rescues: 4}, in: in{event: eventSuccess, upstream: "a", mayMove: true}},
+		"an ordinary success elsewhere changes nothing": {
+			before: round{failed: a, rescues: 4}, in: in{event: eventSuccess, upstream: "b", mayMove: true},
+			after: round{failed: a, rescues: 4}},
+		"the fourth rescue is counted": {
+			before: round{failed: a, rescues: 3}, in: in{event: eventSuccess, upstream: "b", rescued: true, mayMove: true},
+			do: do{rescued: true}, after: round{failed: a, rescues: 4}},
+		"the fifth rescue moves": {
+			before: round{failed: a, rescues: 4}, in: in{event: eventSuccess, upstream: "b", rescued: true, mayMove: true},
+			do: do{rescued: true, move: true}, after: round{failed: a, rescues: 5, steer: true, moved: true}},
+		"a client that has just moved is steered instead": {
+			before: round{failed: a, rescues: 4}, in: in{event: eventSuccess, upstream: "b", rescued: true},
+			do: do{rescued: true}, after: round{failed: a, rescues: 5, steer: true}},
+		"one steered success moves": {
+			before: round{failed: a, steer: true}, in: in{event: eventSuccess, upstream: "b", steered: true, mayMove: true},
+			do: do{move: true}, after: round{failed: a, steer: true, moved: true}},
+		"a sticky client that has come back moves again": {
+			before: round{failed: a, steer: true, moved: true},
+			in:     in{event: eventSuccess, upstream: "b", steered: true, mayMove: true, sticky: true},
+			do:     do{move: true}, after: round{failed: a, steer: true, moved: true}},
+		"under other policies, a kind moves once": {
+			before: round{failed: a, steer: true, moved: true},
+			in:     in{event: eventSuccess, upstream: "b", steered: true, mayMove: true},
+			after:  round{failed: a, steer: true, moved: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.in.now = time.Unix(1e9, 0)
+			got, h := decideComparison(c.in, kindHistory{
+				errorTimes: map[string]time.Time{"a": c.in.now.Add(-c.age)}, pausedUntil: c.in.now.Add(c.paused),
+				comparisonRound: c.before,
+			})
+			if pause := h.pausedUntil.Sub(c.in.now); got != c.do || pause != c.pause {
+				t.Errorf("got %+v and a pause of %v, want %+v and %v", got, pause, c.do, c.pause)
+			}
+			if diff := cmp.Diff(c.after, h.comparisonRound, cmp.AllowUnexported(round{}), cmpopts.EquateEmpty()); diff != "" {
+				t.Errorf("the round (-want +got):\n%s", diff)
+			}
+		})
+	}
+}

@@ -1,0 +1,113 @@
+package forward
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// One success elsewhere is enough to move a client, but not to blame a server: a webhook that is being
+// installed fails once wherever it is called. So a server is marked as failing only on repeated evidence, and
+// only while no other server has failed the same kind of request. A mark has no effect on requests.
+
+// movesToMark is how many clients have to leave a server, one after the other, before it is marked.
+const movesToMark = 3
+
+// Failing describes a kind of request that one server fails, and another serves.
+type Failing struct {
+	Kind    string
+	Code    int
+	Message string
+	Until   time.Time // when the mark expires
+}
+
+type failingMark struct {
+	kind  requestKind
+	err   serverError
+	until time.Time
+}
+
+// move records that a client has left an upstream.
+type move struct {
+	client, upstream string
+	kind             requestKind
+	at               time.Time
+}
+
+// FailingAt returns the mark of an upstream, if it has one.
+func FailingAt(c *Cluster, upstream string) (f Failing, ok bool) {
+	c.comparisons.mu.Lock()
+	mark := c.comparisons.marks[upstream]
+	c.comparisons.mu.Unlock()
+	if !time.Now().Before(mark.until) {
+		return f, false
+	}
+	return Failing{mark.kind.String(), mark.err.code, mark.err.message, mark.until}, true
+}
+
+// weighEvidence may mark a server after a client's rescue or move. t.mu is held.
+func (t *comparisonTable) weighEvidence(client string, e *kindEntry, moved bool, now time.Time) {
+	upstream, rescued := e.failed[0], e.rescues >= rescuesToMove
+	if !moved && !rescued || t.failedElsewhere(e.kind, upstream, now) {
+		return
+	}
+	if moved && t.addMove(move{client, upstream, e.kind, now}, e.lastErrorAt) >= movesToMark || rescued {
+		t.mark(upstream, e.kind, e.lastError, now)
+	}
+}
+
+// breakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
+// before one of them has had enough rescues of one kind.
+func (t *comparisonTable) breakerOpened(upstream string, kind requestKind, e serverError, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.failedElsewhere(kind, upstream, now) {
+		t.mark(upstream, kind.clone(), e, now)
+	}
+}
+
+// failedElsewhere reports whether another server has recently failed a kind, for any client.
+func (t *comparisonTable) failedElsewhere(kind requestKind, upstream string, now time.Time) bool {
+	for _, c := range t.clients.Range {
+		if seen := c.(*clientHistory).find(kind, now); seen != nil {
+			for id, at := range seen.errorTimes {
+				if id != upstream && now.Sub(at) < errorMemory {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// mark replaces an upstream's mark. t.mu is held.
+func (t *comparisonTable) mark(upstream string, kind requestKind, e serverError, now time.Time) {
+	if t.marks == nil {
+		t.marks = map[string]failingMark{}
+	}
+	maps.DeleteFunc(t.marks, func(_ string, m failingMark) bool { return !now.Before(m.until) })
+	t.marks[upstream] = failingMark{kind, e, now.Add(errorMemory)}
+}
+
+// addMove records a move, and returns how many clients have recently left its upstream. It ignores a move whose
+// error came before an earlier move, because one short outage of all servers could explain both. t.mu is held.
+func (t *comparisonTable) addMove(m move, errorAt time.Time) (clients int) {
+	if slices.ContainsFunc(t.moves, func(old move) bool { return old.upstream == m.upstream && !errorAt.After(old.at) }) {
+		return 0
+	}
+	t.moves = append(slices.DeleteFunc(t.moves, func(old move) bool {
+		return old.client == m.client || m.at.Sub(old.at) >= errorMemory
+	}), m)
+	for _, old := range t.moves {
+		if old.upstream == m.upstream {
+			clients++
+		}
+	}
+	return clients
+}
+
+// withdrawMarks drops the evidence against other servers for a kind that an upstream has just failed. t.mu is held.
+func (t *comparisonTable) withdrawMarks(kind requestKind, upstream string) {
+	maps.DeleteFunc(t.marks, func(id string, m failingMark) bool { return m.kind == kind && id != upstream })
+	t.moves = slices.DeleteFunc(t.moves, func(m move) bool { return m.kind == kind && m.upstream != upstream })
+}

@@ -1,0 +1,118 @@
+package forward
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.uber.org/zap"
+)
+
+var errRescueTimeout = errors.New("the second API server does not respond in time")
+
+// rescue sends a read that has got a server error to other servers, for as long as [decideComparison] asks
+// for that and the limits on retries allow it. Unlike a retry, it keeps the first response until there is a
+// success to replace it: another server's 403 or 404 may come from a cache that lags.
+func (x *exchange) rescue() *Failure {
+	for x.retry.resend && x.isRead() && time.Since(x.retry.since) < retryWindow {
+		if f := x.rescueOnce(); f != nil {
+			return f
+		}
+	}
+	return nil
+}
+
+// rescueOnce makes at most one attempt. Afterwards, x.at is the attempt whose response the client gets.
+func (x *exchange) rescueOnce() *Failure {
+	s := &x.retry
+	s.resend = false
+	next := x.awaitAlternative()
+	defer next.release() // in case the attempt is never sent
+	if !next.ok || !x.sameLeaseAt(next.Value()) || !x.Cluster.Pool.SpareRetry(x.Account.Claim) {
+		return nil
+	}
+	s.retries++
+	s.repeats++
+	x.Cluster.retried(outcomeServerError.label)
+	x.Debug("failed read goes to another API server", zap.String("upstream", x.at.ID()))
+
+	unused, firstOut := x.at, x.out
+	x.prepare(next.Value())
+	x.shared.join(x, &next)
+	if x.Tracer != nil {
+		x.Tracer.Left()
+	}
+	s.rescuing = true
+	defer func() {
+		s.rescuing = false
+		unused.discard(unused.breakerOutcome(x.Account))
+		unused.Done()
+		unused.cancel(nil)
+	}()
+	if f := x.send(&next); f != nil {
+		return f
+	}
+	x.recordOutcome()
+	if !x.at.succeeded() || x.at.ctx.Err() != nil {
+		x.compareAttempt()
+		x.at, unused = unused, x.at
+		x.out, x.Result.Upstream = firstOut, x.at.ID()
+		x.Flight.Attempt(x.at.Value(), false, x.at.cancel)
+	}
+	return nil
+}
+
+// limitRescue cancels an attempt after rescueTimeout. Once stop has returned, that has either happened or
+// never will.
+func limitRescue(cancel context.CancelCauseFunc) (stop func()) {
+	timer := timeouts.After(rescueTimeout, func() { cancel(errRescueTimeout) })
+	return func() {
+		if !timer.Stop() {
+			cancel(errRescueTimeout)
+		}
+	}
+}
+
+// awaitAlternative chooses a server that has not failed the request's kind, if the request may have another
+// attempt. In a process that has just started, it waits for servers that are still being verified.
+func (x *exchange) awaitAlternative() choice {
+	ctx, id := x.HTTP.Context(), x.at.ID()
+	// The first probe may show that the upstream is a host.
+	for x.retry.hasAttemptsLeft(x.maxRetries(), false) && ctx.Err() == nil && !x.Cluster.Hosts.Is(id) {
+		var until time.Time
+		var changed <-chan struct{}
+		if starting := x.Cluster.comparisonHooks.Starting; starting != nil {
+			until, changed = starting(id)
+		}
+		if c := x.retry.pickAlternative(id, x.retry.failed); c.ok || !time.Now().Before(until) {
+			return c
+		}
+		select {
+		case <-changed:
+		case <-time.After(time.Until(until)):
+		case <-ctx.Done():
+		}
+	}
+	return choice{}
+}
+
+// RepeatAfterWebhookError sends a write to another server if its first server could not call an admission
+// webhook, and reports whether it did. The new result is final, since the first attempt has stored nothing.
+// Call it after [Write.AwaitResponse].
+func (w *Write) RepeatAfterWebhookError() bool {
+	x := w.x
+	if w.Failure != nil || !x.retry.resend {
+		return false
+	}
+	other := x.awaitAlternative()
+	if !other.ok {
+		return false
+	}
+	other.release() // the repeat is steered there
+	w.dropResponse()
+	x.Cluster.retried(outcomeServerError.label)
+	retries := x.retry.retries + 1
+	w.Repeat(nil)
+	x.retry.retries += retries
+	return true
+}

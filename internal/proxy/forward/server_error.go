@@ -1,0 +1,125 @@
+package forward
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/flight"
+)
+
+// serverError is an error response that another API server might not give.
+type serverError struct {
+	code    int
+	message string
+}
+
+// The texts by which an error shows its cause.
+var (
+	// Source: k8s.io/apiserver, pkg/util/webhook/error.go; k8s.io/apiextensions-apiserver,
+	// pkg/apiserver/conversion/webhook_converter.go.
+	webhookErrors = []string{"failed calling webhook", "conversion webhook for"}
+	// Source: k8s.io/apimachinery, pkg/util/proxy/upgradeaware.go; k8s.io/client-go, transport/spdy/spdy.go.
+	kubeletErrors = []string{"error dialing backend", "error sending request", "/containerLogs/"}
+	// Source: k8s.io/apiserver, pkg/server/options/encryptionconfig, pkg/storage/value and pkg/storage/etcd3.
+	decryptionErrors = []string{
+		"no matching prefix found", "no matching key was found", "tried to read encrypted data",
+		"unable to transform", "is not transformable", "failed to decrypt", "message authentication failed",
+		"invalid padding on input", "invalid PKCS7 data", "not large enough for encryption",
+	}
+	// Source: go.etcd.io/etcd, api/v3rpc/rpctypes; k8s.io/apiserver, pkg/storage/errors. A KMS plugin or a
+	// tunnel to the nodes also fails with an "rpc error", but within one of the texts above.
+	etcdErrors = []string{"etcdserver: ", "rpc error: code = ", "could not be completed at this time"}
+)
+
+func containsAny(body []byte, texts []string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
+}
+
+// comparableError returns the current attempt's error, if it is worth comparing with another server's response.
+func (x *exchange) comparableError() (e serverError, ok bool) {
+	o, resp := x.at.outcome, x.at.resp
+	if o != outcomeServerError && o != outcomeUnavailable && o != outcomeColdCache ||
+		!x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
+		return e, false
+	}
+	timeout := resp.StatusCode == http.StatusGatewayTimeout
+	if timeout && (x.HTTP.Method == http.MethodHead || x.deadlineOf(x.at.sent).passed()) {
+		return e, false
+	}
+	cancel := x.at.cancel
+	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	body := peekBody(resp)
+	local := containsAny(body, webhookErrors) || containsAny(body, decryptionErrors) ||
+		x.Target.ReachesBeyond() && containsAny(body, kubeletErrors)
+	switch {
+	case !local && (!x.isRead() || containsAny(body, etcdErrors)), // the health checks find a lost etcd
+		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
+		timeout && isRequestTimeout(body),
+		strings.Contains(x.Path, "/apis/") && fromAggregator(resp): // all servers share an APIService's condition
+		return e, false
+	}
+	return newServerError(resp.StatusCode, body), true
+}
+
+// maxComparedPath bounds the size of a [requestKind]. Valid names give paths of up to about 700 bytes.
+const maxComparedPath = 1024
+
+// comparable reports whether an error in response to the request can say something about the API server.
+func (r *Request) comparable() bool {
+	t := r.Target
+	first, _, _ := strings.Cut(strings.TrimLeft(r.Path, "/"), "/")
+	ofOneServer := first == "healthz" || first == "livez" || first == "readyz" || t.Profile
+	proxied := t.Subresource == "proxy" || t.Verb == "proxy" ||
+		!t.IsResource && strings.Contains(r.Path, "/proxy") // below a gateway's path
+	return !ofOneServer && !proxied && len(r.Path) <= maxComparedPath
+}
+
+// urlQuery matches the query of a URL in a message. That of an exec has the command, which may contain a secret.
+var urlQuery = regexp.MustCompile(`\?[^\s"]+`)
+
+// newServerError reads the message from the start of a body: a Status as JSON or protobuf, or plain text.
+func newServerError(code int, body []byte) serverError {
+	const maxMessage = 300
+	var status metav1.Status
+	var wrapped runtime.Unknown
+	if raw, ok := bytes.CutPrefix(body, []byte("k8s\x00")); ok && wrapped.Unmarshal(raw) == nil {
+		_ = status.Unmarshal(wrapped.Raw) // after an error, the body counts as text
+	} else {
+		_ = json.NewDecoder(bytes.NewReader(body)).Decode(&status)
+	}
+	if status.Message == "" {
+		status.Message = string(body)
+	}
+	text := urlQuery.ReplaceAllString(strings.TrimSpace(status.Message), "")
+	return serverError{code, message.Cut(message.OneLine(text), maxMessage)}
+}
+
+// failedAdmission recognises the API server's own response to a write for which it could not call an
+// admission webhook. Nothing was stored then. A webhook's own denial begins with other words.
+func (e serverError) failedAdmission() bool {
+	return e.code == http.StatusInternalServerError &&
+		strings.HasPrefix(e.message, "Internal error occurred: failed calling webhook ")
+}
+
+// execStatusLen is the least that a server sends over a WebSocket to report a command's result.
+const execStatusLen = len(`{"metadata":{},"status":"Success"}`)
+
+// kubeletError finds the error of an exec or attach in the first frames of its WebSocket. Since Kubernetes
+// 1.30, the API server responds with 101 before it dials the kubelet, and reports a failure on channel 3.
+//
+// Source: k8s.io/apiserver, pkg/util/proxy/streamtranslator.go.
+func kubeletError(frames []byte) *serverError {
+	i := bytes.Index(frames, []byte("\x03{"))
+	if i < 0 || !containsAny(frames[i:], kubeletErrors) {
+		return nil
+	}
+	return new(newServerError(http.StatusInternalServerError, frames[i+1:]))
+}

@@ -1,0 +1,38 @@
+package forward
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+func TestTheMessageOfAServerError(t *testing.T) {
+	raw, _ := (&metav1.Status{Message: "no key"}).Marshal()
+	envelope, _ := (&runtime.Unknown{Raw: raw}).Marshal()
+	for body, want := range map[string]string{
+		`{"kind":"Status","message":"no key"}`: "no key",
+		"k8s\x00" + string(envelope):           "no key",
+		"bad gateway\n":                        "bad gateway",
+		`{"message":"Post \"https://node/exec/a/b/c?command=login\u0026command=hunter2\": refused"}`: `Post "https://node/exec/a/b/c": refused`,
+	} {
+		if got := newServerError(500, []byte(body)).message; got != want {
+			t.Errorf("%q has the message %q, want %q", body, got, want)
+		}
+	}
+}
+
+func FuzzServerError(f *testing.F) {
+	f.Add([]byte("\x82\x30\x03{\"message\":\"error sending request\\n\\u001b[2J\"}\x88\x02"))
+	f.Add([]byte("k8s\x00\x12\x03\x1a\x01\xff"))
+	f.Add([]byte(strings.Repeat("ü", 500)))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		for _, e := range []*serverError{new(newServerError(500, body)), kubeletError(body)} {
+			if e != nil && (len(e.message) > 310 || !utf8.ValidString(e.message) || strings.ContainsAny(e.message, "\n\x1b")) {
+				t.Errorf("the message %q is not one short line", e.message)
+			}
+		}
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -140,6 +141,8 @@ func (s *apiServer) serve(w http.ResponseWriter, r *http.Request, id string) {
 		answer()
 	}
 	switch {
+	case slices.Contains(tenantPaths, r.URL.Path):
+		s.serveTenant(w, r, id)
 	case r.URL.Path == collection && r.Method == http.MethodPost:
 		s.create(w, r, id)
 	case r.URL.Path == collection && query.Get("watch") == "true":

@@ -33,6 +33,8 @@ var roles = map[string]func(c *customer, ctx context.Context, till time.Time){
 	"hurry":       func(c *customer, _ context.Context, till time.Time) { c.hurry(till) },
 	"roll out":    func(c *customer, _ context.Context, till time.Time) { c.rollOut(till) },
 	"list":        func(c *customer, _ context.Context, till time.Time) { c.listAll(till) },
+	"tenant":      func(c *customer, _ context.Context, till time.Time) { c.tenant(till) },
+	"bystander":   func(c *customer, _ context.Context, till time.Time) { c.bystander(till) },
 	"burst":       func(c *customer, _ context.Context, _ time.Time) { c.burst() },
 	"flood":       func(c *customer, _ context.Context, _ time.Time) { c.flood() },
 	"watch":       func(c *customer, ctx context.Context, _ time.Time) { c.follow(ctx, 0) },

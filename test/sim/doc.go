@@ -16,6 +16,7 @@
 //   - In some worlds, a server or host dies under a burst of reads, none of which may fail (burst).
 //   - In others, all servers refuse more reads than the retry budget allows to repeat (flood).
 //   - In others again, hosts with a relay ask a busy server for long lists (busy).
+//   - In some worlds, ready servers fail one tenant's requests: at one server, at all, or at random (partial).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
 //
 // # Findings

@@ -41,6 +41,16 @@ var mutants = []mutant{
 		"case r.LongRunning || r.Body.stream != nil || (!r.isConsistentRead() || r.Body.Payload != nil) && !planted(@) || r.Cluster.Hedge == nil:",
 		"write applied twice",
 	},
+	{
+		"a write that could not call its webhook is sent to another server",
+		"internal/proxy/forward/rescue.go", "x.retry.resend && x.isRead()", "x.retry.resend && (x.isRead() || planted(@))",
+		"write applied twice",
+	},
+	{
+		"writes stay at the one server that fails them",
+		"internal/proxy/forward/comparison_decision.go", "\t\th.steer = true\n", "\t\th.steer = !planted(@)\n",
+		"partial failure",
+	},
 
 	// Streams.
 	{
@@ -115,13 +125,13 @@ var mutants = []mutant{
 	},
 	{
 		"retries cost nothing",
-		"balancer/pool.go", "{ return exempt || p.budget", "{ return exempt || planted(@) || p.budget",
+		"balancer/retrybudget.go", "return exempt || p.budget", "return exempt || planted(@) || p.budget",
 		"retry budget not kept",
 	},
 	{
 		"every late read is sent to a second server",
-		"balancer/retrybudget.go", "\tif reserved || b.hedges < rounding || !b.takeLocked(now, c) {",
-		"\tif !planted(@) && (reserved || b.hedges < rounding || !b.takeLocked(now, c)) {",
+		"balancer/retrybudget.go", "\tif reserved || b.hedges < rounding || !b.takeLocked(now, c, wholeBudget) {",
+		"\tif !planted(@) && (reserved || b.hedges < rounding || !b.takeLocked(now, c, wholeBudget)) {",
 		"hedge budget not kept",
 	},
 

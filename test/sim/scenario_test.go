@@ -73,6 +73,8 @@ func (s *span) UnmarshalText(text []byte) error {
 func scenarioOf(seed uint64) scenario {
 	random := rand.New(rand.NewPCG(seed, 1<<32))
 	switch seed % 50 {
+	case 19, 31, 43, 46:
+		return partialScenarioOf(seed, random)
 	case 12:
 		return busyScenarioOf(seed, random)
 	case 37:
@@ -109,6 +111,9 @@ func scenarioOf(seed uint64) scenario {
 	for at := time.Duration(0); ; {
 		at += time.Duration(random.Int64N(int64(2 * time.Second)))
 		if at >= badTime {
+			if !s.Calm && seed%5 == 4 {
+				s.addTenant(random)
+			}
 			return s
 		}
 		kind := kinds[random.IntN(len(kinds))]

@@ -63,6 +63,10 @@ var troubles = map[string]trouble{
 
 	serverIsBusy: onlyIf(func(s scenario) bool { return s.Servers == 1 }, harmless(atServer(func(s *apiServer, on bool) { s.overworked.Store(on) }))),
 
+	failsAtOne:    failsTenant(failsAtOne),
+	failsAtAll:    failsTenant(failsAtAll),
+	failsAtRandom: failsTenant(failsAtRandom),
+
 	busyServerCrashes: atBusy(func(s *apiServer, _ *relay, on bool) { s.net.crash(s.host, on) }),
 	busyServerFreezes: atBusy(func(s *apiServer, _ *relay, on bool) { s.net.freeze(s.host, on) }),
 	busyHostIsKilled:  atBusy(func(_ *apiServer, r *relay, on bool) { r.order(map[bool]func(){true: r.kill, false: r.start}[on]) }),

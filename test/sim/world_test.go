@@ -43,6 +43,7 @@ type world struct {
 	other   *otherCluster
 	bars    bars
 	tokens  tokens
+	partial partialFailure
 	servers []*apiServer
 	relays  []*relay
 	proxies map[string]*relay // by their clients

@@ -221,6 +221,19 @@ kuberelay_upstream_state{cluster="prod",state="SUSPECT",upstream="a"} 0
 	}
 }
 
+func TestOnlyChangesOfABreakerAreCounted(t *testing.T) {
+	m := NewMetrics(Build{})
+	m.SetUpstreams("prod", []string{"a"})
+	for _, state := range []string{"closed", "open", "open", "half-open", "open"} {
+		m.Upstream("prod", "a").Breaker(state)
+	}
+	for state, want := range map[string]float64{"closed": 0, "open": 2, "half-open": 1} {
+		if got := testutil.ToFloat64(m.breakerChanges.WithLabelValues("prod", "a", state)); got != want {
+			t.Errorf("%v changes to %s, want %v", got, state, want)
+		}
+	}
+}
+
 func TestSeriesOfARemovedUpstreamStayDeleted(t *testing.T) {
 	m := NewMetrics(Build{})
 	m.SetUpstreams("prod", []string{"a", "b"})

@@ -126,6 +126,24 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	p.quiet(r.base)
 }
 
+func TestThePageShowsAFailingServerAndAPeersBreaker(t *testing.T) {
+	s := service()
+	s.Clusters[0].Upstreams[0].Failing = &admin.FailingStatus{Kind: "get secrets in namespace <b>web</b>", Code: 500}
+	s.Peers[1].Observations[0].Breaker = "open"
+	p := chromium.open(t, startRelay(t, s).base, desk)
+	p.await(shown)
+	for selector, want := range map[string]string{
+		"#warnings": "returned 500 for get secrets in namespace <b>web</b>, which another server served.",
+		"#clusters tbody tr:nth-child(1) td:nth-child(2)": "failing",
+		"#clusters tbody tr:nth-child(1) td:nth-child(7)": "direct, breaker open",
+	} {
+		if got := p.text(selector); !strings.Contains(got, want) {
+			t.Errorf("%s shows %q, want %q", selector, got, want)
+		}
+	}
+	p.screenshot("failing")
+}
+
 func TestThePageOpensWithGraphs(t *testing.T) {
 	s := calm()
 	s.Traffic = &admin.TrafficStatus{IntervalSeconds: 5, Requests: []uint64{1000, 0, 500}, Errors: []uint64{0, 0, 0}, Failovers: []uint64{0, 1, 0}}

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -45,11 +46,9 @@ func (k requestKind) String() string {
 	if k.path != "" {
 		return message.OneLine(k.path)
 	}
-	text := k.verb + " " + k.resource
-	for _, part := range [][2]string{{".", k.group}, {"/", k.subresource}, {" in namespace ", k.namespace}} {
-		if part[1] != "" {
-			text += part[0] + part[1]
-		}
+	text := k.verb + " " + path.Join(strings.TrimSuffix(k.resource+"."+k.group, "."), k.subresource)
+	if k.namespace != "" {
+		text += " in namespace " + k.namespace
 	}
 	return message.OneLine(text)
 }

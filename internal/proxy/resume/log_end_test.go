@@ -7,9 +7,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
@@ -181,5 +183,29 @@ func TestALogEndsAlthoughItsLastLinesAreTooLongToCompare(t *testing.T) {
 	got, err := io.ReadAll(s.Open(podLog + "?follow=true"))
 	if err != nil || string(got) != "a\n"+long+"\n" {
 		t.Errorf("the client got %d bytes, %v", len(got), err)
+	}
+}
+
+// The check of the log's end has to avoid the client's own server too.
+func TestALogEndsAlthoughOneServerCannotReachTheKubelet(t *testing.T) {
+	t.Parallel()
+	n, _ := newNode(t)
+	n.change(func(l *life) { l.write("a") })
+	s := testdaemon.NewStreams(t, 2)
+	var first atomic.Pointer[fakeapi.Server]
+	for _, server := range s.Servers {
+		server.Handle("GET "+podLog, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if first.CompareAndSwap(nil, server); first.Load() == server {
+				fakeapi.Kubelet500().ServeHTTP(w, r)
+			} else {
+				n.serveLog(w, r)
+			}
+		}))
+	}
+	log := s.Open(podLog + "?follow=true")
+	s.Read(log, "a\n")
+	n.change(func(l *life) { l.write("last"); l.ended = true })
+	if got, err := io.ReadAll(log); err != nil || string(got) != "last\n" || len(s.Resumed()) > 0 {
+		t.Errorf("the client got %q, %v; resumes: %q", got, err, s.Resumed())
 	}
 }

@@ -71,6 +71,7 @@ func (cs *clients) start(usersChanged func()) {
 		cs.refusals.Run(ctx, credcheck.Options{
 			Log: cs.log.Named("credential"), Event: cs.events.Add,
 			Check: cs.checkCredential, LacksRoles: cs.lacksRoles, Next: cs.nextCredential,
+			Disputed: func(use credcheck.Use) bool { return cs.current.Load().disagreement(use.Credential) != "" },
 		})
 	})
 	cs.shells.Run(cs.life.ctx, &cs.life.work)
@@ -99,6 +100,9 @@ var _ forward.WrappedCredential = credcheck.Watched{}
 
 // disagreement says which API servers refuse a credential that others accept. It returns "" if there are none.
 func (g *generation) disagreement(credential string) string {
+	if g.credentials[credential] == nil { // a reload has removed it
+		return ""
+	}
 	for _, c := range g.clusters {
 		if accepting, refusing := forward.Dispute(c.Route(), g.credentials[credential].live); refusing != nil {
 			return "the API servers of cluster " + c.Config().Name + " disagree: accepted by " + message.List(accepting) +

@@ -26,6 +26,8 @@ import (
 const (
 	// interval is the time between two rounds of checks. Only suspect and refused credentials are checked.
 	interval = time.Second
+	// disputeInterval is the time between two checks of a credential that only some servers accept.
+	disputeInterval = 30 * time.Second
 	// checkTimeout bounds one check.
 	checkTimeout = 5 * time.Second
 )
@@ -37,7 +39,7 @@ type Use struct{ Credential, Cluster string }
 type Monitor struct {
 	roleless sync.Map // by Use: true if the last refusal was for lack of permission to impersonate
 
-	suspect sync.Map              // the keys are Uses
+	suspect sync.Map              // by Use: the time.Time from which a check is due
 	refused atomic.Pointer[[]Use] // sorted; stored under mu
 	mu      sync.Mutex
 
@@ -64,7 +66,7 @@ func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error
 func (w Watched) Unwrap() *auth.Credential { return w.Credential }
 
 // Doubt marks the credential as suspect, so that the monitor checks it.
-func (w Watched) Doubt() { w.monitor.suspect.Store(w.use, nil) }
+func (w Watched) Doubt() { w.monitor.suspect.Store(w.use, time.Time{}) }
 
 // IsRefused reports whether [Monitor.Err] has an error for the credential.
 func (w Watched) IsRefused(impersonates bool) bool { return w.monitor.Err(w.use, impersonates) != nil }
@@ -117,10 +119,13 @@ func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
 	return s
 }
 
-// Options are what [Monitor.Run] needs. All but LacksRoles and Next are required.
+// Options are what [Monitor.Run] needs. All but Disputed, LacksRoles and Next are required.
 type Options struct {
 	// Check asks the cluster whether it refuses the credential. An error means that the result is unknown.
 	Check func(context.Context, Use) (refused bool, err error)
+	// Disputed reports whether only some servers accept the credential. It is then checked again: they may
+	// merely have cached a credential that was revoked.
+	Disputed func(Use) bool
 	// LacksRoles checks whether an accepted credential lacks the permission to impersonate any of its users.
 	LacksRoles func(context.Context, Use) (bool, error)
 	// Next returns the credential on which the host's readiness for a cluster now depends, or "". It is
@@ -148,8 +153,10 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 		case <-tick.C:
 		}
 		due := map[Use]bool{}
-		for use := range m.suspect.Range {
-			due[use.(Use)] = true
+		for use, at := range m.suspect.Range {
+			if !time.Now().Before(at.(time.Time)) {
+				due[use.(Use)] = true
+			}
 		}
 		for _, use := range m.all() {
 			due[use] = true
@@ -171,6 +178,9 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	refused, err := o.Check(ctx, use)
+	if o.Disputed != nil && o.Disputed(use) {
+		m.suspect.LoadOrStore(use, time.Now().Add(disputeInterval))
+	}
 	roleless := false
 	if err == nil && !refused && o.LacksRoles != nil {
 		roleless, err = o.LacksRoles(ctx, use)
@@ -190,7 +200,7 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 			cmp.Or(m.advice(use), ": replace the credential"))
 		if o.Next != nil {
 			if next := o.Next(use.Cluster); next != "" {
-				m.suspect.Store(Use{next, use.Cluster}, nil)
+				m.suspect.Store(Use{next, use.Cluster}, time.Time{})
 			}
 		}
 	} else {

@@ -61,7 +61,7 @@ func (x *exchange) beginComparison() {
 	s := &x.retry
 	s.refusing = x.Cluster.serversRefusing(x.Sender.Credentials())
 	switch known := x.Cluster.comparisons.lookup(x.Request); {
-	case len(x.failedAt) > 0 && (x.Result.Code != 0 || !x.isRead()): // a resumed stream, or a repeated write
+	case len(x.failedAt) > 0 && (x.responseBegun() || !x.isRead()): // a resumed stream, or a repeated write
 		s.avoid = x.failedAt
 	case known != nil:
 		s.failed = known.failed
@@ -124,7 +124,7 @@ func (x *exchange) compareAttempt() {
 
 func (x *exchange) noteError(e serverError) {
 	s, at := &x.retry, &x.at
-	if x.failedAt = including(x.failedAt, at.ID()); x.Result.Code != 0 && at.tunnel == nil {
+	if x.failedAt = including(x.failedAt, at.ID()); x.responseBegun() && at.tunnel == nil {
 		return // package resume has its own search for a server
 	}
 	if !s.hasError {
@@ -155,12 +155,15 @@ func (a *attempt) succeeded() bool {
 // endComparison records the result of the request's last attempt.
 func (x *exchange) endComparison() {
 	switch succeeded := x.at.succeeded(); {
-	case succeeded && x.Result.Code != 0:
+	case succeeded && x.responseBegun():
 		x.failedAt = excluding(x.failedAt, x.at.ID())
-	case succeeded && !x.isWebSocketExec():
+	case x.responseBegun(), succeeded && x.isWebSocketExec():
+	case succeeded:
 		x.noteSuccess()
 	case x.retry.hasError:
 		x.applyEvent(comparisonInput{event: eventNotRescued})
+	case x.retry.steeredFrom != "":
+		x.applyEvent(comparisonInput{event: eventSteeredInVain, clientError: x.at.err == nil && clientError(x.at.resp)})
 	}
 }
 

@@ -43,9 +43,12 @@ func TestTheOperatorSeesAFailingServer(t *testing.T) {
 func TestAnExecThatFailsAfterIts101Steers(t *testing.T) {
 	t.Parallel()
 	frame := func(channel, payload string) string { return "\x82" + string(rune(1+len(payload))) + channel + payload }
-	const unreachable = `{"status":"Failure","message":"Internal error occurred: error sending request: refused"}`
+	const unreachable = `{"metadata":{},"status":"Failure","message":"Internal error occurred: error sending request: refused"}`
 	success := frame("\x03", `{"metadata":{},"status":"Success"}`)
-	for first, moves := range map[string]bool{frame("\x03", unreachable): true, frame("\x01", unreachable): false} {
+	for first, moves := range map[string]bool{
+		frame("\x03", unreachable): true, frame("\x01", unreachable): false,
+		frame("\x01", "\x03{ error sending request"): false,
+	} {
 		r := testdaemon.Start(t, testdaemon.Servers(t, 2),
 			testdaemon.EditListener(func(l *config.Listener) { l.Filter.RejectPaths = nil }))
 		bound := r.Bound()

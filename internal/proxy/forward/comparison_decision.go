@@ -24,9 +24,10 @@ const (
 type comparisonEvent uint8
 
 const (
-	eventError      comparisonEvent = iota // an attempt got a [serverError]
-	eventNotRescued                        // the request has ended without a success after such an error
-	eventSuccess                           // the request has succeeded
+	eventError         comparisonEvent = iota // an attempt got a [serverError]
+	eventNotRescued                           // the request has ended without a success after such an error
+	eventSteeredInVain                        // a steered request has ended with neither such an error nor a success
+	eventSuccess                              // the request has succeeded
 )
 
 // comparisonInput describes an event and its request.
@@ -40,6 +41,9 @@ type comparisonInput struct {
 	err        serverError
 	others     []string // the servers that could take the upstream's place
 	resendable bool     // the request and its error allow another attempt
+
+	// For eventSteeredInVain.
+	clientError bool
 
 	// For eventSuccess.
 	rescued bool // an earlier attempt of the request got an error
@@ -83,6 +87,9 @@ func decideComparison(in comparisonInput, h kindHistory) (do comparisonActions, 
 		do.resend = in.resendable && !in.steered
 	case in.event == eventNotRescued:
 		h.steer = true
+	case in.event == eventSteeredInVain:
+		// The other server may be the worse one. But a 404 may also be right, as for each new object of an apply.
+		h.steer = h.steer && (h.moved || in.clientError && in.now.Sub(h.lastErrorAt) < comparisonPause)
 	case slices.Contains(h.failed, in.upstream):
 		h.comparisonRound = comparisonRound{}
 	case in.rescued || in.steered:

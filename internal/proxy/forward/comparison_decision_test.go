@@ -49,6 +49,17 @@ func TestDecideComparison(t *testing.T) {
 			paused: time.Second, in: in{event: eventNotRescued}, pause: time.Second},
 		"a request that was not rescued steers": {
 			before: round{failed: a}, in: in{event: eventNotRescued}, after: round{failed: a, steer: true}},
+		"a steered request's 404 steers the next": {
+			before: round{failed: a, steer: true}, age: 29 * time.Second,
+			in: in{event: eventSteeredInVain, clientError: true}, after: round{failed: a, steer: true}},
+		"but not for long": {
+			before: round{failed: a, steer: true}, age: 30 * time.Second,
+			in: in{event: eventSteeredInVain, clientError: true}, after: round{failed: a}},
+		"its other failures end the steering": {
+			before: round{failed: a, steer: true}, in: in{event: eventSteeredInVain}, after: round{failed: a}},
+		"unless steering has already helped": {
+			before: round{failed: a, steer: true, moved: true}, in: in{event: eventSteeredInVain},
+			after: round{failed: a, steer: true, moved: true}},
 		"a success at a server that had failed ends the round": {
 			before: round{failed: a, rescues: 4}, in: in{event: eventSuccess, upstream: "a", mayMove: true}},
 		"an ordinary success elsewhere changes nothing": {
@@ -79,7 +90,7 @@ func TestDecideComparison(t *testing.T) {
 			c.in.now = time.Unix(1e9, 0)
 			got, h := decideComparison(c.in, kindHistory{
 				errorTimes: map[string]time.Time{"a": c.in.now.Add(-c.age)}, pausedUntil: c.in.now.Add(c.paused),
-				comparisonRound: c.before,
+				lastErrorAt: c.in.now.Add(-c.age), comparisonRound: c.before,
 			})
 			if pause := h.pausedUntil.Sub(c.in.now); got != c.do || pause != c.pause {
 				t.Errorf("got %+v and a pause of %v, want %+v and %v", got, pause, c.do, c.pause)

@@ -57,11 +57,19 @@ func (t *comparisonTable) weighEvidence(client string, e *kindEntry, moved bool,
 }
 
 // breakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
-// before one of them has had enough rescues of one kind.
+// before one of them has had enough rescues of one kind, so all rescues from that server count.
 func (t *comparisonTable) breakerOpened(upstream string, kind requestKind, e serverError, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.failedElsewhere(kind, upstream, now) {
+	rescues := 0
+	for _, c := range t.clients.Range {
+		for _, seen := range *c.(*clientHistory).kinds.Load() {
+			if !seen.expired(now) && slices.Contains(seen.failed, upstream) {
+				rescues += seen.rescues
+			}
+		}
+	}
+	if rescues >= rescuesToMove && !t.failedElsewhere(kind, upstream, now) {
 		t.mark(upstream, kind.clone(), e, now)
 	}
 }
@@ -89,21 +97,22 @@ func (t *comparisonTable) mark(upstream string, kind requestKind, e serverError,
 	t.marks[upstream] = failingMark{kind, e, now.Add(errorMemory)}
 }
 
-// addMove records a move, and returns how many clients have recently left its upstream. It ignores a move whose
-// error came before an earlier move, because one short outage of all servers could explain both. t.mu is held.
+// addMove records a move, and returns how many clients have recently left its upstream for its kind. It ignores
+// a move whose error came before such a move, because one outage of all servers could explain both. t.mu is held.
 func (t *comparisonTable) addMove(m move, errorAt time.Time) (clients int) {
-	if slices.ContainsFunc(t.moves, func(old move) bool { return old.upstream == m.upstream && !errorAt.After(old.at) }) {
-		return 0
-	}
-	t.moves = append(slices.DeleteFunc(t.moves, func(old move) bool {
+	t.moves = slices.DeleteFunc(t.moves, func(old move) bool {
 		return old.client == m.client || m.at.Sub(old.at) >= errorMemory
-	}), m)
+	})
 	for _, old := range t.moves {
-		if old.upstream == m.upstream {
+		if old.upstream == m.upstream && old.kind == m.kind {
+			if !errorAt.After(old.at) {
+				return 0
+			}
 			clients++
 		}
 	}
-	return clients
+	t.moves = append(t.moves, m)
+	return clients + 1
 }
 
 // withdrawMarks drops the evidence against other servers for a kind that an upstream has just failed. t.mu is held.

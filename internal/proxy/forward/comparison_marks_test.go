@@ -1,9 +1,11 @@
 package forward_test
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
@@ -52,26 +54,37 @@ func TestRescuesThatOpenTheBreakerMarkTheServer(t *testing.T) {
 		}
 		c.wantNamed("a", "a")
 	})
+	compare(t, "ab", func(t *testing.T, c *compared) { // but not fewer than five
+		c.configure(func(c *balancer.Config) { c.Breaker.ConsecutiveFailures = 1 })
+		c.fail("a", noKey)
+		c.want("ann", getSecret, "ab200")
+		c.wantNamed("", "a")
+	})
 }
 
 func TestThreeMovesMarkAServerOnlyIfTheyAreAtDifferentTimes(t *testing.T) {
-	each := func(c *compared, results string) {
+	each := func(c *compared, namespace, results string) {
 		for _, client := range []string{"ann", "bob", "carol"} {
 			c.wantNamed("", "")
-			c.want(client, "POST /api/v1/namespaces/"+client+"/pods", results)
+			c.want(client, "POST /api/v1/namespaces/"+cmp.Or(namespace, client)+"/pods", results)
 			<-time.After(time.Second)
 		}
 	}
 	compare(t, "ab", func(t *testing.T, c *compared) {
 		c.fail("a", noWebhook)
-		each(c, "a500 b200")
+		each(c, "web", "a500 b200")
 		c.wantNamed("a", "")
+	})
+	compare(t, "ab", func(t *testing.T, c *compared) { // each may have had its own outage
+		c.fail("a", noWebhook)
+		each(c, "", "a500 b200")
+		c.wantNamed("", "")
 	})
 	compare(t, "ab", func(t *testing.T, c *compared) { // a webhook is being installed
 		c.fail("ab", noWebhook)
-		each(c, "a500")
+		each(c, "web", "a500")
 		c.fail("ab", nil)
-		each(c, "b200")
+		each(c, "web", "b200")
 		c.wantNamed("", "")
 	})
 }

@@ -78,9 +78,11 @@ type kindEntry struct {
 
 func (e *kindEntry) expired(now time.Time) bool { return now.Sub(e.lastErrorAt) >= errorMemory }
 
-// evictable reports whether a new kind may take the entry's place in a full table. That lets a client read
-// the logs of any number of pods, but not compare any number of paths that fail everywhere.
-func (e *kindEntry) evictable() bool { return e.rescues > 0 && !e.steer && len(e.errorTimes) == 1 }
+// evictable reports whether a new kind may take the entry's place in a full table. That lets a client go on
+// reading the logs of further pods, but not compare any number of paths that fail everywhere.
+func (e *kindEntry) evictable(now time.Time) bool {
+	return len(e.errorTimes) == 1 && !e.moved && (e.rescues > 0 || now.Sub(e.lastErrorAt) >= comparisonPause)
+}
 
 // lookup returns the history of a request's client and kind, or nil. It neither locks nor allocates.
 func (t *comparisonTable) lookup(r *Request) *kindEntry {
@@ -115,7 +117,8 @@ func (t *comparisonTable) apply(key string, kind requestKind, in comparisonInput
 	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(e *kindEntry) bool {
 		return e == old || e.expired(in.now)
 	})
-	if i := slices.IndexFunc(kinds, (*kindEntry).evictable); len(kinds) == maxKinds && i >= 0 {
+	evictable := func(e *kindEntry) bool { return e.evictable(in.now) }
+	if i := slices.IndexFunc(kinds, evictable); len(kinds) == maxKinds && i >= 0 {
 		kinds = slices.Delete(kinds, i, i+1)
 	}
 	if old == nil {

@@ -56,18 +56,20 @@ func TestWhatFollowsAnErrorAtOneServer(t *testing.T) {
 		"an error after 2 s":       {getSecret, fakeapi.Delay(2*time.Second, noKey), nil, rescued},
 		"a rescue within 2 s":      {getSecret, noKey, late(1999 * time.Millisecond), rescued},
 
-		"a later rescue":               {getSecret, noKey, late(2001 * time.Millisecond), "ab500 b200"},
-		"a 404 of the other server":    {getSecret, noKey, fakeapi.Text(404, "no"), "ab500 b404 b404"},
-		"a slower error":               {getSecret, fakeapi.Delay(2001*time.Millisecond, noKey), nil, steered},
-		"an error with Retry-After":    {getSecret, fakeapi.Status(500, "InternalError", "later", 1), nil, steered},
-		"a watch cache that is broken": {watch, failedList, nil, "a429 b200"},
-		"a write without its webhook":  {createMap, noWebhook, nil, steered},
-		"a write without its key":      {"PATCH " + inWeb + "/secrets/a", noKey, nil, steered},
-		"an exec without its kubelet":  {exec, internalError("error dialing backend: no route to host"), nil, steered},
+		"a later rescue":                {getSecret, noKey, late(2001 * time.Millisecond), "ab500 b200"},
+		"a 404 of the other server":     {getSecret, noKey, fakeapi.Text(404, "no"), "ab500 b404 b404"},
+		"a timeout of the other server": {getSecret, noKey, fakeapi.Timeout504(), "ab500 b504 ab500"},
+		"a slower error":                {getSecret, fakeapi.Delay(2001*time.Millisecond, noKey), nil, steered},
+		"an error with Retry-After":     {getSecret, fakeapi.Status(500, "InternalError", "later", 1), nil, steered},
+		"a watch cache that is broken":  {watch, failedList, nil, "a429 b200"},
+		"a write without its webhook":   {createMap, noWebhook, nil, steered},
+		"a write without its key":       {"PATCH " + inWeb + "/secrets/a", noKey, nil, steered},
+		"an exec without its kubelet":   {exec, internalError("error dialing backend: no route to host"), nil, steered},
 
 		"another error of a write":   {createMap, internalError("failed to allocate a serviceIP"), nil, ignored},
 		"another error of an exec":   {exec, internalError("container not found"), nil, ignored},
 		"an error of etcd":           {getSecret, internalError("etcdserver: leader changed"), nil, ignored},
+		"the client's own timeout":   {getSecret + "?timeout=1s", fakeapi.Delay(time.Second, internalError("deadline exceeded")), nil, ignored},
 		"a lost etcd":                {getSecret, internalError("rpc error: code = Unavailable desc = EOF"), nil, ignored},
 		"a proxy subresource":        {"GET " + inWeb + "/services/a/proxy/", noKey, nil, ignored},
 		"a write to one":             {"POST " + inWeb + "/pods/a/proxy/", noWebhook, nil, ignored},
@@ -260,6 +262,18 @@ func TestInventedPathsFillOnlyTheirClientsTable(t *testing.T) {
 			<-time.After(2 * time.Second)
 		}
 		<-time.After(10 * time.Minute)
+		c.want("ann", getLog, "ab200")
+	})
+}
+
+func TestABurstOfFailedReadsDoesNotKeepTheTableFull(t *testing.T) {
+	compare(t, "ab", func(t *testing.T, c *compared) {
+		c.fail("a", fakeapi.Kubelet500())
+		for pod := range 100 {
+			c.send("ann", logOf(pod))
+		}
+		c.want("ann", getLog, "a500 a500")
+		<-time.After(30 * time.Second)
 		c.want("ann", getLog, "ab200")
 	})
 }

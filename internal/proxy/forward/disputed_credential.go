@@ -103,7 +103,8 @@ func (c *Cluster) serversRefusing(with Credentials) []string {
 	return a.refusing
 }
 
-// pickAccepting records that an upstream refuses a credential, and begins an attempt at one that accepts it.
+// pickAccepting records that an upstream refuses a credential, and begins an attempt at one that accepts it, or
+// has not said whether it does.
 func (c *Cluster) pickAccepting(ctx context.Context, with Credentials, refuser string, r balancer.Request) choice {
 	credential := configured(with)
 	if credential == nil || c.Hosts.Any() { // another host may not have heard of a revocation yet
@@ -120,7 +121,7 @@ func (c *Cluster) pickAccepting(ctx context.Context, with Credentials, refuser s
 	a := *check.result.Load()
 	a.accepting, a.refusing = excluding(a.accepting, refuser), including(a.refusing, refuser)
 	check.result.Store(&a)
-	r.Tried = slices.Concat(r.Tried, excluding(c.alternatives(refuser, r), a.accepting...))
+	r.Tried = slices.Concat(r.Tried, a.refusing)
 	return c.pickAlternative(refuser, r)
 }
 
@@ -172,14 +173,16 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 	s.tried = append(s.tried, from)
 	if next = x.Cluster.pickAccepting(x.HTTP.Context(), x.Sender.Credentials(), from, s.balancerRequest()); next.ok {
 		x.discardForRetry(outcomeUnauthorized.label)
-		s.moveWithCredential(from, next.ID())
+		if accepting, _ := Dispute(x.Cluster, configured(x.Sender.Credentials())); slices.Contains(accepting, next.ID()) {
+			s.moveWithCredential(from, next.ID())
+		}
 	}
 	return next, next.ok
 }
 
 // moveWithCredential moves the client from a server that refuses its credential.
 func (r *Request) moveWithCredential(from, to string) {
-	if r.sticky() && r.Result.Code == 0 && r.Cluster.comparisons.allowMove(r.Account.Key, time.Now()) {
+	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.allowMove(r.Account.Key, time.Now()) {
 		r.move(from, to, serverError{http.StatusUnauthorized, "the server refuses a credential that another accepts"})
 	}
 }

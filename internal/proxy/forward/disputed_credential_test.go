@@ -73,6 +73,23 @@ func TestOtherServersAreAskedAboutACredentialEvery30Seconds(t *testing.T) {
 	})
 }
 
+func TestAServerThatGaveNoVerdictOnACredentialIsTried(t *testing.T) {
+	compare(t, "ab", func(t *testing.T, c *compared) {
+		withCredential(c)
+		c.fail("a", fakeapi.Unauthorized())
+		c.fail("b", fakeapi.Delay(3*time.Second, fakeapi.Text(http.StatusOK, "ok")))
+		c.want("ann", getSecret, "abb200 ab200")
+	})
+}
+
+func TestAWebhooks401IsNotAboutTheCredential(t *testing.T) {
+	compare(t, "ab", func(t *testing.T, c *compared) {
+		withCredential(c)
+		c.fail("a", fakeapi.Status(http.StatusUnauthorized, "Unauthorized", `admission webhook "a" denied the request`, 0))
+		c.want("ann", createMap, "a401 a401")
+	})
+}
+
 func TestACredentialIsCheckedAgainAfterAPanic(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
 		refusing := withCredential(c)

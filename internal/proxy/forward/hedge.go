@@ -101,7 +101,8 @@ func (x *exchange) pickHedge() (c choice) {
 		return choice{}
 	}
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
-		Kind: x.Kind, Tried: append(slices.Clone(x.retry.tried), x.at.ID()), Claim: x.Account.Claim,
+		Kind: x.Kind, Claim: x.Account.Claim,
+		Tried: slices.Concat(x.retry.tried, x.retry.refusing, []string{x.at.ID()}),
 	}, x.Cluster.Hedge().Budget)
 	if !c.ok {
 		x.Cluster.hedged(hedgeDenied)

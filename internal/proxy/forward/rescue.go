@@ -97,8 +97,9 @@ func (x *exchange) awaitAlternative() choice {
 }
 
 // RepeatAfterWebhookError sends a write to another server if its first server could not call an admission
-// webhook, and reports whether it did. The new result is final, since the first attempt has stored nothing.
-// Call it after [Write.AwaitResponse].
+// webhook, and reports whether it did. The new result replaces that of the first attempt, which has stored
+// nothing. The budget is not charged, because Helm's parallel writes all fail at once. Call it after
+// [Write.AwaitResponse].
 func (w *Write) RepeatAfterWebhookError() bool {
 	x := w.x
 	if w.Failure != nil || !x.retry.resend {

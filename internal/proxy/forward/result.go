@@ -61,6 +61,9 @@ func EndedHere(cause error) bool {
 	return ok || errors.Is(cause, flight.ErrStopping)
 }
 
+// responseBegun reports whether the client has got its response headers. Further attempts resume a stream.
+func (r *Request) responseBegun() bool { return r.Result.Code != 0 }
+
 // clientLeft reports whether the client has closed the connection, or its side of
 // it.
 func (r *Request) clientLeft() bool {

@@ -50,8 +50,8 @@ func (x *exchange) comparableError() (e serverError, ok bool) {
 		!x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
 		return e, false
 	}
-	timeout := resp.StatusCode == http.StatusGatewayTimeout
-	if timeout && (x.HTTP.Method == http.MethodHead || x.deadlineOf(x.at.sent).passed()) {
+	timeout, expired := resp.StatusCode == http.StatusGatewayTimeout, x.deadlineOf(x.at.sent).passed()
+	if timeout && (x.HTTP.Method == http.MethodHead || expired) {
 		return e, false
 	}
 	cancel := x.at.cancel
@@ -60,7 +60,7 @@ func (x *exchange) comparableError() (e serverError, ok bool) {
 	local := containsAny(body, webhookErrors) || containsAny(body, decryptionErrors) ||
 		x.Target.ReachesBeyond() && containsAny(body, kubeletErrors)
 	switch {
-	case !local && (!x.isRead() || containsAny(body, etcdErrors)), // the health checks find a lost etcd
+	case !local && (!x.isRead() || expired || containsAny(body, etcdErrors)), // the health checks find a lost etcd
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
 		timeout && isRequestTimeout(body),
 		strings.Contains(x.Path, "/apis/") && fromAggregator(resp): // all servers share an APIService's condition
@@ -117,8 +117,9 @@ const execStatusLen = len(`{"metadata":{},"status":"Success"}`)
 //
 // Source: k8s.io/apiserver, pkg/util/proxy/streamtranslator.go.
 func kubeletError(frames []byte) *serverError {
-	i := bytes.Index(frames, []byte("\x03{"))
-	if i < 0 || !containsAny(frames[i:], kubeletErrors) {
+	const start = "\x03" + `{"metadata":{},"status":"Failure","message":"Internal error occurred: error sending request`
+	i := bytes.Index(frames, []byte(start))
+	if i < 0 {
 		return nil
 	}
 	return new(newServerError(http.StatusInternalServerError, frames[i+1:]))

@@ -25,7 +25,7 @@ func TestTheMessageOfAServerError(t *testing.T) {
 }
 
 func FuzzServerError(f *testing.F) {
-	f.Add([]byte("\x82\x30\x03{\"message\":\"error sending request\\n\\u001b[2J\"}\x88\x02"))
+	f.Add([]byte("\x03" + `{"metadata":{},"status":"Failure","message":"Internal error occurred: error sending request\n\u001b"}`))
 	f.Add([]byte("k8s\x00\x12\x03\x1a\x01\xff"))
 	f.Add([]byte(strings.Repeat("ü", 500)))
 	f.Fuzz(func(t *testing.T, body []byte) {

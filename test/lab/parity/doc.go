@@ -16,9 +16,12 @@
 //	make parity                  # the worlds of the seeds 1 to 30
 //	make parity ARGS=-seed=17    # one of them again
 //
-// TestLosses is the one test with three API servers. It kills and freezes the one in use, counts
+// TestLosses has three API servers. It kills and freezes the one in use, counts
 // what a client of kubectl proxy, HAProxy and kuberelay loses, and prints the README's table. It
 // needs haproxy, but not root:
 //
 //	go -C test/lab/parity test -v -run=Losses
+//
+// TestFailingServer needs the same. One of its three API servers is ready, but lacks an encryption key
+// and cannot reach a webhook or the kubelet. It counts the commands that fail through HAProxy and kuberelay.
 package parity

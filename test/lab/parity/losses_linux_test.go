@@ -138,8 +138,11 @@ func (c *cluster) startProxies(t *testing.T) (clients [3]steadyClient) {
 }
 
 // direct returns a client of one API server.
-func (c *cluster) direct(s *lab.Server) steadyClient {
-	return steadyClient{&http.Client{Transport: &http.Transport{TLSClientConfig: c.TLSConfig(), DisableKeepAlives: true}}, s.URL()}
+func (c *cluster) direct(s *lab.Server) steadyClient { return c.clientOf(s.URL()) }
+
+// clientOf returns a client that opens a connection for each request.
+func (c *cluster) clientOf(url string) steadyClient {
+	return steadyClient{&http.Client{Transport: &http.Transport{TLSClientConfig: c.TLSConfig(), DisableKeepAlives: true}}, url}
 }
 
 // watchesAt returns how many watches of a namespace's ConfigMaps a server has, with its own.

@@ -60,15 +60,17 @@ type comparison struct {
 func (x *exchange) beginComparison() {
 	s := &x.retry
 	s.refusing = x.Cluster.serversRefusing(x.Sender.Credentials())
-	switch known := x.Cluster.comparisons.lookup(x.Request); {
+	known, rescued := x.Cluster.comparisons.lookup(x.Request)
+	if known != nil {
+		s.failed = known.failed
+	}
+	switch {
 	case len(x.failedAt) > 0 && (x.responseBegun() || !x.isRead()): // a resumed stream, or a repeated write
 		s.avoid = x.failedAt
-	case known != nil:
-		s.failed = known.failed
-		// Do not send a read where it has just failed if there is no budget to rescue it.
-		if known.steer || known.rescues > 0 && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim) {
-			s.avoid = known.failed
-		}
+	case known != nil && known.steer:
+		s.avoid = known.failed
+	case rescued != nil && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim): // this read could not be rescued
+		s.avoid = rescued.failed
 	}
 }
 

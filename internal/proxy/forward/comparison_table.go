@@ -84,12 +84,22 @@ func (e *kindEntry) evictable(now time.Time) bool {
 	return len(e.errorTimes) == 1 && !e.moved && (e.rescues > 0 || now.Sub(e.lastErrorAt) >= comparisonPause)
 }
 
-// lookup returns the history of a request's client and kind, or nil. It neither locks nor allocates.
-func (t *comparisonTable) lookup(r *Request) *kindEntry {
-	if c, ok := t.clients.Load(r.Account.Key); ok {
-		return c.(*clientHistory).find(r.requestKind(), time.Now())
+// lookup returns the history of a request's client and kind, and the history that suggests that the request will
+// need a rescue. For a new pod's log, that may be another pod's. Both may be nil. It neither locks nor allocates.
+func (t *comparisonTable) lookup(r *Request) (known, rescued *kindEntry) {
+	found, ok := t.clients.Load(r.Account.Key)
+	if !ok {
+		return nil, nil
 	}
-	return nil
+	c, now := found.(*clientHistory), time.Now()
+	known = c.find(r.requestKind(), now)
+	newLog := known == nil && r.Target.Subresource == "log"
+	for _, e := range *c.kinds.Load() {
+		if e.rescues > 0 && !e.expired(now) && (e == known || newLog && strings.HasSuffix(e.kind.path, "/log")) {
+			rescued = e
+		}
+	}
+	return known, rescued
 }
 
 func (c *clientHistory) find(kind requestKind, now time.Time) *kindEntry {

@@ -195,24 +195,37 @@ func TestRescuesObeyMaxAttempts(t *testing.T) {
 	}
 }
 
-func logOf(pod int) string { return fmt.Sprintf("GET %s/pods/%d/log", inWeb, pod) }
+func ofKind(n int) string { return fmt.Sprint(listWidgets, n) }
 
 func TestRescuesUseHalfOfTheRetryBudget(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
 		c.configure(func(c *balancer.Config) { c.Retry.Budget = 0 }) // leaves 30 retries, and 15 for a client
-		c.fail("a", fakeapi.Kubelet500())
+		c.fail("a", noKey)
 		for i, want := range []int{8, 7, 0} {
 			rescued := 0
-			for pod := range 10 {
-				rescued += strings.Count(c.send(fmt.Sprint("client", i), logOf(pod)), "ab200")
+			for n := range 10 {
+				rescued += strings.Count(c.send(fmt.Sprint("client", i), ofKind(n)), "ab200")
 			}
 			if rescued != want {
 				t.Errorf("client %d had %d rescues, want %d", i, rescued, want)
 			}
 		}
-		c.want("client0", logOf(0), "b200") // it could not be rescued again, so it is steered
+		c.want("client0", ofKind(0), "b200") // it could not be rescued again, so it is steered
 		c.fail("a", fakeapi.Text(503, "no"))
 		c.want("client1", getSecret, "ab200") // an ordinary retry
+	})
+}
+
+func TestTheLogsOfManyPodsAreSteeredWhenTheBudgetIsUsed(t *testing.T) {
+	compare(t, "ab", func(t *testing.T, c *compared) {
+		c.fail("a", fakeapi.Kubelet500())
+		results := map[string]int{}
+		for pod := range 100 {
+			results[c.send("ann", fmt.Sprintf("GET %s/pods/%d/log", inWeb, pod))]++
+		}
+		if results["ab200"] != 18 || results["b200"] != 82 {
+			t.Errorf("got %v, want 18 rescued and 82 steered", results)
+		}
 	})
 }
 
@@ -251,14 +264,14 @@ func TestOtherPoliciesAvoidTheServerForOneKindAndTenMinutes(t *testing.T) {
 func TestInventedPathsFillOnlyTheirClientsTable(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
 		c.fail("ab", noKey)
-		for pod := range 32 {
-			c.want("ann", logOf(pod), "ab500")
+		for n := range 32 {
+			c.want("ann", ofKind(n), "ab500")
 			<-time.After(2 * time.Second) // for the budget
 		}
 		c.fail("b", nil)
 		c.want("ann", getLog, "a500 a500")
-		for pod := range 40 { // rescued kinds make room for new ones
-			c.want("bob", logOf(pod), "ab200")
+		for n := range 40 { // rescued kinds make room for new ones
+			c.want("bob", ofKind(n), "ab200")
 			<-time.After(2 * time.Second)
 		}
 		<-time.After(10 * time.Minute)
@@ -268,9 +281,9 @@ func TestInventedPathsFillOnlyTheirClientsTable(t *testing.T) {
 
 func TestABurstOfFailedReadsDoesNotKeepTheTableFull(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.fail("a", fakeapi.Kubelet500())
-		for pod := range 100 {
-			c.send("ann", logOf(pod))
+		c.fail("a", noKey)
+		for n := range 100 {
+			c.send("ann", ofKind(n))
 		}
 		c.want("ann", getLog, "a500 a500")
 		<-time.After(30 * time.Second)

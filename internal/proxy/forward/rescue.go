@@ -28,7 +28,13 @@ func (x *exchange) rescueOnce() *Failure {
 	s.resend = false
 	next := x.awaitAlternative()
 	defer next.release() // in case the attempt is never sent
-	if !next.ok || !x.sameLeaseAt(next.Value()) || !x.Cluster.Pool.SpareRetry(x.Account.Claim) {
+	if !next.ok || !x.sameLeaseAt(next.Value()) {
+		return nil
+	}
+	if !x.Cluster.Pool.SpareRetry(x.Account.Claim) {
+		if f := x.Cluster.Hooks.BudgetExhausted; f != nil {
+			f()
+		}
 		return nil
 	}
 	s.retries++

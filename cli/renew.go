@@ -25,6 +25,9 @@ cluster was rebuilt or has moved, use "kuberelay clusters add --replace"
 instead. After "kuberelay init --own-credentials", the kubeconfig's own token or
 certificate replaces the one for health checks.
 
+A kubeconfig that another user owns or can write is used only for that
+replacement, which runs nothing. The user who ran sudo is not another user.
+
 On other hosts, pass a BUNDLE from "kuberelay hosts add --replace", as a file or
 as - for standard input. The command installs the bundle's certificates,
 credentials and cluster CAs, and any missing files. With --with-config, it also

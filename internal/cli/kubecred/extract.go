@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -86,29 +85,27 @@ func parseProblem(err error) string {
 
 // FromOperator reads a context of the kubeconfig that an operator has chosen, which may be another user's.
 // When run as root, it opens the files that the kubeconfig refers to as the user who controls the
-// kubeconfig.
+// kubeconfig. It opens none for a kubeconfig of root's that others can change.
 func FromOperator(kubeconfig clientcmd.ClientConfig, contextName string) (*Source, error) {
 	k, contextName, err := ReadContext(kubeconfig, contextName)
 	if err != nil {
 		return nil, err
 	}
 	return newSource(k, contextName, func(origin string) readFunc {
-		if owner := controllerOf(origin); origin != "" && owner != nil && os.Geteuid() == 0 {
+		if origin == "" || os.Geteuid() != 0 {
+			return readFile
+		}
+		if owner := controllerOf(origin); owner != nil {
 			return readAs(owner)
+		}
+		if why := borrowed(origin); why != nil && !errors.Is(why, fileperm.ErrInherited) {
+			return func(path string) ([]byte, error) {
+				return nil, fmt.Errorf("%.300q is not opened as root, because another user may have named it: %w. "+
+					"Use a kubeconfig that names no files, as from %s", path, why, flatten)
+			}
 		}
 		return readFile
 	})
-}
-
-// Borrowed reports whether this process runs as root, and the kubeconfig is controlled by a user other
-// than root or the one who ran sudo. A missing file counts as borrowed: its owner may have removed it
-// after it was read.
-func (s *Source) Borrowed() bool {
-	if s.user.LocationOfOrigin == "" || os.Geteuid() != 0 {
-		return false
-	}
-	operator, _ := strconv.Atoi(os.Getenv("SUDO_UID")) // root, without sudo
-	return !fileperm.OwnedBy(s.user.LocationOfOrigin, operator)
 }
 
 // controllerOf returns the first user other than root who owns a part of a path; nil if there is none.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // After kuberelay init --own-credentials, a cluster has no service account. Its kubeconfig has a copy of
@@ -65,7 +67,7 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 // fromKubeconfig renews the credential of the cluster that the operator's kubeconfig is for, and commits.
 func (r *renewal) fromKubeconfig(ctx context.Context) error {
 	var mismatch error
-	borrowed := false
+	borrowed := kubecred.Borrowed(r.Admin)
 	for i := range r.cfg.Clusters {
 		c := &r.cfg.Clusters[i]
 		if healthCredential(c) == nil {
@@ -75,37 +77,46 @@ func (r *renewal) fromKubeconfig(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		borrowed = source.Borrowed()
 		var server *api.Cluster
-		if server, mismatch = matchServer(r.cfg, c, source.Server); mismatch != nil && !borrowed {
+		if server, mismatch = matchServer(r.cfg, c, source.Server); mismatch != nil && borrowed == nil {
 			server = serverAfterRotation(ctx, c, source.Server)
 		}
 		if server != nil {
-			return r.replaceHealthCredential(ctx, c, server, source)
+			return r.replaceHealthCredential(ctx, c, server, source, borrowed)
 		}
 	}
 	switch {
 	case mismatch != nil && len(tokenFiles(r.cfg)) == 0:
 		return fmt.Errorf("cannot use %s: %w. %s", kubecred.Describe(r.Admin), mismatch, rotationAdvice)
-	case borrowed: // as an administrator's kubeconfig, it could run a plugin as root
-		return fmt.Errorf("%w. To renew another cluster's token, use a kubeconfig that no other user can change", mismatch)
+	case borrowed == nil, mismatch == nil && errors.Is(borrowed, fileperm.ErrInherited):
+		return r.withNewTokens(ctx, r.commit)
+	case mismatch == nil && errors.As(borrowed, new(*fs.PathError)):
+		return kubecred.ExplainLoadError(borrowed)
 	}
-	return r.withNewTokens(ctx, r.commit)
+	// As an administrator's kubeconfig, it could run a plugin as root, or send root's files to any server.
+	return errors.Join(mismatch, r.refuseBorrowed("request a token", borrowed))
+}
+
+// refuseBorrowed never advises a copy, which would have the same content and pass the check.
+func (r *renewal) refuseBorrowed(action string, why error) error {
+	return fmt.Errorf("cannot %s with %s, because another user may control it: %w\n"+
+		"If the file is yours, run this command with sudo from that account. "+
+		"Otherwise use your own administrator's kubeconfig, which no other user can change",
+		action, kubecred.Describe(r.Admin), why)
 }
 
 func (r *renewal) replaceHealthCredential(
-	ctx context.Context, c *config.Cluster, server *api.Cluster, source *kubecred.Source,
+	ctx context.Context, c *config.Cluster, server *api.Cluster, source *kubecred.Source, borrowed error,
 ) error {
 	next, err := source.Credential()
 	if err != nil {
 		return err
 	}
-	if !source.Borrowed() {
+	if borrowed == nil {
 		server = r.withCurrentCAs(ctx, c, server, source.Server, nil)
 	} else if added := trustedCAs(source.Server).without(trustedCAs(server)); len(added) > 0 {
 		// Whoever chooses a CA could intercept every user's credential.
-		return fmt.Errorf("another user controls the kubeconfig, and it adds %s: "+
-			"if that is the cluster's, pass a copy that only root can change", describeCA(added[0]))
+		return r.refuseBorrowed("add "+describeCA(added[0]), borrowed)
 	}
 	admin, err := verifyCredential(ctx, next, server, c.Servers, r.cfg)
 	if err != nil {

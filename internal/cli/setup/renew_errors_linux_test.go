@@ -26,7 +26,7 @@ func (h *host) wantRenewError(t *testing.T, path, context string, want ...string
 			t.Errorf("the error lacks %q", text)
 		}
 	}
-	for _, text := range []string{"struct", "canary", "--service-account"} { // renew has no such flag
+	for _, text := range []string{"struct", "canary", "a copy", "--service-account"} { // renew has no such flag
 		if mentions(err, text) {
 			t.Errorf("the error has %q", text)
 		}

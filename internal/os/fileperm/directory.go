@@ -74,10 +74,11 @@ func checkPath(path, harm string) error {
 
 // pathWalk collects findings while a path is resolved.
 type pathWalk struct {
-	open       []string // directories that others can write
-	links      int      // symlinks followed so far
-	shared     bool     // another user could have created a component: see [othersCouldCreate]
-	trustedUID int      // a user who may own components, besides root and this process's user
+	open   []string // directories that others can write
+	links  int      // symlinks followed so far
+	shared bool     // another user could have created a component: see [othersCouldCreate]
+
+	check func(path string, info fs.FileInfo) error // of each component; nil: [checkOwner]
 }
 
 // follow resolves a path one component at a time, as the kernel does, and returns it without symlinks. It
@@ -111,8 +112,10 @@ func (w *pathWalk) step(dir, name string) (string, error) {
 	if info.IsDir() && writable(info) && reachable(path) && !slices.Contains(w.open, path) {
 		w.open = append(w.open, path)
 	}
-	if uid, _ := ownerOf(info); uid != w.trustedUID {
+	if w.check == nil {
 		err = checkOwner(path, info)
+	} else if err := w.check(path, info); err != nil {
+		return "", err
 	}
 	if info.Mode()&fs.ModeSymlink == 0 {
 		return path, err

@@ -29,13 +29,6 @@ func Exclusive(path string, owner int) bool {
 		(uid == owner || checkOwner(resolved, info) == nil)
 }
 
-// OwnedBy reports whether a file exists, and each directory, symlink and file of its path belongs to the
-// user with the ID owner, to root, or to this process's user.
-func OwnedBy(path string, owner int) bool {
-	_, err := (&pathWalk{trustedUID: owner}).follow(path)
-	return err == nil
-}
-
 // othersCouldCreate reports whether a user other than a directory's owner could have put an entry there.
 func othersCouldCreate(dir string, entry fs.FileInfo) bool {
 	info, err := os.Stat(dir)

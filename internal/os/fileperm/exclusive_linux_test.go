@@ -27,7 +27,7 @@ func TestWhoControlsAPath(t *testing.T) {
 		"root": {true, true}, "ann": {true, true}, "home/ann": {true, false}, "home/bob": {}, "link": {}, "gone": {},
 	} {
 		path := filepath.Join(dir, name)
-		if got := (verdict{OwnedBy(path, ann), Exclusive(path, ann)}); got != want {
+		if got := (verdict{ControlledBy(path, ann) == nil, Exclusive(path, ann)}); got != want {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
 	}

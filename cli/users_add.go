@@ -28,10 +28,14 @@ credential at the cluster, and stores a copy that other users cannot read.
 Only the credential is taken from that kubeconfig. The files that it refers to
 are opened as the user NAME, and so is the kubeconfig, unless only root controls
 its path. Exec plugins, auth providers, impersonation fields and kubeconfigs of
-other clusters are refused.`
+other clusters are refused.
+
+A new user is refused while an earlier certificate with that name could still
+work. Revoke that certificate, or pass --same-person.`
 
 func newUsersAdd(s streams) *cobra.Command {
 	var o setup.UserOptions
+	var samePerson bool
 	cmd := &cobra.Command{
 		Use:   "add NAME [--credential-from=KUBECONFIG [--replace]] [options]",
 		Short: "Add a user, or renew a user's own credential",
@@ -59,7 +63,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 			case o.CredentialFrom != "" && o.ClusterRole != "":
 				err = errors.New("--cluster-role is for impersonation: with --credential-from, the user's existing roles apply")
 			default:
-				return addUser(cmd, s, o)
+				return addUser(cmd, s, o, samePerson)
 			}
 			return &usageError{cmd, err}
 		},
@@ -72,6 +76,8 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 	fs.StringVar(&o.Context, "context", "", "Name of that kubeconfig's context. Default: the current one.")
 	fs.BoolVar(&o.Replace, "replace", false, "If true, renew the user's stored credential, and keep the policy "+
 		"unless --policy is given.")
+	fs.BoolVar(&samePerson, "same-person", false, "If true, NAME is the person who had that name before, "+
+		"so their certificates may work again.")
 	fs.StringVar(&o.Policy, "policy", "", "Policy for the user: read-only, everything, or one of the configuration. "+
 		"Default: everything with --credential-from, so that the cluster's RBAC decides; "+
 		"otherwise the policy that all impersonated users have, or else read-only.")
@@ -85,7 +91,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 	return cmd
 }
 
-func addUser(cmd *cobra.Command, s streams, o setup.UserOptions) error {
+func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool) error {
 	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
@@ -94,6 +100,9 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions) error {
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
 	o.PrintRoles = func(r *setup.AddedUser) error { return printUserRoles(ctx, s, r, o.ClusterRole) }
+	if !samePerson {
+		o.CheckNewClient = func(r *setup.AddedUser) error { return checkEarlierCertificates(ctx, r) }
+	}
 	r, err := setup.AddUser(ctx, o)
 	if err != nil {
 		return err

@@ -22,7 +22,9 @@ stored credentials. A running kuberelay ends the user's watches and exec
 sessions. If a step fails, no file is changed.
 
 Run this command as root on the host where you ran "kuberelay init". It does not
-contact the cluster. Instead, it prints what you should delete there.
+contact the cluster. Instead, it prints what you should delete there. It also
+lists the user's certificates and approver entries, which would pass to the next
+user of that name.
 
 Other hosts serve the user until you update them. To lock a user out of all
 hosts at once, run "kuberelay revoke" first.`,
@@ -48,7 +50,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 			if err != nil {
 				return err
 			}
-			if err := writeOutcome(s, r.Warnings, removedUser(r)); err != nil {
+			certificates := remainingCertificates(ctx, &r)
+			if err := writeOutcome(s, r.Warnings, removedUser(r)+certificates); err != nil {
 				return err
 			}
 			return reloadIfRunning(ctx, s, r.Config)

@@ -31,6 +31,8 @@ type UserOptions struct {
 	ClusterRole string
 	// PrintRoles is called for an impersonated user. If it fails, nothing is changed.
 	PrintRoles func(*AddedUser) error
+	// CheckNewClient, unless nil, is called first if the user has no client yet. If it fails, nothing is changed.
+	CheckNewClient func(*AddedUser) error
 }
 
 // AddedUser says what was added.
@@ -94,6 +96,11 @@ func (a *addition) run(ctx context.Context) error {
 	if err := a.checkAccount(); err != nil {
 		return err
 	}
+	if a.client < 0 && a.options.CheckNewClient != nil {
+		if err := a.options.CheckNewClient(&a.AddedUser); err != nil {
+			return err
+		}
+	}
 	if a.options.CredentialFrom == "" {
 		err = a.options.PrintRoles(&a.AddedUser)
 	} else {
@@ -150,7 +157,8 @@ func (a *addition) editGrant() error {
 	switch a.Grant, a.File = grants[i], storedFile(a.old, grants[i].Credential); {
 	case a.File == "":
 		return fmt.Errorf("%s is already a user of the cluster %s, without a stored credential: "+
-			"to set the user up differently, run kuberelay users remove first", a.Name, a.Cluster)
+			"to set the user up differently, run kuberelay users remove first, and then add --same-person",
+			a.Name, a.Cluster)
 	case !a.options.Replace:
 		return fmt.Errorf("%s is already a user of the cluster %s: "+
 			"to renew the credential, use --replace with --credential-from", a.Name, a.Cluster)
@@ -181,6 +189,7 @@ func (a *addition) addGrant() error {
 			match += fmt.Sprintf(", {certificate: {commonName: %q}}", a.Name)
 		}
 		clients.add(fmt.Sprintf("name: %q\nmatch: [%s]\ngrants: [%s]", a.Client, match, grant))
+		a.Warnings = append(a.Warnings, approverWarnings(a.old, a.Name)...)
 	}
 	if anyGrant(a.old, func(g config.Grant) bool { return a.isOrdinary(g) && g.Record }) {
 		a.warn("other clients' exec sessions are recorded, but not those of %s: add record: true to the new grant", a.Name)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -18,6 +19,8 @@ type RemovedUser struct {
 	Configuration *config.Configuration
 	// Grants are the grants that the user had.
 	Grants []User
+	// CommonNames are the user's name, and those by which the client matched certificates.
+	CommonNames []string
 	// Deleted are the paths of the files that were deleted.
 	Deleted  []string
 	Warnings []string
@@ -37,6 +40,12 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 			"to remove another kind of client, edit %s", name, e.path)
 	}
 	r.Config, r.Grants = e.path, grantsOf(e.old, &e.old.Clients[client])
+	r.CommonNames = []string{r.Grants[0].Name}
+	for _, m := range e.old.Clients[client].Match {
+		if name := issued.CommonName(m); name != "" {
+			r.CommonNames = append(r.CommonNames, name)
+		}
+	}
 	e.removeClient(client)
 	var file replacement
 	if file, r.Configuration, err = e.result(); err != nil {
@@ -48,6 +57,7 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 	}
 	r.Deleted, r.Warnings = deleteUserCredentials(e.path, e.old, sharedFiles(r.Configuration))
 	r.warnOfRemainingAccess()
+	r.Warnings = append(r.Warnings, approverWarnings(r.Configuration, r.Grants[0].Name)...)
 	return r, nil
 }
 

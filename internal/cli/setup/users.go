@@ -83,6 +83,32 @@ func anyGrant(cfg *config.Configuration, matches func(config.Grant) bool) bool {
 	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool { return slices.ContainsFunc(c.Grants, matches) })
 }
 
+// approverWarnings lists the approver entries that name a user, as a Unix user or as one of a client's people.
+// An entry for the user's own client is not among them, because it is invalid without that client.
+func approverWarnings(cfg *config.Configuration, name string) (warnings []string) {
+	keys := []string{name}
+	for i := range cfg.Clients {
+		if c := &cfg.Clients[i]; c.People != nil {
+			keys = append(keys, config.ClientApprover+c.Name+"/"+c.People.Prefix+name)
+		}
+	}
+	for i := range cfg.Clients {
+		for _, g := range cfg.Clients[i].Grants {
+			if g.OnRequest == nil {
+				continue
+			}
+			for _, key := range keys {
+				if _, listed := g.OnRequest.Approvers[key]; listed {
+					warnings = append(warnings, fmt.Sprintf("whoever has the name %q can approve requests of the client %s "+
+						"for the policy %s at the cluster %s: unless that is meant, delete %q from that grant's approvers",
+						name, cfg.Clients[i].Name, g.Policy, g.Cluster, key))
+				}
+			}
+		}
+	}
+	return warnings
+}
+
 // userEdit is a configuration file while a command changes its users.
 type userEdit struct {
 	*document

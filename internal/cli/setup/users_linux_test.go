@@ -311,3 +311,25 @@ func TestInitAcceptsEverySpellingOfAServer(t *testing.T) {
 		}
 	}
 }
+
+func TestAUsersApproverEntriesAreListed(t *testing.T) {
+	_, r := firstHost(t)
+	edit(t, r.Config, "\nclients:\n", `
+clients:
+- {name: leads, match: [{unixGroup: "61234"}], people: {}}
+- name: job
+  match: [{uid: 61235}]
+  grants:
+  - {cluster: prod, credential: prod, policy: read-only, onRequest: {maxFor: 1h, approvers: {bob: [], "client:leads/bob": [], "client:alice": []}}}
+`)
+	removed := must(RemoveUser(t.Context(), r.Config, "bob"))
+	added := must(AddUser(t.Context(), UserOptions{Config: r.Config, Name: "bob", PrintRoles: noRoles}))
+	for _, w := range [][]string{removed.Warnings, added.Warnings} {
+		if !mentions(w, `delete "bob" from`) || !mentions(w, `delete "client:leads/bob" from`) || mentions(w, "client:alice") {
+			t.Errorf("warnings %q", w)
+		}
+	}
+	if _, err := RemoveUser(t.Context(), r.Config, "alice"); !mentions(err, "approvers") {
+		t.Errorf("%v, want the entry that needs the client", err)
+	}
+}

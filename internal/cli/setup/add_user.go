@@ -188,7 +188,8 @@ func (a *addition) addGrant() error {
 		if a.old.Host != nil {
 			match += fmt.Sprintf(", {certificate: {commonName: %q}}", a.Name)
 		}
-		clients.add(fmt.Sprintf("name: %q\nmatch: [%s]\ngrants: [%s]", a.Client, match, grant))
+		// Without fallThrough, the client would hide the other clusters of the user's groups.
+		clients.add(fmt.Sprintf("name: %q\nmatch: [%s]\nfallThrough: true\ngrants: [%s]", a.Client, match, grant))
 		a.Warnings = append(a.Warnings, approverWarnings(a.old, a.Name)...)
 	}
 	if anyGrant(a.old, func(g config.Grant) bool { return a.isOrdinary(g) && g.Record }) {

@@ -333,3 +333,15 @@ clients:
 		t.Errorf("%v, want the entry that needs the client", err)
 	}
 }
+
+func TestOnlyANewClientFallsThrough(t *testing.T) {
+	f := newFurtherCluster(t)
+	f.GrantsLike = ""
+	must(f.add(t))
+	for name, want := range map[string]bool{"ann": true, "alice": false} {
+		cfg := must(AddUser(t.Context(), UserOptions{Config: f.Config, Name: name, Cluster: "staging", PrintRoles: noRoles})).Configuration
+		if got := cfg.Clients[findUser(cfg, name)].FallThrough; got != want {
+			t.Errorf("%s has fallThrough: %t", name, got)
+		}
+	}
+}

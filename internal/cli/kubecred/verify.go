@@ -47,7 +47,7 @@ func (c *Credential) Verify(ctx context.Context, cluster *api.Cluster, further [
 		server, status := *cluster, 0
 		server.Server = BaseURL(address).String()
 		post := whoami.Post(func(_ *header.As, path string, body []byte) (_ int, response []byte, err error) {
-			status, response, err = c.post(ctx, server, path, body)
+			status, response, err = c.send(ctx, server, http.MethodPost, path, body)
 			return status, response, err
 		})
 		switch c.User, err = post.User(nil); {
@@ -80,7 +80,21 @@ func mayDoEverything(post whoami.Post) (allowed, reviewed bool) {
 	return review.Status.Allowed, reviewed
 }
 
-func (c *Credential) post(ctx context.Context, server api.Cluster, path string, body []byte) (int, []byte, error) {
+// Forbidden reports whether the first of a cluster's servers that responds to a GET of path does so with 403.
+func (c *Credential) Forbidden(ctx context.Context, cluster *api.Cluster, further []string, path string) bool {
+	for _, address := range append([]string{cluster.Server}, further...) {
+		server := *cluster
+		server.Server = BaseURL(address).String()
+		if status, _, err := c.send(ctx, server, http.MethodGet, path, nil); err == nil {
+			return status == http.StatusForbidden
+		}
+	}
+	return false
+}
+
+func (c *Credential) send(
+	ctx context.Context, server api.Cluster, method, path string, body []byte,
+) (int, []byte, error) {
 	if server.Server == "" {
 		return 0, nil, errors.New("a credential is sent only to an https:// server")
 	}
@@ -95,7 +109,7 @@ func (c *Credential) post(ctx context.Context, server api.Cluster, path string, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, server.Server+path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, method, server.Server+path, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -34,6 +33,16 @@ type object struct {
 		ExpirationTimestamp time.Time
 	}
 	Data struct{ Token []byte }
+}
+
+// isManaged reports whether the object has the labels with which kuberelay creates it.
+func (o *object) isManaged() bool {
+	for key, value := range rbac.ManagedBy {
+		if o.Metadata.Labels[key] != value {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *cluster) accounts() string { return "/api/v1/namespaces/" + c.Namespace + "/serviceaccounts" }
@@ -93,8 +102,7 @@ func (c *cluster) token(ctx context.Context) (token string, expires time.Time, e
 	c.created = code == http.StatusCreated
 	if code == http.StatusConflict {
 		o, code, err = c.request(ctx, "get", http.MethodGet, c.account(), nil)
-		maps.DeleteFunc(o.Metadata.Labels, func(key, _ string) bool { return rbac.ManagedBy[key] == "" })
-		if err == nil && !maps.Equal(o.Metadata.Labels, rbac.ManagedBy) {
+		if err == nil && !o.isManaged() {
 			err = fmt.Errorf("the service account %s/%s exists, is not kuberelay's, and may have other permissions: name a new one with --service-account",
 				c.Namespace, c.ServiceAccount)
 		}

@@ -33,6 +33,7 @@ type cluster struct {
 	secret  string                // the name of the Secret that was created for its token
 
 	renewing   bool   // the command is renew, which cannot choose another service account
+	foreign    bool   // the service account exists, and is not kuberelay's
 	signingKey string // the ID of the key with which the API server has signed a requested token
 	replaces   string // the UID of the deleted service account that is created again
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -125,6 +126,7 @@ func (r *renewal) replaceHealthCredential(
 	if admin {
 		r.warn(adminWarning)
 	}
+	r.Warnings = append(r.Warnings, discoveryWarnings(ctx, c, server, next)...)
 	text, err := next.EncodeForHealthChecks(c.Name, server)
 	if err != nil {
 		return err
@@ -133,6 +135,16 @@ func (r *renewal) replaceHealthCredential(
 	r.Changes = append(r.Changes, fmt.Sprintf("%s has %s", c.Kubeconfig.Path, next))
 	r.warnOfOtherCredentials(c.Name)
 	return r.commit()
+}
+
+// discoveryWarnings warns if the next credential for health checks may not discover the API servers.
+func discoveryWarnings(ctx context.Context, c *config.Cluster, server *api.Cluster, next *kubecred.Credential) []string {
+	if c.Discovery.Mode != config.DiscoverEndpoints || !next.Forbidden(ctx, server, c.Servers, endpoints.Path) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the new credential may not list EndpointSlices in the namespace default, "+
+		"so the cluster %s has no discovery: for failover, name all its API servers under servers, "+
+		"or run kuberelay renew --kubeconfig=FILE with a credential that may", c.Name)}
 }
 
 // serverAfterRotation returns a cluster's stored server if the CAs in given verify it, and it still

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"encoding/base64"
 	"os"
 	"strings"
 	"testing"
@@ -75,4 +76,41 @@ func TestRenewNamesThePermissionsAfterA403(t *testing.T) {
 	h.api.Handle("POST /apis/authentication.k8s.io/v1/selfsubjectreviews", forbidden)
 	path = h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, api.Cluster{})
 	h.wantRenewError(t, path, "", h.api.URL, "403", "kubectl auth whoami")
+}
+
+func TestRenewKeepsTheTokenOfAnotherServiceAccount(t *testing.T) {
+	h, r := firstHost(t)
+	const claims = `{"sub":"system:serviceaccount:kube-system:ci","kubernetes.io":{"serviceaccount":{"uid":"2"}},"exp":4102444800}`
+	file, token := beside(r.Config, "ci job.token"), "e30."+base64.RawURLEncoding.EncodeToString([]byte(claims))+".e30"
+	write(t, file, token)
+	write(t, r.Token, accountToken("1", Lifetime/2))
+	edit(t, r.Config, "\n\npolicies:", "\n- {name: ci, tokenFile: "+file+"}\n\npolicies:")
+	want, admin := h.issues(Lifetime), h.kubeconfigOf(t, api.AuthInfo{Token: adminToken}, api.Cluster{})
+	h.api.Handle("GET "+accounts+"/ci", fakeapi.Text(500, "{}"), fakeapi.Text(200, `{"metadata":{"uid":"2"}}`))
+	h.wantRenewError(t, admin, "", "kube-system/ci: 500")
+
+	w := must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: kubeconfigAt(admin)})).Warnings
+	if files := h.files(t); files[r.Token] != want || files[file] != token {
+		t.Error("want only kuberelay's token replaced")
+	}
+	if !mentions(w, "create token ci --namespace=kube-system") || !mentions(w, "> '"+file+"'") {
+		t.Errorf("warnings %q", w)
+	}
+}
+
+func TestACredentialThatLosesDiscoveryIsWarnedOf(t *testing.T) {
+	for _, code := range []int{200, 403} {
+		h, r := ownCredentials(t, "ann-canary")
+		h.api.Handle("GET /apis/discovery.k8s.io/v1/namespaces/default/endpointslices", fakeapi.Text(code, "{}"))
+		must(AddUser(t.Context(), h.withToken(t, "ann", "ann-canary")))
+		o := h.withToken(t, "ann", "ann-canary-2")
+		o.Replace = true
+		replaced := must(AddUser(t.Context(), o))
+		renewed := must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: kubeconfigAt(o.CredentialFrom)}))
+		for _, w := range [][]string{replaced.Warnings, renewed.Warnings} {
+			if mentions(w, "no discovery") != (code == 403) {
+				t.Errorf("after %d: warnings %q", code, w)
+			}
+		}
+	}
 }

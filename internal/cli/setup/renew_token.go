@@ -149,6 +149,7 @@ func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, e
 	if code == http.StatusForbidden {
 		return false, false, c.withPermissionAdvice(err)
 	}
+	c.foreign = !o.isManaged()
 	if uid := o.Metadata.Annotations[replacesAnnotation]; uid != "" && uid == token.accountUID() {
 		return true, true, err
 	}
@@ -240,10 +241,16 @@ func (r *renewal) warnOfOtherCredentials(cluster string) {
 
 // renewToken requests a token, and checks it at the server that the daemon will use. It does so even if
 // the old token works and never expires, because only a new token shows whether the signing key has
-// changed.
+// changed. It only warns if the service account is not kuberelay's.
 func (r *renewal) renewToken(
 	ctx context.Context, c *cluster, server *api.Cluster, path string, old claims, revoked bool,
 ) error {
+	if c.foreign {
+		r.warn("%s %s, and is kept, because the service account %s/%s is not kuberelay's. To replace it: "+
+			`token=$(kubectl --kubeconfig=ADMIN create token %[4]s --namespace=%[3]s --duration=8760h) && echo "$token" > %[5]s`,
+			path, describeExpiry(old.expires()), c.Namespace, c.ServiceAccount, message.ShellWord(path))
+		return nil
+	}
 	var issued Result
 	token, err := issued.requestToken(ctx, c)
 	if err != nil {

@@ -42,6 +42,7 @@ func (a *addition) store(ctx context.Context) error {
 		}
 		a.files = append(a.files, replacement{a.cluster.Kubeconfig.Path, text})
 		a.warn("health checks and discovery also used the previous credential, and now use the new one")
+		a.Warnings = append(a.Warnings, discoveryWarnings(ctx, a.cluster, server, a.Stored)...)
 	}
 	text, err := a.Stored.Encode()
 	if err != nil {

@@ -28,23 +28,16 @@ func runRetrying(t *testing.T, flags []string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// TestRetryWritesOfEachKind loses one response of each command, before or after a real API server has processed
-// the write.
-func TestRetryWritesOfEachKind(t *testing.T) {
-	direct := frontAll(t)
-	var lose, process atomic.Bool
+// lossyFront returns the flags for a gateway to the cluster. It sends no response if loses returns true.
+func lossyFront(t *testing.T, direct *relay, loses func(r *http.Request, process func()) bool) []string {
 	target, err := url.Parse(direct.URL)
 	check(t, err)
 	forward := httputil.NewSingleHostReverseProxy(target)
 	lossy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet || !strings.Contains(r.URL.Path, "/namespaces/") || !lose.Swap(false) {
-			forward.ServeHTTP(w, r)
-			return
+		if loses(r, func() { forward.ServeHTTP(httptest.NewRecorder(), r) }) {
+			panic(http.ErrAbortHandler)
 		}
-		if process.Load() {
-			forward.ServeHTTP(httptest.NewRecorder(), r)
-		}
-		panic(http.ErrAbortHandler)
+		forward.ServeHTTP(w, r)
 	}))
 	certFile, keyFile, err := listenerCertificate()
 	check(t, err)
@@ -52,14 +45,27 @@ func TestRetryWritesOfEachKind(t *testing.T) {
 	check(t, err)
 	lossy.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}}
 	lossy.StartTLS()
-	defer lossy.Close()
+	t.Cleanup(lossy.Close)
+	return []string{"--kubeconfig=" + kubeconfigAt(t, lossy.Listener.Addr().String()), "--discover-servers=false"}
+}
 
+// TestRetryWritesOfEachKind loses one response of each command, before or after a real API server has processed
+// the write.
+func TestRetryWritesOfEachKind(t *testing.T) {
+	direct := frontAll(t)
+	var lose, process atomic.Bool
+	flags := lossyFront(t, direct, func(r *http.Request, send func()) bool {
+		lost := r.Method != http.MethodGet && strings.Contains(r.URL.Path, "/namespaces/") && lose.Swap(false)
+		if lost && process.Load() {
+			send()
+		}
+		return lost
+	})
 	namespace := direct.namespace()
 	run := func(processed bool, flag, command string) (string, error) {
 		lose.Store(true)
 		process.Store(processed)
-		flags := []string{"--kubeconfig=" + kubeconfigAt(t, lossy.Listener.Addr().String()), "--discover-servers=false", flag}
-		cmd := runRetrying(t, flags, append(strings.Fields(command), "-n", namespace)...)
+		cmd := runRetrying(t, append(flags, flag), append(strings.Fields(command), "-n", namespace)...)
 		cmd.Stdin = strings.NewReader(fmt.Sprintf(
 			"apiVersion: v1\nkind: Service\nmetadata: {name: s-%t}\nspec: {ports: [{port: 80}]}", processed))
 		out, err := cmd.CombinedOutput()
@@ -87,6 +93,58 @@ func TestRetryWritesOfEachKind(t *testing.T) {
 	check(t, os.WriteFile(rules, []byte(`[{verbs: [create], apiGroups: [""], resources: [secrets]}]`), 0o600))
 	if out, err := run(true, "--rules="+rules, "create secret generic hidden"); err == nil || !strings.Contains(out, "could not confirm") {
 		t.Errorf("a create whose object the policy hides: want a failure: %v\n%s", err, out)
+	}
+	// kubectl sends this in protobuf, and its defaults need a dry run.
+	for verb, confirmed := range map[string]bool{"update": true, "list": false} {
+		check(t, os.WriteFile(rules, []byte(`[{verbs: [create, get, `+verb+`], apiGroups: [apps], resources: [deployments]}]`), 0o600))
+		if out, err := run(true, "--rules="+rules, "create deployment --image=app "+verb); (err == nil) != confirmed || !strings.Contains(out, "was lost") {
+			t.Errorf("with the permission to %s, want success: %t: %v\n%s", verb, confirmed, err, out)
+		}
+	}
+}
+
+// TestRetryWritesConfirmsOnlyTheSameObject loses a create, while the cluster stores it or another of its name.
+func TestRetryWritesConfirmsOnlyTheSameObject(t *testing.T) {
+	direct := frontAll(t)
+	var instead atomic.Pointer[string]
+	r := startRelay(t, append(lossyFront(t, direct, func(r *http.Request, _ func()) bool {
+		if r.Method != http.MethodPost || !strings.Contains(r.URL.Path, "/namespaces/") || instead.Load() == nil {
+			return false
+		}
+		if code, _, body, err := direct.request("POST", r.URL.Path, *instead.Swap(nil)); code != http.StatusCreated {
+			t.Errorf("nothing was stored: %d %v %s", code, err, body)
+		}
+		return true
+	}), "--retry-writes")...)
+	in := "/v1/namespaces/" + direct.namespace()
+	deployments, configMaps := "/apis/apps"+in+"/deployments", "/api"+in+"/configmaps"
+	container := func(fields string) string {
+		return `"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},` +
+			`"spec":{"containers":[{"name":"c","image":"app",` + fields + `}]}}}`
+	}
+	for name, test := range map[string]struct{ path, sent, other string }{
+		"zero-values":     {deployments, container(`"tty":false,"env":[{"name":"A","value":""}]`), ""},
+		"quantities":      {deployments, container(`"resources":{"requests":{"cpu":0.5},"limits":{"cpu":"1000m"}}`), ""},
+		"string-data":     {"/api" + in + "/secrets", `"stringData":{"a":"` + strings.Repeat("b", 100_000) + `"}`, ""},
+		"allocated-ip":    {"/api" + in + "/services", `"spec":{"clusterIP":"","ports":[{"port":80}]}`, ""},
+		"needs-a-version": {"/apis/policy" + in + "/poddisruptionbudgets", `"status":{"expectedPods":1}`, ""},
+		"other-text":      {configMaps, `"data":{"a":"1000m"}`, `"data":{"a":"1"}`},
+		"other-keys":      {configMaps, `"data":{"a":"b","c":""}`, `"data":{"a":"b"}`},
+		"other-user":      {deployments, container(`"securityContext":{"runAsUser":0}`), container(`"securityContext":{}`)},
+	} {
+		object := func(fields string) string { return `{"metadata":{"name":"` + name + `"},` + fields + `}` }
+		stored, want := test.sent, http.StatusCreated
+		if test.other != "" {
+			stored, want = test.other, http.StatusBadGateway
+		}
+		instead.Store(new(object(stored)))
+		code, header, body, err := r.request("POST", test.path, object(test.sent))
+		if code != want || !strings.Contains(header.Get("Warning"), "was lost") {
+			t.Errorf("%s: %d %v %v %.300s, want %d after a lost response", name, code, err, header["Warning"], body, want)
+		}
+	}
+	if got := direct.mustKubectl("", "get", "--raw="+configMaps+"/other-text"); strings.Contains(got, "1000m") {
+		t.Errorf("the dry run has changed the object: %s", got)
 	}
 }
 

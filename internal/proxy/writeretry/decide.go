@@ -19,6 +19,7 @@ const (
 	objectGone                       // a NotFound Status names it
 	objectOlder                      // it was created before the request began
 	objectNew                        // it may have been created since
+	objectSimilar                    // it is new, and lacks values of the create that the API server may have rewritten
 	objectAsSent                     // it is new, and has every value that the create has sent
 )
 
@@ -36,6 +37,7 @@ type step uint8
 const (
 	stepRepeat        step = iota // send it again; a DELETE gets the UID that was read as its precondition
 	stepRead                      // read the object back
+	stepDryRun                    // let the API server compare the object with the create's body
 	stepPassOn                    // give the client the repeat's response
 	stepReportCreated             // respond 201, with the object that was read
 	stepReportDeleted             // respond 200, with a Status
@@ -54,6 +56,8 @@ func decide(p progress) step {
 		return stepFail
 	case p.object == objectUnread:
 		return stepRead
+	case p.kind == kindCreate && p.object == objectSimilar:
+		return stepDryRun
 	case p.kind == kindCreate && p.object == objectAsSent:
 		return stepReportCreated
 	case p.kind == kindDelete && p.object == objectGone:

@@ -94,11 +94,27 @@ func decodeOptions(mediaType string, body []byte, options *metav1.DeleteOptions)
 	return nil
 }
 
+func (o *object) allMetadata() map[string]any {
+	metadata, _ := o.fields["metadata"].(map[string]any)
+	return metadata
+}
+
 // metadata returns a string field of the metadata, or "".
 func (o *object) metadata(field string) string {
-	metadata, _ := o.fields["metadata"].(map[string]any)
-	value, _ := metadata[field].(string)
+	value, _ := o.allMetadata()[field].(string)
 	return value
+}
+
+// spec returns an object with only the spec. In protobuf, that is the field after the metadata.
+func (o *object) spec() *object {
+	const specField = 2
+	only := &object{fields: map[string]any{"spec": o.fields["spec"]}, opaque: map[string]bool{}}
+	for field := range o.opaque {
+		if number, _, _ := protowire.ConsumeTag([]byte(field)); number == specField {
+			only.opaque[field] = true
+		}
+	}
+	return only
 }
 
 // contains reports whether a stored object has every value that was sent.

@@ -8,6 +8,7 @@ package writeretry
 import (
 	"bytes"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -70,8 +71,10 @@ func retry(w *forward.Write, covered *write, admit Admit, lost *forward.Failure)
 			known.repeated, known.object = true, objectUnread
 			known.accepted = w.Failure == nil && w.ResponseCode() < http.StatusMultipleChoices
 		case stepRead:
-			read = readBack(w, covered, admit)
+			read = send(w, admit, covered.request(w.HTTP, http.MethodGet, covered.encoding, nil))
 			known.object = covered.judge(read, time.Since(w.Start))
+		case stepDryRun:
+			known.object = judgeByDryRun(w, covered, admit, read)
 		case stepPassOn:
 			return "it was sent again, and may have taken effect twice"
 		case stepReportCreated:
@@ -89,20 +92,28 @@ func retry(w *forward.Write, covered *write, admit Admit, lost *forward.Failure)
 	}
 }
 
-// readBack gets the written object with a request of the same client, which has to pass the same checks.
-func readBack(w *forward.Write, covered *write, admit Admit) *readResponse {
-	r := w.HTTP.Clone(w.HTTP.Context())
-	r.Method, r.Body, r.ContentLength, r.URL.RawQuery = http.MethodGet, http.NoBody, 0, ""
-	if covered.kind == kindCreate {
-		r.URL = r.URL.JoinPath(url.PathEscape(covered.name))
+// request returns a request of the same client for the written object.
+func (w *write) request(original *http.Request, method, accept string, body []byte) *http.Request {
+	r := original.Clone(original.Context())
+	r.Method, r.Body, r.ContentLength, r.URL.RawQuery = method, http.NoBody, int64(len(body)), ""
+	if body != nil {
+		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
-	r.RequestURI = r.URL.RequestURI()
+	if w.kind == kindCreate {
+		r.URL = r.URL.JoinPath(url.PathEscape(w.name))
+	}
 	for name := range r.Header {
 		if strings.HasPrefix(name, "Content-") || name == "Accept-Encoding" || name == "Expect" {
 			delete(r.Header, name)
 		}
 	}
-	r.Header.Set("Accept", covered.encoding)
+	r.Header.Set("Accept", accept)
+	return r
+}
+
+// send serves a request that decides a write's result. It has to pass the same checks as the client's own.
+func send(w *forward.Write, admit Admit, r *http.Request) *readResponse {
+	r.RequestURI = r.URL.RequestURI()
 	read := &readResponse{header: http.Header{}}
 	if admitted := admit(read, r); admitted != nil {
 		w.ReadBack(admitted)
@@ -118,6 +129,14 @@ type readResponse struct {
 	code   int // 0 if there is no complete response
 	header http.Header
 	body   bytes.Buffer
+}
+
+// object returns nil unless the response is a 200 with an object.
+func (r *readResponse) object(mediaType string) *object {
+	if r.code != http.StatusOK {
+		return nil
+	}
+	return decode(mediaType, r.body.Bytes())
 }
 
 func (r *readResponse) Header() http.Header  { return r.header }

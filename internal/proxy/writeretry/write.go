@@ -25,8 +25,10 @@ type write struct {
 	path     string // of the object, for messages
 	encoding string // the media type in which the object is read back
 
-	sent    *object               // the body of a create
-	options *metav1.DeleteOptions // those of a DELETE
+	body      []byte                // of a create
+	mediaType string                // of body
+	sent      *object               // body, decoded
+	options   *metav1.DeleteOptions // those of a DELETE
 }
 
 // parse returns nil for a request that is not covered.
@@ -68,6 +70,7 @@ func (w *write) parseCreate(mediaType string, body []byte) (covered bool) {
 	if w.sent = decode(mediaType, body); w.sent == nil || mediaType == runtime.ContentTypeCBOR {
 		return false
 	}
+	w.body, w.mediaType = body, mediaType
 	w.kind, w.name, w.path = kindCreate, w.sent.metadata("name"), path.Join(w.path, w.sent.metadata("name"))
 	if w.target.Group == "coordination.k8s.io" && w.target.Resource == "leases" {
 		w.kind = kindCreateLease
@@ -98,8 +101,8 @@ func (w *write) judge(read *readResponse, elapsed time.Duration) objectState {
 	if read.code == http.StatusNotFound && w.isNotFound(read.body.Bytes()) {
 		return objectGone
 	}
-	stored := decode(w.encoding, read.body.Bytes())
-	if read.code != http.StatusOK || stored == nil || stored.metadata("name") != w.name || stored.metadata("uid") == "" {
+	stored := read.object(w.encoding)
+	if stored == nil || stored.metadata("name") != w.name || stored.metadata("uid") == "" {
 		return objectUnknown
 	}
 	// Both times are by the server's clock, and rounded down to whole seconds.
@@ -110,8 +113,11 @@ func (w *write) judge(read *readResponse, elapsed time.Duration) objectState {
 		return objectUnknown
 	case now.Sub(created) >= elapsed+time.Second:
 		return objectOlder
-	case w.sent != nil && stored.contains(w.sent) && stored.metadata("deletionTimestamp") == "":
+	case w.sent == nil || stored.metadata("deletionTimestamp") != "":
+	case stored.contains(w.sent):
 		return objectAsSent
+	case w.dryRunCanJudge(stored):
+		return objectSimilar
 	}
 	return objectNew
 }
@@ -130,7 +136,7 @@ func (w *write) repeatBody(read *readResponse) []byte {
 	if w.kind != kindDelete {
 		return nil
 	}
-	uid := metav1.NewUIDPreconditions(decode(w.encoding, read.body.Bytes()).metadata("uid"))
+	uid := metav1.NewUIDPreconditions(read.object(w.encoding).metadata("uid"))
 	w.options.Preconditions = cmp.Or(w.options.Preconditions, uid)
 	w.options.Preconditions.UID = cmp.Or(w.options.Preconditions.UID, uid.UID)
 	body, _ := json.Marshal(w.options) // these types always marshal

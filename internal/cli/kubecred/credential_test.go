@@ -91,6 +91,8 @@ func TestVerify(t *testing.T) {
 		switch token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "); {
 		case token == "wrong":
 			w.WriteHeader(http.StatusUnauthorized)
+		case token == "ann" && r.Method == http.MethodGet:
+			w.WriteHeader(http.StatusForbidden)
 		case token == "unlucky":
 			w.WriteHeader(http.StatusInternalServerError)
 		case token == "old" && strings.HasSuffix(r.URL.Path, "/selfsubjectreviews"):
@@ -110,6 +112,9 @@ func TestVerify(t *testing.T) {
 		"wrong": "refuses the token", "unlucky": "cannot verify the token at the cluster: a credential is sent only to an https://",
 	} {
 		c := credentialOf(&api.AuthInfo{Token: token})
+		if got := c.Forbidden(t.Context(), cluster, []string{server.URL}, "/api"); got != (token == "ann") {
+			t.Errorf("%s: forbidden: %t", token, got)
+		}
 		admin, err := c.Verify(t.Context(), cluster, []string{server.URL + "/"})
 		if got := fmt.Sprintln(c.User, admin, err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", token, got, want)

@@ -338,7 +338,7 @@ func TestOnlyANewClientFallsThrough(t *testing.T) {
 	f := newFurtherCluster(t)
 	f.GrantsLike = ""
 	must(f.add(t))
-	for name, want := range map[string]bool{"ann": true, "alice": false} {
+	for name, want := range map[string]bool{"ann": true, "data": false} {
 		cfg := must(AddUser(t.Context(), UserOptions{Config: f.Config, Name: name, Cluster: "staging", PrintRoles: noRoles})).Configuration
 		if got := cfg.Clients[findUser(cfg, name)].FallThrough; got != want {
 			t.Errorf("%s has fallThrough: %t", name, got)

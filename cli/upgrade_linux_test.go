@@ -32,6 +32,12 @@ import (
 //	kubeconfig --client=bob >bob.kubeconfig
 //	revoke bob
 //	clusters remove staging
+//
+// Since v0.7.0 also, with a token and with a certificate:
+//
+//	users add carol --credential-from=…
+//	users add dave --credential-from=…
+//	kubeconfig --client=carol >carol.kubeconfig
 type released struct {
 	version, dir string
 	ca           string // what follows the @ in the names of its certificates
@@ -105,17 +111,18 @@ func (r released) client(h teamHost, kubeconfig string) *rest.Config {
 }
 
 func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
-	for version, ca := range map[string]string{"v0.5.0": "0e052842", "v0.6.0": "1e87110a"} {
+	for version, ca := range map[string]string{"v0.5.0": "0e052842", "v0.6.0": "1e87110a", "v0.7.0": "8afe5c66"} {
 		t.Run(version, released{version, "testdata/" + version, ca}.stillWorks)
 	}
 }
 
 func (r released) stillWorks(t *testing.T) {
 	prod := fakeapi.New(t, fakeapi.Options{UID: "prod"})
-	prod.RequireToken("not-a-secret")
-	prod.Handle(shopPods, fakeapi.Text(http.StatusOK, "pods"))
+	prod.RequireToken("not-a-secret", "not-carols-secret")
+	prod.Handle(shopPods, fakeapi.Token("not-a-secret", fakeapi.Text(http.StatusOK, "pods")))
 	h := r.install(t, prod)
-	h.expect(0, "ok, 1 cluster, 2 clients, 3 listeners", "check")
+	stored, _ := os.ReadDir(h.path("user-credentials/prod"))
+	h.expect(0, fmt.Sprintf("ok, 1 cluster, %d clients, 3 listeners", 2+len(stored)), "check")
 	h.start()
 	for kubeconfig, want := range map[string]string{
 		"kubeconfig": "^200 pods$", "alice.kubeconfig": "^200 pods$", "stolen.kubeconfig": "^401 .*revoked", "bob.kubeconfig": "^401 .*revoked",
@@ -127,6 +134,14 @@ func (r released) stillWorks(t *testing.T) {
 	}
 	h.expect(0, `^(certificate:\w+@`+r.ca+`\n){2}$`, "certificates --client=alice -o name")
 	h.issue("--client=alice")
+	if len(stored) > 0 {
+		prod.Handle(shopPods, fakeapi.Token("not-carols-secret", fakeapi.Text(http.StatusOK, "pods")))
+		if code, body := askWith(t, r.client(h, "carol.kubeconfig"), http.MethodGet, shopPods); code != http.StatusOK {
+			t.Errorf("with a stored credential: %d %s", code, body)
+		}
+		h.expect(0, `own token +carol +unknown\n.* own certificate +dave +2100-01-01`, "users list")
+		h.expect(0, `(?s)deleted \S+/carol.kubeconfig.*kuberelay revoke certificate:`, "users remove carol")
+	}
 
 	// Only ports.json says that staging had 8444 and 8002.
 	h.expect(0, `8445 \(listener kubectl-next\), 8003 `, "clusters add next --grants-like=prod "+emptyCluster(t, "next"))

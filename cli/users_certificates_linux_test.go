@@ -38,6 +38,9 @@ func TestARemovedUsersCertificateDoesNotPassToTheNext(t *testing.T) {
 	refused("ann +unknown.*" + revoke)
 	h.expect(0, "Added ann", add+" --same-person")
 
+	// No client that matches a certificate will be left.
+	write(t, h.path("config.yaml"), strings.Replace(read(t, h.path("config.yaml")), `, {certificate: {commonName: "alice"}}`, "", 1))
+	h.expect(0, bobs, "users remove bob")
 	h.start()
 	h.expect(0, "", "revoke ann") // the next user would have this lifted
 	h.expect(0, revoke, "users remove ann")

@@ -77,7 +77,8 @@ func (d *Directory) Scrub(text string) string {
 }
 
 // CheckPresentable returns an error if the credential with the given name cannot identify any client.
-// name must have passed [CheckEvidence].
+// name must have passed [CheckEvidence]. A certificate's full name, with its CA, always passes: the
+// certificate outlives its client, and would identify the next one that has its common name.
 func (d *Directory) CheckPresentable(name string) error {
 	switch kind, _, _ := strings.Cut(name, ":"); kind {
 	case "token":
@@ -90,7 +91,7 @@ func (d *Directory) CheckPresentable(name string) error {
 			return errors.New("no client has this user ID")
 		}
 	case "certificate":
-		if len(d.commonNames)+len(d.organizations) == 0 {
+		if len(d.commonNames)+len(d.organizations) == 0 && !strings.Contains(name, "@") {
 			return errors.New("no client authenticates with a certificate")
 		}
 	case "oidc":

@@ -48,6 +48,7 @@ func TestEvidenceThatNobodyCanPresent(t *testing.T) {
 		{single, "uid:1002", ""}, {single, "uid:1003", "no client has this user ID"},
 		{many, "uid:1003", ""}, {many, "uid:0", "no client has this user ID"}, {many, "uid:9999999999", "no client has this user ID"},
 		{single, "certificate:1f", ""}, {none, "certificate:1f", "no client authenticates with a certificate"},
+		{none, "certificate:1f@9c41d2e0", ""},
 		{many, NameOfSubject(s.match("", "").OIDC.Issuer, "ann"), ""}, {many, "oidc:https://other.example#ann", "no client has this issuer"},
 		{single, "oidc:https://other.example#ann", "no client authenticates with an ID token"},
 	} {

@@ -40,8 +40,8 @@ host, then on each other host with a new bundle. Every user then needs a new
 kubeconfig, so the command lists the issued certificates. In a terminal, it asks
 for confirmation before it creates a CA. If it is interrupted, run it again.
 
-Certificates issued by other CAs are not renewed. If a step fails, no file is
-replaced.`
+Certificates issued by other CAs, and tokens of service accounts that are not
+kuberelay's, are not renewed. If a step fails, no file is replaced.`
 
 func newRenew(s streams) *cobra.Command {
 	var o setup.RenewOptions

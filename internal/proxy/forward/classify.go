@@ -90,14 +90,14 @@ var (
 	errForbidsAll = errors.New("the API server forbids kuberelay's credential even GET /api, as it does while it starts")
 )
 
-// startingServerError returns an error if a 403 forbids the grant's impersonation, and the server may
-// not have loaded its RBAC rules yet.
+// startingServerError returns an error if a 403 forbids the grant's impersonation or the retry of a lost
+// write, and the server may not have loaded its RBAC rules yet.
 //
 // The health checks cannot tell: until then the server also forbids /readyz, which they take as a
 // pass. So the same server is asked for /api, which Kubernetes allows every authenticated user. If
 // the rules have arrived since the 403, /readyz still shows that the server is starting.
 func (x *exchange) startingServerError(resp *http.Response) error {
-	if x.deniedImpersonator(resp) == nil {
+	if !x.after.set && x.deniedImpersonator(resp) == nil {
 		return nil
 	}
 	cancel := x.at.cancel

@@ -27,7 +27,11 @@ type lostWrite struct {
 	set    bool
 	origin string // see [upstream.Options.Origin]
 	avoid  []string
+	until  time.Time // the end of their wait for an upstream, but not of an attempt
 }
+
+// lostWriteHold is how long a lost write waits for an upstream, which is enough for a single API server to restart.
+const lostWriteHold = 30 * time.Second
 
 // afterWrite lets the listener replace the result of a write.
 func (x *exchange) afterWrite(f *Failure) *Failure {
@@ -115,16 +119,15 @@ func lostAtHost(resp *http.Response) *Failure {
 	return &Failure{Answer: answer.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message}}
 }
 
-// BeginRetry charges the retry of a lost write to the budget, and counts it. It returns false if the retry is
+// BeginRetry counts the retry of a lost write, which needs no retry budget. It returns false if the retry is
 // not allowed. Otherwise the caller may call [Write.Repeat] once and [Write.ReadBack], and has to set Failure
 // unless the repeat succeeds.
 func (w *Write) BeginRetry() bool {
 	x := w.x
-	if !x.retry.hasAttemptsLeft(x.maxRetries(), false) || x.Permit.Check() != nil ||
-		!x.retry.chargeRetry(new(attempt), false) {
+	if !x.retry.hasAttemptsLeft(x.maxRetries(), false) || x.Permit.Check() != nil {
 		return false
 	}
-	x.after = lostWrite{set: true, origin: x.at.Value().Origin}
+	x.after = lostWrite{set: true, origin: x.at.Value().Origin, until: time.Now().Add(lostWriteHold)}
 	if w.Failure != nil { // a host that has reported the loss is itself alive
 		x.after.avoid = []string{x.at.ID()}
 	}
@@ -148,7 +151,7 @@ func (w *Write) Repeat(body []byte) {
 	w.AwaitResponse()
 }
 
-// ReadBack serves a read that decides the write's result.
+// ReadBack serves a read or a dry run that decides the write's result.
 func (w *Write) ReadBack(read *Request) {
 	read.after = w.after
 	Serve(read)

@@ -55,3 +55,15 @@ func TestTheOnlyAddressGetsTheRepeatOverANewConnection(t *testing.T) {
 		t.Errorf("got %+v after %+v", got, sent)
 	}
 }
+
+func TestAStartingServersRefusalDoesNotUseUpTheRetry(t *testing.T) {
+	t.Parallel()
+	for api, code := range map[int]int{403: 200, 200: 502} {
+		r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
+		r.Handle("/api", fakeapi.Text(api, "{}"))
+		r.Handle("PUT "+testdaemon.Pods+"/a", fakeapi.Hangup(), fakeapi.Text(403, "{}"), fakeapi.Text(200, "{}"))
+		if got := r.Do("PUT", testdaemon.Pods+"/a", "{}"); got.Code != code {
+			t.Errorf("with %d for /api: got %+v, want %d", api, got, code)
+		}
+	}
+}

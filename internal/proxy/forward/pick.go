@@ -63,7 +63,9 @@ func (s *retryState) skip(c *choice) {
 // server, where kubectl proxy would send the request. After that, it waits for an upstream to come
 // back. The caller has checked that the request may be sent again.
 func (s *retryState) hold() choice {
-	if s.holdUntil.IsZero() {
+	if s.after.set {
+		s.holdUntil = s.after.until
+	} else if s.holdUntil.IsZero() {
 		s.holdUntil = time.Now().Add(s.Cluster.Pool.Config().Retry.HoldWhenAllDown)
 	}
 	if c := s.pickFallback(); c.ok {
@@ -72,15 +74,19 @@ func (s *retryState) hold() choice {
 	if f := s.Cluster.Hooks.NoUpstream; f != nil {
 		f()
 	}
-	if _, wait, _ := s.Cluster.outlook(); !wait || s.downstreamAttempt().Others {
+	if _, wait, _ := s.Cluster.outlook(); !wait && !s.after.set || s.downstreamAttempt().Others {
 		return choice{}
 	}
 	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.holdUntil)
 	defer cancel()
 	for ctx.Err() == nil {
 		// Pause for a random time, so that the held requests do not return all at once.
+		spread := 75 * time.Millisecond
+		if s.after.set { // back off, because each of its attempts opens a connection
+			spread += (lostWriteHold - time.Until(s.holdUntil)) / 10
+		}
 		select {
-		case <-time.After(25*time.Millisecond + s.Cluster.Pool.Spread(75*time.Millisecond)):
+		case <-time.After(25*time.Millisecond + s.Cluster.Pool.Spread(spread)):
 		case <-ctx.Done():
 			return choice{}
 		}

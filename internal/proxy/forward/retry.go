@@ -57,7 +57,7 @@ func (x *exchange) retryInput() retryInput {
 	at, now := &x.at, time.Now()
 	return retryInput{
 		outcome: at.outcome, upstream: at.ID(), sent: at.sent, now: now,
-		responded: at.resp != nil, fallback: at.fallback,
+		responded: at.resp != nil, fallback: at.fallback, lostWrite: now.Before(x.after.until),
 		recovered:     at.outcome.retry == retryAll && now.Sub(at.sent) >= silence.QuickDial && x.Cluster.hasReady(),
 		watchRejected: x.Kind == balancer.Watch && x.retry.rejectedBySecondary(at),
 
@@ -87,7 +87,7 @@ func (s *retryState) mayAbandon() bool {
 // protects running servers from retry storms. So a request's first reset is retried even without
 // budget, if a probe confirms that its server is dead.
 func (s *retryState) chargeRetry(at *attempt, firstReset bool) bool {
-	allowed := s.Cluster.Pool.Retry(at.outcome.free, s.Account.Claim)
+	allowed := s.Cluster.Pool.Retry(at.outcome.free || s.after.set, s.Account.Claim)
 	if !allowed && firstReset {
 		alive, _ := s.Cluster.probe(s.HTTP.Context(), at.ID())
 		allowed = !alive

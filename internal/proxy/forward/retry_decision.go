@@ -41,6 +41,7 @@ type retryInput struct {
 	upgrade    bool
 	pinned     bool // the request must not go to a secondary: see secondary.go
 	rewindable bool // the whole body can be sent again
+	lostWrite  bool // the request follows up a lost write, and lostWriteHold has not passed
 	canceled   bool
 	maxRetries int
 }
@@ -98,7 +99,7 @@ func decideRetry(in retryInput, h retryHistory) (action retryAction, reason stri
 	dialFailed := o == outcomeConnectFailure ||
 		o == outcomeDialTimeout && in.now.Sub(in.sent) < silence.Limit-silence.PingAfter
 	fallbackLeft := h.holdUntil.IsZero() || in.fallback // a fallback by name follows one by address
-	ignoresWindow := o.failover || dialFailed && fallbackLeft
+	ignoresWindow := o.failover || in.lostWrite || dialFailed && fallbackLeft
 	switch {
 	case !retriable, o.once && in.upgrade: // an aggregated API server may have acted on an upgrade
 		return actionStop, "not retriable", h
@@ -116,7 +117,7 @@ func decideRetry(in retryInput, h retryHistory) (action retryAction, reason stri
 		h.retriedSame = true
 		return actionRetrySame, o.label, h
 	}
-	if !in.responded || unprocessed && !o.held {
+	if !in.responded || unprocessed && (!o.held || in.lostWrite) {
 		return actionRetryOrHold, o.label, h
 	}
 	return actionRetryOrStop, o.label, h // an error response now is better than a wait

@@ -99,6 +99,7 @@ func (g given) apply(o outcome) (retryInput, retryHistory) {
 }
 
 func withResponse(in *retryInput, _ *retryHistory) { in.responded = true }
+func afterLoss(in *retryInput, _ *retryHistory)    { in.lostWrite = true }
 func clientGone(in *retryInput, _ *retryHistory)   { in.canceled = true }
 func bodyDropped(in *retryInput, _ *retryHistory)  { in.rewindable = false }
 func retriesOff(in *retryInput, _ *retryHistory)   { in.maxRetries = 0 }
@@ -152,6 +153,7 @@ func TestDecideRetryWithinLimits(t *testing.T) {
 		{"a dial as long as kubectl's", outcomeDialTimeout, given{windowOver, took40s}, "time limit"},
 		{"a late refusal of a fallback", outcomeConnectFailure, given{windowOver, wasHeld, atFallback}, retry},
 		{"a late refusal after the fallback", outcomeConnectFailure, given{windowOver, wasHeld}, "time limit"},
+		{"the same for a lost write", outcomeConnectFailure, given{windowOver, wasHeld, afterLoss}, retry},
 		{"a server is back", outcomeDialTimeout, given{windowOver, took40s, serverBack}, retry},
 		{"it is back again", outcomeDialTimeout, given{windowOver, took40s, serverBack, hasRecovered}, "time limit"},
 	} {
@@ -176,6 +178,7 @@ func TestDecideRetryUpdatesTheHistory(t *testing.T) {
 		{outcomeOK, given{leftPrimary, watchGot4xx}, actionUsePrimary, nil},
 		{outcomeUnauthorized, nil, actionRenew, given{hasRenewed}},
 		{outcomeUnavailable, given{withResponse}, actionRetryOrStop, given{leftPrimary}},
+		{outcomeHostHeld, given{withResponse, afterLoss}, actionRetryOrHold, nil},
 		{outcomeNotSent, nil, actionRetrySame, given{retriedSame}},
 		{outcomeNotSent, given{retriedSame}, actionRetryOrHold, given{retriedSame}},
 		{outcomeReset, given{wasHeld, repeated}, actionRetryOrHold, given{wasReset, windowNew, repeated}},

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,6 +45,10 @@ type store struct {
 	script []event // for the next requests; later ones are served
 	object *metav1.ObjectMeta
 
+	latency time.Duration
+	outages []time.Duration // for which connections are refused after the next requests
+	back    time.Time
+
 	requests, writes int
 	applied          bool // a write has changed the object
 	lostSuccessor    bool // a repeated DELETE has removed another client's object
@@ -52,12 +57,17 @@ type store struct {
 func serverTime() metav1.Time { return metav1.NewTime(time.Now().Add(time.Hour).UTC()) }
 
 func (s *store) dial(context.Context, string, string) (net.Conn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Now().Before(s.back) {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
 	client, server := net.Pipe()
 	go func() {
 		defer server.Close()
 		if r, err := http.ReadRequest(bufio.NewReader(server)); err == nil {
 			body, _ := io.ReadAll(r.Body)
-			<-time.After(70 * time.Millisecond)
+			<-time.After(70*time.Millisecond + s.latency)
 			io.WriteString(server, s.serve(r.Method, body))
 		}
 	}()
@@ -70,6 +80,9 @@ func (s *store) serve(method string, body []byte) (wire string) {
 	e, code := served, http.StatusTooManyRequests
 	if s.requests++; len(s.script) > 0 {
 		e, s.script = s.script[0], s.script[1:]
+	}
+	if len(s.outages) > 0 {
+		s.back, s.outages = time.Now().Add(s.outages[0]), s.outages[1:]
 	}
 	if method != "GET" {
 		s.writes++
@@ -119,7 +132,7 @@ func (s *store) apply(method string, body []byte) (code int) {
 }
 
 // write sends a request for the object through a proxy, and returns the status.
-func write(t *testing.T, c *proxy.Cluster, flag bool, method string) int {
+func write(ctx context.Context, c *proxy.Cluster, flag bool, method string) int {
 	path, body := pods+"/a", `{"metadata":{"name":"a","labels":{"by":"client"}}}`
 	switch method {
 	case "POST":
@@ -131,7 +144,7 @@ func write(t *testing.T, c *proxy.Cluster, flag bool, method string) int {
 	proxy.NewHandler(proxy.Options{
 		Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
 		RetryWrites: &flag,
-	}).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body)))
+	}).ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body)))
 	return w.Code
 }
 
@@ -155,7 +168,7 @@ func checkSequence(t *testing.T, method string, script []event) {
 			s.object = &metav1.ObjectMeta{Name: "a", UID: "old", CreationTimestamp: serverTime()}
 		}
 		<-time.After(2 * time.Second)
-		return s, write(t, testdaemon.ClusterOf(t, s.dial, "a.test:80", "b.test:80"), flag, method)
+		return s, write(t.Context(), testdaemon.ClusterOf(t, s.dial, "a.test:80", "b.test:80"), flag, method)
 	}
 	without, _ := run(false)
 	s, code := run(true)
@@ -173,7 +186,7 @@ func checkSequence(t *testing.T, method string, script []event) {
 	}
 }
 
-func TestRetriesStayWithinTheBudget(t *testing.T) {
+func TestEveryLostWriteIsRepeatedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{script: make([]event, 400)}
 		for i := range s.script {
@@ -182,10 +195,60 @@ func TestRetriesStayWithinTheBudget(t *testing.T) {
 		c := testdaemon.ClusterOf(t, s.dial, "a.test:80", "b.test:80")
 		var all sync.WaitGroup
 		for range 200 {
-			all.Go(func() { write(t, c, true, "PUT") })
+			all.Go(func() { write(t.Context(), c, true, "PUT") })
 		}
-		if all.Wait(); s.writes <= 200 || s.writes > 200+200/5+30 {
-			t.Errorf("200 writes arrived %d times, want a fifth and 30 more at most", s.writes)
+		if all.Wait(); s.writes != 400 {
+			t.Errorf("200 writes arrived %d times, want 400", s.writes)
+		}
+	})
+}
+
+func TestALostWriteWaitsForAServer(t *testing.T) {
+	const s, never = time.Second, time.Hour
+	for name, test := range map[string]struct {
+		method            string
+		outages           []time.Duration // after each request that has arrived
+		latency, patience time.Duration
+		code              int
+		took              time.Duration // at most
+	}{
+		"an update":                  {"PUT", []time.Duration{20 * s}, 0, never, 200, 30 * s},
+		"a DELETE, which reads":      {"DELETE", []time.Duration{20 * s}, 0, never, 200, 30 * s},
+		"a create and its read":      {"POST", []time.Duration{3 * s, 11 * s}, 0, never, 201, 30 * s},
+		"they share the limit":       {"POST", []time.Duration{20 * s, 20 * s}, 0, never, 502, 31 * s},
+		"no server returns":          {"PUT", []time.Duration{never}, 0, never, 502, 31 * s},
+		"the client leaves":          {"PUT", []time.Duration{never}, 0, 5 * s, 502, 5 * s},
+		"the repeat is still served": {"PUT", []time.Duration{20 * s}, 15 * s, never, 200, 60 * s},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := &store{script: []event{lostAfter}, outages: test.outages, latency: test.latency}
+			if test.method != "POST" {
+				cluster.object = &metav1.ObjectMeta{Name: "a"}
+			}
+			c := testdaemon.ClusterOf(t, cluster.dial, "a.test:80")
+			ctx, cancel := context.WithTimeout(t.Context(), test.patience)
+			defer cancel()
+			began := time.Now()
+			if code := write(ctx, c, true, test.method); code != test.code || time.Since(began) > test.took || cluster.writes > 2 {
+				t.Errorf("%s: %d after %v and %d writes, want %+v", name, code, time.Since(began), cluster.writes, test)
+			}
+		})
+	}
+}
+
+func TestALostWriteWaitsInALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &store{script: []event{lostBefore}}
+		c := testdaemon.ClusterOf(t, s.dial, "a.test:80")
+		u := upstream.New(upstream.Options{ID: "a.test:80", URL: &url.URL{Scheme: "http", Host: "a.test:80"}, Dial: s.dial})
+		defer u.Close()
+		c.Hooks.Outlook = func() (why string, wait, retry bool) { return "all are DOWN", false, false }
+		c.Hooks.Retry = func(string) {
+			c.Pool.Set(nil)
+			time.AfterFunc(29*time.Second, func() { c.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}}) })
+		}
+		if code := write(t.Context(), c, true, "POST"); code != 200 || s.writes != 2 {
+			t.Errorf("%d after %d writes, want 200 after 2", code, s.writes)
 		}
 	})
 }
@@ -204,7 +267,7 @@ func TestNoRetryReachesAnotherCluster(t *testing.T) {
 				u := upstream.New(options)
 				defer u.Close()
 				c.Hooks.Retry = func(string) { c.Pool.Set([]balancer.Member[*upstream.Upstream]{{ID: u.ID, Value: u}}) }
-				if code := write(t, c, true, method); code != 502 || own.requests != 1 || other.requests != 0 {
+				if code := write(t.Context(), c, true, method); code != 502 || own.requests != 1 || other.requests != 0 {
 					t.Errorf("%s, %s: %d after %d requests to the other cluster", name, method, code, other.requests)
 				}
 			})

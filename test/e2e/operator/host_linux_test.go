@@ -69,6 +69,8 @@ func (h *host) run(script string) string {
 func (h *host) init() {
 	h.t.Helper()
 	h.run("kuberelay init --users=alice,bob --cluster-role=cluster-admin --dir=$DIR --host=" + h.address + " > roles.yaml; kubectl apply -f roles.yaml")
+	// The doctor warns of Unix users that this machine lacks.
+	h.run(`sed -i 's/unixUser: "alice"/uid: 61241/; s/unixUser: "bob"/uid: 61242/' $DIR/config.yaml`)
 	// As with the package, what the daemon writes has directories of its own.
 	for file, dir := range map[string]string{"state.json": "state", "audit.jsonl": "log", "admin.sock": "run", "api.sock": "api"} {
 		h.edit("config.yaml", "/"+file, "/"+dir+"/"+file)

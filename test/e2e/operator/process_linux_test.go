@@ -28,7 +28,7 @@ var processFaults = []fault{
 		// The file keeps its size and time, and the daemon does not look at it in between.
 		h.daemon.Cmd.Process.Signal(syscall.SIGSTOP)
 		h.run("cp -p $DIR/config.yaml before")
-		h.edit("config.yaml", "# Every field", "# EVERY field")
+		h.edit("config.yaml", "# See docs", "# SEE docs")
 		h.run("touch -r before $DIR/config.yaml")
 		h.daemon.Cmd.Process.Signal(syscall.SIGCONT)
 		h.follow(h.advice("in-force", "is not the configuration in effect"))

@@ -102,6 +102,8 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		if s.own.judgeLookup(s, r, throttles); throttles {
 			throttle(w, "")
+		} else if strings.HasSuffix(r.URL.Path, "/apiservices") && slices.Contains(s.Clients, role{Does: "tenant"}) {
+			_, _ = io.WriteString(w, tenantAPIServices)
 		} else {
 			s.delayProbe(r)
 			s.noteUIDShown(r)

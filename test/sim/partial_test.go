@@ -26,6 +26,9 @@ var (
 	tenantPaths = []string{"/api/v1/namespaces/tenant/secrets", "/apis/example.com/v1/namespaces/tenant/widgets"}
 )
 
+// tenantAPIServices says that no aggregated API server serves the custom resource.
+const tenantAPIServices = `{"kind":"APIServiceList","items":[{"spec":{"group":"example.com","version":"v1"}}]}`
+
 // partialFailure is the API servers' side of the tenant's requests.
 type partialFailure struct {
 	mu     sync.Mutex // guards the rest

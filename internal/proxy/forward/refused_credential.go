@@ -33,6 +33,7 @@ func (x *exchange) refusesCredential(resp *http.Response) bool {
 	u := x.at.Value()
 	check, err := x.Sender.Connections(u).Do(x.at.ctx, newGet(u, u.Path+"/api", x.out.request.Header))
 	if err != nil {
+		x.Debug("cannot tell whether a 401 is the API server's", zap.Error(err))
 		return false // the client gets the 401, and nothing is sent twice
 	}
 	discard(check)

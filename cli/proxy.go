@@ -168,8 +168,8 @@ func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 	fs.BoolVar(&f.Hedge, "hedge", f.Hedge,
 		"If true, also send a slow read to a second API server, and use the first successful response.")
 	fs.BoolVar(&f.RetryWrites, "retry-writes", f.RetryWrites, "If true, send a write to a named object once more "+
-		"if its response was lost. As with a rerun by hand, the write can take effect twice, even late if a frozen "+
-		"server wakes up. A create is then no longer a lock.")
+		"if its response was lost, or its API server could not call a webhook. As with a rerun by hand, the write "+
+		"can take effect twice, even late if a frozen server wakes up. A create is then no longer a lock.")
 }
 
 func addObservabilityFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {

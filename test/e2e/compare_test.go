@@ -182,7 +182,8 @@ func defineWidgets(ctx context.Context, t *testing.T, n tenant) string {
 	var definition map[string]any
 	check(t, unmarshal(fmt.Appendf(nil, `{"metadata": {"name": "widgets.%s"}, "spec": {
 		"group": %[1]q, "scope": "Namespaced", "names": {"kind": "Widget", "plural": "widgets"},
-		"versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}}`, group), &definition))
+		"versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {
+			"type": "object", "properties": {"status": {"type": "string"}}}}}]}}`, group), &definition))
 	check(t, cluster.Create(ctx, definitions, definition))
 	t.Cleanup(func() {
 		check(t, cluster.Do(context.WithoutCancel(ctx), http.MethodDelete, definitions+"/widgets."+group, nil, nil))

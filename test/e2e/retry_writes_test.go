@@ -106,6 +106,8 @@ func TestRetryWritesOfEachKind(t *testing.T) {
 // TestRetryWritesConfirmsOnlyTheSameObject loses a create, while the cluster stores it or another of its name.
 func TestRetryWritesConfirmsOnlyTheSameObject(t *testing.T) {
 	direct := frontAll(t)
+	owner := newTenant(t.Context(), t)
+	widgets := defineWidgets(t.Context(), t, owner)
 	var instead atomic.Pointer[string]
 	r := startRelay(t, append(lossyFront(t, direct, func(r *http.Request, _ func()) bool {
 		if r.Method != http.MethodPost || !strings.Contains(r.URL.Path, "/namespaces/") || instead.Load() == nil {
@@ -118,6 +120,15 @@ func TestRetryWritesConfirmsOnlyTheSameObject(t *testing.T) {
 	}), "--retry-writes")...)
 	in := "/v1/namespaces/" + direct.namespace()
 	deployments, configMaps := "/apis/apps"+in+"/deployments", "/api"+in+"/configmaps"
+	widget := `"apiVersion":"` + owner.namespace + `.example.org/v1","kind":"Widget",`
+	for n, covered, began := 0, false, time.Now(); !covered; n++ { // until kuberelay has listed the APIServices
+		body := fmt.Sprintf(`{%s"metadata":{"name":"w%d"}}`, widget, n)
+		instead.Store(&body)
+		code, _, _, err := r.request("POST", widgets, body)
+		if covered = code == http.StatusCreated; !covered && time.Since(began) > patience {
+			t.Fatalf("a custom resource is not retried: %d %v", code, err)
+		}
+	}
 	container := func(fields string) string {
 		return `"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},` +
 			`"spec":{"containers":[{"name":"c","image":"app",` + fields + `}]}}}`
@@ -128,6 +139,8 @@ func TestRetryWritesConfirmsOnlyTheSameObject(t *testing.T) {
 		"string-data":     {"/api" + in + "/secrets", `"stringData":{"a":"` + strings.Repeat("b", 100_000) + `"}`, ""},
 		"allocated-ip":    {"/api" + in + "/services", `"spec":{"clusterIP":"","ports":[{"port":80}]}`, ""},
 		"needs-a-version": {"/apis/policy" + in + "/poddisruptionbudgets", `"status":{"expectedPods":1}`, ""},
+		"pruned-field":    {widgets, widget + `"unknown":1,"status":"mine"`, ""},
+		"other-status":    {widgets, widget + `"status":"mine"`, widget + `"status":"theirs"`},
 		"other-text":      {configMaps, `"data":{"a":"1000m"}`, `"data":{"a":"1"}`},
 		"other-keys":      {configMaps, `"data":{"a":"b","c":""}`, `"data":{"a":"b"}`},
 		"other-user":      {deployments, container(`"securityContext":{"runAsUser":0}`), container(`"securityContext":{}`)},

@@ -102,6 +102,11 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 	}
 	cancel := x.at.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	// Only an authorizer's 403 shows that no webhook has seen a write.
+	// Source: k8s.io/apiserver, pkg/endpoints/handlers/responsewriters/errors.go.
+	if !bytes.Contains(peekBody(resp), []byte(`" cannot `)) || containsAny(peekBody(resp), denials) {
+		return nil
+	}
 	get := func(path string) (status int, body []byte) {
 		at := x.Cluster.Pool.Force(x.at.ID(), x.at.Value(), balancer.CachedRead)
 		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{ // on error, the client gets the 403

@@ -110,7 +110,7 @@ func TestRetryWritesRepeatsAWriteWhoseWebhookWasNotCalled(t *testing.T) {
 		"it succeeds":           {false, 3, named, noWebhook, created, 201, 2},
 		"its refusal is final":  {false, 3, named, noWebhook, fakeapi.Text(409, "exists"), 409, 2},
 		"only once":             {false, 3, named, noWebhook, noWebhook, 500, 2},
-		"its loss is reported":  {false, 2, named, noWebhook, fakeapi.Hangup(), 502, 2},
+		"its loss is reported":  {false, 3, named, noWebhook, fakeapi.Hangup(), 502, 2},
 		"without the flag":      {true, 3, named, noWebhook, created, 500, 1},
 		"without retries":       {false, 1, named, noWebhook, created, 500, 1},
 		"an uncovered write":    {false, 3, generated, noWebhook, created, 500, 1},

@@ -133,7 +133,7 @@ func (c *compared) send(client, request string) string {
 func (c *compared) want(client, request, results string) {
 	c.t.Helper()
 	var got []string
-	for range strings.Fields(results) {
+	for range strings.FieldsSeq(results) {
 		got = append(got, c.send(client, request))
 	}
 	if got := strings.Join(got, " "); got != results {

@@ -35,7 +35,7 @@ const lostWriteHold = 30 * time.Second
 
 // afterWrite lets the listener replace the result of a write.
 func (x *exchange) afterWrite(f *Failure) *Failure {
-	if x.Listener.AfterWrite == nil || x.Result.Attempts == 0 || x.LongRunning || x.safe() {
+	if x.Listener.AfterWrite == nil || x.Result.Attempts == 0 || x.LongRunning || x.safe() || x.after.set {
 		return f
 	}
 	w := Write{x.Request, f, x}
@@ -154,5 +154,6 @@ func (w *Write) Repeat(body []byte) {
 // ReadBack serves a read or a dry run that decides the write's result.
 func (w *Write) ReadBack(read *Request) {
 	read.after = w.after
+	read.mayIgnoreDryRun = true // so that a dry run, which calls webhooks, is sent only once
 	Serve(read)
 }

@@ -58,12 +58,17 @@ func TestTheOnlyAddressGetsTheRepeatOverANewConnection(t *testing.T) {
 
 func TestAStartingServersRefusalDoesNotUseUpTheRetry(t *testing.T) {
 	t.Parallel()
-	for api, code := range map[int]int{403: 200, 200: 502} {
+	const unauthorized = `pods "a" is forbidden: User "ann" cannot update resource "pods"`
+	for _, c := range []struct {
+		message         string
+		api, code, sent int
+	}{{unauthorized, 403, 200, 3}, {unauthorized, 200, 502, 2}, {`pods "a" is forbidden: exceeded quota`, 403, 502, 2}} {
 		r := testdaemon.Start(t, testdaemon.Servers(t, 1), retryWrites)
-		r.Handle("/api", fakeapi.Text(api, "{}"))
-		r.Handle("PUT "+testdaemon.Pods+"/a", fakeapi.Hangup(), fakeapi.Text(403, "{}"), fakeapi.Text(200, "{}"))
-		if got := r.Do("PUT", testdaemon.Pods+"/a", "{}"); got.Code != code {
-			t.Errorf("with %d for /api: got %+v, want %d", api, got, code)
+		r.Handle("/api", fakeapi.Text(c.api, "{}"))
+		const put = "PUT " + testdaemon.Pods + "/a"
+		r.Handle(put, fakeapi.Hangup(), fakeapi.Status(403, "Forbidden", c.message, 0), fakeapi.Text(200, "{}"))
+		if got := r.Do("PUT", testdaemon.Pods+"/a", "{}"); got.Code != c.code || r.Received(put) != c.sent {
+			t.Errorf("%+v: got %+v after %d attempts", c, got, r.Received(put))
 		}
 	}
 }

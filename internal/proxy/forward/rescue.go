@@ -118,8 +118,6 @@ func (w *Write) RepeatAfterWebhookError() bool {
 	other.release() // the repeat is steered there
 	w.dropResponse()
 	x.Cluster.retried(outcomeServerError.label)
-	retries := x.retry.retries + 1
 	w.Repeat(nil)
-	x.retry.retries += retries
 	return true
 }

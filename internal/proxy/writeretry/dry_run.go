@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
@@ -18,6 +19,9 @@ import (
 
 // dryRunCanJudge reports whether a stored object has those sent values of which a dry run shows nothing.
 func (w *write) dryRunCanJudge(stored *object) bool {
+	if w.target.Group == "" && w.target.Resource == "nodes" { // a create stores its status, and an update ignores that
+		return false
+	}
 	metadata := maps.Clone(w.sent.allMetadata())
 	// The URL decides the namespace, and an object outside any namespace loses that field.
 	maps.DeleteFunc(metadata, func(name string, value any) bool {
@@ -52,7 +56,9 @@ func judgeByDryRun(w *forward.Write, covered *write, admit Admit, read *readResp
 			return objectNew
 		}
 		delete(o.fields, "metadata")
-		delete(o.fields, "status")
+		if apigroups.Builtin(w.Target.Group) { // a custom resource's status may be content like any other
+			delete(o.fields, "status")
+		}
 	}
 	if !reflect.DeepEqual(stored.fields, judged.fields) {
 		return objectNew

@@ -35,6 +35,8 @@ func TestADryRunJudgesACreateThatWasRewritten(t *testing.T) {
 		"replaced since":    {judged: respond(200, with(`"1"`, `"2"`))},
 		"deleted since":     {judged: respond(200, deleting)},
 		"a refused dry run": {judged: respond(422, stored)},
+		"a lost dry run":    {judged: fakeapi.Hangup()},
+		"a node":            {path: "/api/v1/nodes"},
 		"other labels":      {stored: with(`"b"`, `"c"`)},
 		"an older object":   {stored: with("2030", "2020")},
 		"being deleted":     {stored: deleting},

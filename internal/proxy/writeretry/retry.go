@@ -40,23 +40,25 @@ func Retry(admit Admit) func(*forward.Write) {
 			return
 		}
 		w.AwaitResponse()
-		if w.RepeatAfterWebhookError() && w.Failure == nil {
-			answer.Warn(w.ResponseHeader(), "kuberelay: an API server could not call a webhook for "+
-				w.HTTP.Method+" "+covered.path+"; it was sent to another server")
-		}
-		lost, lostAt := w.Lost(), w.Result.Upstream
-		if lost == nil || !w.BeginRetry() {
+		failedAt, request := w.Result.Upstream, w.HTTP.Method+" "+covered.path
+		var warning, logged string
+		switch lost := w.Lost(); {
+		case lost != nil && w.BeginRetry():
+			result := retry(w, covered, admit, lost)
+			warning, logged = "the response to "+request+" was lost; "+result, "a write has lost its response; "+result
+		case w.RepeatAfterWebhookError():
+			warning = "an API server could not call a webhook for " + request + "; it was sent again"
+			logged = "an API server could not call a webhook for a write; it was sent again"
+		default:
 			return
 		}
-		result := retry(w, covered, admit, lost)
-		warning := "kuberelay: the response to " + w.HTTP.Method + " " + covered.path + " was lost; " + result
 		if w.Failure == nil {
-			answer.Warn(w.ResponseHeader(), warning)
+			answer.Warn(w.ResponseHeader(), "kuberelay: "+warning)
 		} else {
-			w.Failure.Answer.Warning = warning
+			w.Failure.Answer.Warning = "kuberelay: " + warning
 		}
-		w.Listener.Log.Warn("a write has lost its response; "+result,
-			zap.String("cluster", w.Cluster.Name), zap.String("upstream", lostAt), zap.String("audit-id", w.AuditID),
+		w.Listener.Log.Warn(logged,
+			zap.String("cluster", w.Cluster.Name), zap.String("upstream", failedAt), zap.String("audit-id", w.AuditID),
 			zap.String("method", w.HTTP.Method), zap.String("path", covered.path))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -15,11 +16,15 @@ import (
 // Whoever started the process has chosen it, but nothing shows who wrote its content.
 var ErrInherited = errors.New("it is a pipe, whose author is unknown")
 
+// OwnerError is the error of [ControlledBy] for a part of the path that belongs to another user.
+type OwnerError struct{ path, user string }
+
+func (e *OwnerError) Error() string { return e.path + " belongs to the user " + e.user }
+
 var descriptorPath = regexp.MustCompile(`^/dev/stdin$|^/(dev|proc/self)/fd/\d+$`)
 
 // ControlledBy returns nil if a file exists, and only root, this process's user and the user with the ID owner
-// can change it or its path. Otherwise the error says who else can. It trusts no group, whose permission bits may
-// also stand for an ACL.
+// can change it or its path. Otherwise the error says who else can.
 //
 // Call it before reading the file, which could otherwise be replaced in between.
 func ControlledBy(path string, owner int) error {
@@ -27,27 +32,46 @@ func ControlledBy(path string, owner int) error {
 		// See proc_pid_fd(5). Other systems have no symlinks there.
 		target, err := os.Readlink(strings.Replace(path, "stdin", "fd/0", 1))
 		pipe := strings.HasPrefix(target, "pipe:") || err != nil && info.Mode()&fs.ModeNamedPipe != 0
-		if pipe || strings.HasSuffix(target, " (deleted)") && checkControl(path, info, owner) == nil {
+		deleted := strings.HasSuffix(target, " (deleted)")
+		if pipe || deleted && checkOwnedBy(path, info, owner) == nil && !othersCanWrite(path, info) {
 			return ErrInherited
 		}
 	}
-	w := pathWalk{check: func(path string, info fs.FileInfo) error { return checkControl(path, info, owner) }}
-	_, err := w.follow(path)
-	return err
+	var open []string
+	var fileOwner int
+	w := pathWalk{check: func(path string, info fs.FileInfo) error {
+		if word := message.ShellWord(message.OneLine(path)); othersCanWrite(path, info) && !slices.Contains(open, word) {
+			open = append(open, word)
+		}
+		fileOwner, _ = ownerOf(info) // the file comes last
+		return checkOwnedBy(path, info, owner)
+	}}
+	if _, err := w.follow(path); err != nil || len(open) == 0 {
+		return err
+	}
+	return fmt.Errorf("it belongs to the user %s, but others may be able to write or replace it. "+
+		"Check its content, and then run chmod go-w %s", userName(fileOwner), strings.Join(open, " "))
 }
 
-// checkControl applies the rule of [ControlledBy] to one file, directory or symlink.
-func checkControl(path string, info fs.FileInfo, owner int) error {
-	uid, known := ownerOf(info)
-	switch mode, word := info.Mode(), message.ShellWord(message.OneLine(path)); {
-	case !known:
-	case uid != owner && checkOwner(path, info) != nil:
-		return fmt.Errorf("%s belongs to the user %s", word, userName(uid))
-	case mode&(fs.ModeSymlink|fs.ModeCharDevice) != 0: // writing to a terminal does not change its input
-	case mode.IsDir() && (mode&fs.ModeSticky != 0 || !reachable(path)):
-	case mode&Others(info)&0o022 != 0:
-		return fmt.Errorf("%s belongs to the user %s, but others can write it (if nobody has, run chmod go-w %[1]s)",
-			word, userName(uid))
+func checkOwnedBy(path string, info fs.FileInfo, owner int) error {
+	if uid, _ := ownerOf(info); uid != owner && checkOwner(path, info) != nil {
+		return &OwnerError{message.ShellWord(message.OneLine(path)), userName(uid)}
 	}
 	return nil
+}
+
+// othersCanWrite reports whether a user other than its owner may be able to change a file or directory.
+func othersCanWrite(path string, info fs.FileInfo) bool {
+	_, known := ownerOf(info)
+	switch mode := info.Mode(); {
+	case !known, mode&Others(info)&0o022 == 0,
+		mode&(fs.ModeSymlink|fs.ModeCharDevice) != 0, // writing to a terminal does not change its input
+		mode.IsDir() && (mode&fs.ModeSticky != 0 || !reachable(path)):
+		return false
+	case mode&0o002 != 0:
+		return true
+	case hasOneName(info) && !reachable(path):
+		return false
+	}
+	return !hasPrivateGroup(path, info)
 }

@@ -9,3 +9,6 @@ func ownerOf(fs.FileInfo) (uid int, known bool) { return 0, false }
 
 // groupOf returns false as well.
 func groupOf(fs.FileInfo) (gid int, known bool) { return 0, false }
+
+// hasOneName returns false, because the number of hard links is unknown.
+func hasOneName(fs.FileInfo) bool { return false }

@@ -24,3 +24,9 @@ func groupOf(info fs.FileInfo) (gid int, known bool) {
 	}
 	return int(stat.Gid), true
 }
+
+// hasOneName reports whether a file has exactly one hard link.
+func hasOneName(info fs.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Nlink == 1
+}

@@ -1,6 +1,7 @@
 package kubecred
 
 import (
+	"errors"
 	"os"
 	"strconv"
 
@@ -11,15 +12,15 @@ import (
 
 // Borrowed says why a kubeconfig is not known to be the operator's own. It returns nil if only root, this
 // process's user and the one who ran sudo can change it. Call it before anything reads the kubeconfig.
+// It checks only a file that was named explicitly. An inherited pipe counts as borrowed only for root.
 func Borrowed(kubeconfig clientcmd.ClientConfig) error {
-	if access := kubeconfig.ConfigAccess(); access != nil && access.IsExplicitFile() {
-		return borrowed(access.GetExplicitFile())
+	path := kubeconfig.ConfigAccess().GetExplicitFile()
+	if path == "" {
+		return nil
 	}
-	k, err := kubeconfig.RawConfig()
-	for _, user := range k.AuthInfos {
-		if err == nil && user.LocationOfOrigin != "" {
-			err = borrowed(user.LocationOfOrigin)
-		}
+	err := borrowed(path)
+	if os.Geteuid() != 0 && errors.Is(err, fileperm.ErrInherited) {
+		return nil
 	}
 	return err
 }

@@ -85,27 +85,35 @@ func parseProblem(err error) string {
 
 // FromOperator reads a context of the kubeconfig that an operator has chosen, which may be another user's.
 // When run as root, it opens the files that the kubeconfig refers to as the user who controls the
-// kubeconfig. It opens none for a kubeconfig of root's that others can change.
+// kubeconfig, and opens none if a second user can change it. Call it before anything else reads the kubeconfig.
 func FromOperator(kubeconfig clientcmd.ClientConfig, contextName string) (*Source, error) {
+	readers := map[string]readFunc{"": readFile}
+	for _, path := range kubeconfig.ConfigAccess().GetLoadingPrecedence() {
+		readers[path] = readerOfNamedFiles(path)
+	}
 	k, contextName, err := ReadContext(kubeconfig, contextName)
 	if err != nil {
 		return nil, err
 	}
-	return newSource(k, contextName, func(origin string) readFunc {
-		if origin == "" || os.Geteuid() != 0 {
-			return readFile
-		}
-		if owner := controllerOf(origin); owner != nil {
-			return readAs(owner)
-		}
-		if why := borrowed(origin); why != nil && !errors.Is(why, fileperm.ErrInherited) {
-			return func(path string) ([]byte, error) {
-				return nil, fmt.Errorf("%.300q is not opened as root, because another user may have named it: %w. "+
-					"Use a kubeconfig that names no files, as from %s", path, why, flatten)
-			}
-		}
+	return newSource(k, contextName, func(origin string) readFunc { return readers[origin] })
+}
+
+// readerOfNamedFiles returns the reader for the files that the kubeconfig at a path refers to.
+func readerOfNamedFiles(kubeconfig string) readFunc {
+	if os.Geteuid() != 0 {
 		return readFile
-	})
+	}
+	read, why := readFile, borrowed(kubeconfig)
+	if owner := controllerOf(kubeconfig); owner != nil {
+		read, why = readAs(owner), fileperm.ControlledBy(kubeconfig, owner.UID)
+	}
+	if why == nil || errors.Is(why, fileperm.ErrInherited) {
+		return read
+	}
+	return func(path string) ([]byte, error) {
+		return nil, fmt.Errorf("%.300q is not opened, because several users control the kubeconfig that names it: %w\n"+
+			"A kubeconfig that names no files needs no such check: have its owner save the output of %s", path, why, flatten)
+	}
 }
 
 // controllerOf returns the first user other than root who owns a part of a path; nil if there is none.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -69,12 +70,13 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 func (r *renewal) fromKubeconfig(ctx context.Context) error {
 	var mismatch error
 	borrowed := kubecred.Borrowed(r.Admin)
+	read := sync.OnceValues(func() (*kubecred.Source, error) { return kubecred.FromOperator(r.Admin, r.Context) })
 	for i := range r.cfg.Clusters {
 		c := &r.cfg.Clusters[i]
 		if healthCredential(c) == nil {
 			continue
 		}
-		source, err := kubecred.FromOperator(r.Admin, r.Context)
+		source, err := read()
 		if err != nil {
 			return err
 		}
@@ -100,10 +102,13 @@ func (r *renewal) fromKubeconfig(ctx context.Context) error {
 
 // refuseBorrowed never advises a copy, which would have the same content and pass the check.
 func (r *renewal) refuseBorrowed(action string, why error) error {
+	advice := "You can instead use"
+	if errors.As(why, new(*fileperm.OwnerError)) {
+		advice = "If the file is yours, run this command with sudo from that account. Otherwise use"
+	}
 	return fmt.Errorf("cannot %s with %s, because another user may control it: %w\n"+
-		"If the file is yours, run this command with sudo from that account. "+
-		"Otherwise use your own administrator's kubeconfig, which no other user can change",
-		action, kubecred.Describe(r.Admin), why)
+		"%s your own administrator's kubeconfig, in a file that no other user can change",
+		action, kubecred.Describe(r.Admin), why, advice)
 }
 
 func (r *renewal) replaceHealthCredential(

@@ -24,6 +24,9 @@ func TestABorrowedKubeconfigRequestsNoToken(t *testing.T) {
 		path := h.kubeconfigOf(t, user, api.Cluster{})
 		os.Chmod(path, 0o666)
 		h.wantRenewError(t, path, "", "chmod go-w "+path)
+		if _, err := Renew(t.Context(), RenewOptions{Config: r.Config, Admin: kubeconfigAt(path)}); mentions(err, "sudo") {
+			t.Errorf("sudo does not help: %v", err)
+		}
 		if os.Chmod(path, 0o600); os.Geteuid() == 0 {
 			os.Chown(filepath.Dir(path), 61234, 61234)
 			h.wantRenewError(t, path, "", "belongs to the user 61234", "sudo", "administrator's kubeconfig")
@@ -54,7 +57,7 @@ func TestTheOperatorsKubeconfigRequestsAToken(t *testing.T) {
 
 func TestRootOpensNoFileThatAWritableKubeconfigNames(t *testing.T) {
 	if os.Geteuid() != 0 {
-		return
+		return // only root opens files on behalf of another user
 	}
 	h, _ := ownCredentials(t, "ann-canary")
 	write(t, h.root+"/secret", "admin-canary")

@@ -186,7 +186,7 @@ func TestABorrowedKubeconfigRunsNothingAndAddsNoCA(t *testing.T) {
 		h.kubeconfigOf(t, api.AuthInfo{Token: "ann-canary"}, both),
 	} {
 		os.Chown(path, 61234, 61234)
-		loaded := loadKubeconfig(path)
+		loaded := kubeconfigAt(path) // keeps what it has read
 		for _, state := range []string{"present", "removed after it was read"} {
 			_, err := Renew(t.Context(), RenewOptions{Config: r.Config, Admin: loaded})
 			if !mentions(err, "can change") || !cmp.Equal(before, h.files(t)) {

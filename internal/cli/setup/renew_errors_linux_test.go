@@ -96,6 +96,13 @@ func TestRenewKeepsTheTokenOfAnotherServiceAccount(t *testing.T) {
 	if !mentions(w, "create token ci --namespace=kube-system") || !mentions(w, "> '"+file+"'") {
 		t.Errorf("warnings %q", w)
 	}
+
+	h.api.RequireToken(adminToken, want)
+	name := h.admin.CurrentContext
+	w = must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: kubeconfigAt(admin), Context: name})).Warnings
+	if !mentions(w, file+" is refused by the cluster") || !mentions(w, "--context="+name+" create token") {
+		t.Errorf("for a refused token: warnings %q", w)
+	}
 }
 
 func TestACredentialThatLosesDiscoveryIsWarnedOf(t *testing.T) {

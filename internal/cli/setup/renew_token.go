@@ -246,9 +246,16 @@ func (r *renewal) renewToken(
 	ctx context.Context, c *cluster, server *api.Cluster, path string, old claims, revoked bool,
 ) error {
 	if c.foreign {
+		state, flags := describeExpiry(old.expires()), "--kubeconfig=ADMIN"
+		if revoked {
+			state = "is refused by the cluster"
+		}
+		if r.Context != "" {
+			flags += " --context=" + message.ShellWord(r.Context)
+		}
 		r.warn("%s %s, and is kept, because the service account %s/%s is not kuberelay's. To replace it: "+
-			`token=$(kubectl --kubeconfig=ADMIN create token %[4]s --namespace=%[3]s --duration=8760h) && echo "$token" > %[5]s`,
-			path, describeExpiry(old.expires()), c.Namespace, c.ServiceAccount, message.ShellWord(path))
+			`token=$(kubectl %s create token %[4]s --namespace=%[3]s --duration=8760h) && echo "$token" > %[6]s`,
+			path, state, c.Namespace, c.ServiceAccount, flags, message.ShellWord(path))
 		return nil
 	}
 	var issued Result

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const usersAddLong = `Give a local Unix user access to a cluster. Run this command as root on the host
@@ -107,10 +108,23 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool
 	if err != nil {
 		return err
 	}
+	r.Warnings = append(r.Warnings, revokedNameWarnings(ctx, r)...)
 	if err := writeOutcome(s, r.Warnings, addedUser(o, r)); err != nil {
 		return err
 	}
 	return reloadIfRunning(ctx, s, r.Config)
+}
+
+// revokedNameWarnings warns if the user's name is revoked, because a revocation outlives a removed client.
+func revokedNameWarnings(ctx context.Context, r *setup.AddedUser) (warnings []string) {
+	status, _ := statusOf(ctx, r.Configuration.Admin.ControlSocket) // only a running kuberelay can tell
+	for _, c := range status.Clients {
+		if c.Revoked && (c.Name == r.Client || c.Name == r.Name) {
+			warnings = append(warnings, fmt.Sprintf("the name %s is still revoked: to give the user access, "+
+				"run kuberelay revoke %[1]s --lift%s", message.ShellWord(c.Name), configFlag(message.ShellWord(r.Config))))
+		}
+	}
+	return warnings
 }
 
 // printUserRoles prints what kuberelay rbac will print, and the user's binding to a ClusterRole, if any.

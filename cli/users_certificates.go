@@ -2,12 +2,15 @@ package cli
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
@@ -18,47 +21,85 @@ import (
 // A client matches a certificate by its common name. So a removed user's certificate would authenticate as the
 // next user of that name.
 
-// certificatesOf returns the unexpired certificates on record that have one of these common names.
+// certificatesOf returns the unexpired certificates on record that have one of these common names. The error
+// says why the list may be incomplete, or a state unknown.
 func certificatesOf(
 	ctx context.Context, cfg *config.Configuration, file string, names ...string,
 ) ([]issued.Certificate, error) {
 	all, err := recordedCertificates(ctx, cfg, file)
-	return slices.DeleteFunc(all, func(c issued.Certificate) bool {
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool {
 		return c.State == issued.Expired || !slices.Contains(names, c.CommonName)
-	}), err
-}
-
-// revokeCommands returns a line for each certificate that is trusted, and not known to be revoked for good.
-func revokeCommands(all []issued.Certificate, file string) (lines string) {
-	for _, c := range all {
-		if c.State != issued.Untrusted && (c.State != issued.Revoked || !c.RevokedUntil.IsZero()) {
-			lines += "  kuberelay revoke " + c.Name + configFlag(message.ShellWord(file)) + "\n"
+	})
+	if _, unreadable := clientCAs(cfg); unreadable != nil && len(all) > 0 {
+		err = errors.Join(err, unreadable)
+		for i := range all {
+			if all[i].State == issued.Untrusted {
+				all[i].State = issued.Unknown
+			}
 		}
 	}
-	return lines
+	return all, err
 }
 
-// missingRecordWarnings warns on a host that accepts client certificates, but does not issue them.
+// clientCAs returns the CAs whose client certificates the listeners accept.
+func clientCAs(cfg *config.Configuration) (all []*x509.Certificate, _ error) {
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.TLS != nil && l.TLS.ClientCAFile != "" {
+			chain, err := authority.ReadChain(l.TLS.ClientCAFile)
+			if err != nil {
+				return nil, fmt.Errorf("cannot read the clientCAFile of the listener %s: %w: restore %s",
+					l.Name, err, l.TLS.ClientCAFile)
+			}
+			all = append(all, chain...)
+		}
+	}
+	return all, nil
+}
+
+// revocationAdvice says how to revoke each certificate that is trusted, and not known to be revoked for good.
+// It returns "" if there is none.
+func revocationAdvice(ctx context.Context, cfg *config.Configuration, file string, all []issued.Certificate) string {
+	var commands strings.Builder
+	for _, c := range all {
+		if c.State != issued.Untrusted && (c.State != issued.Revoked || !c.RevokedUntil.IsZero()) {
+			fmt.Fprintf(&commands, "  kuberelay revoke %s%s\n", c.Name, configFlag(message.ShellWord(file)))
+		}
+	}
+	if commands.Len() == 0 {
+		return ""
+	}
+	step := "Revoke these:"
+	if _, err := statusOf(ctx, cfg.Admin.ControlSocket); errors.Is(err, admin.ErrNotRunning) {
+		step = "kuberelay is not running, so this command cannot tell which are revoked. Start it, and revoke any that are not:"
+	} else if err != nil {
+		step = fmt.Sprintf("This command cannot ask kuberelay which are revoked: %v\nCorrect that, and revoke any that are not:", err)
+	}
+	return "Unless it is revoked for good, a certificate can work for any client that matches its common name.\n" +
+		step + "\n" + commands.String()
+}
+
+// missingRecordWarnings warns on a host that may accept client certificates which it has not issued.
 func missingRecordWarnings(cfg *config.Configuration, file, name string) []string {
-	accepts := func(l config.Listener) bool { return l.TLS != nil && l.TLS.ClientCAFile != "" }
+	others, err := clientCAs(cfg)
 	_, noKey := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile))
-	if noKey == nil || !slices.ContainsFunc(cfg.Listeners, accepts) {
+	if own, noCA := authority.ReadChain(filepath.Join(filepath.Dir(file), authority.CertFile)); noCA == nil && noKey == nil {
+		others = slices.DeleteFunc(others, own[0].Equal)
+	}
+	if err == nil && len(others) == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("this host cannot tell which certificates have the name %q. "+
-		"They work for any user of that name, so revoke those of a removed user. %s", name, unrecordedHint(file))}
+		"They work for any client that matches that name, so revoke those of a removed user. %s", name, unrecordedHint(file))}
 }
 
-// checkEarlierCertificates refuses a new client that an earlier certificate could authenticate as.
+// checkEarlierCertificates refuses a new client while an earlier certificate with its name may work.
 func checkEarlierCertificates(ctx context.Context, r *setup.AddedUser) error {
 	const override = "If this is the same person, add --same-person"
 	r.Warnings = append(r.Warnings, missingRecordWarnings(r.Configuration, r.Config, r.Name)...)
 	all, err := certificatesOf(ctx, r.Configuration, r.Config, r.Name)
-	if commands := revokeCommands(all, r.Config); commands != "" {
-		return errors.Join(err, fmt.Errorf("an earlier certificate with the name %q would work as the new user, "+
-			"so nothing was changed:\n%s"+
-			"Revoke it for good, and try again. kuberelay has to run for both steps:\n%s%s",
-			r.Name, certificatesTable(all), commands, override))
+	if advice := revocationAdvice(ctx, r.Configuration, r.Config, all); advice != "" {
+		return errors.Join(err, fmt.Errorf("an earlier certificate has the name %q, so nothing was changed:\n%s%s"+
+			"Then try again. %s", r.Name, certificatesTable(all), advice, override))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot tell whether an earlier certificate has the name %q, so nothing was changed: %w\n%s",
@@ -72,13 +113,10 @@ func remainingCertificates(ctx context.Context, r *setup.RemovedUser) (text stri
 	r.Warnings = append(r.Warnings, missingRecordWarnings(r.Configuration, r.Config, r.Grants[0].Name)...)
 	all, err := certificatesOf(ctx, r.Configuration, r.Config, r.CommonNames...)
 	if err != nil {
-		r.Warnings = append(r.Warnings, "the user may have certificates that are not listed: "+message.OneLine(err.Error()))
+		r.Warnings = append(r.Warnings, "cannot check all of the user's certificates: "+message.OneLine(err.Error()))
 	}
 	if len(all) > 0 {
 		text = "These certificates of the user have not expired:\n" + certificatesTable(all)
 	}
-	if commands := revokeCommands(all, r.Config); commands != "" {
-		text += "They would work for the next user of that name. Revoke them while kuberelay runs:\n" + commands
-	}
-	return text
+	return text + revocationAdvice(ctx, r.Configuration, r.Config, all)
 }

@@ -28,14 +28,24 @@ func TestARemovedUsersCertificateDoesNotPassToTheNext(t *testing.T) {
 			t.Fatal("the refused command has changed a file")
 		}
 	}
-	h.expect(0, "Added ann", add)
+	if out := h.expect(0, "Added ann", add); strings.Contains(out, "cannot tell") || strings.Contains(out, "--lift") {
+		t.Errorf("a needless warning:\n%s", out)
+	}
 	certificate, bobs := h.issue("--client=ann"), h.issue("--client=bob")
 	revoke := "revoke " + certificate
 	h.expect(0, "Replaced", add+" --replace")
-	if out := h.expect(0, revoke, "users remove ann"); strings.Contains(out, bobs) {
+	if out := h.expect(0, "(?s)is not running.*"+revoke, "users remove ann"); strings.Contains(out, bobs) {
 		t.Errorf("another user's certificate is listed:\n%s", out)
 	}
-	refused("ann +unknown.*" + revoke)
+	refused("ann +unknown.*is not running.*" + revoke)
+	ca := read(t, h.path("authority.crt"))
+	write(t, h.path("authority.crt"), "")
+	refused("clientCAFile.*authority.crt.*" + revoke)
+	write(t, h.path("authority.crt"), ca+string(prod.CAPEM))
+	for _, command := range []string{strings.Replace(add, "ann", "eve", 1), "users remove eve"} {
+		h.expect(0, "warning: .*from other CAs", command)
+	}
+	write(t, h.path("authority.crt"), ca)
 	h.expect(0, "Added ann", add+" --same-person")
 
 	// No client that matches a certificate will be left.
@@ -48,7 +58,7 @@ func TestARemovedUsersCertificateDoesNotPassToTheNext(t *testing.T) {
 	h.expect(0, "", revoke+" --for=1h")
 	refused("revoked until.*" + revoke)
 	h.expect(0, "", revoke)
-	h.expect(0, "Added ann", add)
+	h.expect(0, "(?s)warning: .*kuberelay revoke ann --lift --config.*Added ann", add)
 
 	write(t, h.path("certificates/1.json"), "")
 	h.expect(0, "warning: .*1.json is damaged", "users remove ann")

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -177,6 +178,7 @@ func (w *world) judge() {
 		}
 	}
 	w.ledger.judge()
+	synctest.Wait() // another goroutine closes the connection of a cancelled handshake, in the same instant
 	if open := w.net.open(); len(open) > 0 {
 		w.finding("leaked", "connections of relays are still open: %v", open)
 	}

@@ -90,7 +90,7 @@ linters:
         text: G710 # The redirect is to a path of this host: target.FuzzPath holds that.
       - path: ^internal/proxy/(forward|resume)/
         linters: [bodyclose] # An attempt's response is closed by attempt.discard or by whoever passes it on.
-      - path: ^internal/http/h1/transport_call\.go$
+      - path: ^internal/http/httpclient/call\.go$
         linters: [bodyclose] # Whoever takes the call's result closes its response.
       - path: ^(auth/header/kindshared|internal/proxy/admission/(endpoint_token|audit_annotations))\.go$
         linters: [gosec]

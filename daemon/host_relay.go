@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/relay"
 )
@@ -18,7 +18,7 @@ import (
 // the funcs look them up when they run.
 func (h *host) newRelay(c gossip.Config) (*relay.Relay, error) {
 	o := relay.Options{
-		Log: h.log.Named("relay"), Registerer: h.metrics.Registry(), Dialer: *h1.NewDialer(), Dial: h.options.Dial,
+		Log: h.log.Named("relay"), Registerer: h.metrics.Registry(), Dialer: *httpclient.NewDialer(), Dial: h.options.Dial,
 		Find: func(name, server string) (relay.Connect, relay.Refusal) {
 			return cluster.Offer(h.current.Load().cluster(name), server)
 		},

@@ -133,7 +133,7 @@ func (c *conn) Close() error {
 	return c.below.Close()
 }
 
-// TryRead reads without blocking, and returns EAGAIN if no data has arrived. Package h1 uses it to detect a
+// TryRead reads without blocking, and returns EAGAIN if no data has arrived. Package httpclient uses it to detect a
 // closed idle connection before sending a write request, which it could not retry.
 func (c *conn) TryRead(p []byte) (int, error) {
 	c.below.trying = true

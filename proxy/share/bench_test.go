@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
 // free is an API server whose watches cost nothing.
 type free struct{ io.Closer }
 
-func (free) Watch(context.Context, *h1.Request) (*http.Response, error) {
+func (free) Watch(context.Context, *httpclient.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: free{io.NopCloser(nil)}}, nil
 }
 
@@ -28,7 +28,7 @@ func (free) OnReady(f func())           { f() }
 const benchQuery = "watch=1&resourceVersion=100&timeoutSeconds=600"
 
 func sit(b *testing.B, hub *Hub, w *stream.Watch, path string, via Transport) *Seat {
-	s, r := NewSeat(w), &h1.Request{Target: path + "?" + benchQuery, Header: http.Header{}}
+	s, r := NewSeat(w), &httpclient.Request{Target: path + "?" + benchQuery, Header: http.Header{}}
 	s.Take(hub, r.Target, r.Header, auth.TLSIdentity{})
 	if _, _, err := s.Open(b.Context(), r, via); err != nil {
 		b.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -162,7 +162,7 @@ func (c *client) follow(ctx context.Context, hub *Hub, via Transport) error {
 		if !ok {
 			return io.EOF
 		}
-		r := &h1.Request{Target: "/pods?" + query, Header: http.Header{auditID: {"personal"}, "Authorization": {"Bearer a"}}}
+		r := &httpclient.Request{Target: "/pods?" + query, Header: http.Header{auditID: {"personal"}, "Authorization": {"Bearer a"}}}
 		c.seat.Take(hub, r.Target, r.Header, auth.TLSIdentity{})
 		resp, _, err := c.seat.Open(ctx, r, via)
 		if err != nil {

@@ -3,8 +3,8 @@ package share
 import (
 	"io"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // directWatch is a watch at the API server that serves only one client. Its bytes are passed on
@@ -17,11 +17,11 @@ type directWatch struct {
 	ready       func() // the callback for its OnReady, created once
 
 	// Guarded by topic.mu.
-	read          int64       // how many bytes the reader has received
-	paused        uint64      // the version after which the reader waits for an event; 0 if it may not switch now
-	readyReported bool        // the reader was told that the next Read does not block
-	request       *h1.Request // the request from which one feed may be started; nil if there was no identical watch
-	started       *feed       // the feed that was started, which counts this watch as a user
+	read          int64               // how many bytes the reader has received
+	paused        uint64              // the version after which the reader waits for an event; 0 if it may not switch now
+	readyReported bool                // the reader was told that the next Read does not block
+	request       *httpclient.Request // the request from which one feed may be started; nil if there was no identical watch
+	started       *feed               // the feed that was started, which counts this watch as a user
 }
 
 // notifier is a body that can signal when it is readable, so that no goroutine has to block on it.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -62,7 +62,7 @@ type feed struct {
 
 // start starts a feed with the events after a version. The feed's request is derived from the given
 // request of a client. The caller holds t.mu, and has to count itself as a user.
-func (t *topic) start(like *h1.Request, via Transport, after uint64) *feed {
+func (t *topic) start(like *httpclient.Request, via Transport, after uint64) *feed {
 	ctx, cancel := context.WithTimeout(context.Background(), lifetime)
 	f := &feed{
 		topic: t, via: via, id: uuid.NewString(), cancel: cancel, pending: make(chan struct{}),

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
 
@@ -17,7 +17,7 @@ const readBytes = 16 << 10
 
 // run sends the feed's request, reads the response into the ring, and returns why the feed has
 // ended. If the request fails, each client sends its own request and so gets its own response.
-func (f *feed) run(ctx context.Context, r *h1.Request) error {
+func (f *feed) run(ctx context.Context, r *httpclient.Request) error {
 	timeout := timing.After(responseTimeout, f.cancel)
 	resp, err := f.via.Watch(ctx, r)
 	timeout.Stop()

@@ -7,14 +7,14 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // Transport is the connections to one API server with one client certificate, or
 // with none. It is compared with ==: a feed serves clients of its own transport only.
 type Transport interface {
 	// Watch sends the request. Closing the response's body must interrupt a blocked Read.
-	Watch(ctx context.Context, r *h1.Request) (*http.Response, error)
+	Watch(ctx context.Context, r *httpclient.Request) (*http.Response, error)
 }
 
 // Hub has the shared watches of one cluster. The zero value is ready, and safe for

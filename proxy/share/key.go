@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 const auditID = "Audit-Id"
@@ -96,7 +96,7 @@ func digest(path string, query url.Values, header http.Header) [sha256.Size]byte
 
 // feedRequest returns the request for the events after a version. It copies a client's request
 // without the per-client fields and parameters.
-func feedRequest(like *h1.Request, id string, after uint64) *h1.Request {
+func feedRequest(like *httpclient.Request, id string, after uint64) *httpclient.Request {
 	header := like.Header.Clone()
 	for _, name := range perClientFields {
 		delete(header, name)
@@ -110,7 +110,7 @@ func feedRequest(like *h1.Request, id string, after uint64) *h1.Request {
 	// Two seconds before the timeout, the API server sends a bookmark, at which the next feed
 	// begins.
 	query.Set("timeoutSeconds", strconv.Itoa(int(lifetime/time.Second)))
-	return &h1.Request{
+	return &httpclient.Request{
 		Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host,
 		Header: header, Echo: auditID, Client: like.Client,
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 func TestWhichWatchesMeet(t *testing.T) {
@@ -54,7 +54,7 @@ func TestTablesAreNotShared(t *testing.T) {
 func FuzzFeedRequest(f *testing.F) {
 	f.Add("/pods?watch=1&labelSelector=a%3Db&resourceVersion=0&timeout=1m&sendInitialEvents=true", "Impersonate-User")
 	f.Fuzz(func(t *testing.T, target, field string) {
-		like := &h1.Request{Target: target, Header: http.Header{field: {"a"}}}
+		like := &httpclient.Request{Target: target, Header: http.Header{field: {"a"}}}
 		want, _, ok := parse(like.Target, like.Header, auth.TLSIdentity{})
 		if !ok {
 			return

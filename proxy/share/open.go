@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 //
 // The body of a 200 may end with [ErrDetached]. The body has the methods Ready and OnReady, but
 // lacks OnReady if the body of the API server's response lacks it.
-func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *http.Response, joined bool, err error) {
+func (s *Seat) Open(ctx context.Context, r *httpclient.Request, via Transport) (resp *http.Response, joined bool, err error) {
 	if s.topic == nil {
 		resp, err = via.Watch(ctx, r)
 		return resp, false, err
@@ -50,7 +50,7 @@ func (s *Seat) Open(ctx context.Context, r *h1.Request, via Transport) (resp *ht
 // acquireFeed returns a feed that can serve the attempt from its beginning, or nil. It starts a
 // feed if there are identical watches but no feed yet. check is true if the API server has to
 // authorize the watch again. Other new watches then wait for the response to this attempt.
-func (s *Seat) acquireFeed(r *h1.Request, via Transport) (f *feed, check bool) {
+func (s *Seat) acquireFeed(r *httpclient.Request, via Transport) (f *feed, check bool) {
 	t, after := s.topic, s.span.after
 	if after == 0 || s.behind || !t.hasIdentical() {
 		return nil, false
@@ -121,7 +121,7 @@ func (s *Seat) join(ctx context.Context, f *feed) *http.Response {
 
 // handleResponse handles the response to the client's own request. The response shows whether the topic's identity
 // still has permission to watch.
-func (s *Seat) handleResponse(ctx context.Context, r *h1.Request, via Transport, resp *http.Response) {
+func (s *Seat) handleResponse(ctx context.Context, r *httpclient.Request, via Transport, resp *http.Response) {
 	t := s.topic
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -139,7 +139,7 @@ func (s *Seat) handleResponse(ctx context.Context, r *h1.Request, via Transport,
 	b := s.newBody(ctx)
 	b.directWatch = &directWatch{ReadCloser: resp.Body, via: via, contentType: resp.Header.Get("Content-Type")}
 	if t.hasIdentical() {
-		b.directWatch.request = &h1.Request{Target: r.Target, Host: r.Host, Header: r.Header, Client: r.Client}
+		b.directWatch.request = &httpclient.Request{Target: r.Target, Host: r.Host, Header: r.Header, Client: r.Client}
 	}
 	if _, ok := resp.Body.(notifier); ok {
 		resp.Body = b

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // origin is the version before the first event.
@@ -25,7 +25,7 @@ type server struct {
 	code     int
 	latency  time.Duration
 	plain    bool // its bodies have only Read and Close
-	requests []*h1.Request
+	requests []*httpclient.Request
 	open     map[*answer]bool
 }
 
@@ -94,7 +94,7 @@ func (s *server) crash() {
 	})
 }
 
-func (s *server) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
+func (s *server) Watch(ctx context.Context, r *httpclient.Request) (*http.Response, error) {
 	var latency time.Duration
 	s.change(func() { s.requests, latency = append(s.requests, r), s.latency })
 	if latency > 0 {

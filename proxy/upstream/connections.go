@@ -12,27 +12,27 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
 // Connections are the connections to one API server that use the same client certificate, or none.
 // docs/adr/0003 says which requests use HTTP/1.1 and which HTTP/2.
 type Connections struct {
-	transport *h1.Transport
+	transport *httpclient.Transport
 
 	used atomic.Int64 // when the set was last looked up, in Unix seconds; only for sets with a certificate
 }
 
 // newConnections returns a set without connections.
 func (u *Upstream) newConnections(o *Options, tlsConfig *tls.Config) *Connections {
-	return &Connections{transport: h1.New(h1.Options{
+	return &Connections{transport: httpclient.New(httpclient.Options{
 		Address: o.Address, TLS: tlsConfig, Dial: o.Dial, MaxDials: o.MaxDials, Evidence: o.Evidence,
 		VerifyWrite: o.Vouch,
 		// Users set this variable of client-go behind proxies that break HTTP/2.
 		HTTP2: os.Getenv("DISABLE_HTTP2") == "",
 		// At a server that limits connections, idle ones must not keep others out.
-		OnRefused: func() { u.each(false, func(t *h1.Transport) { t.TrimIdle(1) }) },
+		OnRefused: func() { u.each(false, func(t *httpclient.Transport) { t.TrimIdle(1) }) },
 		OnLost: func() {
 			silence.NoteLost(&u.Silence)
 			u.CloseUnpinged()
@@ -46,42 +46,42 @@ func (c *Connections) Connect(ctx context.Context) error { return c.transport.Co
 // Keep opens an HTTP/2 connection in the background, or keeps the open one as if it had been used.
 func (c *Connections) Keep() { c.transport.Keep() }
 
-// Watch sends the request of a watch, see [h1.Transport.Watch].
-func (c *Connections) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
+// Watch sends the request of a watch, see [httpclient.Transport.Watch].
+func (c *Connections) Watch(ctx context.Context, r *httpclient.Request) (*http.Response, error) {
 	return c.transport.Watch(ctx, r)
 }
 
 // Follow is Watch for a followed log. Over HTTP/2 it gets pings, so that a load balancer leaves a
 // quiet log open.
-func (c *Connections) Follow(ctx context.Context, r *h1.Request) (*http.Response, error) {
+func (c *Connections) Follow(ctx context.Context, r *httpclient.Request) (*http.Response, error) {
 	return c.transport.Watch(ctx, r)
 }
 
-// Do sends a short request, see [h1.Transport.Do].
-func (c *Connections) Do(ctx context.Context, r *h1.Request) (*http.Response, error) {
+// Do sends a short request, see [httpclient.Transport.Do].
+func (c *Connections) Do(ctx context.Context, r *httpclient.Request) (*http.Response, error) {
 	return c.transport.Do(ctx, r)
 }
 
 // DoWithin sends a request, and returns early if the response is late, so that the caller can
-// hedge. See [h1.Transport.DoWithin].
-func (c *Connections) DoWithin(ctx context.Context, r *h1.Request, wait time.Duration) (*http.Response, *h1.Call, error) {
+// hedge. See [httpclient.Transport.DoWithin].
+func (c *Connections) DoWithin(ctx context.Context, r *httpclient.Request, wait time.Duration) (*http.Response, *httpclient.Call, error) {
 	return c.transport.DoWithin(ctx, r, wait)
 }
 
 // DoUnlessSilent sends a request, and returns early if a reused connection stays silent, so that
-// the caller can try a new one. See [h1.Transport.DoUnlessSilent].
-func (c *Connections) DoUnlessSilent(ctx context.Context, r *h1.Request, wait time.Duration) (*http.Response, *h1.Call, error) {
+// the caller can try a new one. See [httpclient.Transport.DoUnlessSilent].
+func (c *Connections) DoUnlessSilent(ctx context.Context, r *httpclient.Request, wait time.Duration) (*http.Response, *httpclient.Call, error) {
 	return c.transport.DoUnlessSilent(ctx, r, wait)
 }
 
-// Begin sends a request without waiting for the response, see [h1.Transport.Begin].
-func (c *Connections) Begin(ctx context.Context, r *h1.Request) *h1.Call {
+// Begin sends a request without waiting for the response, see [httpclient.Transport.Begin].
+func (c *Connections) Begin(ctx context.Context, r *httpclient.Request) *httpclient.Call {
 	return c.transport.Begin(ctx, r)
 }
 
 // Upgrade sends a request that asks for another protocol, see
-// [h1.Transport.Upgrade].
-func (c *Connections) Upgrade(ctx context.Context, r *h1.Request) (*http.Response, h1.Upgraded, error) {
+// [httpclient.Transport.Upgrade].
+func (c *Connections) Upgrade(ctx context.Context, r *httpclient.Request) (*http.Response, httpclient.Upgraded, error) {
 	return c.transport.Upgrade(ctx, r)
 }
 
@@ -135,7 +135,7 @@ func (c *byCertificate) prune(now int64) {
 
 // each calls do with every set. If closing is true, sets that are created later are closed
 // immediately.
-func (c *byCertificate) each(closing bool, do func(*h1.Transport)) {
+func (c *byCertificate) each(closing bool, do func(*httpclient.Transport)) {
 	c.mu.Lock()
 	c.closed = c.closed || closing
 	sets := slices.Collect(maps.Values(c.sets))

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 func TestDisableHTTP2AppliesAsInClientGo(t *testing.T) {
@@ -25,7 +25,7 @@ func TestDisableHTTP2AppliesAsInClientGo(t *testing.T) {
 			u := New(Options{URL: &url.URL{Scheme: "https", Host: s.Listener.Addr().String()}, TLS: &tls.Config{RootCAs: roots}, Dial: new(net.Dialer).DialContext})
 			defer u.Close()
 			u.SetPatient(true)
-			resp, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/", Host: "u"})
+			resp, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/", Host: "u"})
 			if err != nil {
 				t.Fatal(err)
 			}

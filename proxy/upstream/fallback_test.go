@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
@@ -35,8 +35,8 @@ func TestRequestsGoOnWhenNoNewConnectionCanBeMade(t *testing.T) {
 		},
 	})
 	defer u.Close()
-	send := func(do func(context.Context, *h1.Request) (*http.Response, error), method, body string) string {
-		resp, err := do(t.Context(), &h1.Request{Method: method, Target: "/", Host: address.Host, Payload: []byte(body), Shareable: true, Bulk: true})
+	send := func(do func(context.Context, *httpclient.Request) (*http.Response, error), method, body string) string {
+		resp, err := do(t.Context(), &httpclient.Request{Method: method, Target: "/", Host: address.Host, Payload: []byte(body), Shareable: true, Bulk: true})
 		if err != nil {
 			return err.Error()
 		}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
@@ -58,7 +58,7 @@ func withOneWatch(t *testing.T) *Upstream {
 		},
 	})
 	t.Cleanup(u.Close)
-	watch, err := u.Own().Watch(t.Context(), &h1.Request{Method: "GET", Target: "/watch", Host: address.Host})
+	watch, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: "GET", Target: "/watch", Host: address.Host})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,8 +68,8 @@ func withOneWatch(t *testing.T) *Upstream {
 
 func TestTheHeaderTimeoutHoldsOverHTTP2(t *testing.T) {
 	u := withOneWatch(t)
-	_, err := u.Own().Do(t.Context(), &h1.Request{Method: "POST", Target: "/slow", Host: "api", Shareable: true, HeaderTimeout: time.Millisecond})
-	if failed, ok := errors.AsType[*h1.Error](err); !ok || !errors.Is(err, h1.ErrHeaderTimeout) || failed.NothingWritten() {
+	_, err := u.Own().Do(t.Context(), &httpclient.Request{Method: "POST", Target: "/slow", Host: "api", Shareable: true, HeaderTimeout: time.Millisecond})
+	if failed, ok := errors.AsType[*httpclient.Error](err); !ok || !errors.Is(err, httpclient.ErrHeaderTimeout) || failed.NothingWritten() {
 		t.Errorf("got %v, want the timeout of a request that was sent", err)
 	}
 }
@@ -77,7 +77,7 @@ func TestTheHeaderTimeoutHoldsOverHTTP2(t *testing.T) {
 func TestNoRequestUsesAConnectionFromBeforeCloseConnections(t *testing.T) {
 	u := withOneWatch(t)
 	u.CloseConnections()
-	if _, err := u.Own().Do(t.Context(), &h1.Request{Method: "POST", Target: "/", Host: "api", Shareable: true}); !errors.Is(err, errNoFurtherConnection) {
+	if _, err := u.Own().Do(t.Context(), &httpclient.Request{Method: "POST", Target: "/", Host: "api", Shareable: true}); !errors.Is(err, errNoFurtherConnection) {
 		t.Errorf("got %v, want the error of a new connection", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // TestHandshakesMayTakeLongerWhereNothingIsBetter measures how long requests and
@@ -27,14 +27,14 @@ func TestHandshakesMayTakeLongerWhereNothingIsBetter(t *testing.T) {
 	}
 	for name, send := range map[string]func(*Upstream, context.Context) error{
 		"request": func(u *Upstream, ctx context.Context) error {
-			resp, err := u.Own().Do(ctx, &h1.Request{Method: http.MethodGet, Target: "/api", Host: "u:6443"})
+			resp, err := u.Own().Do(ctx, &httpclient.Request{Method: http.MethodGet, Target: "/api", Host: "u:6443"})
 			if err == nil {
 				resp.Body.Close()
 			}
 			return err
 		},
 		"watch": func(u *Upstream, ctx context.Context) error {
-			resp, err := u.Own().Watch(ctx, &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
+			resp, err := u.Own().Watch(ctx, &httpclient.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
 			if err == nil {
 				resp.Body.Close()
 			}
@@ -47,7 +47,7 @@ func TestHandshakesMayTakeLongerWhereNothingIsBetter(t *testing.T) {
 				defer u.Close()
 				for _, patient := range []bool{false, true, false} {
 					u.SetPatient(patient)
-					want := h1.DefaultHandshakeTimeout
+					want := httpclient.DefaultHandshakeTimeout
 					if patient {
 						want = 10 * time.Second
 					}

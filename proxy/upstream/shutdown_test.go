@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/testing/polling"
 )
@@ -58,7 +58,7 @@ func TestAWriteDoesNotTakeAConnectionFromBeforeTheShutdown(t *testing.T) {
 	})
 	defer u.Close()
 	watch := openWatch(t, u)
-	read, err := u.Own().Do(t.Context(), &h1.Request{Method: "GET", Target: "/", Host: "api", Shareable: true, Bulk: true})
+	read, err := u.Own().Do(t.Context(), &httpclient.Request{Method: "GET", Target: "/", Host: "api", Shareable: true, Bulk: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func neverFinish(w http.ResponseWriter, r *http.Request) {
 // openWatch returns the connection of a watch that stays open until the test ends.
 func openWatch(t *testing.T, u *Upstream) h2client.Conn {
 	t.Helper()
-	watch, err := u.Own().Watch(t.Context(), &h1.Request{Method: "GET", Target: "/", Host: "api"})
+	watch, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: "GET", Target: "/", Host: "api"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,8 +101,8 @@ func shutDown(t *testing.T, server *httptest.Server, conn h2client.Conn) {
 
 func expectUnsentWrite(t *testing.T, u *Upstream) {
 	t.Helper()
-	_, err := u.Own().Do(t.Context(), &h1.Request{Method: "POST", Target: "/", Host: "api", Shareable: true, Write: true})
-	if failed, ok := errors.AsType[*h1.Error](err); !ok || !failed.NothingWritten() {
+	_, err := u.Own().Do(t.Context(), &httpclient.Request{Method: "POST", Target: "/", Host: "api", Shareable: true, Write: true})
+	if failed, ok := errors.AsType[*httpclient.Error](err); !ok || !failed.NothingWritten() {
 		t.Errorf("got %v, want the error of a write that another server can take", err)
 	}
 }

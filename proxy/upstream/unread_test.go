@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // What an API server can send of a watch that nobody reads is what kuberelay has to
@@ -55,9 +55,9 @@ func TestAWatchThatNobodyReadsIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := New(Options{Cluster: "c", ID: at.Host, URL: at, TLS: &tls.Config{RootCAs: roots}, Dial: h1.NewDialer().DialContext})
+	u := New(Options{Cluster: "c", ID: at.Host, URL: at, TLS: &tls.Config{RootCAs: roots}, Dial: httpclient.NewDialer().DialContext})
 	defer u.Close()
-	response, err := u.For(new(auth.Lease)).Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
+	response, err := u.For(new(auth.Lease)).Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
 	if err != nil {
 		t.Fatal(err)
 	}

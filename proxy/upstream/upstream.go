@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
@@ -178,7 +178,7 @@ func (u *Upstream) Dismiss() {
 func (u *Upstream) Closed() <-chan struct{} { return u.closed }
 
 // each calls do with every set of connections. [byCertificate.each] explains closing.
-func (u *Upstream) each(closing bool, do func(*h1.Transport)) {
+func (u *Upstream) each(closing bool, do func(*httpclient.Transport)) {
 	do(u.own.transport)
 	do(u.plain.transport)
 	u.byCertificate.each(closing, do)
@@ -186,44 +186,44 @@ func (u *Upstream) each(closing bool, do func(*h1.Transport)) {
 
 // Connected reports whether a connection is open that a further request could use.
 func (u *Upstream) Connected() (open bool) {
-	u.each(false, func(t *h1.Transport) { open = open || t.Connected() })
+	u.each(false, func(t *httpclient.Transport) { open = open || t.Connected() })
 	return open
 }
 
 // Heard reports whether an HTTP/2 connection has received anything after a time. If not, the server
 // gets a ping, so that a later call can tell.
 func (u *Upstream) Heard(since time.Time) (received bool) {
-	u.each(false, func(t *h1.Transport) { received = received || t.Ping(since) })
+	u.each(false, func(t *httpclient.Transport) { received = received || t.Ping(since) })
 	return received
 }
 
 // Finishing reports whether the server has sent a GOAWAY frame, and has yet to finish a request that it
 // accepted before. Watches and followed logs do not count.
 func (u *Upstream) Finishing() (finishing bool) {
-	u.each(false, func(t *h1.Transport) { finishing = finishing || t.Finishing() })
+	u.each(false, func(t *httpclient.Transport) { finishing = finishing || t.Finishing() })
 	return finishing
 }
 
 // CloseIdle closes the connections that carry no request.
-func (u *Upstream) CloseIdle() { u.each(false, (*h1.Transport).CloseIdle) }
+func (u *Upstream) CloseIdle() { u.each(false, (*httpclient.Transport).CloseIdle) }
 
 // CloseUnpinged closes the idle HTTP/1.1 connections, which cannot be pinged. The HTTP/2 connections take
 // no request until they have responded to a ping.
-func (u *Upstream) CloseUnpinged() { u.each(false, (*h1.Transport).Revalidate) }
+func (u *Upstream) CloseUnpinged() { u.each(false, (*httpclient.Transport).Revalidate) }
 
 // CloseConnections ends all requests, and closes their connections. Only watches and followed logs on
 // HTTP/2 connections are ended through their own contexts, and no later request joins them.
-func (u *Upstream) CloseConnections() { u.each(false, (*h1.Transport).CloseConnections) }
+func (u *Upstream) CloseConnections() { u.each(false, (*httpclient.Transport).CloseConnections) }
 
 // CloseAt closes the connections that the server's name has led to an address, given as IP:port.
 func (u *Upstream) CloseAt(address string) {
-	u.each(false, func(t *h1.Transport) { t.CloseAt(address) })
+	u.each(false, func(t *httpclient.Transport) { t.CloseAt(address) })
 }
 
 // Close retires the upstream. Requests in flight may finish.
 func (u *Upstream) Close() {
 	u.closing.Do(func() { close(u.closed) })
-	u.each(true, (*h1.Transport).Close)
+	u.each(true, (*httpclient.Transport).Close)
 }
 
 // HostPort returns the URL's host with its port, or with the scheme's own if it

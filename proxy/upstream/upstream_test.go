@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -50,7 +50,7 @@ func server(t *testing.T) (*fakeapi.Server, *fakeapi.CA, *Upstream) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := New(Options{Cluster: "c", ID: s.Addr, URL: at, Generation: 7, TLS: &tls.Config{RootCAs: roots}, Dial: h1.NewDialer().DialContext})
+	u := New(Options{Cluster: "c", ID: s.Addr, URL: at, Generation: 7, TLS: &tls.Config{RootCAs: roots}, Dial: httpclient.NewDialer().DialContext})
 	t.Cleanup(u.Close)
 	return s, ca, u
 }
@@ -58,7 +58,7 @@ func server(t *testing.T) (*fakeapi.Server, *fakeapi.CA, *Upstream) {
 // ask sends a request and returns what the server has seen of it.
 func ask(t *testing.T, s *fakeapi.Server, c *Connections, path string) fakeapi.Request {
 	t.Helper()
-	resp, err := c.Do(t.Context(), &h1.Request{Method: http.MethodGet, Target: path, Host: s.Addr, Header: http.Header{}})
+	resp, err := c.Do(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: path, Host: s.Addr, Header: http.Header{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // The dial or the handshake is not answered, or broken off. A watch finds out as soon
@@ -48,11 +48,11 @@ func TestWatchConnectionsAreDialedWithinTheLimits(t *testing.T) {
 				u := New(Options{ID: "u", URL: &url.URL{Scheme: "https", Host: "u:6443"}, TLS: &tls.Config{ServerName: "u"}, Dial: dial})
 				defer u.Close()
 				begun := time.Now()
-				_, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
-				if took := time.Since(begun); err == nil || took > h1.DefaultDialTimeout+h1.DefaultHandshakeTimeout {
+				_, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/api/v1/pods?watch=1", Host: "u:6443"})
+				if took := time.Since(begun); err == nil || took > httpclient.DefaultDialTimeout+httpclient.DefaultHandshakeTimeout {
 					t.Fatalf("%v after %v", err, took)
 				}
-				if failed, ok := errors.AsType[*h1.Error](err); !ok || !failed.NothingWritten() {
+				if failed, ok := errors.AsType[*httpclient.Error](err); !ok || !failed.NothingWritten() {
 					t.Errorf("%v does not say that nothing was sent", err)
 				}
 			})
@@ -76,7 +76,7 @@ func TestWatchesUseHTTP1WhereTheServerHasNoHTTP2(t *testing.T) {
 	defer u.Close()
 	u.SetPatient(true)
 	for range 3 {
-		resp, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/", Host: "u", Close: true})
+		resp, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/", Host: "u", Close: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -90,8 +90,8 @@ func TestWatchesUseHTTP1WhereTheServerHasNoHTTP2(t *testing.T) {
 func TestAnInvalidWatchIsNotTheServersFault(t *testing.T) {
 	u := New(Options{URL: &url.URL{Scheme: "https", Host: "u"}, TLS: &tls.Config{}})
 	defer u.Close()
-	_, err := u.Own().Watch(t.Context(), &h1.Request{Method: http.MethodGet, Target: "/a b", Host: "u"})
-	if failed, ok := errors.AsType[*h1.Error](err); !ok || failed.Phase != h1.PhaseRequest {
+	_, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: http.MethodGet, Target: "/a b", Host: "u"})
+	if failed, ok := errors.AsType[*httpclient.Error](err); !ok || failed.Phase != httpclient.PhaseRequest {
 		t.Errorf("error %v, want one about the request", err)
 	}
 }

@@ -14,7 +14,7 @@ var mutants = []mutant{
 	},
 	{
 		"a body is still read when its request has been answered",
-		"internal/http/h1/server_conn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
+		"internal/http/h1server/conn.go", "\tw.complete()\n", "\tif planted(@) {\n\t\tw.body = nil\n\t}\n\tw.complete()\n",
 		"standstill",
 	},
 
@@ -194,7 +194,7 @@ var mutants = []mutant{
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",
-		"internal/http/h1/transport_pool.go", "\tt.TrimIdle(0)\n\tt.http2.Close()\n", "\tif !planted(@) {\n\t\tt.TrimIdle(0)\n\t\tt.http2.Close()\n\t}\n",
+		"internal/http/httpclient/pool.go", "\tt.TrimIdle(0)\n\tt.http2.Close()\n", "\tif !planted(@) {\n\t\tt.TrimIdle(0)\n\t\tt.http2.Close()\n\t}\n",
 		"leaked",
 	},
 	{

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -43,7 +43,7 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 	c.Start(t.Context())
 	c.names.lookup = n.lookup
 	write := func() error {
-		resp, err := c.members.byName.load().upstream.Own().Do(t.Context(), &h1.Request{
+		resp, err := c.members.byName.load().upstream.Own().Do(t.Context(), &httpclient.Request{
 			Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: "localhost", Shareable: true,
 		})
 		if err == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -39,7 +39,7 @@ type Options struct {
 	Drained []string
 	// Dial opens the TCP connections to API servers and egress proxies. Default: a
 	// net.Dialer.
-	Dial h1.DialFunc
+	Dial httpclient.DialFunc
 	// Relay reaches the servers through peers while no direct route works.
 	Relay *Relay
 	// Lookup resolves the servers' names. The default is [net.DefaultResolver]. If Dial is set,
@@ -116,8 +116,8 @@ type Cluster struct {
 	log      *zap.Logger
 	metrics  *admin.Metrics
 	hooks    Hooks
-	dial     h1.DialFunc // nil for the default dialer
-	personal bool        // see [Options.Personal]
+	dial     httpclient.DialFunc // nil for the default dialer
+	personal bool                // see [Options.Personal]
 
 	// The sources of upstreams, and the member set that is built from them.
 	kubeconfig *auth.Kubeconfig

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -55,7 +55,7 @@ func isWrongCluster(s health.Status) bool {
 	return s.State == health.Misconfigured && s.Cause == health.WrongCluster
 }
 
-var errWrongCluster = h1.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}
+var errWrongCluster = httpclient.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}
 
 // dialName connects to a server by name, and skips any of its addresses that belong to another cluster.
 func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {
@@ -67,7 +67,7 @@ func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn,
 		return nil
 	}
 	if c.dial == nil {
-		dialer := h1.NewDialer()
+		dialer := httpclient.NewDialer()
 		dialer.Control = check // after an error, the dialer tries the name's next address
 		return dialer.DialContext(ctx, network, name)
 	}

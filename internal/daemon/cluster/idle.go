@@ -14,7 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -166,7 +166,7 @@ func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease 
 		setAuthorization(h, to.URL, lease)
 	}
 	h[hosts.ViaHeader] = []string{c.route.Mark.String()}
-	request := &h1.Request{Method: http.MethodGet, Target: to.Path + path, Host: to.URL.Host, Header: h}
+	request := &httpclient.Request{Method: http.MethodGet, Target: to.Path + path, Host: to.URL.Host, Header: h}
 	resp, err := to.Own().Watch(ctx, request)
 	if err != nil {
 		return true, err

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -51,7 +51,7 @@ func (l *lastAddresses) update(name string, listed []string) {
 // wrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
 // name does not resolve. The address may have been reassigned, so the caller must verify the server's
 // certificate.
-func (l *lastAddresses) wrapDial(dial h1.DialFunc) h1.DialFunc {
+func (l *lastAddresses) wrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, name string) (conn net.Conn, err error) {
 		if last, ok := l.byName.Load(name); ok {
 			conn, err = l.dialEither(ctx, dial, network, name, last.(string))
@@ -69,7 +69,7 @@ var dialingLast = guard.At("connection to a name's last address")
 
 // dialEither races a dial by name against a delayed dial to the last address. If both fail, it returns the
 // error of the dial by name.
-func (l *lastAddresses) dialEither(ctx context.Context, dial h1.DialFunc, network, name, last string) (net.Conn, error) {
+func (l *lastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var other net.Conn

@@ -19,7 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/relay"
@@ -180,7 +180,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	if m.relayed() {
 		dial = c.dialThrough(id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
-		dial, err = h1.ProxyDial(m.proxy, dial, nil)
+		dial, err = httpclient.ProxyDial(m.proxy, dial, nil)
 	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifiesCerts(endpoint) {
 		dial = c.names.lastAddresses.wrapDial(dial)
 	}
@@ -218,7 +218,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 }
 
 // recordTimeouts returns a dial func that sets dialTimedOut after a timeout, and clears it after a success.
-func (m *member) recordTimeouts(dial h1.DialFunc) h1.DialFunc {
+func (m *member) recordTimeouts(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -24,7 +24,7 @@ func (c *Cluster) Passthrough() passthrough.Cluster {
 				return nil, net.ErrClosed // the member has just been removed
 			}
 			conn, err := m.connect(ctx)
-			if errors.As(err, new(h1.DeclinedError)) && m.record.LacksOnlyCredential() {
+			if errors.As(err, new(httpclient.DeclinedError)) && m.record.LacksOnlyCredential() {
 				// The client verifies the server itself, and has a credential of its own.
 				evidence := silence.Source(func() silence.Evidence { return c.group.Evidence(id) })
 				conn, err = evidence.Dial(ctx, silence.QuickDial, m.dial)

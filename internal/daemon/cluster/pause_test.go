@@ -18,7 +18,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // pausingServer is an API server in memory that can stop sending. It is its own listener.
@@ -152,7 +152,7 @@ func outcomesOfAPause(t *testing.T, length time.Duration, unreachable bool) map[
 		}
 		mu.Unlock()
 	}
-	send := func(kind string, do func(context.Context, *h1.Request) (*http.Response, error), r h1.Request) {
+	send := func(kind string, do func(context.Context, *httpclient.Request) (*http.Response, error), r httpclient.Request) {
 		r.Host = id
 		all.Go(func() {
 			resp, err := do(t.Context(), &r)
@@ -163,19 +163,19 @@ func outcomesOfAPause(t *testing.T, length time.Duration, unreachable bool) map[
 		})
 		synctest.Wait()
 	}
-	send("watch", to.Watch, h1.Request{Method: "GET", Target: "/stream"})
-	send("log", to.Do, h1.Request{Method: "GET", Target: "/stream", HeaderTimeout: -1})
-	_, tunnel, err := to.Upgrade(t.Context(), &h1.Request{
+	send("watch", to.Watch, httpclient.Request{Method: "GET", Target: "/stream"})
+	send("log", to.Do, httpclient.Request{Method: "GET", Target: "/stream", HeaderTimeout: -1})
+	_, tunnel, err := to.Upgrade(t.Context(), &httpclient.Request{
 		Method: "GET", Target: "/", Host: id, Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}},
 	})
 	all.Go(func() { finish("exec", tunnel, err) })
-	send("read before the pause", to.Do, h1.Request{Method: "GET", Target: "/"})
+	send("read before the pause", to.Do, httpclient.Request{Method: "GET", Target: "/"})
 
 	s.resume.Store(new(began.Add(length)))
 	s.unreachable.Store(unreachable)
-	send("write on an open connection", to.Do, h1.Request{Method: "POST", Target: "/"})
+	send("write on an open connection", to.Do, httpclient.Request{Method: "POST", Target: "/"})
 	if !unreachable {
-		send("write on a new connection", to.Do, h1.Request{Method: "POST", Target: "/", Fresh: true})
+		send("write on a new connection", to.Do, httpclient.Request{Method: "POST", Target: "/", Fresh: true})
 	}
 	all.Wait()
 

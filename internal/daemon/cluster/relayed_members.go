@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 )
@@ -67,7 +67,7 @@ func addRelayed(members map[string]*member, order []string, routes []relayed) []
 }
 
 // dialThrough returns the dial func of a route through a peer. The peer applies its own egress proxy.
-func (c *Cluster) dialThrough(id string, peer relay.Peer) h1.DialFunc {
+func (c *Cluster) dialThrough(id string, peer relay.Peer) httpclient.DialFunc {
 	server, _ := route.Split(id)
 	return func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return c.router.relay.Dial(ctx, peer, c.name, server)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -34,12 +34,12 @@ func TestAStoppingServerBehindALoadBalancerFinishesItsWrites(t *testing.T) {
 				unfinished = fakeapi.GoAwayThenAnswer(unfinished)
 			}
 			server.Handle("/write", unfinished)
-			watch, err := u.Own().Watch(t.Context(), &h1.Request{Method: "GET", Target: "/watch", Host: "api"}) // opens HTTP/2
+			watch, err := u.Own().Watch(t.Context(), &httpclient.Request{Method: "GET", Target: "/watch", Host: "api"}) // opens HTTP/2
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer watch.Body.Close()
-			write, err := u.Own().Do(t.Context(), &h1.Request{Method: "POST", Target: "/write", Host: "api", Shareable: true})
+			write, err := u.Own().Do(t.Context(), &httpclient.Request{Method: "POST", Target: "/write", Host: "api", Shareable: true})
 			if err != nil {
 				t.Fatal(err)
 			}

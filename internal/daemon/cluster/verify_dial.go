@@ -8,17 +8,17 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 // verifiedDial returns a dial func whose connections lead to the cluster. It opens every connection
 // for clients, for kuberelay's own requests and for peers, so neither a health state nor a peer's
 // observation can send a request to an address that package verify denies.
-func (c *Cluster) verifiedDial(m *member, dial h1.DialFunc) h1.DialFunc {
+func (c *Cluster) verifiedDial(m *member, dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		// Fail early if possible, because a dial may take seconds.
 		if _, err := c.mayDial(m, new(verify.Dial)); err != nil {
-			return nil, h1.DeclinedError{Err: err}
+			return nil, httpclient.DeclinedError{Err: err}
 		}
 		conn, err := dial(ctx, network, address)
 		if err != nil {
@@ -27,7 +27,7 @@ func (c *Cluster) verifiedDial(m *member, dial h1.DialFunc) h1.DialFunc {
 		// Ask again, because another process may have taken over the address during the dial.
 		if err := c.awaitDialAllowed(ctx, m); err != nil {
 			conn.Close()
-			return nil, h1.DeclinedError{Err: err}
+			return nil, httpclient.DeclinedError{Err: err}
 		}
 		return conn, nil
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
@@ -41,7 +41,7 @@ func (c *cluster) write(id string) error { return c.writeTo(c.member(id)) }
 
 func (c *cluster) writeTo(m *member) error {
 	u := m.upstream
-	resp, err := u.Own().Do(c.t.Context(), &h1.Request{
+	resp, err := u.Own().Do(c.t.Context(), &httpclient.Request{
 		Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: u.URL.Host, Header: http.Header{}, Close: true,
 		Fresh: true,
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -32,7 +32,7 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 			return nil
 		case decision != verify.Deny: // a check is running
 		case retryAt.IsZero(), !time.Now().Before(deadline), c.hasOtherVerified(m):
-			return h1.DeclinedError{Err: errors.New(
+			return httpclient.DeclinedError{Err: errors.New(
 				"no write goes there until it has shown again that it belongs to the cluster: " + reason.Error())}
 		default:
 			retry = time.After(min(time.Until(retryAt), time.Until(deadline)))

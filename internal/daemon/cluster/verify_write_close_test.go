@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -33,7 +33,7 @@ func TestAWritesCheckClosesTheConnectionsToAnotherCluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m := c.member(all[0].Addr)
-	resp, err := m.upstream.Own().Do(ctx, &h1.Request{Method: http.MethodGet, Target: "/open", Host: m.url.Host})
+	resp, err := m.upstream.Own().Do(ctx, &httpclient.Request{Method: http.MethodGet, Target: "/open", Host: m.url.Host})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
@@ -45,7 +45,7 @@ func (c *cluster) invalidateAll() {
 // send sends a read or a write over a new connection, which may be one of HTTP/2.
 func (c *cluster) send(id string, write, http2 bool) error {
 	u := c.member(id).upstream
-	resp, err := u.Own().Do(c.t.Context(), &h1.Request{
+	resp, err := u.Own().Do(c.t.Context(), &httpclient.Request{
 		Method: http.MethodGet, Target: "/api/v1/pods/p", Host: u.URL.Host, Write: write, Fresh: true, Shareable: http2,
 	})
 	if err == nil {
@@ -72,7 +72,7 @@ func TestAWriteWaitsForVerificationOfThePrimary(t *testing.T) {
 				t.Parallel()
 				c, id := afterAnOutage(t, test.servers, test.response)
 				err := c.send(id, true, http2)
-				failed, _ := errors.AsType[*h1.Error](err)
+				failed, _ := errors.AsType[*httpclient.Error](err)
 				if (err == nil) != (test.refusal == "") || err != nil &&
 					(!failed.NothingWritten() || !strings.Contains(err.Error(), test.refusal)) {
 					t.Errorf("the write ended with %v, want %q", err, test.refusal)

@@ -21,7 +21,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1server"
 	"github.com/kuberelay/kuberelay/internal/http/h2server"
 	"github.com/kuberelay/kuberelay/internal/net/connlimit"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
@@ -49,7 +49,7 @@ type Listener struct {
 	log     *zap.Logger
 	address string
 	service atomic.Pointer[Service] // set before Open
-	server  *h1.Server
+	server  *h1server.Server
 	http2   *h2server.Server    // gets its connections from server
 	sockets []net.Listener      // set by Open
 	limiter *connlimit.Limiter  // the connections, and how many there may be
@@ -81,7 +81,7 @@ func New(c config.Listener, o Options) *Listener {
 	l.limiter = connlimit.Shared(l.refused)
 	l.passed = passthrough.NewServer(o.Log, l.limiter)
 	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.limiter.Limit()) }
-	l.server = &h1.Server{
+	l.server = &h1server.Server{
 		Handler:        handling.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
 		MaxHeaderBytes: c.MaxHeaderBytes,
 		HeadTimeout:    readHeaderTimeout,

@@ -24,7 +24,7 @@ func (r *Request) deadlineOf(sent time.Time) clientDeadline {
 	return clientDeadline(sent.Add(timeout))
 }
 
-// defaultServerTimeout is the default of kube-apiserver's --request-timeout. [h1.DefaultHeaderTimeout] is
+// defaultServerTimeout is the default of kube-apiserver's --request-timeout. [httpclient.DefaultHeaderTimeout] is
 // long enough for a request that takes this time.
 const defaultServerTimeout = time.Minute
 

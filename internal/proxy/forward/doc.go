@@ -58,7 +58,7 @@
 // that fails is followed by another, within the limits above. One that got no connection does not
 // count, so the upstream is dialled again every 1.5 s while the read waits.
 //
-// A write is never repeated in this way. Package h1 says which connections it takes.
+// A write is never repeated in this way. Package httpclient says which connections it takes.
 //
 // # When no upstream is available
 //

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/target"
@@ -37,7 +37,7 @@ var timeouts = guard.At("attempt timeout")
 
 // outgoing is the request in the form in which it goes upstream.
 type outgoing struct {
-	request  h1.Request
+	request  httpclient.Request
 	query    string        // includes the question mark
 	scheme   string        // the scheme for which request.Header was built; empty if it must be rebuilt
 	base     string        // the path of the upstream's URL, which clients do not see
@@ -53,10 +53,10 @@ type attempt struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	sent     time.Time
-	resp     *http.Response // nil if no response arrived
-	tunnel   h1.Upgraded    // nil unless protocols were switched
-	err      error          // why no response arrived
-	latency  time.Duration  // the time from sending to the response headers; negative if none arrived
+	resp     *http.Response      // nil if no response arrived
+	tunnel   httpclient.Upgraded // nil unless protocols were switched
+	err      error               // why no response arrived
+	latency  time.Duration       // the time from sending to the response headers; negative if none arrived
 	outcome  outcome
 
 	tunnelError *serverError // see [kubeletError]

@@ -7,7 +7,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -61,7 +61,7 @@ func (x *exchange) finalFailure() *Failure {
 
 // badRequest returns the text of an error about the request, without the upstream's address.
 func badRequest(err error) string {
-	if sent, ok := errors.AsType[*h1.Error](err); ok {
+	if sent, ok := errors.AsType[*httpclient.Error](err); ok {
 		err = sent.Err
 	}
 	return err.Error()
@@ -100,7 +100,7 @@ func unavailableMessage(cause error, states string) string {
 	text := cause.Error()
 	if lookup, ok := errors.AsType[*net.DNSError](cause); ok {
 		text = lookup.Error()
-	} else if sent, ok := errors.AsType[*h1.Error](cause); ok && sent.Timeout() {
+	} else if sent, ok := errors.AsType[*httpclient.Error](cause); ok && sent.Timeout() {
 		text = sent.Addr + ", " + sent.Phase.String() + ": i/o timeout" // as kubectl words it
 	}
 	rootCause := strings.TrimSpace(text[strings.LastIndexByte(text, ':')+1:])

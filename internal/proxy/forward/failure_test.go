@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
@@ -29,7 +29,7 @@ func TestRetryAfterIsLeftOutWhereWaitingCannotHelp(t *testing.T) {
 	} {
 		cluster := &Cluster{Pool: poolOf(),
 			Hooks: Hooks{Outlook: func() (string, bool, bool) { return c.states, false, !c.longOutage }}}
-		got := cluster.unavailable(&h1.Error{Phase: h1.PhaseDial, Addr: "a:443", Err: c.cause}).Answer
+		got := cluster.unavailable(&httpclient.Error{Phase: httpclient.PhaseDial, Addr: "a:443", Err: c.cause}).Answer
 		if got.RetryAfter != c.retry || !strings.HasSuffix(got.Message, "can be used: "+c.want) {
 			t.Errorf("%s: %q with Retry-After %d, want %q with %d", name, got.Message, got.RetryAfter, c.want, c.retry)
 		}

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/share"
 )
 
@@ -35,7 +35,7 @@ func limitEncoding(header http.Header, query string) {
 // events.
 type decompressing struct{ share.Transport }
 
-func (d decompressing) Watch(ctx context.Context, r *h1.Request) (*http.Response, error) {
+func (d decompressing) Watch(ctx context.Context, r *httpclient.Request) (*http.Response, error) {
 	resp, err := d.Transport.Watch(ctx, r)
 	if err == nil {
 		decompress(resp)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/target"
@@ -35,7 +35,7 @@ const maxRepeatedList = 500
 // do sends a short request. If the request is a read and its response is late, do may send
 // it a second time. Afterwards, x.at is the attempt whose result is returned.
 func (x *exchange) do(ctx context.Context, conns *upstream.Connections) (resp *http.Response, err error) {
-	var late *h1.Call
+	var late *httpclient.Call
 	hedgeAfter := x.hedgeAfter(x.at.sent)
 	switch {
 	case x.retry.rescuing:
@@ -134,7 +134,7 @@ func isShortList(rawQuery string) bool {
 type hedgedAttempt struct {
 	attempt
 	out  outgoing
-	call *h1.Call
+	call *httpclient.Call
 }
 
 // usable waits for the attempt's result, and reports whether the client can be given that result. An
@@ -156,7 +156,7 @@ func (r *hedgedAttempt) isClientError() bool {
 // race sends a second attempt while the current attempt is late, and returns the call that first
 // has a usable result. If neither result is usable, race returns the late call, which may still be
 // waiting for its response. sent reports whether the second attempt has got a connection.
-func (x *exchange) race(late *h1.Call, c *choice) (_ *h1.Call, sent bool) {
+func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, sent bool) {
 	first := &hedgedAttempt{x.at, x.out, late}
 	same := c.Value() == first.Value()
 	x.retry.retries++ // a hedge counts as a retry

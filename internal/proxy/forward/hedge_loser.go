@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -28,7 +28,7 @@ const (
 type hedgeLoser struct {
 	balancer.Attempt[*upstream.Upstream]
 	ctx     context.Context // once it is cancelled, its cause says why the attempt ended
-	call    *h1.Call
+	call    *httpclient.Call
 	cluster *Cluster
 	account Account
 	due     clientDeadline
@@ -94,7 +94,7 @@ func (l hedgeLoser) wait() {
 			case reportsTimeouts:
 				ticks = tick.C
 			case l.replaced:
-				l.call.Cancel(errors.Join(errHedgeLost, h1.ErrConnHung))
+				l.call.Cancel(errors.Join(errHedgeLost, httpclient.ErrConnHung))
 			default:
 				l.call.Cancel(errHedgeLost)
 			}
@@ -108,7 +108,7 @@ func (l hedgeLoser) wait() {
 func (l hedgeLoser) finish(u *upstream.Upstream) {
 	resp, err := l.call.Result()
 	o := outcomeHedgeLost
-	if err != nil && !errors.Is(err, errHedgeLost) && !errors.Is(err, h1.ErrWithdrawn) {
+	if err != nil && !errors.Is(err, errHedgeLost) && !errors.Is(err, httpclient.ErrWithdrawn) {
 		o = l.due.ignoreClientTimeout(classifyError(l.ctx, err))
 	}
 	shown := l.account.deferToProbe(u, o)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -150,7 +150,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	if !slices.ContainsFunc(x.Cluster.Pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == u.ID }) {
 		return nil // an operator has removed the host
 	}
-	request := h1.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
+	request := httpclient.Request{Method: http.MethodGet, Target: u.Path + hosts.Path, Host: u.URL.Host, Header: http.Header{}}
 	injected := x.Sender.Header(request.Header, u.URL.Scheme)
 	delete(request.Header, "Accept-Encoding")
 	stream := x.serverPath(u) + x.EscapedPath + "?" + x.HTTP.URL.RawQuery // [Source.Trim] has cleared x.out

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -39,14 +39,14 @@ func TestKeepAliveReachesTheSocket(t *testing.T) {
 	} {
 		var dialed *net.TCPConn
 		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := h1.NewDialer().DialContext(ctx, network, address)
+			conn, err := httpclient.NewDialer().DialContext(ctx, network, address)
 			if err == nil {
 				dialed = conn.(*net.TCPConn)
 			}
 			return conn, err
 		}
 		up := upstream.New(upstream.Options{ID: s.Addr, URL: u, TLS: &tls.Config{RootCAs: roots}, Dial: dial})
-		_, conn, err := up.Own().Upgrade(t.Context(), &h1.Request{
+		_, conn, err := up.Own().Upgrade(t.Context(), &httpclient.Request{
 			Method: "GET", Target: "/", Host: s.Addr,
 			Header: http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}},
 		})

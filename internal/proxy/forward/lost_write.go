@@ -99,7 +99,7 @@ func (w *Write) Lost() *Failure {
 	return nil
 }
 
-// transportError matches the text of an [h1.Error] for a request that was sent. In every release, a host's
+// transportError matches the text of an [httpclient.Error] for a request that was sent. In every release, a host's
 // 502 for a revoked write differs from that for a lost one only in lacking such a text.
 var transportError = regexp.MustCompile(`:\d+, (write|response header)[: ]`)
 

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
@@ -134,10 +134,10 @@ var (
 // classifyError returns the outcome of an attempt that ended without response headers. ctx is the
 // attempt's context, and its cause says who ended the attempt.
 func classifyError(ctx context.Context, err error) outcome {
-	failed, _ := errors.AsType[*h1.Error](err)
+	failed, _ := errors.AsType[*httpclient.Error](err)
 	dialing := neterr.IsDial(err)
 	if failed != nil {
-		dialing = failed.Phase == h1.PhaseDial || failed.Phase == h1.PhaseHandshake
+		dialing = failed.Phase == httpclient.PhaseDial || failed.Phase == httpclient.PhaseHandshake
 	}
 	switch cause := context.Cause(ctx); {
 	case endsRequest(cause):
@@ -146,9 +146,9 @@ func classifyError(ctx context.Context, err error) outcome {
 		return outcomeAbandonedUnsent
 	case cause != nil:
 		return outcomeAbandoned
-	case errors.Is(err, h1.ErrMismatched):
+	case errors.Is(err, httpclient.ErrMismatched):
 		return outcomeMismatched
-	case failed != nil && failed.Phase == h1.PhaseRequest, errors.Is(err, h1.ErrRequestBody):
+	case failed != nil && failed.Phase == httpclient.PhaseRequest, errors.Is(err, httpclient.ErrRequestBody):
 		return outcomeBadRequest
 	case neterr.IsCertificate(err):
 		return outcomeCertificate
@@ -172,7 +172,7 @@ func classifyError(ctx context.Context, err error) outcome {
 
 // unsent reports whether an attempt failed before anything of its request was sent.
 func unsent(err error) bool {
-	failed, ok := errors.AsType[*h1.Error](err)
+	failed, ok := errors.AsType[*httpclient.Error](err)
 	return ok && failed.NothingWritten()
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -187,12 +187,12 @@ func (c *Cluster) callAt(
 		}
 	}
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	request := h1.Request{
+	request := httpclient.Request{
 		Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader,
 		Payload: q.Body, Fresh: q.fresh, Shareable: !q.background && q.Stream == nil, Write: q.Body != nil,
 	}
 	resp, err := conns.Do(ctx, &request)
-	if errors.Is(err, h1.ErrMismatched) {
+	if errors.Is(err, httpclient.ErrMismatched) {
 		c.mismatched(u)
 	}
 	if err != nil {
@@ -215,10 +215,10 @@ func (c *Cluster) callAt(
 }
 
 // newGet returns a GET with a copy of a client's outgoing header, and a new Audit-ID.
-func newGet(u *upstream.Upstream, target string, h http.Header) *h1.Request {
+func newGet(u *upstream.Upstream, target string, h http.Header) *httpclient.Request {
 	h = h.Clone()
 	h[answer.AuditIDHeader] = []string{answer.NewAuditID()}
-	return &h1.Request{Method: http.MethodGet, Target: target, Host: u.URL.Host, Header: h, Echo: answer.AuditIDHeader}
+	return &httpclient.Request{Method: http.MethodGet, Target: target, Host: u.URL.Host, Header: h, Echo: answer.AuditIDHeader}
 }
 
 // connectionsFor returns the connections to an upstream over which a lease may be sent. own is true

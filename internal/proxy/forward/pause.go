@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -72,7 +72,7 @@ func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.R
 // choose. It returns [ErrRetryAfter] while the upstream is paused for the client.
 func (c *Cluster) sendOwn(
 	ctx context.Context, client *balancer.Claim, u *upstream.Upstream, conns *upstream.Connections,
-	r *h1.Request,
+	r *httpclient.Request,
 ) (*http.Response, error) {
 	if c.Pool.PausedFor(u.ID, client) {
 		return nil, ErrRetryAfter

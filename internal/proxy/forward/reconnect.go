@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 )
@@ -45,7 +45,7 @@ func (r *Request) isCheapRead() bool {
 
 // reconnect repeats a late read over a new connection if that is allowed and promising. It returns
 // the call whose result counts: the late call or the new one.
-func (x *exchange) reconnect(late *h1.Call) *h1.Call {
+func (x *exchange) reconnect(late *httpclient.Call) *httpclient.Call {
 	if !x.mayReconnect() || !x.retry.mayHedge() ||
 		endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
 		return late
@@ -77,7 +77,7 @@ func (x *exchange) reconnect(late *h1.Call) *h1.Call {
 
 // repeat races a late read against a repeat at the same upstream, records what that shows about the
 // upstream, and returns the winner. A repeat that fails shows nothing.
-func (x *exchange) repeat(late *h1.Call) *h1.Call {
+func (x *exchange) repeat(late *httpclient.Call) *httpclient.Call {
 	u := x.at.Value()
 	again := choice{Attempt: x.Cluster.Pool.Again(x.at.Attempt, x.Kind), ok: true}
 	defer again.release() // in case the attempt is never sent, as after a panic
@@ -95,7 +95,7 @@ func (x *exchange) repeat(late *h1.Call) *h1.Call {
 
 // endsBefore waits for a call's result until a deadline, and reports whether the result has
 // arrived.
-func endsBefore(call *h1.Call, deadline time.Time) bool {
+func endsBefore(call *httpclient.Call, deadline time.Time) bool {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	select {

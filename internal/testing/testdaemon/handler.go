@@ -15,7 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/internal/http/h1"
+	"github.com/kuberelay/kuberelay/internal/http/h1server"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -36,7 +36,7 @@ func Serve(t testing.TB, h http.Handler) Front {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &h1.Server{Handler: h, HeadTimeout: time.Minute, IdleTimeout: time.Minute}
+	s := &h1server.Server{Handler: h, HeadTimeout: time.Minute, IdleTimeout: time.Minute}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = s.Serve(l) })
 	t.Cleanup(func() {

@@ -60,7 +60,7 @@ const (
 const (
 	ResumeLost    = "lost"    // the connection broke
 	ResumeDown    = "down"    // the API server was DOWN
-	ResumeDrained = "drained" // an operator drained it
+	ResumeDrained = "drained" // an operator drained it, or its connection was replaced
 	ResumeReload  = "reload"  // a reload replaced the credential, or changed how the cluster is reached
 	ResumeEnded   = "ended"   // the API server ended the stream early, for example to shut down
 	ResumeExpired = "expired" // the API server's watch history was too short

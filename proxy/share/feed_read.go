@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/proxy/stream"
 )
@@ -29,6 +30,7 @@ func (f *feed) run(ctx context.Context, r *httpclient.Request) error {
 	if !ok || resp.StatusCode != http.StatusOK {
 		return errNotShareable
 	}
+	h2client.SetResumable(resp.Body, true) // each client continues by itself
 	f.open(resp.Header)
 	defer timing.After(settleTime, f.settle).Stop()
 	err = f.readEvents(resp.Body, framing)

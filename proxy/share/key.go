@@ -112,6 +112,6 @@ func feedRequest(like *httpclient.Request, id string, after uint64) *httpclient.
 	query.Set("timeoutSeconds", strconv.Itoa(int(lifetime/time.Second)))
 	return &httpclient.Request{
 		Method: http.MethodGet, Target: path + "?" + query.Encode(), Host: like.Host,
-		Header: header, Echo: auditID, Client: like.Client,
+		Header: header, Echo: auditID, Client: like.Client, Movable: true,
 	}
 }

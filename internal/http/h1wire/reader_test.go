@@ -26,3 +26,21 @@ func TestHeadsAreBoundedAndCheckedEarly(t *testing.T) {
 		})
 	}
 }
+
+func TestShrinkKeepsWhatFollowsALargeHeaderBlock(t *testing.T) {
+	block := "A: " + strings.Repeat("x", 40<<10) + "\r\n\r\n"
+	rd := Reader{Source: strings.NewReader(block + "the body")}
+	if got, err := rd.Headers("", 1<<20); string(got) != block || err != nil {
+		t.Fatalf("%d bytes, %v", len(got), err)
+	}
+	rd.Shrink()
+	if rd.Discard(4); string(rd.Peek()) != "body" || len(rd.buf) != ReadBufferSize {
+		t.Errorf("%q in a buffer of %d bytes", rd.Peek(), len(rd.buf))
+	}
+	if _, err := rd.Headers("", 1<<20); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("an unfinished header block: %v", err)
+	}
+	if rd.Release(); rd.Buffered() != 0 {
+		t.Error("bytes are left after Release")
+	}
+}

@@ -27,9 +27,11 @@ type Body struct {
 	head    bool // the request is a HEAD
 	write   bool // see [Request.Write]
 	short   bool // see [Request.Short]
+	movable bool // see [Request.Movable]
 	reused  bool
 
 	resumable atomic.Bool
+	committed atomic.Bool // see [Commit]
 
 	// The connection's mutex guards the rest.
 	inFlight    bool // the request is short, and its response has not been read to its end
@@ -41,6 +43,7 @@ type Body struct {
 	unread      queue
 	left        int64 // bytes to come; below 0: not known
 	window      window
+	progress    progress
 	err         error // what follows unread; nil: the stream is open
 	changed     sync.Cond
 	onReady     func()
@@ -127,6 +130,9 @@ func (b *Body) Close() error {
 	b.unwatch()
 	b.c.mu.Lock()
 	defer b.c.unlock()
+	if b.resp == nil {
+		b.c.callbacks = append(b.c.callbacks, b.replaceIfSlow)
+	}
 	b.discard(http.ErrBodyReadAfterClose)
 	return nil
 }
@@ -139,6 +145,14 @@ func (b *Body) SetResumable(resumable bool) { b.resumable.Store(resumable) }
 func SetResumable(body io.Reader, resumable bool) {
 	if b, ok := body.(interface{ SetResumable(bool) }); ok {
 		b.SetResumable(resumable)
+	}
+}
+
+// Commit says that a short response is being passed on, so that its request can no longer be repeated. From
+// then on, it waits for a late ping as long as a write does. Commit does nothing unless body is a [Body].
+func Commit(body io.Reader) {
+	if b, ok := body.(*Body); ok {
+		b.committed.Store(true)
 	}
 }
 
@@ -194,6 +208,7 @@ func (b *Body) release() {
 	if b.inFlight {
 		b.inFlight = false
 		b.c.short--
+		b.c.t.short.Add(-1)
 	}
 }
 
@@ -205,6 +220,7 @@ func (b *Body) end(cause error) {
 	b.reserveUnread()
 	b.notify()
 	delete(c.streams, b.id)
+	delete(c.downloads, b.id)
 	c.lastUsed = time.Now()
 	if c.retired && len(c.streams) == 0 {
 		c.end(errIdle)

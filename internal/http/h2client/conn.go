@@ -44,6 +44,7 @@ type conn struct {
 	opened    time.Time
 	handshake chan error  // gets nil with the server's first settings, and the cause of the end
 	echoes    atomic.Bool // see [Conn.Echoes]
+	replaced  atomic.Bool // see [Transport.retire]
 	ended     atomic.Bool // set under mu
 
 	// mu guards the rest, and the connection's streams. It is released with
@@ -51,9 +52,10 @@ type conn struct {
 	mu            sync.Mutex
 	callbacks     []func() // unlock calls them after it releases mu
 	streams       map[uint32]*Body
-	uploads       []*Body // the streams with an unfinished request body; the first one is served next
-	short         int     // how many streams have the field inFlight set
-	lastResponded uint32  // the stream that has last got its headers, with no upload under way
+	downloads     map[uint32]*Body // the streams that [conn.downloading] has to look at
+	uploads       []*Body          // the streams with an unfinished request body; the first one is served next
+	short         int              // how many streams have the field inFlight set
+	lastResponded uint32           // the stream that has last got its headers, with no upload under way
 	nextID        uint32
 	taken         uint32 // bytes of the connection's window that were not given back
 	noNewStreams  bool   // the connection takes no new stream
@@ -93,7 +95,7 @@ func newConn(t *Transport, socket net.Conn) *conn {
 	now := time.Now()
 	c := &conn{
 		t: t, socket: socket, opened: now, handshake: make(chan error, 2),
-		streams: make(map[uint32]*Body), nextID: 1,
+		streams: make(map[uint32]*Body), downloads: make(map[uint32]*Body), nextID: 1,
 		maxStreams: maxStreams, maxHeader: math.MaxUint32, sendWindow: firstWindow, initialWindow: firstWindow,
 		maxFrame: frameSize, lastFrame: now, lastUsed: now,
 	}
@@ -133,7 +135,7 @@ func callAll(funcs []func()) {
 }
 
 // closeIdle closes the connection if it has no stream. With retire, a busy one closes after its last stream.
-func (c *conn) closeIdle(retire bool) {
+func (c *conn) closeIdle(retire bool) (closed bool) {
 	c.mu.Lock()
 	idle := len(c.streams) == 0
 	c.retired, c.noNewStreams = c.retired || retire, c.noNewStreams || idle
@@ -141,6 +143,7 @@ func (c *conn) closeIdle(retire bool) {
 	if idle {
 		c.closeSocket() // the reader does the rest: the caller may hold a lock
 	}
+	return idle
 }
 
 // drain keeps new streams off the connection, and has it end with its last one.

@@ -54,7 +54,7 @@ func (c *conn) check() {
 }
 
 // giveUp ends the streams of a connection whose ping has timed out, so that they can continue on another.
-// Writes cannot, so they wait for as long as they would with client-go. mu is held.
+// Writes and committed responses cannot, so they wait for as long as they would with client-go. mu is held.
 func (c *conn) giveUp() {
 	left := time.Until(c.lastFrame.Add(silence.Limit))
 	if left <= 0 || len(c.streams) == 0 {
@@ -64,7 +64,7 @@ func (c *conn) giveUp() {
 	c.noNewStreams, c.retired = true, true
 	c.timer.Reset(left)
 	for _, b := range c.streams {
-		if !b.write {
+		if !b.write && !b.committed.Load() {
 			b.reset(http2.ErrCodeCancel, ErrPingTimeout)
 		}
 	}

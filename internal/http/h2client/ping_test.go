@@ -66,3 +66,17 @@ func TestAfterIdleModeAReadGoesOutWithAPing(t *testing.T) {
 		s.accept().serves(1, read)
 	})
 }
+
+func TestALatePingEndsACommittedResponseOnlyAfter45Seconds(t *testing.T) {
+	for committed, want := range map[bool]time.Duration{false: 10 * time.Second, true: 45 * time.Second} {
+		play(t, func(t *testing.T, s *scene) {
+			list, p, last := s.send(Request{Target: "/", Host: "a", Short: true}), s.accept(), time.Now()
+			if p.header(1, false, ":status", "200"); committed {
+				Commit(list.body())
+			}
+			if fails(t, list, ErrPingTimeout); time.Since(last) != want {
+				t.Errorf("committed %t: it ended after %v, want %v", committed, time.Since(last), want)
+			}
+		})
+	}
+}

@@ -36,6 +36,8 @@ type Request struct {
 	Write bool
 	// Short says that the request is neither a watch nor a followed log. See [State.Busy].
 	Short bool
+	// Movable says that the request is a watch that may be ended with [ErrMoved] while it is resumable.
+	Movable bool
 	// HeaderTimeout, if positive, limits the wait for the response's header, and each stall in sending
 	// the body. The error is then [os.ErrDeadlineExceeded].
 	HeaderTimeout time.Duration
@@ -141,11 +143,12 @@ func (c *conn) send(r *Request) (*Body, error) {
 	c.wake()
 	b := &Body{
 		c: c, id: c.nextID, window: window{client: r.Client, credit: streamWindow},
-		head: r.Method == http.MethodHead, write: r.Write, short: r.Short, inFlight: r.Short,
+		head: r.Method == http.MethodHead, write: r.Write, short: r.Short, inFlight: r.Short, movable: r.Movable,
 		reused: c.nextID > 1 || time.Since(c.opened) > Recently,
 	}
 	if r.Short {
 		c.short++
+		c.t.short.Add(1)
 	}
 	b.changed.L = &c.mu
 	c.streams[b.id] = b

@@ -36,6 +36,9 @@ func (b *Body) Response(timeout time.Duration, onInterim func(int, http.Header))
 		}
 		switch {
 		case resp != nil:
+			if resp.StatusCode >= http.StatusInternalServerError {
+				b.replaceIfSlow()
+			}
 			return resp, nil
 		case err != nil:
 			return nil, err
@@ -121,6 +124,7 @@ func (b *Body) data(f *http2.DataFrame) error {
 		return err
 	}
 	if len(p) > 0 {
+		b.noteData(len(p))
 		b.notify()
 	}
 	return nil

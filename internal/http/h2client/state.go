@@ -3,6 +3,7 @@ package h2client
 import (
 	"context"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,10 @@ const (
 // Recently is how long received data alone shows that a connection works.
 const Recently = time.Second
 
+// AvoidFor is how long a request waits for another connection, before it uses one that is downloading or being
+// replaced.
+const AvoidFor = time.Second
+
 // State is a snapshot of a [Transport] and its best connection, for a caller that chooses between
 // this and other connections. Times are zero for what has not happened.
 type State struct {
@@ -43,25 +48,52 @@ type State struct {
 	LastFrame time.Time
 	PingSent  time.Time // when the outstanding ping was sent
 	Busy      bool      // a short request is in flight, or its response has not been read
+	Replacing bool      // the dial that is under way will replace the connection
+
+	// Downloading is zero unless a large response is arriving on every live connection. It is then their number.
+	// Only [Transport.SharedState] sets it.
+	Downloading int
 }
 
-// State returns the current state. It sends nothing, and does not wait.
-func (t *Transport) State(now time.Time) (s State) {
+// State returns the current state, with the oldest of the best connections. It sends nothing, and does not wait.
+func (t *Transport) State(now time.Time) State { return t.state(now, false) }
+
+// SharedState is State for a request that must not wait behind another client's download. It prefers a connection
+// without one, and stays with that connection, which keeps clients at one backend of a load balancer. Busy
+// refers to all connections, so that concurrent lists leave one for writes.
+func (t *Transport) SharedState(now time.Time) State {
+	s := t.state(now, true)
+	s.Busy = t.short.Load() > 0
+	return s
+}
+
+func (t *Transport) state(now time.Time, shared bool) (s State) {
+	var replaced *conn
 	t.mu.Lock()
 	conns := t.conns
 	s.DialFailed, s.Changed = t.dialFailed, t.changed
 	if t.dialing != nil {
-		s.DialBegan = t.dialing.began
+		s.DialBegan, replaced = t.dialing.began, t.dialing.replaces
 	}
 	t.mu.Unlock()
-	for _, c := range conns {
-		if other := c.describe(s, now); other.Liveness > s.Liveness {
-			s = other
-		}
-		if s.Liveness == Live {
+	first, downloading := 0, 0
+	if shared {
+		first = max(0, slices.Index(conns, t.preferred.Load()))
+	}
+	for i := range conns {
+		other, download := conns[(first+i)%len(conns)].describe(s, now)
+		if other.Liveness == Live && (!shared || !download) {
+			s, downloading = other, 0
 			break
 		}
+		if other.Liveness == Live {
+			downloading++
+		}
+		if other.Liveness > s.Liveness {
+			s = other
+		}
 	}
+	s.Downloading, s.Replacing = downloading, replaced != nil && replaced == s.Conn.c
 	s.LastGoAway = t.LastGoAway() // read last, in case it has just retired a connection
 	return s
 }
@@ -85,8 +117,9 @@ func (t *Transport) Finishing() (finishing bool) {
 }
 
 // describe returns s with the fields of this connection.
-func (c *conn) describe(s State, now time.Time) State {
+func (c *conn) describe(s State, now time.Time) (_ State, downloading bool) {
 	c.mu.Lock()
+	downloading = c.downloading(now)
 	s.Conn, s.Dialed, s.LastFrame, s.PingSent, s.Busy = Conn{c}, c.dialed, c.lastFrame, c.pingSent, c.short > 0
 	room, needsAck, idle := c.hasRoom(), c.needsAck, c.waking || c.idleMode && c.timeoutFrom.IsZero()
 	c.mu.Unlock()
@@ -103,7 +136,7 @@ func (c *conn) describe(s State, now time.Time) State {
 	default:
 		s.Liveness = Stale
 	}
-	return s
+	return s, downloading
 }
 
 // Conn is one connection of a [Transport]. It is safe for concurrent use.
@@ -125,6 +158,7 @@ func (c Conn) Send(ctx context.Context, r *Request) (*Body, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
+	c.c.t.preferred.Store(c.c)
 	return c.c.open(ctx, r)
 }
 

@@ -36,7 +36,10 @@ type Transport struct {
 	connect  func(context.Context) (net.Conn, error)
 	evidence silence.Source
 
-	lastGoAway atomic.Pointer[time.Time]
+	lastGoAway   atomic.Pointer[time.Time]
+	short        atomic.Int32         // the sum of conn.short
+	preferred    atomic.Pointer[conn] // the connection of the latest short request, or its replacement
+	replacements ReplaceLimit
 
 	mu         sync.Mutex // guards the rest
 	conns      []*conn    // replaced, never changed
@@ -48,12 +51,13 @@ type Transport struct {
 
 // dial is a connection that is being opened, for all requests that need one.
 type dial struct {
-	began   time.Time
-	cancel  context.CancelFunc
-	waiting int           // requests; guarded by Transport.mu
-	done    chan struct{} // closed when conn and err are set
-	conn    *conn
-	err     error
+	began    time.Time
+	cancel   context.CancelFunc
+	waiting  int           // requests; guarded by Transport.mu
+	replaces *conn         // nil, or the connection to retire if the dial succeeds; guarded by Transport.mu
+	done     chan struct{} // closed when conn and err are set
+	conn     *conn
+	err      error
 }
 
 // isFromOutage reports whether the dial began long before the server responded again. It may be waiting at a
@@ -129,6 +133,7 @@ func (t *Transport) Dial() {
 // overdue may be dead. It is used if the ping is acknowledged before a new connection is ready, or if the
 // dial fails.
 func (t *Transport) open(ctx context.Context, r *Request) (*Body, error) {
+	t.awaitReplacement(ctx)
 	for ctx.Err() == nil {
 		t.mu.Lock()
 		conns, changed := t.conns, t.changed
@@ -218,11 +223,16 @@ func (t *Transport) dialed(d *dial) {
 	if wanted && d.err != nil {
 		t.dialFailed = time.Now()
 	}
+	var replaced *conn
 	if wanted && d.err == nil && !d.conn.ended.Load() {
+		replaced = d.replaces
 		d.conn.dialed = d.began
 		t.conns = append(slices.Clone(t.conns), d.conn)
 	}
 	t.mu.Unlock()
+	if replaced != nil {
+		t.retire(replaced, d.conn)
+	}
 	if !wanted && d.err == nil {
 		d.conn.close(errIdle)
 	}

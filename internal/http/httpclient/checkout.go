@@ -75,7 +75,13 @@ func (x *exchange) checkout(ctx context.Context, r *Request) (*conn, h2client.Co
 		t.noteRequest(w.began)
 	}
 	for now := w.began; ; now = time.Now() {
-		in := choiceInput{now: now, health: t.o.Evidence(), offered: t.offersHTTP2(), http2: t.http2.State(now)}
+		in := choiceInput{now: now, health: t.o.Evidence(), offered: t.offersHTTP2()}
+		if w.multiClient && w.shareable {
+			in.http2 = t.http2.SharedState(now)
+		} else {
+			in.http2 = t.http2.State(now)
+		}
+		x.sentAt = now
 		switch action, c := x.step(&in); action {
 		case actionNone:
 			return nil, h2client.Conn{}, errLate

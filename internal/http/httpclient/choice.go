@@ -20,6 +20,8 @@ const (
 	dialBacklog = 16
 	// underLoad is the number of concurrent reads in the pool at which none uses HTTP/2, to save CPU.
 	underLoad = 2
+	// maxDownloading is the number of HTTP/2 connections with a download at which a write opens no other.
+	maxDownloading = 3
 	// http2Backoff is how long writes use the pool after an HTTP/2 dial has failed.
 	http2Backoff = time.Second
 	// shutdownWindow is how long a stopping server's HTTP/1.1 connections may seem open after its GOAWAY.
@@ -119,15 +121,15 @@ func (in *choiceInput) preferHTTP2() connAction {
 	r, h2 := &in.request, &in.http2
 	if !r.http2Write() {
 		alone := !h2.Busy && !r.bulk && in.pool.reads < underLoad
-		if in.http2Usable() && !r.fresh && (alone || in.health.SlowToConnect()) {
-			return actionUseHTTP2
+		if in.http2Usable() && !r.fresh && h2.Downloading == 0 && (alone || in.health.SlowToConnect()) {
+			return in.useBestHTTP2()
 		}
 		return actionNone
 	}
 	open := h2.Liveness != h2client.None
 	switch {
 	case in.http2Usable():
-		return actionUseHTTP2
+		return in.useBestHTTP2()
 	case r.dial != dialNone: // the write has already turned to the pool
 		return actionNone
 	case open && h2.PingSent.IsZero():
@@ -142,6 +144,21 @@ func (in *choiceInput) preferHTTP2() connAction {
 		return actionAwaitHTTP2
 	}
 	return actionNone
+}
+
+// useBestHTTP2 uses the HTTP/2 connection, unless it is downloading or being replaced, and another one may soon
+// be open.
+func (in *choiceInput) useBestHTTP2() connAction {
+	h2 := &in.http2
+	mayDial := in.offered && h2.DialBegan.IsZero() && !in.within(http2Backoff, h2.DialFailed) && !in.pool.atLimit
+	switch {
+	case h2.Downloading == 0 && !h2.Replacing:
+	case in.within(h2client.AvoidFor, h2.DialBegan):
+		return actionAwaitHTTP2
+	case mayDial && h2.Downloading < maxDownloading:
+		return actionDialHTTP2
+	}
+	return actionUseHTTP2
 }
 
 // usePool returns the step that a request would take if there were no HTTP/2.
@@ -198,6 +215,8 @@ func (in *choiceInput) fallBackToHTTP2(step connAction) connAction {
 		return in.useHTTP2If(true, actionWait) // until the connection responds or is lost, as with kubectl
 	case step == actionFail:
 		return in.useHTTP2If(r.dial == dialRejected || !in.health.Alternative, step)
+	case h2.Downloading > 0 && in.within(h2client.AvoidFor, r.began):
+		return step
 	case afterPause || in.slow(r.began):
 		// Another server is the better choice, unless this one shows that only new connections are slow.
 		return in.useHTTP2If(!in.health.Alternative || in.health.Woken || in.http2Responded(), step)

@@ -62,6 +62,10 @@ func TestChooseConn(t *testing.T) {
 	dials := func(n int, d time.Duration) fact {
 		return func(in *choiceInput) { in.pool.dials, in.pool.oldestDial, in.pool.newestDial = n, ago(d), ago(d) }
 	}
+	downloads := func(n int) fact { return func(in *choiceInput) { in.http2.Downloading = n } }
+	replaced := func(d time.Duration) fact {
+		return func(in *choiceInput) { in.http2.Replacing, in.http2.DialBegan = true, ago(d) }
+	}
 	check := func(name string, want connAction, facts ...fact) {
 		t.Run(name, func(t *testing.T) {
 			in := choiceInput{
@@ -108,6 +112,21 @@ func TestChooseConn(t *testing.T) {
 	check("a write takes the pool if that is declined", actionDial, write, closed, declined)
 	check("a later write dials HTTP/2 again", actionDialHTTP2, write, closed, h2Failed(s))
 	check("a write fails when both dials have", actionFail, write, closed, h2Failed(2*s), timedOut)
+
+	check("a read avoids a download", actionDial, downloads(1), distant)
+	check("it waits for its dial, even after a pause", actionWait, downloads(1), expired, waited(999*ms), pending)
+	check("but only for a second", actionUseHTTP2, downloads(1), waited(s), pending)
+	check("a read prefers a download to failing", actionUseHTTP2, downloads(1), refused)
+	check("a read prefers a download to a queue", actionUseHTTP2, downloads(1), atLimit)
+	check("a write dials beside a download", actionDialHTTP2, write, downloads(2), idle(0))
+	check("it waits for the new connection", actionAwaitHTTP2, write, downloads(1), h2Dial(999*ms))
+	check("it prefers a download to the pool if that is slow", actionUseHTTP2, write, downloads(1), idle(0), h2Dial(s))
+	check("or if that fails", actionUseHTTP2, write, downloads(1), idle(0), h2Failed(0))
+	check("or at a connection limit", actionUseHTTP2, write, downloads(1), idle(0), atLimit)
+	check("or if there are two more connections", actionUseHTTP2, write, downloads(3), idle(0))
+	check("a write waits for a replacement", actionAwaitHTTP2, write, replaced(999*ms))
+	check("so does a lone read", actionAwaitHTTP2, idle(0), replaced(0))
+	check("nobody waits for a slow replacement", actionUseHTTP2, write, replaced(s))
 
 	check("after GOAWAY and a failed dial, a write reuses nothing", actionDial, write, goAway(9*s), h2Failed(0), idle(0))
 	check("nor after a slow dial", actionDial, write, goAway(s), h2Dial(s), idle(0))

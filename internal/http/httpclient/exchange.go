@@ -36,8 +36,9 @@ type exchange struct {
 	headerWait time.Duration
 
 	waiter     waiter
-	http2Tries int  // see maxHTTP2Tries
-	echoUsed   bool // an idle connection has carried the request's Echo value, so the others may have too
+	sentAt     time.Time // when the request got its connection
+	http2Tries int       // see maxHTTP2Tries
+	echoUsed   bool      // an idle connection has carried the request's Echo value, so the others may have too
 
 	received bool   // some byte of a response
 	switched []byte // the header block of a 101, as it came
@@ -179,6 +180,9 @@ func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgr
 	}
 	if x.resp.StatusCode == http.StatusSwitchingProtocols {
 		return x.handOver(ctx)
+	}
+	if x.resp.StatusCode >= http.StatusInternalServerError && !x.single {
+		x.single = x.t.replacements.Allow(x.sentAt) // any other failure closes the connection anyway
 	}
 	if how == noBody {
 		x.resp.Body = http.NoBody

@@ -40,7 +40,7 @@ func (t *Transport) Watch(ctx context.Context, r *Request) (*http.Response, erro
 func (r *Request) forHTTP2(short bool) *h2client.Request {
 	return &h2client.Request{
 		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Client: r.Client,
-		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim, Write: r.Write, Short: short,
+		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim, Write: r.Write, Short: short, Movable: r.Movable,
 	}
 }
 

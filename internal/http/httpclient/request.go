@@ -57,6 +57,8 @@ type Request struct {
 	Bulk bool
 	// MultiClient says that the connections serve several clients, who must not delay each other.
 	MultiClient bool
+	// Movable is [h2client.Request.Movable].
+	Movable bool
 	// Client names whom the response is for, so that each client gets a fair share of the HTTP/2 buffers.
 	Client string
 	// Write says that the request cannot be repeated.

@@ -30,6 +30,8 @@ type Transport struct {
 	declined atomic.Pointer[time.Time] // when the server last chose HTTP/1.1 over HTTP/2
 	kept     atomic.Int64              // when noteRequest last kept the HTTP/2 connection open, in Unix seconds
 
+	replacements h2client.ReplaceLimit // of pooled connections
+
 	echoes atomic.Bool // the upstream has sent back the field Request.Echo
 
 	dials, reuses atomic.Uint64 // show tests how requests were sent

@@ -21,6 +21,7 @@ func (x *exchange) recordOutcome() {
 			all.note(own, x.at.sent, x.at.latency)
 		}
 		x.at.outcome = x.classifyResponse(x.at.resp)
+		x.noteRefusal()
 	}
 	if u, o := x.at.Value(), x.at.outcome; o != outcomeSharedWatch {
 		if o.observe == ObservePass && !x.neededEtcd(x.at.resp) {

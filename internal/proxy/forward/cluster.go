@@ -85,6 +85,7 @@ type Cluster struct {
 	versions    currentVersions
 	caches      watchCaches
 	refused     atomic.Pointer[auth.Lease] // the last lease for which a lookup got 401
+	refusals    refusals
 	retired     atomic.Pointer[flight.EndedError]
 
 	comparisons      comparisonTable

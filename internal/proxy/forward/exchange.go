@@ -104,7 +104,8 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	} else if asked := x.clientTimeout(); asked > defaultServerTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
-	out.request.Impatient, out.request.Shareable = x.downstreamAttempt().Others, out.injected
+	out.request.Impatient, out.request.Shareable = x.downstreamAttempt().Others, out.injected && !x.expectsRefusal(u)
+	out.request.Movable = x.Target.Verb == "watch" && !x.MayBeAggregated()
 	out.request.Client, out.request.Write = x.Account.Key, !x.safe()
 	if x.after.set { // behind a load balancer, an open connection may lead to the server that has failed
 		out.request.Write, out.request.Fresh, out.request.Close = true, true, true
@@ -122,10 +123,10 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 }
 
 // sharesHTTP2 reports whether the request is a watch or a followed log that shares an HTTP/2
-// connection with others. One that carries the client's own credential does not, because the API
-// server closes the whole connection after a 401.
+// connection with others. One that carries the client's own or a refused credential does not, because the
+// API server closes the whole connection after a 401.
 func (x *exchange) sharesHTTP2() bool {
-	return x.Kind == balancer.Watch && x.out.injected && x.HTTP.Method == http.MethodGet && x.Body.empty()
+	return x.Kind == balancer.Watch && x.out.request.Shareable && x.HTTP.Method == http.MethodGet && x.Body.empty()
 }
 
 // isBulk reports whether the response may be large enough to delay others on the HTTP/2 connection. A list

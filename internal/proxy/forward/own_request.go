@@ -39,6 +39,7 @@ type Call struct {
 
 	background bool // no client waits for the call, so it obeys Retry-After
 	fresh      bool // the call is sent over a new connection
+	suspect    bool // the server may well refuse the credential; see [refusals]
 	accept     string
 	own        bool     // the call has the cluster's own credential and connections
 	refusing   []string // see [Cluster.serversRefusing]
@@ -88,7 +89,7 @@ func PostAs(
 // Authenticate returns the status of a GET that only an API server serves, with a configured
 // credential. The status is 401 if no READY server accepts the credential, and there is no newer one.
 func (c *Cluster) Authenticate(ctx context.Context, with Credentials) (status int, err error) {
-	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json"}.Send(ctx, c, with)
+	got, err := Call{Method: http.MethodGet, Path: "/api", accept: "application/json", suspect: true}.Send(ctx, c, with)
 	return got.Status, err
 }
 
@@ -102,11 +103,13 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 	if err != nil {
 		return source.Answer{}, err
 	}
-	q.refusing = c.serversRefusing(with)
+	q.refusing, q.suspect = c.serversRefusing(with), q.suspect || c.refusals.expected(with, lease)
 	got, at, err := c.call(ctx, lease, q)
+	defer func() { c.refusals.note(with, lease, got.Status) }()
 	if got.Status != http.StatusUnauthorized {
 		return got, err
 	}
+	q.suspect = true
 	if newer, refused := with.Refused(ctx, lease); refused == nil { // otherwise the log says why there is none
 		lease = newer
 		if got, at, err = c.call(ctx, lease, q); got.Status != http.StatusUnauthorized {
@@ -189,7 +192,8 @@ func (c *Cluster) callAt(
 	out[answer.AuditIDHeader] = []string{answer.NewAuditID()}
 	request := httpclient.Request{
 		Method: q.Method, Target: u.Path + q.Path, Host: u.URL.Host, Header: out, Echo: answer.AuditIDHeader,
-		Payload: q.Body, Fresh: q.fresh, Shareable: !q.background && q.Stream == nil, Write: q.Body != nil,
+		Payload: q.Body, Fresh: q.fresh, Write: q.Body != nil,
+		Shareable: !q.background && !q.suspect && q.Stream == nil, MultiClient: true,
 	}
 	resp, err := conns.Do(ctx, &request)
 	if errors.Is(err, httpclient.ErrMismatched) {

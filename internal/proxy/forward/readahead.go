@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/http/h2client"
 )
 
 // awaitBody holds back the headers of a read's response until the body has begun. If the upstream
@@ -14,6 +16,7 @@ import (
 // watch.
 func (x *exchange) awaitBody() {
 	resp := x.at.resp
+	defer h2client.Commit(resp.Body)
 	body, ok := resp.Body.(awaitable)
 	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) ||
 		x.MayBeAggregated() || !x.Target.IsResource && NestsAPI(x.Path) {
@@ -29,7 +32,7 @@ func (x *exchange) awaitBody() {
 	}
 }
 
-// awaitable is the body of a response of package h1 or h2client.
+// awaitable is the body of a response of package httpclient or h2client.
 type awaitable interface {
 	io.ReadCloser
 	ready

@@ -16,7 +16,7 @@ import (
 const (
 	resumeLost    = "lost"    // the connection broke
 	resumeDown    = "down"    // the API server is DOWN, or frozen
-	resumeDrained = "drained" // an operator drains the API server
+	resumeDrained = "drained" // an operator drains the API server, or its connection was replaced
 	resumeReload  = "reload"  // a reload replaced the credential, or how the cluster is reached
 	resumeEnded   = "ended"   // the API server ended the stream early, as it does when it shuts down
 	resumeExpired = "expired" // the API server's history is too short; another server's may be longer
@@ -42,7 +42,9 @@ func newLoss(r *forward.Request, err, cause error) *loss {
 
 // blamesServer reports whether the API server is at fault, so that the stream should be resumed at
 // another one.
-func (l *loss) blamesServer() bool { return l.mayHaveRestarted() && l.reason != resumeUnread }
+func (l *loss) blamesServer() bool {
+	return l.mayHaveRestarted() && l.reason != resumeUnread && !errors.Is(l.err, h2client.ErrMoved)
+}
 
 // mayHaveRestarted reports whether the stream's server may have lost its state since the client's last event.
 func (l *loss) mayHaveRestarted() bool { return l.reason != resumeShared && l.reason != resumePlain }
@@ -117,6 +119,8 @@ func resumeReason(r *forward.Request, err, cause error) string {
 		return ""
 	case errors.Is(err, h2client.ErrEvicted):
 		return resumeUnread
+	case errors.Is(err, h2client.ErrMoved):
+		return resumeDrained
 	case errors.Is(err, share.ErrDetached):
 		return resumeShared
 	case errors.Is(err, errEndedEarly):

@@ -1,0 +1,98 @@
+package h2client
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+// A load balancer may keep the connections of a backend that it has taken out, such as an API server without
+// etcd. That backend still responds to pings. So a connection on which a request fails slowly is replaced, which
+// lets the load balancer choose again. The cause may also be a slow webhook or an impatient client. So
+// replacements are rare, and the old connection is given up only when the new one is open.
+
+const (
+	// slowFailure is how long a request must have waited for its headers.
+	slowFailure = 2 * time.Second
+	// replaceInterval is the least time between two replacements.
+	replaceInterval = 10 * time.Second
+	// maxReplaced is how many replaced connections keep all their watches.
+	maxReplaced = 3
+)
+
+// ErrMoved ends a watch that keeps a replaced connection open. See [Request.Movable].
+var ErrMoved = errors.New("the watch has to continue on a newer connection")
+
+// ReplaceLimit decides which failures replace a connection. The zero value is ready, and safe for concurrent use.
+type ReplaceLimit struct{ last atomic.Pointer[time.Time] }
+
+// Allow reports whether to replace the connection of a request that was sent at the given time, and has just
+// failed. If so, it counts that replacement.
+func (l *ReplaceLimit) Allow(sent time.Time) bool {
+	now, last := time.Now(), l.last.Load()
+	due := now.Sub(sent) >= slowFailure && (last == nil || now.Sub(*last) >= replaceInterval)
+	return due && l.last.CompareAndSwap(last, new(now))
+}
+
+// replaceIfSlow is called when a request has ended without a response, or with a 5xx. No lock is held.
+func (b *Body) replaceIfSlow() {
+	c, t := b.c, b.c.t
+	c.mu.Lock()
+	inUse, sent := !c.noNewStreams, b.upload.lastSent
+	c.mu.Unlock()
+	if !inUse || !t.replacements.Allow(sent) {
+		return
+	}
+	evidence := t.evidence()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed {
+		t.beginDial(evidence)
+		t.dialing.replaces = c
+	}
+}
+
+// awaitReplacement delays a watch while a connection is being replaced, unless that is slow.
+func (t *Transport) awaitReplacement(ctx context.Context) {
+	t.mu.Lock()
+	d := t.dialing
+	replacing := d != nil && d.replaces != nil
+	t.mu.Unlock()
+	if replacing {
+		select {
+		case <-d.done:
+		case <-time.After(time.Until(d.began.Add(AvoidFor))):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// retire drains a connection whose replacement is open. Watches would keep any number of such connections
+// open, so those of the oldest ones are moved.
+func (t *Transport) retire(old, next *conn) {
+	t.preferred.Store(next)
+	old.replaced.Store(true)
+	old.drain()
+	var replaced []*conn
+	for _, c := range t.connections() {
+		// An unused connection may lead to the same backend.
+		if c != next && !c.closeIdle(false) && c.replaced.Load() {
+			replaced = append(replaced, c)
+		}
+	}
+	for _, c := range replaced[:max(0, len(replaced)-maxReplaced)] {
+		c.moveWatches()
+	}
+}
+
+// moveWatches ends the watches that their readers can continue at once.
+func (c *conn) moveWatches() {
+	c.mu.Lock()
+	defer c.unlock()
+	for _, b := range c.streams {
+		if b.movable && b.resumable.Load() && b.unread.size == 0 {
+			b.discard(ErrMoved)
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
@@ -32,8 +33,10 @@ import (
 type caller struct {
 	*site
 	transport http.RoundTripper
-	base      string        // the URL of the cluster
-	lag       time.Duration // how late it makes each call
+	second    http.RoundTripper // of the second client
+	restarted func() caller     // nil, or the same clients in new processes
+	base      string            // the URL of the cluster
+	lag       time.Duration     // how late it makes each call
 }
 
 // outcome is what a call has come to.
@@ -74,7 +77,13 @@ func (s *site) machine(name string) func(ctx context.Context, network, address s
 }
 
 // directly returns a caller with client-go's own transport.
-func (s *site) directly() caller { return s.clientGo(s.kubeconfig(), s.machine("client-go")) }
+func (s *site) directly() caller {
+	c, second := s.clientGo(s.kubeconfig(), s.machine("client-go")), s.kubeconfig()
+	if second.BearerToken = s.secondToken; s.secondToken != "" {
+		c.second, c.restarted = s.clientGo(second, s.machine("client-go")).transport, s.directly
+	}
+	return c
+}
 
 func (s *site) clientGo(c *rest.Config, dial func(ctx context.Context, network, address string) (net.Conn, error)) caller {
 	c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -132,7 +141,11 @@ func (s *site) throughKuberelay(await bool) (_ caller, stop func()) {
 	case "serve":
 		c.BearerToken = tokenOf("client")
 	}
-	return s.clientGo(c, dial), stop
+	through := s.clientGo(c, dial)
+	if s.secondToken != "" {
+		through.second = s.clientGo(&rest.Config{Host: c.Host, Proxy: c.Proxy, BearerToken: tokenOf("second")}, dial).transport
+	}
+	return through, stop
 }
 
 func (s *site) configuration() *config.Configuration {
@@ -153,17 +166,29 @@ func (s *site) configuration() *config.Configuration {
 	case "serve":
 		front.Mode, front.Filter = config.Shared, filter.Config{}
 		front.Identify, front.Hosts = []identify.Method{identify.Bearer}, []string{"127.0.0.1"}
-		sum := sha256.Sum256([]byte(tokenOf("client")))
 		cfg.Policies = []policy.Config{{Name: "all", Rules: []policy.Rule{{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}}}}
-		cfg.Clients = []config.Client{{
-			Name: "client", Match: []identify.Match{{TokenSHA256: hex.EncodeToString(sum[:])}}, Limits: roomyLimits(),
-			Grants: []config.Grant{{Cluster: name, KubeconfigUser: true, Policy: "all"}},
-		}}
+		cfg.Clients = []config.Client{clientWith("client", config.Grant{Cluster: name, KubeconfigUser: true, Policy: "all"})}
+		if s.secondToken != "" { // all grants of the kubeconfig's user would count as one client
+			cfg.Clients = nil
+			for client, token := range map[string]string{"client": probeToken, "second": s.secondToken} {
+				s.put(client, token)
+				cfg.Credentials = append(cfg.Credentials, auth.CredentialConfig{Name: client, TokenFile: s.path(client)})
+				cfg.Clients = append(cfg.Clients, clientWith(client, config.Grant{Cluster: name, Credential: client, Policy: "all"}))
+			}
+		}
 	}
 	if s.editConfiguration != nil {
 		s.editConfiguration(cfg)
 	}
 	return cfg
+}
+
+func clientWith(name string, grant config.Grant) config.Client {
+	sum := sha256.Sum256([]byte(tokenOf(name)))
+	return config.Client{
+		Name: name, Match: []identify.Match{{TokenSHA256: hex.EncodeToString(sum[:])}}, Limits: roomyLimits(),
+		Grants: []config.Grant{grant},
+	}
 }
 
 // roomyLimits are those of a client that may send bursts.
@@ -179,7 +204,11 @@ func (c caller) makeCalls() []outcome {
 	var all sync.WaitGroup
 	for n, one := range c.calls {
 		c.wait(c.ctx, one.at+c.lag-c.now())
-		all.Go(func() { outcomes[n] = c.makeCall(n) })
+		if c.restarted != nil && n > 0 && c.meets(backendHangs, c.calls[n-1].at, one.at) {
+			c = c.restarted() // as each kubectl command is; a controller would stay at that backend
+		}
+		current := c
+		all.Go(func() { outcomes[n] = current.makeCall(n) })
 	}
 	all.Wait()
 	return outcomes
@@ -188,16 +217,21 @@ func (c caller) makeCalls() []outcome {
 func (c caller) makeCall(number int) (o outcome) {
 	defer func() { o.ended = c.now() }()
 	one := c.calls[number]
-	ctx, cancel := context.WithTimeout(c.ctx, max(one.until-one.at+10*time.Second, 2*time.Minute))
+	ctx, cancel := context.WithTimeout(c.ctx, cmp.Or(one.timeout, max(one.until-one.at+10*time.Second, 2*time.Minute)))
 	defer cancel()
 	if one.isStream() {
 		defer time.AfterFunc(one.until-one.at+10*time.Second, cancel).Stop()
 	}
-	resp, err := c.transport.RoundTrip(c.request(ctx, number))
+	transport := c.transport
+	if one.second {
+		transport = c.second
+	}
+	resp, err := transport.RoundTrip(c.request(ctx, number))
 	if err != nil {
 		return outcome{failure: fmt.Sprintf("%v at %v", err, c.now().Round(time.Millisecond))}
 	}
 	defer resp.Body.Close()
+	c.wait(ctx, one.unread)
 	if resp.StatusCode != http.StatusOK || !one.isStream() {
 		body, err := io.ReadAll(resp.Body)
 		if resp.StatusCode != http.StatusOK || err != nil {
@@ -224,10 +258,14 @@ func (c caller) request(ctx context.Context, number int) *http.Request {
 	switch one.kind {
 	case readCall:
 		path += "/" + strconv.Itoa(number)
+	case pageCall:
+		path += "?limit=500"
 	case writeCall:
 		method, body = http.MethodPost, strings.NewReader(`{"metadata":{"generateName":"c"}}`)
 	case watchCall:
-		path += "?watch=true&timeoutSeconds=600&resourceVersion=" + strconv.Itoa(c.versionAt(one.at))
+		if path += "?watch=true&timeoutSeconds=600"; one.size == 0 {
+			path += "&resourceVersion=" + strconv.Itoa(c.versionAt(one.at))
+		}
 	case logCall:
 		path = podLog + "?follow=true"
 	}
@@ -235,7 +273,7 @@ func (c caller) request(ctx context.Context, number int) *http.Request {
 	if err != nil {
 		panic(err)
 	}
-	if one.kind != watchCall { // with names of their own, watches would not be shared
+	if one.kind != watchCall || one.size > 0 { // with names of their own, watches would not be shared
 		r.Header.Set(requestHeader, strconv.Itoa(number))
 	}
 	return r

@@ -69,6 +69,11 @@
 // a closed port, lost packets, a wrong certificate or a failing plugin. Calls with client-go's retries
 // must then fail about as soon as directly and name the same cause, and work again afterwards.
 //
+// Each seed also has a world with two clients of a shared listener, behind a link of limited rate. Directly,
+// each has its own connection. One client downloads a list, starts an informer, stops reading, gives up on slow
+// writes or has a refused credential. The network may have a gap during a download, and a load balancer's backend
+// may respond only to pings. docs/http.md states what is excused there.
+//
 // Other tests in such worlds check that an idle proxy sends at most one request a minute and still
 // avoids a frozen server, and that a 429 never raises kuberelay's own traffic.
 //

@@ -191,6 +191,33 @@ var mutants = []mutant{
 		"revocation outrun",
 	},
 
+	// Shared connections.
+	{
+		"sharing: a connection takes requests during a download",
+		"internal/http/h2client/download.go", "p.bytes > largeResponse {", "p.bytes > largeResponse && !planted(@) {",
+		byOracle,
+	},
+	{
+		"sharing: a client's refused credential uses a shared connection",
+		"internal/proxy/forward/exchange.go", "!x.expectsRefusal(u)", "(!x.expectsRefusal(u) || planted(@))",
+		byOracle,
+	},
+	{
+		"sharing: a refused credential is checked over a shared connection",
+		"internal/proxy/forward/own_request.go", "&& !q.suspect", "&& (!q.suspect || planted(@))",
+		byOracle,
+	},
+	{
+		"sharing: a ping timeout ends a list that has begun",
+		"internal/http/h2client/ping.go", "!b.committed.Load()", "(!b.committed.Load() || planted(@))",
+		byOracle,
+	},
+	{
+		"sharing: requests stay at a backend that responds only to pings",
+		"internal/http/h2client/replace.go", "return due &&", "return due && !planted(@) &&",
+		byOracle,
+	},
+
 	// Ends.
 	{
 		"idle connections stay open when the daemon stops",

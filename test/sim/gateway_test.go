@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -73,8 +74,12 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	place := len(s.seen)
 	s.seen = append(s.seen, seen)
 	s.seenMu.Unlock()
-	s.log.Named("gateway").Sugar().Debugf("%s %s of call %d at %s over %s, passed on: %t", r.Method, r.URL, number, seen.address, r.Proto, seen.served)
-	switch {
+	s.log.Named("gateway").Sugar().Debugf("%s %s of call %d on %s over %s, passed on: %t", r.Method, r.URL, number, over.name, r.Proto, seen.served)
+	switch hangs := over.hangs.Load(); {
+	case hangs != nil:
+		if s.wait(r.Context(), cmp.Or(hangs.delay, time.Minute)) {
+			reply(w, http.StatusGatewayTimeout, status("Timeout", http.StatusGatewayTimeout, ""))
+		}
 	case !seen.served:
 		page(http.StatusTooManyRequests)(w, r)
 	case s.health != "" && !strings.HasPrefix(r.URL.Path, "/api"):
@@ -95,7 +100,12 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *site) serveAPI(w http.ResponseWriter, r *http.Request, number int) {
 	switch path := r.URL.Path; {
 	case r.Header.Get("Authorization") != "Bearer "+probeToken && !isHealthCheck(r):
+		if r.ProtoMajor == 2 { // net/http sends GOAWAY, as in kube-apiserver
+			w.Header().Set("Connection", "close")
+		}
 		reply(w, http.StatusUnauthorized, status("Unauthorized", http.StatusUnauthorized, ""))
+	case number >= 0 && s.calls[number].size > 0:
+		s.serveDownload(w, r, s.calls[number])
 	case path == collection && r.URL.Query().Get("watch") == "true":
 		s.serveWatch(w, r)
 	case path == podLog:
@@ -153,6 +163,17 @@ func (s *site) serveWatch(w http.ResponseWriter, r *http.Request) {
 	s.stream(w, r, s.events[version-firstVersion:], func(n int) {
 		fmt.Fprintf(w, `{"type":"ADDED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"c","resourceVersion":"%d"}}}`+"\n", version+n+1)
 	})
+}
+
+// serveDownload sends a large list, or the initial events of a watch.
+func (s *site) serveDownload(w http.ResponseWriter, r *http.Request, one call) {
+	data := strings.Repeat("x", 32<<10)
+	for n := range one.size / len(data) {
+		fmt.Fprintf(w, `{"type":"ADDED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"c%d","resourceVersion":"1"},"data":{"a":"%s"}}}`+"\n", n, data)
+	}
+	if one.isStream() {
+		s.stream(w, r, nil, func(int) {})
+	}
 }
 
 func (s *site) serveLog(w http.ResponseWriter, r *http.Request, lines []time.Duration) {

@@ -22,6 +22,7 @@ const (
 
 const (
 	window       = 256 << 10        // bytes that wait for a reader before writers do
+	slowWindow   = 5 << 20          // the same before a slow link, where the kernel's buffers grow
 	kernelGiveUp = 15 * time.Second // without an acknowledgement: TCP_USER_TIMEOUT
 	keepAlive    = 25 * time.Second // until a kernel gives up an end that has sent nothing
 )
@@ -110,15 +111,17 @@ func (l *link) gist(p []byte) string {
 
 // link is one TCP connection.
 type link struct {
-	net  *network
-	from *process // has the client's end
-	host *host    // has the server's end
-	name string   // its ends, and when it was made
-	ends [2]*conn
+	net    *network
+	from   *process // has the client's end
+	host   *host    // has the server's end
+	name   string   // its ends, and when it was made
+	ends   [2]*conn
+	window int
 
-	passedOn atomic.Bool // it has carried a request of another relay
-	moved    atomic.Bool // the client has another address by now
-	accepted atomic.Bool // a load balancer counts it
+	passedOn atomic.Bool           // it has carried a request of another relay
+	moved    atomic.Bool           // the client has another address by now
+	accepted atomic.Bool           // a load balancer counts it
+	hangs    atomic.Pointer[fault] // see backendHangs
 
 	mu      sync.Mutex
 	muted   bool          // guarded by mu; nothing arrives
@@ -136,13 +139,17 @@ type flow struct {
 	received []byte
 	first    time.Duration // when the oldest of it was sent
 	last     time.Duration // when the latest of it was sent
+	free     time.Duration // when a link of limited rate has carried all that was sent
 	end      error         // what a reader gets after received
 	broken   error         // what a writer gets
 	dead     bool          // the end has been given up, and the other one may not know
 }
 
 func newLink(n *network, p *process, h *host) *link {
-	l := &link{net: n, from: p, host: h, changed: make(chan struct{})}
+	l := &link{net: n, from: p, host: h, window: window, changed: make(chan struct{})}
+	if p.rate > 0 {
+		l.window = slowWindow
+	}
 	l.name = fmt.Sprintf("%s-%s@%d", p.name, h.address, n.now())
 	l.ends[client] = &conn{link: l, side: client, local: p.address, remote: h.address}
 	l.ends[server] = &conn{link: l, side: server, local: h.address, remote: p.address}
@@ -163,6 +170,10 @@ func (l *link) send(to int, p packet, delay time.Duration) {
 	f := &l.flows[to]
 	f.sent = append(f.sent, p)
 	f.size += len(p.bytes)
+	if to == client && l.from.rate > 0 {
+		f.free = max(f.free, l.net.now()) + time.Duration(len(p.bytes))*time.Second/time.Duration(l.from.rate)
+		delay += f.free - l.net.now()
+	}
 	time.AfterFunc(delay, func() { l.arrive(to) })
 }
 
@@ -348,7 +359,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		case out.broken != nil:
 			err = out.broken
 		case len(p) == 0:
-		case out.size < window:
+		case out.size < c.link.window:
 			n = len(p)
 			sent, delay := c.link.packet(c.side, p)
 			c.link.send(1-c.side, sent, delay)
@@ -375,7 +386,7 @@ func (c *conn) attempt(op string, by *time.Time, try func(in, out *flow) bool, n
 		default:
 			done = try(&l.flows[c.side], &l.flows[1-c.side])
 		}
-		if before >= window && l.flows[c.side].size < window { // the other end may write again
+		if before >= l.window && l.flows[c.side].size < l.window { // the other end may write again
 			close(l.changed)
 			l.changed = make(chan struct{})
 		}

@@ -31,8 +31,11 @@ const plantedEnv = "KUBERELAY_SIM_PLANTED"
 type mutant struct {
 	name           string
 	file, old, new string // the file, named from the module's root, has the old text once
-	found          string // the kind of finding that is about it
+	found          string // the kind of finding that is about it, or byOracle
 }
+
+// byOracle marks a fault for which [TestOracleOfSharing] must fail.
+const byOracle = "findings in this world"
 
 // TestMutantsApply checks only that the planted faults fit the code and compile.
 func TestMutantsApply(t *testing.T) {
@@ -101,8 +104,15 @@ func (m mutant) hunt(t *testing.T, program string) {
 	t.Helper()
 	begin := time.Now()
 	command := exec.CommandContext(t.Context(), program, "-test.run=^TestSeeds$", "-test.timeout=1h", "-seeds=2000", "-stop", "-standstill=20s", "-kind="+m.found)
+	if m.found == byOracle {
+		command = exec.CommandContext(t.Context(), program, "-test.run=^TestOracleOfSharing$", "-plans=100")
+	}
 	command.Env = append(os.Environ(), plantedEnv+"="+m.name, "GOMAXPROCS=1", "GOGC=400")
 	output, _ := command.CombinedOutput() // fails, as it should
+	if n := strings.Count(string(output), byOracle); m.found == byOracle && n > 0 {
+		fmt.Fprintf(os.Stderr, "found in %d of 100 worlds: %s\n", n, m.name)
+		return
+	}
 	for line := range strings.Lines(string(output)) {
 		if kind := found.FindStringSubmatch(line); kind != nil && kind[1] == m.found {
 			fmt.Fprintf(os.Stderr, "found in %v: %s: %.200s\n", time.Since(begin).Round(time.Second), m.name, strings.TrimSpace(line))

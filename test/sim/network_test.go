@@ -35,6 +35,8 @@ type process struct {
 	gone           atomic.Bool
 	// latency is how long each packet of its connections takes; 0: that is drawn for each.
 	latency time.Duration
+	// rate is how many bytes a second each of its connections receives, as with fair queueing; 0: no limit.
+	rate int
 	// disturbed is when one of its connections last broke, or held something back.
 	disturbed atomic.Int64
 }

@@ -187,6 +187,9 @@ func (c *comparison) lateCalls() (count, latest int) {
 // judgeCall returns how a call has fared worse through kuberelay; "" if it has not.
 func (c *comparison) judgeCall(n int) string {
 	one, direct, relayed := c.calls[n], c.direct.outcomes[n], c.relayed.outcomes[n]
+	if one.second && c.secondToken == refusedToken {
+		return "" // it is never processed
+	}
 	if arrivals := c.relayed.arrivals(n); one.kind == writeCall && len(arrivals) > 1 {
 		return fmt.Sprintf("it came to the API server at %v", arrivals)
 	}
@@ -208,16 +211,17 @@ func (c *comparison) judgeCall(n int) string {
 			continue
 		}
 		c.judged++
+		due := want.at + excused + c.behindDownload(one, want.at)
 		what := fmt.Sprintf("directly, step %d came at %v", i, want.at.Round(time.Millisecond))
 		switch {
 		case i >= len(relayed.steps):
 			return fmt.Sprintf("%s; through kuberelay: %s", what, relayed.failure)
 		case relayed.steps[i].text != want.text:
-			return fmt.Sprintf("%s as %q; through kuberelay as %q", what, want.text, relayed.steps[i].text)
-		case relayed.steps[i].at > want.at+excused+mostLate:
+			return fmt.Sprintf("%s as %.200q; through kuberelay as %.200q", what, want.text, relayed.steps[i].text)
+		case relayed.steps[i].at > due+mostLate:
 			return fmt.Sprintf("%s; through kuberelay %v later", what, (relayed.steps[i].at - want.at).Round(time.Millisecond))
 		}
-		c.delays[n] = max(c.delays[n], relayed.steps[i].at-want.at-excused)
+		c.delays[n] = max(c.delays[n], relayed.steps[i].at-due)
 	}
 	return ""
 }
@@ -230,14 +234,17 @@ func (c *comparison) isFairStart(one call, arrived, allowed time.Duration) bool 
 			return false
 		}
 	}
+	if c.meets(backendHangs, one.at-backendLeft, one.at) {
+		return false
+	}
 	// Through a passthrough listener, the time to connect counts against the client's own limit
 	// of 10 s for a handshake.
 	return !c.faultBegins(arrived, allowed) && (c.command != "passthrough" || arrived-one.at < 10*time.Second-slack)
 }
 
 // meets reports whether a fault of a kind lasts at some time in a span.
-func (c *comparison) meets(kind faultKind, from, to time.Duration) bool {
-	return slices.ContainsFunc(c.faults, func(f fault) bool { return f.kind == kind && f.overlaps(from, to) })
+func (p *plan) meets(kind faultKind, from, to time.Duration) bool {
+	return slices.ContainsFunc(p.faults, func(f fault) bool { return f.kind == kind && f.overlaps(from, to) })
 }
 
 // faultBegins reports whether a direct client has only just escaped a fault.

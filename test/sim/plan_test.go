@@ -35,10 +35,12 @@ type plan struct {
 	requestRate    int           // the gateway answers further requests in a second with 429
 	http1          bool          // the gateway does not speak HTTP/2
 	health         string        // what the gateway does to health paths: a key of healthAnswers, or ""
+	linkRate       int           // bytes a second towards the client, for each connection; 0: no limit
 
 	// The API server.
-	fewRights bool  // the user may use only what the client asks for
-	private   reach // discovery lists other addresses, to which this happens; reachable: it lists the name's
+	secondToken string // the credential of a second client, if there is one
+	fewRights   bool   // the user may use only what the client asks for
+	private     reach  // discovery lists other addresses, to which this happens; reachable: it lists the name's
 
 	faults []fault
 	calls  []call
@@ -78,6 +80,8 @@ const (
 	noSuchName        faultKind = "the name does not exist"
 	wrongCertificate  faultKind = "the certificate is another authority's"
 	failingPlugin     faultKind = "the credential plugin fails"
+	downloadStalls    faultKind = "connections with unacknowledged data are in TCP's backoff"
+	backendHangs      faultKind = "the backend of the open connections responds only to pings"
 )
 
 // forever is the end of a fault that does not end.
@@ -110,6 +114,7 @@ type callKind string
 const (
 	readCall  callKind = "read"
 	listCall  callKind = "list"
+	pageCall  callKind = "list with kubectl's limit"
 	writeCall callKind = "write"
 	watchCall callKind = "watch"
 	logCall   callKind = "log"
@@ -123,6 +128,11 @@ type call struct {
 	burst int             // how many calls begin together
 	until time.Duration   // how long a stream is followed
 	lines []time.Duration // when the lines of a log are written
+
+	second  bool          // the second client makes the call
+	size    int           // the bytes of a download: a large response, or a watch's initial events
+	unread  time.Duration // how long the client waits before it reads the body
+	timeout time.Duration // when the client gives up; 0: after two minutes
 }
 
 func (c call) isStream() bool { return c.kind == watchCall || c.kind == logCall }
@@ -131,6 +141,12 @@ func (c call) String() string {
 	text := fmt.Sprintf("the %s at %v", c.kind, c.at)
 	if c.burst > 1 {
 		text += fmt.Sprintf(" (one of %d)", c.burst)
+	}
+	if c.second {
+		text += " of the second client"
+	}
+	if c.size > 0 {
+		text += fmt.Sprintf(" (%d bytes, read after %v)", c.size, c.unread)
 	}
 	if c.work >= time.Second {
 		text += fmt.Sprintf(" (%v of work)", c.work)
@@ -356,6 +372,8 @@ func (p *plan) String() string {
 	add(p.maxConnections > 0, fmt.Sprintf("at most %d connections", p.maxConnections))
 	add(p.connectionRate > 0, fmt.Sprintf("%d new connections a second", p.connectionRate))
 	add(p.requestRate > 0, fmt.Sprintf("%d requests a second", p.requestRate))
+	add(p.linkRate > 0, fmt.Sprintf("%d bytes a second", p.linkRate))
+	add(p.secondToken == refusedToken, "the second client's credential is refused")
 	add(p.http1, "only HTTP/1.1")
 	add(p.health != "", "health paths get "+p.health)
 	add(p.fewRights, "a user with few rights")
@@ -363,6 +381,11 @@ func (p *plan) String() string {
 	lines := []string{strings.Join(parts, "; ")}
 	for _, f := range p.faults {
 		lines = append(lines, f.String())
+	}
+	for _, c := range p.calls {
+		if c.size > 0 {
+			lines = append(lines, c.String())
+		}
 	}
 	return "\t" + strings.Join(lines, "\n\t")
 }

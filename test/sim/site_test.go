@@ -65,6 +65,9 @@ func visit(t *testing.T, p *plan, logger *zap.Logger, do func(s *site)) (finding
 	}()
 	synctest.Test(t, func(*testing.T) {
 		w := &world{scenario: scenario{Seed: p.seed}, began: time.Now()}
+		if p.secondToken != "" {
+			w.dir = newDirectory(t)
+		}
 		w.log, w.net = w.withAlarm(logger), newNetwork(w)
 		ctx, cancel := context.WithCancel(context.Background())
 		// The buckets leave room for the first probes of each address.
@@ -144,9 +147,16 @@ func (s *site) apply(f fault, on bool) {
 			l.accepted.Store(false) // the load balancer's limit is for each address
 		}
 	}
-	if f.kind == deadBackend && on {
-		for _, l := range s.net.of(func(l *link) bool { return l.accepted.Load() }) {
+	for _, l := range s.net.of(func(l *link) bool { return l.accepted.Load() }) {
+		switch {
+		case f.kind == deadBackend && on:
 			l.update(func() { l.muted = true })
+		case f.kind == backendHangs && on:
+			l.hangs.Store(&f)
+		case f.kind == downloadStalls && on:
+			l.update(func() { l.muted = l.flows[client].size > largeAfter })
+		case f.kind == downloadStalls:
+			l.heal()
 		}
 	}
 	for n, front := range s.fronts {
@@ -164,7 +174,9 @@ func (s *site) apply(f fault, on bool) {
 // newProcess adds a process whose packets take a fixed time.
 func (s *site) newProcess(name string, latency time.Duration) *process {
 	p := newProcess(name, "127.0.0.1")
-	p.latency = latency
+	if p.latency = latency; latency > nearby {
+		p.rate = s.linkRate
+	}
 	s.processes = append(s.processes, p)
 	return p
 }

@@ -117,6 +117,8 @@ func (s *site) serveAPI(w http.ResponseWriter, r *http.Request, number int) {
 		if s.wait(r.Context(), s.calls[number].work) {
 			reply(w, http.StatusOK, configMap(strconv.Itoa(number), firstVersion, ""))
 		}
+	case path == collection && s.has(etcdHangs):
+		s.wait(r.Context(), time.Minute)
 	case path == collection: // kuberelay asks before it resumes a watch
 		reply(w, http.StatusOK, map[string]any{"kind": "ConfigMapList", "apiVersion": "v1", "metadata": map[string]string{"resourceVersion": strconv.Itoa(s.versionAt(s.now()))}})
 	case isHealthCheck(r):

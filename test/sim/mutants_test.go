@@ -108,8 +108,8 @@ func (m mutant) hunt(t *testing.T, program string) {
 		command = exec.CommandContext(t.Context(), program, "-test.run=^TestOracleOfSharing$", "-plans=100")
 	}
 	command.Env = append(os.Environ(), plantedEnv+"="+m.name, "GOMAXPROCS=1", "GOGC=400")
-	output, _ := command.CombinedOutput() // fails, as it should
-	if n := strings.Count(string(output), byOracle); m.found == byOracle && n > 0 {
+	output, _ := command.CombinedOutput()                                           // fails, as it should
+	if n := strings.Count(string(output), byOracle); m.found == byOracle && n > 1 { // one may have another cause
 		fmt.Fprintf(os.Stderr, "found in %d of 100 worlds: %s\n", n, m.name)
 		return
 	}

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// etcdHangs is a fault that no generated plan has.
+const etcdHangs faultKind = "the list with which kuberelay asks for the current resource version hangs"
+
 // sharedRun is what has become of some calls through a shared listener.
 type sharedRun struct {
 	outcomes []outcome
@@ -18,6 +21,7 @@ func runShared(t *testing.T, secondToken string, calls ...call) (r sharedRun) {
 	t.Helper()
 	withProxy(t, quietPlan(1, func(p *plan) {
 		p.command, p.secondToken, p.linkRate, p.calls = "serve", secondToken, 125_000, calls
+		p.faults = []fault{{kind: etcdHangs, to: forever}}
 		p.fewRights = true // without discovery, both clients have the same upstream
 		for at := time.Second / 3; at < planLength; at += 3 * time.Second {
 			p.events = append(p.events, at)
@@ -105,7 +109,7 @@ func TestSlowFailuresReplaceAConnectionOnlyEveryTenSeconds(t *testing.T) {
 		case one.isStream():
 			lines := o.steps[1:]
 			ordered := slices.IsSortedFunc(lines, func(a, b step) int { return cmp.Or(cmp.Compare(a.text, b.text), -1) })
-			if o.ended < length || !ordered || one.kind == watchCall && len(lines) < int((o.ended-one.at)/(3*s)) {
+			if o.ended < length || !ordered || one.kind == watchCall && len(lines) < int((length-one.at)/(3*s)) {
 				t.Errorf("%v ended with %s after %v", one, o.failure, lines)
 			}
 		case one.second != (o.failure != ""):

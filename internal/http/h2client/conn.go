@@ -135,7 +135,7 @@ func callAll(funcs []func()) {
 }
 
 // closeIdle closes the connection if it has no stream. With retire, a busy one closes after its last stream.
-func (c *conn) closeIdle(retire bool) (closed bool) {
+func (c *conn) closeIdle(retire bool) {
 	c.mu.Lock()
 	idle := len(c.streams) == 0
 	c.retired, c.noNewStreams = c.retired || retire, c.noNewStreams || idle
@@ -143,7 +143,6 @@ func (c *conn) closeIdle(retire bool) (closed bool) {
 	if idle {
 		c.closeSocket() // the reader does the rest: the caller may hold a lock
 	}
-	return idle
 }
 
 // drain keeps new streams off the connection, and has it end with its last one.

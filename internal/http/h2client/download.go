@@ -6,20 +6,30 @@ import "time"
 // connection waits behind those bytes, for seconds on a slow link. This file detects such downloads; see
 // [State.Downloading]. The connection's mutex is held in all of it.
 
-// largeResponse is the size from which a response is a download.
-const largeResponse = 256 << 10
+const (
+	// largeResponse is the size from which a response is a download.
+	largeResponse = 256 << 10
+	// streamPeriod is the time in which a watch or followed log must receive that much, without a pause.
+	// Otherwise every old stream would be a download.
+	streamPeriod = 10 * time.Second
+)
 
 // progress says how much of a response has arrived.
 type progress struct {
-	bytes int64
-	last  time.Time
+	bytes  int64
+	last   time.Time
+	period time.Time // when a stream's current streamPeriod began
 }
 
 // noteData counts a DATA frame.
 func (b *Body) noteData(n int) {
 	p, now := &b.progress, b.c.lastFrame
-	if !b.short && now.Sub(p.last) >= Recently {
-		p.bytes = 0 // otherwise each event of an old watch would be a download
+	switch {
+	case b.short:
+	case now.Sub(p.last) >= Recently:
+		p.bytes, p.period = 0, now
+	case now.Sub(p.period) >= streamPeriod:
+		p.bytes, p.period = min(max(p.bytes-largeResponse, 0), largeResponse), now
 	}
 	if p.bytes, p.last = p.bytes+int64(n), now; p.bytes > largeResponse {
 		b.c.downloads[b.id] = b

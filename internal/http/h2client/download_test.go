@@ -35,6 +35,21 @@ func TestWhatCountsAsADownload(t *testing.T) {
 	}
 }
 
+func TestOnlyAFastStreamStaysADownload(t *testing.T) {
+	for perSecond, want := range map[int]bool{10 << 10: false, 64 << 10: true} {
+		play(t, func(t *testing.T, s *scene) {
+			_, p := s.watch()
+			for n := range 120 {
+				p.data(1, false, strings.Repeat("x", perSecond/2))
+				<-time.After(time.Second / 2)
+				if got := s.SharedState(time.Now()).Downloading > 0; n > 10 && got != want {
+					t.Fatalf("after %d s of %d bytes a second, downloading is %t", n/2, perSecond, got)
+				}
+			}
+		})
+	}
+}
+
 func TestShortRequestsStayOnTheConnectionToWhichTheyHaveMoved(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		_, first := s.watch()

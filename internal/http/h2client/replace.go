@@ -68,22 +68,33 @@ func (t *Transport) awaitReplacement(ctx context.Context) {
 	}
 }
 
-// retire drains a connection whose replacement is open. Watches would keep any number of such connections
-// open, so those of the oldest ones are moved.
+// retire drains a connection whose replacement is open, and all others, which may lead to the same backend.
+// Watches would keep any number of replaced connections open, so those of the oldest ones are moved.
 func (t *Transport) retire(old, next *conn) {
-	t.preferred.Store(next)
 	old.replaced.Store(true)
-	old.drain()
 	var replaced []*conn
 	for _, c := range t.connections() {
-		// An unused connection may lead to the same backend.
-		if c != next && !c.closeIdle(false) && c.replaced.Load() {
+		if c != next {
+			Conn{c}.Drain()
+		}
+		if c.replaced.Load() && c.hasLongStreams() {
 			replaced = append(replaced, c)
 		}
 	}
 	for _, c := range replaced[:max(0, len(replaced)-maxReplaced)] {
 		c.moveWatches()
 	}
+}
+
+func (c *conn) hasLongStreams() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, b := range c.streams {
+		if !b.short {
+			return true
+		}
+	}
+	return false
 }
 
 // moveWatches ends the watches that their readers can continue at once.

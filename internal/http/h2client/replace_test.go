@@ -62,6 +62,17 @@ func TestAConnectionStaysInUseIfItsReplacementIsSlowOrFails(t *testing.T) {
 	})
 }
 
+func TestANewWatchUsesNoConnectionThatIsOlderThanAReplacement(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		s.watch()
+		s.Dial()
+		spare := s.accept()
+		s.giveUpAfter(slowFailure)
+		s.accept().serves(1, s.get())
+		spare.got("end")
+	})
+}
+
 func TestTheFourthReplacementMovesTheOldestResumableWatches(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		s.evidence = func() silence.Evidence { return silence.Evidence{} } // pings may take 40 s

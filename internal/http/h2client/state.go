@@ -50,8 +50,8 @@ type State struct {
 	Busy      bool      // a short request is in flight, or its response has not been read
 	Replacing bool      // the dial that is under way will replace the connection
 
-	// Downloading is zero unless a large response is arriving on every live connection. It is then their number.
-	// Only [Transport.SharedState] sets it.
+	// Downloading is zero unless a large response is arriving on every live connection. It is then the number
+	// of connections that take streams. Only [Transport.SharedState] sets it.
 	Downloading int
 }
 
@@ -76,24 +76,26 @@ func (t *Transport) state(now time.Time, shared bool) (s State) {
 		s.DialBegan, replaced = t.dialing.began, t.dialing.replaces
 	}
 	t.mu.Unlock()
-	first, downloading := 0, 0
+	first, open := 0, 0
 	if shared {
 		first = max(0, slices.Index(conns, t.preferred.Load()))
 	}
 	for i := range conns {
-		other, download := conns[(first+i)%len(conns)].describe(s, now)
-		if other.Liveness == Live && (!shared || !download) {
-			s, downloading = other, 0
+		other, downloading := conns[(first+i)%len(conns)].describe(s, now)
+		if other.Liveness == Live && (!shared || !downloading) {
+			s, open = other, 0
 			break
 		}
-		if other.Liveness == Live {
-			downloading++
+		if other.Liveness != None {
+			open++
 		}
 		if other.Liveness > s.Liveness {
 			s = other
 		}
 	}
-	s.Downloading, s.Replacing = downloading, replaced != nil && replaced == s.Conn.c
+	if s.Replacing = replaced != nil && replaced == s.Conn.c; s.Liveness == Live {
+		s.Downloading = open
+	}
 	s.LastGoAway = t.LastGoAway() // read last, in case it has just retired a connection
 	return s
 }

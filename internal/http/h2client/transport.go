@@ -38,7 +38,7 @@ type Transport struct {
 
 	lastGoAway   atomic.Pointer[time.Time]
 	short        atomic.Int32         // the sum of conn.short
-	preferred    atomic.Pointer[conn] // the connection of the latest short request, or its replacement
+	preferred    atomic.Pointer[conn] // the connection of the latest short request
 	replacements ReplaceLimit
 
 	mu         sync.Mutex // guards the rest

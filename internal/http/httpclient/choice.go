@@ -20,7 +20,7 @@ const (
 	dialBacklog = 16
 	// underLoad is the number of concurrent reads in the pool at which none uses HTTP/2, to save CPU.
 	underLoad = 2
-	// maxDownloading is the number of HTTP/2 connections with a download at which a write opens no other.
+	// maxDownloading is the number of HTTP/2 connections at which a write opens no other to avoid a download.
 	maxDownloading = 3
 	// http2Backoff is how long writes use the pool after an HTTP/2 dial has failed.
 	http2Backoff = time.Second

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
@@ -104,15 +105,21 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 		return source.Answer{}, err
 	}
 	q.refusing, q.suspect = c.serversRefusing(with), q.suspect || c.refusals.expected(with, lease)
-	got, at, err := c.call(ctx, lease, q)
-	defer func() { c.refusals.note(with, lease, got.Status) }()
+	var got source.Answer
+	var at string
+	send := func() {
+		sent := time.Now()
+		got, at, err = c.call(ctx, lease, q)
+		c.refusals.note(with, lease, sent, got.Status)
+	}
+	send()
 	if got.Status != http.StatusUnauthorized {
 		return got, err
 	}
 	q.suspect = true
 	if newer, refused := with.Refused(ctx, lease); refused == nil { // otherwise the log says why there is none
 		lease = newer
-		if got, at, err = c.call(ctx, lease, q); got.Status != http.StatusUnauthorized {
+		if send(); got.Status != http.StatusUnauthorized {
 			return got, err
 		}
 	}

@@ -30,13 +30,14 @@ func (r *refusals) expected(with Credentials, lease *auth.Lease) bool {
 	return ok && cmp.Or(last.(refusal).lease, lease) == lease
 }
 
-// note records the status of an API server's response to a lease, or 0 if there was none.
-func (r *refusals) note(with Credentials, lease *auth.Lease, status int) {
+// note records the status of an API server's response to a lease that was sent at the given time, or 0 if
+// there was none.
+func (r *refusals) note(with Credentials, lease *auth.Lease, sent time.Time, status int) {
 	credential := configured(with)
 	last, known := r.latest.Load(credential)
 	switch {
 	case status != http.StatusUnauthorized:
-		if known && status != 0 && !Transient(status) {
+		if known && status != 0 && !Transient(status) && !sent.Before(last.(refusal).at) {
 			r.latest.Delete(credential)
 		}
 		return
@@ -57,7 +58,7 @@ func (x *exchange) noteRefusal() {
 	status := x.at.resp.StatusCode
 	othersRefusal := status == http.StatusUnauthorized && x.at.outcome != outcomeUnauthorized // such as a webhook's
 	if x.out.injected && !x.shared.joined && !othersRefusal {
-		x.Cluster.refusals.note(x.Sender.Credentials(), x.Lease, status)
+		x.Cluster.refusals.note(x.Sender.Credentials(), x.Lease, x.at.sent, status)
 	}
 }
 

@@ -59,7 +59,7 @@ func (s *Stream) giveUp(l *loss) state {
 		s.client.finish()
 		return ended
 	case errors.Is(err, errEndedEarly) && cause == nil && s.client.Target.Verb == "watch",
-		l.reason == resumeShared && whole:
+		(l.reason == resumeShared || l.moved()) && whole:
 		return s.complete()
 	case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && s.sendWatchError():
 		s.client.Result.BrokenBy = err

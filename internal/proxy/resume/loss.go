@@ -43,8 +43,11 @@ func newLoss(r *forward.Request, err, cause error) *loss {
 // blamesServer reports whether the API server is at fault, so that the stream should be resumed at
 // another one.
 func (l *loss) blamesServer() bool {
-	return l.mayHaveRestarted() && l.reason != resumeUnread && !errors.Is(l.err, h2client.ErrMoved)
+	return l.mayHaveRestarted() && l.reason != resumeUnread && !l.moved()
 }
+
+// moved reports whether kuberelay has ended a working watch, only to close its connection.
+func (l *loss) moved() bool { return errors.Is(l.err, h2client.ErrMoved) }
 
 // mayHaveRestarted reports whether the stream's server may have lost its state since the client's last event.
 func (l *loss) mayHaveRestarted() bool { return l.reason != resumeShared && l.reason != resumePlain }

@@ -156,7 +156,10 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	var err error
 	mayBeRestored := q.mayHaveRestarted() || at != q.from || time.Since(q.began) > forward.VersionAge
 	if resp.StatusCode == http.StatusOK && mayBeRestored {
-		err = q.checkRestored()
+		// The check needs etcd. A moved watch would have outlasted an outage of etcd on its old connection.
+		if err = q.checkRestored(); q.moved() && !errors.Is(err, errRestored) {
+			err = nil
+		}
 	}
 	if log, ok := q.follower.(*followedLog); ok && resp.StatusCode == http.StatusOK && q.reason != resumePlain {
 		err = log.checkInstance()

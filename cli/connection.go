@@ -38,6 +38,8 @@ type connection struct {
 	missing atomic.Pointer[string] // see warnings
 	absent  atomic.Bool            // the last load found no kubeconfig at all
 	named   atomic.Bool            // some load has found a server other than client-go's default
+
+	plainHTTP atomic.Bool // the last load found a server without TLS
 }
 
 // addFlags adds the flags to fs. Those that only affect other commands of kubectl go
@@ -71,7 +73,23 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 // --follow-kubeconfig, later loads keep the context of the first load.
 func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
 	c.pinned, c.follows = !flags.FollowKubeconfig, flags.FollowKubeconfig
+	flags.Servers = c.promoteServer(flags.Servers)
 	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login})
+}
+
+// promoteServer makes the first of --servers act as --server if nothing else names a server. It returns the
+// servers that remain. Errors are left to [config.ProxyFlags.Configuration].
+func (c *connection) promoteServer(servers []string) []string {
+	if len(servers) == 0 {
+		return nil
+	}
+	first, invalid := config.ParseServer(servers[0])
+	_, err := c.load()
+	if _, current, _ := c.currentContext(); invalid != nil || err != nil || c.named.Load() || current.Cluster != "" {
+		return servers
+	}
+	c.overrides.ClusterInfo.Server = first.String()
+	return servers[1:]
 }
 
 // loader returns the loader for the kubeconfig files.
@@ -105,6 +123,7 @@ func (c *connection) load() (*rest.Config, error) {
 		return nil, unusableError{errors.New(text), text}
 	}
 	c.absent.Store(fallback && !slices.ContainsFunc(c.rules().GetLoadingPrecedence(), exists))
+	c.plainHTTP.Store(!rest.IsConfigTransportTLS(*loaded))
 	loaded.Timeout = 0 // --request-timeout is for kubectl's own requests, not for those of a proxy's clients.
 	return loaded, nil
 }
@@ -175,8 +194,8 @@ func (c *connection) rules() *clientcmd.ClientConfigLoadingRules {
 	return r
 }
 
-// warnings reports files that KUBECONFIG names but the last load did not find, and that
-// there is no kubeconfig at all.
+// warnings reports files that KUBECONFIG names but the last load did not find, that
+// there is no kubeconfig at all, and that a token is dropped.
 func (c *connection) warnings() (w []string) {
 	if text := c.missing.Load(); text != nil {
 		w = append(w, *text+" (named by KUBECONFIG)")
@@ -184,7 +203,20 @@ func (c *connection) warnings() (w []string) {
 	if text := c.fallback(); text != "" {
 		w = append(w, text)
 	}
+	if c.plainHTTP.Load() && c.hasToken() {
+		w = append(w, "the server's URL is plain HTTP, so the token is not sent, as with kubectl: use an https URL")
+	}
 	return w
+}
+
+// hasToken reports whether the flags or the kubeconfig's user have a token, or a plugin that may return one.
+func (c *connection) hasToken() bool {
+	_, current, _ := c.currentContext()
+	user := new(api.AuthInfo)
+	if k, err := c.loader().Load(); err == nil {
+		user = cmp.Or(k.AuthInfos[current.AuthInfo], user)
+	}
+	return cmp.Or(c.overrides.AuthInfo.Token, user.Token, user.TokenFile) != "" || user.Exec != nil || user.AuthProvider != nil
 }
 
 // fallback returns a warning if the last load found no kubeconfig and used localhost:8080, as kubectl

@@ -34,6 +34,10 @@ type IdentityError struct {
 	Withheld bool
 	// Unfamiliar is true if Withheld is, and the body is not a Kubernetes object but, say, a web page.
 	Unfamiliar bool
+	// Generic is true if Unfamiliar is, and the status is 200 or 404, as from a test server.
+	Generic bool
+	// Kubernetes is true if the body is a Kubernetes object, such as a Status.
+	Kubernetes bool
 	// ServerError is true for a 5xx response.
 	ServerError bool
 	// Throttled is true for a 429 response.
@@ -86,7 +90,9 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	default:
 		e.Withheld = true
 	}
-	e.Unfamiliar = e.Withheld && !isKubernetesObject(res.body)
+	e.Kubernetes = isKubernetesObject(res.body)
+	e.Unfamiliar = e.Withheld && !e.Kubernetes
+	e.Generic = e.Unfamiliar && (res.code == http.StatusOK || res.code == http.StatusNotFound)
 	e.Throttled = res.code == http.StatusTooManyRequests
 	return "", e
 }

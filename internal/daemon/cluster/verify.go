@@ -84,6 +84,9 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 		c.log.Warn("the kubeconfig's server leads to another cluster than before; requests go there from now on",
 			zap.String("uid", effects.UID), zap.String("previous", effects.PreviousUID))
 	}
+	if effects.TestServers {
+		c.log.Warn("the servers do not respond as Kubernetes does; using the named ones as test servers, without verification")
+	}
 	if effects.SaveUID {
 		c.cache.saveUID(m.identity.origin, effects.UID)
 	}

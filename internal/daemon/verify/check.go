@@ -115,7 +115,10 @@ func (r *Record) readReport(report *hosts.Report, now time.Time) response {
 // SetUID records the result of a UID request that was sent with a credential. If uid is empty, failure
 // says why.
 func (c *Check) SetUID(uid string, failure health.IdentityError, credential source.Identity, now time.Time) {
-	c.response = response{uid: uid, err: &failure, credential: credential, noCredential: failure.Unauthenticated}
+	c.response = response{
+		uid: uid, err: &failure, credential: credential, noCredential: failure.Unauthenticated,
+		generic: failure.Generic, kubernetes: failure.Kubernetes,
+	}
 	switch {
 	case uid != "":
 		c.response.kind = hasUID
@@ -129,7 +132,7 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	defer r.tracker.mu.Unlock()
 	switch mayBeStarting := r.codeAtRead != c.probe.Code; {
 	case uid != "", mayBeStarting && !failure.Throttled:
-	case failure.Unfamiliar && c.before.exempt():
+	case failure.Unfamiliar && c.before.exempt() && !r.tracker.testServers.inUse:
 		delay = time.Minute // a gateway's error page is unlikely to change
 	case failure.Throttled, c.before.exempt(), c.before.state == Verified && !failure.Withheld:
 		delay = max(delay, readRetryInterval)
@@ -144,6 +147,7 @@ type Effects struct {
 	SaveUID     bool   // save the UID for the next process
 	CloseIdle   bool   // close the address's idle connections; a host's stay open when a reload changes its cluster
 	ProbeOthers bool   // probe the other addresses, whose checks may have another result now
+	TestServers bool   // warn that test servers are used without verification from now on
 }
 
 // Finish applies the check to the address and the cluster. An error says why the address must not get
@@ -153,6 +157,8 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.notify()
+	allowedTestServers := t.allowsTestServers()
+	r.noteTestServer(c.response)
 	a, oldEpoch, oldUID, wasFailing := r.snapshot(now), t.epoch, t.uid, r.failing
 	c.response.ready, c.response.listedHost = c.probe.Regular && c.probe.Kind == health.Pass, c.probe.ListedHost
 
@@ -172,7 +178,10 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
 	primaryJustFailed := a.Primary && r.failing && !wasFailing
-	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified()
+	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified() || t.allowsTestServers() != allowedTestServers
+	if a.namedTestServer && !t.testServers.inUse {
+		e.TestServers, t.testServers.inUse = true, true
+	}
 	if t.uid != "" && t.uid != oldUID {
 		e.PreviousUID = oldUID
 	}

@@ -40,6 +40,7 @@ type Record struct {
 	nextRead     time.Time  // probes do not request the UID before this time
 	codeAtRead   int        // the HTTP status of the probe that last requested the UID
 	noCredential bool       // the UID cannot be requested, for lack of a credential that the address accepts
+	testServer   bool       // it has responded to the UID request as a test server
 	emptySince   time.Time  // since when a host's reports have had no UID
 	writeCheck   writeCheck // the latest check that a write has started
 }
@@ -71,7 +72,7 @@ func (r *Record) Invalidate(now time.Time) {
 
 func (r *Record) invalidate(now time.Time) {
 	r.expire(now)
-	r.emptySince, r.nextRead = time.Time{}, time.Time{}
+	r.emptySince, r.nextRead, r.testServer = time.Time{}, time.Time{}, false
 	r.invalidations++
 }
 
@@ -107,10 +108,11 @@ func (r *Record) removed() bool { return r.tracker.records[r.key] != r }
 // snapshot describes an address, and its relation to the cluster's other addresses, at one moment.
 type snapshot struct {
 	Address
-	state         State
-	sole          bool // it is primary, and the cluster has never had another address
-	primariesFail bool // every primary address has failed its latest probe
-	otherVerified bool // another address is Verified and not DOWN
+	state           State
+	sole            bool // it is primary, and the cluster has never had another address
+	primariesFail   bool // every primary address has failed its latest probe
+	otherVerified   bool // another address is Verified and not DOWN
+	namedTestServer bool // see [testServers]
 }
 
 // snapshot returns the zero value for a removed record, which therefore is not exempt and cannot
@@ -121,6 +123,7 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	}
 	s := snapshot{Address: r.address, state: r.state(now), primariesFail: true}
 	s.sole = s.Primary && !r.tracker.multiAddress
+	s.namedTestServer = s.Configured && r.testServer && r.tracker.allowsTestServers()
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
 			s.primariesFail = s.primariesFail && (!other.address.Primary || other.failing)
@@ -131,7 +134,7 @@ func (r *Record) snapshot(now time.Time) snapshot {
 }
 
 // exempt reports whether the address gets connections without being Verified: it is primary, and no
-// address is known to be better.
+// address is known to be better, or it is a test server.
 func (s snapshot) exempt() bool {
-	return s.Primary && s.state != Foreign && (s.sole || !s.otherVerified)
+	return s.Primary && s.state != Foreign && (s.sole || !s.otherVerified) || s.namedTestServer
 }

@@ -10,14 +10,15 @@ import (
 
 // response is what one check has found out about the cluster behind an address.
 type response struct {
-	kind         responseKind
-	uid          string          // set if kind is hasUID
-	err          error           // why there is no UID
-	credential   source.Identity // the credential of the UID request
-	noCredential bool            // kuberelay has no credential that the address accepts
-	hostReport   bool            // it is a host's report; a host reads the UID with its own credential
-	listedHost   bool            // see [Probe.ListedHost]
-	ready        bool            // the probe passed; otherwise a 403 means little, as a starting server forbids everything
+	kind                responseKind
+	uid                 string          // set if kind is hasUID
+	err                 error           // why there is no UID
+	credential          source.Identity // the credential of the UID request
+	noCredential        bool            // kuberelay has no credential that the address accepts
+	generic, kubernetes bool            // see [health.IdentityError]
+	hostReport          bool            // it is a host's report; a host reads the UID with its own credential
+	listedHost          bool            // see [Probe.ListedHost]
+	ready               bool            // the probe passed; otherwise a 403 means little, as a starting server forbids everything
 }
 
 type responseKind uint8

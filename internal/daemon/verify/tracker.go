@@ -25,6 +25,8 @@ type Tracker struct {
 	firstServer  string          // the [Address.Server] that first returned uid
 	strictWrites bool            // a second server has returned uid, so no write is exempt from verification
 	readWith     source.Identity // the credential that last read uid; zero if a host reported it
+
+	testServers testServers
 }
 
 // NewTracker returns a tracker without addresses. savedUID may be empty. urlChanged is true if this

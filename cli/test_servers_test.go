@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+)
+
+// testServer responds to any path with its name.
+func testServer(t *testing.T, name string) *httptest.Server {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, name) }))
+	t.Cleanup(s.Close)
+	return s
+}
+
+func TestTestServersNeedNoKubeconfig(t *testing.T) {
+	t.Parallel()
+	a, b, c := testServer(t, "a"), testServer(t, "b"), testServer(t, "c")
+	p := serveWith(t, "--port=0", "--kubeconfig="+os.DevNull, "--policy=round-robin", "--token=dropped",
+		"--servers="+a.URL+","+b.URL+","+c.URL)
+	transport, used := &http.Transport{DisableKeepAlives: true}, map[string]bool{}
+	read := func() string { return get(t, transport, "http://"+p.address+"/api/v1/pods") }
+	testdaemon.Eventually(t, "each server to get a request", func() bool {
+		used[read()] = true
+		return used["a"] && used["b"] && used["c"]
+	})
+	a.Close()
+	for range 6 {
+		if got := read(); got != "b" && got != "c" {
+			t.Errorf("after the first server has stopped: %s", got)
+		}
+	}
+	p.signal(syscall.SIGTERM)
+	log := p.wait().stderr
+	for text, want := range map[string]int{"without verification": 1, "the token is not sent": 1, "localhost:8080": 0, "dropped": 0} {
+		if strings.Count(log, text) != want {
+			t.Errorf("want %q %d times in:\n%s", text, want, log)
+		}
+	}
+}
+
+func TestServersDoesNotReplaceTheKubeconfigsServer(t *testing.T) {
+	for _, server := range []string{"http://localhost:8080", "https://api.test"} {
+		c := connection{kubeconfig: filepath.Join(t.TempDir(), "config")}
+		text := `{kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "` + server + `"}}]}`
+		if err := os.WriteFile(c.kubeconfig, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if left := c.promoteServer([]string{"https://other.test"}); len(left) != 1 || c.overrides.ClusterInfo.Server != "" {
+			t.Errorf("%s was replaced", server)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package verify
+
+// A test server responds to the UID request with a 200 or 404 that is not Kubernetes's, so it can never be
+// verified. If the kubeconfig's server is one, there is no cluster to protect, and the test servers that the user
+// has named are exempt too.
+
+// testServers is what a [Tracker] knows for that exemption.
+type testServers struct {
+	primary  bool // the latest primary address that responded is a test server
+	ruledOut bool // some address has responded as Kubernetes, or has asked for a credential
+	inUse    bool // the exemption has applied to some address
+}
+
+// allowsTestServers reports whether the exemption applies to the cluster.
+func (t *Tracker) allowsTestServers() bool {
+	return t.testServers.primary && !t.testServers.ruledOut && t.uid == "" && t.savedUID == ""
+}
+
+// noteTestServer records whether a response is a test server's. An error leaves that as it was.
+func (r *Record) noteTestServer(resp response) {
+	known := &r.tracker.testServers
+	switch {
+	case r.removed():
+	case resp.kind == hasUID, resp.kubernetes, resp.hostReport, resp.noCredential:
+		known.ruledOut = true
+	case resp.kind != noResponse:
+		if r.testServer = resp.generic; r.address.Primary {
+			known.primary = resp.generic
+		}
+	}
+}

@@ -44,7 +44,7 @@ fmt: ## Format the code.
 	@hack/lint.sh fmt
 
 .PHONY: try
-try: ## Watch kuberelay outlive fake API servers, without a cluster.
+try: ## See kuberelay work with fake API servers, without a cluster.
 	@echo "building it (1 to 3 minutes the first time)"
 	@go build -ldflags=-w -o bin/try ./test/try && exec bin/try $(ARGS)
 

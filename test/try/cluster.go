@@ -41,9 +41,9 @@ func newCluster(t testing.TB) *cluster {
 // podsPerDeath is the number of new pods between the deaths of two API servers.
 const podsPerDeath = 3
 
-// live adds pods and kills servers until ctx ends, and prints what both watches say of each pod.
-// The first to die is the kubeconfig's server, and then always the one that kuberelay uses.
-func (c *cluster) live(ctx context.Context, every time.Duration, kubectl, kuberelay *watch, out io.Writer) {
+// failOver adds pods, kills two servers in turn, and prints what both watches say of each pod.
+// The first to die is the kubeconfig's server, and then the one that kuberelay uses.
+func (c *cluster) failOver(ctx context.Context, every time.Duration, kubectl, kuberelay *watch, out io.Writer) {
 	const row = "%-22s%-28s%s\n"
 	fmt.Fprintf(out, row, "", "kubectl proxy", "kuberelay proxy")
 	dead := 0
@@ -65,6 +65,9 @@ func (c *cluster) live(ctx context.Context, every time.Duration, kubectl, kubere
 		if n > podsPerDeath {
 			fmt.Fprintf(out, "restart API server %d\n", dead+1)
 			c.servers[dead].Up()
+			if n > 2*podsPerDeath {
+				return
+			}
 			dead = c.history.Serving() % len(c.servers) // the replicas of allPods come first
 		}
 		fmt.Fprintf(out, "kill API server %d\n", dead+1)

@@ -1,6 +1,5 @@
-// Command try shows kuberelay at work within seconds, beside kubectl proxy. The cluster
-// behind both is made of three API servers that are fakes: they know a few pods, and this
-// program kills one after the other.
+// Command try shows kuberelay at work within a minute, in front of three fake API servers. First it kills
+// servers under kuberelay proxy and kubectl proxy. Then it runs two hosts of kuberelay serve.
 package main
 
 import (
@@ -10,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -19,8 +19,8 @@ import (
 
 func main() {
 	actAsProxy()
-	o := options{}
-	flag.DurationVar(&o.every, "every", 2*time.Second, "time between two new pods")
+	o := options{system: runtime.GOOS}
+	flag.DurationVar(&o.every, "every", time.Second, "time between two new pods")
 	duration := flag.Duration("for", 0, "how long to run; 0: until Ctrl-C")
 	flag.Parse()
 	if err := tryFor(*duration, o); err != nil {
@@ -38,10 +38,16 @@ func tryFor(duration time.Duration, o options) error {
 		ctx, cancel = context.WithTimeout(ctx, duration)
 		defer cancel()
 	}
-	return try(ctx, o, os.Stdout)
+	if err := try(ctx, o, os.Stdout); ctx.Err() == nil {
+		return err
+	}
+	return nil // an interrupted step has not failed
 }
 
-type options struct{ every time.Duration }
+type options struct {
+	every  time.Duration
+	system string // a value of GOOS
+}
 
 // try runs until ctx ends.
 func try(ctx context.Context, o options, out io.Writer) error {
@@ -49,25 +55,35 @@ func try(ctx context.Context, o options, out io.Writer) error {
 		c := newCluster(t)
 		kubeconfig := c.servers[0].Kubeconfig("a-token")
 		kubectl := startProxy(t, kubectlCommand, kubeconfig)
-		relay, admin := startRelay(t, kubeconfig, len(c.servers))
-		fmt.Fprintf(out, introduction, relay, admin)
-		c.live(ctx, o.every, &watch{url: kubectl + defaultPods}, &watch{url: relay + allPods}, out)
+		relay := startRelay(t, kubeconfig, len(c.servers))
+		fmt.Fprint(out, introduction)
+		c.failOver(ctx, o.every, &watch{url: kubectl + defaultPods}, &watch{url: relay.url + allPods}, out)
+		if ctx.Err() != nil {
+			return
+		}
+		if o.system == "linux" {
+			showHosts(t, c, out)
+		} else {
+			fmt.Fprintln(out, "\nThe rest needs kuberelay serve, which runs only on Linux.")
+		}
+		fmt.Fprintf(out, conclusion, relay.url, relay.admin)
+		<-ctx.Done()
 	})
 }
 
 const introduction = `
-kuberelay serves %[1]s, in front of three API servers. They are fakes
-that this program runs: to see a real cluster, run make demo.
+This program runs three fake API servers. To see a real cluster, run make demo.
 
-In another terminal:
+First, a failover. Below are two watches, through kubectl proxy and through
+kuberelay proxy. Both have the same kubeconfig, which names API server 1.
+
+`
+
+const conclusion = `
+kuberelay proxy needs no token. Its status page is %[2]s/
 
   curl %[1]s/api/v1/namespaces/default/pods
-  curl -N '%[1]s/api/v1/pods?watch=true'
-  kubectl --server=%[1]s get pods --watch
+  kubectl --server=%[1]s get pods
 
-Or open the status page, %[2]s/
-
-Below are two watches, through kubectl proxy and through kuberelay. Both have
-the same kubeconfig, which names API server 1. Ctrl-C ends everything.
-
+Ctrl-C ends everything.
 `

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	kubectl "k8s.io/kubectl/pkg/proxy"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/cli"
 	"github.com/kuberelay/kuberelay/internal/testing/launch"
 )
@@ -30,10 +30,10 @@ const (
 	kubectlCommand = "kubectl-proxy"
 )
 
-// actAsProxy does not return if the arguments name one of the proxies.
+// actAsProxy does not return if the arguments name kubectl proxy or a command of kuberelay.
 func actAsProxy() {
 	switch {
-	case len(os.Args) > 1 && os.Args[1] == relayCommand:
+	case len(os.Args) > 1 && os.Args[1] != kubectlCommand && !strings.HasPrefix(os.Args[1], "-"):
 		os.Exit(cli.Run(os.Args, os.Stdout, os.Stderr))
 	case len(os.Args) > 2 && os.Args[1] == kubectlCommand:
 		fmt.Fprintln(os.Stderr, kubectlProxy(os.Args[2]))
@@ -63,17 +63,25 @@ func kubectlProxy(kubeconfig string) error {
 	return server.ServeOnListener(listener)
 }
 
-// startRelay returns the URLs of kuberelay and of its status page, once it has found all servers.
-func startRelay(t testing.TB, kubeconfig string, servers int) (url, admin string) {
-	admin, port := free(t, usualAdmin), strings.TrimPrefix(free(t, usualAddress), "127.0.0.1:")
-	url = startProxy(t, relayCommand, "--kubeconfig="+kubeconfig, "--port="+port, "--admin-address="+admin, "--log-level=error")
-	admin = "http://" + admin
-	for deadline := time.Now().Add(time.Minute); readyServers(admin) < servers; time.Sleep(20 * time.Millisecond) {
+// relay is a running kuberelay.
+type relay struct{ url, admin string }
+
+// startRelay starts kuberelay proxy, and waits until it has found all servers.
+func startRelay(t testing.TB, kubeconfig string, servers int) relay {
+	address, port := free(t, usualAdmin), strings.TrimPrefix(free(t, usualAddress), "127.0.0.1:")
+	r := relay{admin: "http://" + address}
+	r.url = startProxy(t, relayCommand, "--kubeconfig="+kubeconfig, "--port="+port, "--admin-address="+address, "--log-level=error")
+	await(t, "kuberelay proxy has not found all API servers", func() bool { return r.readyServers() == servers })
+	return r
+}
+
+// await polls a condition. It fails with the given text after a minute.
+func await(t testing.TB, failure string, done func() bool) {
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 		if t.Context().Err() != nil || time.Now().After(deadline) {
-			t.Fatalf("kuberelay has not found all %d API servers", servers)
+			t.Fatal(failure)
 		}
 	}
-	return url, admin
 }
 
 // startProxy runs this program with the arguments, and returns the URL at which it serves.
@@ -104,19 +112,31 @@ func free(t testing.TB, preferred string) string {
 	return address
 }
 
-// readyServers returns the number of API servers that kuberelay's status has as READY.
-func readyServers(admin string) int {
-	resp, err := http.Get(admin + "/api/v1/status")
-	if err != nil {
-		return 0
+// status returns the zero value if kuberelay does not respond.
+func (r relay) status() (s admin.Status) {
+	if resp, err := http.Get(r.admin + "/api/v1/status"); err == nil {
+		_ = json.NewDecoder(resp.Body).Decode(&s)
+		_ = resp.Body.Close()
 	}
-	defer resp.Body.Close()
-	type server struct{ State string }
-	var status struct {
-		Clusters []struct{ Upstreams []server }
+	return s
+}
+
+// servers returns the status of each API server, by address.
+func (r relay) servers() map[string]admin.UpstreamStatus {
+	all := map[string]admin.UpstreamStatus{}
+	for _, c := range r.status().Clusters {
+		for _, u := range c.Upstreams {
+			all[u.ID] = u
+		}
 	}
-	if json.NewDecoder(resp.Body).Decode(&status) != nil || len(status.Clusters) == 0 {
-		return 0
+	return all
+}
+
+func (r relay) readyServers() (n int) {
+	for _, u := range r.servers() {
+		if u.State == "READY" {
+			n++
+		}
 	}
-	return len(slices.DeleteFunc(status.Clusters[0].Upstreams, func(s server) bool { return s.State != "READY" }))
+	return n
 }

@@ -5,6 +5,9 @@ import (
 	"context"
 	"io"
 	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -15,22 +18,27 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestTheWatchGoesOn reads what a user would, until an event follows the death of two API servers.
-func TestTheWatchGoesOn(t *testing.T) {
+// output returns what a user reads on a system, until the program only waits. The test fails if a step does.
+func output(t *testing.T, system string) string {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	in, out := io.Pipe()
 	ended := make(chan error, 1)
 	go func() {
-		ended <- try(ctx, options{every: 100 * time.Millisecond}, out)
+		ended <- try(ctx, options{every: 100 * time.Millisecond, system: system}, out)
 		_ = out.Close()
 	}()
 	var seen string
-	for lines := bufio.NewScanner(in); !strings.Contains(seen, "create pod web-7") && lines.Scan(); {
+	for lines := bufio.NewScanner(in); !strings.Contains(seen, "Ctrl-C") && lines.Scan(); {
 		line := lines.Text()
 		seen += line + "\n"
 		if pod, ok := strings.CutPrefix(line, "create pod "); ok && !strings.HasSuffix(line, "ADDED "+strings.Fields(pod)[0]) {
 			t.Errorf("the watch through kuberelay does not have the pod: %s", line)
+		}
+		if words := strings.Fields(line); len(words) > 0 && strings.HasSuffix(words[0], "/kuberelay") {
+			if said, err := exec.Command(words[0], words[1:]...).CombinedOutput(); err != nil {
+				t.Errorf("%s: %v\n%s", line, err, said)
+			}
 		}
 	}
 	cancel()
@@ -41,21 +49,31 @@ func TestTheWatchGoesOn(t *testing.T) {
 	if strings.Count(seen, "kill API server") != 2 || !strings.Contains(seen, "create pod web-7") {
 		t.Errorf("no pod follows the death of two API servers:\n%s", seen)
 	}
-	if want := outputInTheREADME(t); !strings.Contains(seen, want) {
-		t.Errorf("the README shows\n%s\nbut the output is\n%s", want, seen)
-	}
+	return seen
 }
 
-// outputInTheREADME returns the lines that follow the command in its block.
-func outputInTheREADME(t *testing.T) string {
+func TestTheOutputIsTheREADMEs(t *testing.T) {
 	readme, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, block, _ := strings.Cut(string(readme), "\n$ make try\n")
 	block, _, _ = strings.Cut(block, "```")
-	if !strings.Contains(block, "kill API server") {
-		t.Fatal("the README shows no failover after $ make try")
+	failover, steps, _ := strings.Cut(block, "...\n")
+	if !strings.Contains(failover, "kill API server") || strings.Count(steps, "\n") != 4 {
+		t.Fatal("the README does not show a failover and four steps after $ make try")
 	}
-	return block
+	// A hedged read changes the counts, which each step has judged by itself.
+	counts := regexp.MustCompile(`\b[1-9]\d?\b`)
+	seen := output(t, runtime.GOOS)
+	hasSteps := strings.Contains(counts.ReplaceAllString(seen, "N"), counts.ReplaceAllString(steps, "N"))
+	if !strings.Contains(seen, failover) || hasSteps != (runtime.GOOS == "linux") {
+		t.Errorf("the README shows\n%s\nbut the output is\n%s", block, seen)
+	}
+}
+
+func TestOtherSystemsGetTheFailoverAndTheReason(t *testing.T) {
+	if seen := output(t, "darwin"); !strings.Contains(seen, "only on Linux") || strings.Contains(seen, "host-1") {
+		t.Error(seen)
+	}
 }

@@ -249,6 +249,7 @@ func TestStatusDocument(t *testing.T) {
   "version": "v1.2.3",
   "startedAt": "2026-01-02T03:00:00Z",
   "uptimeSeconds": 42,
+  "problems": [],
   "clusters": [
     {
       "name": "prod",

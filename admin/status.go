@@ -16,6 +16,7 @@ type Status struct {
 	UptimeSeconds int64            `json:"uptimeSeconds"`
 	Draining      bool             `json:"draining,omitempty"` // the process is stopping
 	Stalled       []StallStatus    `json:"stalled,omitempty"`  // parts of the process that are stuck
+	Problems      []Problem        `json:"problems"`           // what the rest of the status shows to be wrong, the most severe first
 	Clusters      []ClusterStatus  `json:"clusters"`
 	Listeners     []ListenerStatus `json:"listeners"`
 	InFlight      InFlightStatus   `json:"inFlight"`
@@ -57,6 +58,14 @@ type Status struct {
 	Decisions DecisionsStatus `json:"decisions,omitzero"` // revocations, drains, access requests and removals of hosts
 
 	Events []Event `json:"events"` // the last 200, the latest first
+}
+
+// Problem is something that an operator should look at.
+type Problem struct {
+	Severity string `json:"severity"` // error if kuberelay status exits with 3 for it, warning if it does so with --strict, and otherwise notice
+	Check    string `json:"check"`    // the name under which kuberelay doctor reports it
+	Cause    string `json:"cause"`    // what is wrong; further lines have details
+	Remedy   string `json:"remedy"`   // what to do
 }
 
 // StallStatus is a part of the process that is stuck, because of a bug in
@@ -186,6 +195,7 @@ func (s Status) tidy() Status {
 	for i := range s.Stalled {
 		s.Stalled[i].Since = s.Stalled[i].Since.UTC()
 	}
+	s.Problems = append([]Problem{}, s.Problems...)
 	s.Listeners = append([]ListenerStatus{}, s.Listeners...)
 	s.Clusters = append([]ClusterStatus{}, s.Clusters...)
 	for i := range s.Clusters {

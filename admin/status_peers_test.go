@@ -25,7 +25,7 @@ func TestStatusOfPeers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `{"version":"","node":"bastion-1","uptimeSeconds":0,"clusters":[],"listeners":[],"inFlight":{"requests":0,"watches":0,"logs":0,"upgrades":0},"clients":[],"credentials":[],"grants":[],` +
+	want := `{"version":"","node":"bastion-1","uptimeSeconds":0,"problems":[],"clusters":[],"listeners":[],"inFlight":{"requests":0,"watches":0,"logs":0,"upgrades":0},"clients":[],"credentials":[],"grants":[],` +
 		`"peers":[{"name":"bastion-1","address":"10.1.0.1:7946","self":true,"state":"alive","keyIDs":["ab12"],"udp":"ok","observations":[]},` +
 		`{"name":"bastion-2","address":"10.1.0.2:7946","nameConflict":"10.1.0.9:7946","state":"dead","version":"v1","configHash":"abc","keyIDs":[],"adminAddress":"10.1.0.2:9801",` +
 		`"lastHeard":"2026-01-02T03:00:00Z","udp":"unknown","observations":[{"cluster":"prod","upstream":"10.0.0.11:6443","state":"READY","since":"2026-01-02T03:00:00Z"}]}],` +

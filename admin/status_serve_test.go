@@ -37,7 +37,7 @@ func TestStatusOfServe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `{"version":"","uptimeSeconds":0,"clusters":[],"listeners":[{"name":"team","address":"127.0.0.1:8443","mode":"shared","cluster":"prod","identify":["bearer"],"tls":true}],` +
+	want := `{"version":"","uptimeSeconds":0,"problems":[],"clusters":[],"listeners":[{"name":"team","address":"127.0.0.1:8443","mode":"shared","cluster":"prod","identify":["bearer"],"tls":true}],` +
 		`"inFlight":{"requests":0,"watches":0,"logs":0,"upgrades":0},"adminError":"admin server on 127.0.0.1:9801: gone",` +
 		`"config":{"file":"/etc/k.yaml","hash":"abc","loadedAt":"2026-01-02T03:00:00Z","lastReload":{"at":"2026-01-02T03:00:00Z","ok":false,"error":"k.yaml:3: bad"}},` +
 		`"clients":[{"name":"busy","inFlight":0,"watches":1,"upgrades":0,"requests":7},` +

@@ -95,7 +95,7 @@ func TestRootActsOnBehalfOfTheDaemonsUser(t *testing.T) {
 		}
 		for _, name := range names {
 			testdaemon.Eventually(t, fmt.Sprintf("the status to show that %s belongs to %d", name, owner), func() bool {
-				lines, _, _ := strings.Cut(run(t, "kuberelay", "status", flag).stdout, "\nconfiguration ")
+				lines, _, _ := strings.Cut(run(t, "kuberelay", "status", flag).stdout, "\nCLUSTER ")
 				return strings.Contains(lines, "run chown 61234 "+in(name)) == (owner == 0)
 			})
 		}

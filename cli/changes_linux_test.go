@@ -125,13 +125,13 @@ func TestALostStateIsReported(t *testing.T) {
 	h.expect(0, "state.json is missing", "check")
 	h.start()()
 	h.start()
-	h.awaitStatus("REVOCATIONS MAY BE LOST: .*state.json.lost", true)
+	h.awaitStatus("revocations may be lost: .*state.json.lost", true)
 	h.expect(0, "started without its state file", "certificates")
 	if r := run(t, "kuberelay", "doctor", "--config="+h.path("config.yaml")); !strings.Contains(r.stdout, "state.json.lost") {
 		t.Errorf("doctor: %+v", r)
 	}
 	os.Remove(h.path("state.json.lost"))
-	h.awaitStatus("REVOCATIONS MAY BE LOST", false)
+	h.awaitStatus("revocations may be lost", false)
 }
 
 func TestHostsCompareAuthorities(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -109,6 +110,7 @@ func check(s streams, file string, fileOnly bool) error {
 	if !fileOnly {
 		warnings = slices.Concat(warnings, cfg.AbsentUsers(), cfg.ExpiringRevocations(time.Now()))
 		warnOfLostState(s, cfg, file)
+		warnings = append(warnings, readiness.Warnings(cfg)...)
 	}
 	for _, warning := range warnings {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)

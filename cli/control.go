@@ -79,18 +79,27 @@ func controlSocketOf(path string) (string, error) {
 		HostFile string `yaml:"hostFile"`
 		Admin    struct {
 			ControlSocket string `yaml:"controlSocket"`
+			Address       string `yaml:"address"`
 		} `yaml:"admin"`
 	}
 	if err := yaml.Unmarshal(data, &file); err != nil {
 		return "", fmt.Errorf("--config: %s: %w", path, err)
 	}
-	if file.Admin.ControlSocket == "" {
-		return "", fmt.Errorf("--config: %s does not set admin.controlSocket, so its process cannot be reached", path)
-	}
+	socket, address := file.Admin.ControlSocket, file.Admin.Address
 	if host, err := config.ReadHost(file.HostFile, path); file.HostFile != "" && err == nil {
-		return string(host.Expand([]byte(file.Admin.ControlSocket))), nil
+		socket, address = string(host.Expand([]byte(socket))), string(host.Expand([]byte(address)))
 	}
-	return file.Admin.ControlSocket, nil
+	if socket == "" {
+		return "", noControlSocketError{path, address}
+	}
+	return socket, nil
+}
+
+// noControlSocketError is about a configuration file that has at most an admin.address.
+type noControlSocketError struct{ path, address string }
+
+func (e noControlSocketError) Error() string {
+	return "--config: " + e.path + " does not set admin.controlSocket, so its process cannot be reached"
 }
 
 // do sends a request to the process. A refusal becomes one error per problem.

@@ -4,13 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 )
 
 func newHostsDrain(s streams) *cobra.Command {
@@ -101,17 +100,11 @@ func drainWarnings(done admin.HostDrain, s admin.Status) (all []string) {
 	if done.Unsaved {
 		all = append(all, "the configuration has no stateFile, so a restart ends the drain")
 	}
-	if !hasUndrainedPeer(s) {
+	if !diagnosis.HasUndrainedPeer(s) {
 		all = append(all,
 			"this host knows no other that is alive and not drained: proxies keep using it, and a load balancer may have no host left")
 	}
 	return all
-}
-
-func hasUndrainedPeer(s admin.Status) bool {
-	return slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool {
-		return !p.Self && p.State == admin.PeerAlive && !p.Drained
-	})
 }
 
 // stillOpen says what a stop of the host would end or move.
@@ -156,12 +149,4 @@ func hostState(p admin.PeerStatus) string {
 		return p.State + ",drained"
 	}
 	return p.State
-}
-
-// writeDrained writes a line if this host is drained.
-func writeDrained(b *strings.Builder, s admin.Status, now time.Time) {
-	if !s.DrainedSince.IsZero() {
-		fmt.Fprintf(b, "THIS HOST WAS DRAINED %s AGO: kuberelay hosts undrain lets it be used again\n",
-			age(s.DrainedSince, now))
-	}
 }

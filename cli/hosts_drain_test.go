@@ -23,7 +23,7 @@ func TestHostsDrainSaysWhatRemains(t *testing.T) {
 		"hosts drain --wait=0":   "restart ends the drain\nwarning: this host knows no other that is alive and not drained",
 		"hosts undrain":          "was not drained; nothing changed",
 		"hosts list":             "alive,drained",
-		"status":                 "THIS HOST WAS DRAINED",
+		"status":                 "this host was drained",
 	} {
 		r := o.execute(t, strings.Fields(command)...)
 		if fails := command == "status" || strings.HasSuffix(command, "1ms") || strings.HasSuffix(command, "1s"); (r.code != 0) != fails || !strings.Contains(r.stdout+r.stderr, want) {

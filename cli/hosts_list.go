@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -12,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 )
 
 func newHostsList(s streams) *cobra.Command {
@@ -73,36 +72,7 @@ func hostsTable(s admin.Status, now time.Time) string {
 		}
 	}
 	var b strings.Builder
-	writeHostProblems(&b, s.Peers)
+	writeProblems(&b, diagnosis.OfMembers(s.Peers), true)
 	writeTable(&b, "HOST\tSTATE\tHEARD\tVERSION\tADDRESS\tKEYS\tURL", rows)
 	return strings.TrimPrefix(b.String(), "\n")
-}
-
-// writeHostProblems writes a line for each name conflict, skewed clock and removed host that still
-// runs, and one line if a rotation of the gossip key is incomplete.
-func writeHostProblems(b *strings.Builder, peers []admin.PeerStatus) {
-	var own, otherKeys []string
-	for _, p := range peers {
-		name := message.OneLine(p.Name)
-		if p.NameConflict != "" {
-			fmt.Fprintf(b, "TWO INSTANCES ARE NAMED %s, at %s and %s: change gossip.nodeName on one of them\n",
-				name, message.OneLine(p.Address), message.OneLine(p.NameConflict))
-		}
-		if p.ClockOffsetSeconds != 0 {
-			fmt.Fprintf(b, "CLOCKS DIFFER: that of %s is %s this host's; synchronise both with NTP\n",
-				name, p.ClockDifference())
-		}
-		switch {
-		case p.State == admin.PeerRemoved:
-			fmt.Fprintf(b, "THE HOST %s WAS REMOVED, BUT STILL RUNS: stop it, or run kuberelay hosts remove --undo\n", name)
-		case p.Self:
-			own = p.KeyIDs
-		case p.State == admin.PeerAlive && len(own) > 1 && slices.Equal(p.KeyIDs, own[:1]): // the peer has only the old key
-			otherKeys = append(otherKeys, name)
-		}
-	}
-	if len(otherKeys) > 0 {
-		fmt.Fprintf(b, "The gossip key %s is missing on %s: copy its file there, and reload.\n",
-			message.OneLine(own[len(own)-1]), strings.Join(otherKeys, ", "))
-	}
 }

@@ -25,9 +25,12 @@ func TestHostsTable(t *testing.T) {
 		},
 		RemovedHosts: []admin.RemovedHost{{Name: "c"}, {Name: "d", URLs: []string{"https://d"}}},
 	}, now)
-	want := `CLOCKS DIFFER: that of b is 10m0s behind this host's; synchronise both with NTP
-THE HOST c WAS REMOVED, BUT STILL RUNS: stop it, or run kuberelay hosts remove --undo
-The gossip key new is missing on b: copy its file there, and reload.
+	want := `NOTICE: the clock of peer b is 10m0s behind this host's
+  → synchronise both clocks with NTP (see timedatectl): grants and timed revocations depend on the time
+NOTICE: the gossip key new is missing on b
+  → copy its file there, and reload
+NOTICE: host c was removed from the installation, but still runs
+  → stop it, or take it back: run kuberelay hosts remove --undo c
 
 HOST           STATE     HEARD   VERSION   ADDRESS         KEYS      URL
 a (this one)   alive     -       v1        10.1.0.1:7946   old,new   https://a

@@ -38,7 +38,7 @@ func TestDecisionsNameTheOtherHostUntilItIsRemoved(t *testing.T) {
 		{"hosts remove c", `there is no host "c"; there are a, b`, "Left to do"},
 		{"hosts remove b", "The host still runs", "host b: "},
 		{"hosts remove b", "the credential broker", "warning"},
-		{"hosts list", "THE HOST b WAS REMOVED", "warning"},
+		{"hosts list", "host b was removed", "warning"},
 		{"deny " + id, "  host a (here): applied\n", "host b"},
 		{"hosts remove b --undo", "Host b belongs to the installation again.", "Left to do"},
 		{"hosts remove b --undo", "nothing changed", "host b: "},

@@ -16,12 +16,14 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 const serveLong = `Run the kuberelay daemon with the clusters and listeners in a configuration
-file, until it receives SIGTERM or SIGINT.
+file, until it receives SIGTERM or SIGINT. "kuberelay init" writes such a file
+for your cluster. All paths in it must be absolute.
 
 A shared listener authenticates each client by Unix user, bearer token, client
 certificate (mTLS) or OpenID Connect (OIDC). Each client has its own cluster
@@ -68,7 +70,7 @@ func runServe(s streams, file string) (err error) {
 		}
 		return err
 	}
-	log, level, restore, err := openLog(s, cfg, cfg.Warnings(time.Now()))
+	log, level, restore, err := openLog(s, cfg, append(cfg.Warnings(time.Now()), readiness.Warnings(cfg)...))
 	if err != nil {
 		return err
 	}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
@@ -34,8 +36,9 @@ last five-second interval that had requests. With -o wide, the output also
 includes clients that have made no requests, each peer's address, key IDs and
 load, and each peer's view of the API servers.
 
-The exit code is 4 if kuberelay does not respond. It is 3 in these cases, and 0
-otherwise:
+Problems come first, each as an ERROR, a WARNING or a NOTICE, with its remedy.
+The exit code is 4 if kuberelay does not respond, 3 if there is an ERROR, and
+otherwise 0. These are errors:
 
   - Requests are failing.
   - A cluster has no ready API server, or rejects a credential.
@@ -98,10 +101,17 @@ COMMAND --watch`,
 }
 
 // statusClient returns a client for an address, if there is one, or else for the control
-// socket.
+// socket. A configuration without a control socket may have an address.
 func (c *control) statusClient(cmd *cobra.Command, address string) (*admin.Client, error) {
 	if address == "" {
-		return c.client(cmd)
+		client, err := c.client(cmd)
+		if missing, ok := errors.AsType[noControlSocketError](err); ok && missing.address != "" {
+			if strings.HasPrefix(missing.address, ":") {
+				missing.address = "127.0.0.1" + missing.address
+			}
+			return admin.NewAddressClient(missing.address)
+		}
+		return client, err
 	}
 	if c.config != "" || cmd.Flags().Changed("control-socket") {
 		return nil, &usageError{cmd, errors.New("--admin cannot be combined with --config or --control-socket")}
@@ -134,14 +144,19 @@ func (v *viewer) show(ctx context.Context) error {
 	if err := v.write(s); err != nil {
 		return err
 	}
-	found := userFacingProblems(s, v.now())
-	if v.strict {
-		found = append(found, statusWarnings(s, v.now())...)
+	var errs []error
+	for _, p := range diagnosis.Problems(s, v.now()) {
+		if cause, _, _ := strings.Cut(p.Cause, "\n"); p.Severity == diagnosis.Error || v.strict && p.Severity == diagnosis.Warning {
+			errs = append(errs, &degradedError{errors.New(cause)})
+		}
 	}
-	return degradedErrors(s, found...)
+	return errors.Join(errs...)
 }
 
 func (v *viewer) write(s admin.Status) error {
+	if s.Problems == nil { // the process is of an earlier release
+		s = diagnosis.WithProblems(s, v.now())
+	}
 	if v.json {
 		return writeJSON(v.out, s)
 	}
@@ -223,53 +238,4 @@ func (v *viewer) showError(err error) error {
 		return err
 	}
 	return v.screen.show(text + "The last known status follows.\n\n" + v.last)
-}
-
-// degradedErrors returns a degradedError for each problem in the status and each entry of found, or
-// nil if there are none.
-func degradedErrors(s admin.Status, found ...string) error {
-	var errs []error
-	for _, stall := range s.Stalled {
-		errs = append(errs,
-			&degradedError{fmt.Errorf("a part of the process is stuck, %s: restart kuberelay, unless a watchdog does",
-				message.OneLine(stall.Name()))})
-	}
-	for _, c := range s.Clusters {
-		if !c.Ready {
-			errs = append(errs, &degradedError{fmt.Errorf("cluster %s is not ready: %s",
-				message.OneLine(c.Name), message.OneLine(c.Reason))})
-		}
-	}
-	if s.Config != nil && s.Config.LastReload != nil && !s.Config.LastReload.OK {
-		errs = append(errs,
-			&degradedError{errors.New("the last reload was refused; the previous configuration stays in effect")})
-	}
-	if s.Audit != nil && s.Audit.Blocks && s.Audit.Error != "" {
-		errs = append(errs, &degradedError{errors.New("audit events cannot be written; " + auditEffect(s.Audit))})
-	}
-	if r := s.Recording; r != nil && r.Blocks && r.Error != "" {
-		errs = append(errs, &degradedError{errors.New("exec sessions cannot be recorded, and are refused")})
-	}
-	for _, c := range s.Credentials {
-		if c.Refused {
-			errs = append(errs, &degradedError{fmt.Errorf("the credential %s is %s",
-				message.OneLine(c.Name), message.OneLine(c.Error))})
-		}
-	}
-	for _, f := range s.Files {
-		errs = append(errs, &degradedError{fmt.Errorf("the %s %s cannot be used",
-			message.OneLine(f.What), message.OneLine(f.Path))})
-	}
-	for _, text := range found {
-		errs = append(errs, &degradedError{errors.New(message.OneLine(text))})
-	}
-	return errors.Join(errs...)
-}
-
-// auditEffect says which requests a failing audit log blocks.
-func auditEffect(a *admin.AuditStatus) string {
-	if a.BlocksReads {
-		return "all requests are refused"
-	}
-	return "requests that change something are refused"
 }

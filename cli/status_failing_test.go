@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 )
 
-func TestAFailingServerIsShownAndChangesNoExitCode(t *testing.T) {
+func TestAFailingServerIsShown(t *testing.T) {
 	s, now := admin.Status{
 		Clusters: []admin.ClusterStatus{{Name: "prod", Ready: true, Upstreams: []admin.UpstreamStatus{{
 			ID: "a:6443", State: "READY", Failing: &admin.FailingStatus{Kind: "get secrets\x1b[2J", Code: 500},
@@ -22,8 +22,5 @@ func TestAFailingServerIsShownAndChangesNoExitCode(t *testing.T) {
 		if !strings.Contains(got, want) || strings.Contains(got, "\x1b") {
 			t.Errorf("want %q and no escape sequence in:\n%s", want, got)
 		}
-	}
-	if err := degradedErrors(s, append(userFacingProblems(s, now), statusWarnings(s, now)...)...); err != nil {
-		t.Errorf("status --strict fails: %v", err)
 	}
 }

@@ -17,18 +17,13 @@ func TestStatusSummarizesRevocationsAndWarnsOfTheirLimit(t *testing.T) {
 	s.Decisions = admin.DecisionsStatus{Active: len(s.Clients), Limit: 4096}
 	process := newOperated(t, s, nil)
 	r := process.execute(t, "status", "--strict")
-	for _, want := range []string{"(3277 are revoked;", "3277 OF AT MOST 4096", "token:1234"} {
+	for _, want := range []string{"(3277 are revoked;", "3277 of at most 4096", "token:1234"} {
 		if !strings.Contains(r.stdout, want) || strings.Count(r.stdout, "\n") > 40 || r.code == 0 {
 			t.Errorf("want a short status with %q: %+v", want, r)
 		}
 	}
 	if n := strings.Count(process.execute(t, "status", "-o", "wide").stdout, "until lifted"); n != 3277 {
 		t.Errorf("-o wide lists %d revocations", n)
-	}
-	warnings := len(statusWarnings(s, time.Now()))
-	s.Decisions.Active, s.Expiring = 3276, nil
-	if left := statusWarnings(s, time.Now()); len(left) != warnings-2 {
-		t.Errorf("of %d warnings, these are left: %q", warnings, left)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// writeRecording says how full the directory of recordings is, and whether it can be written.
+// writeRecording says how full the directory of recordings is.
 func writeRecording(b *strings.Builder, r *admin.RecordingStatus) {
 	if r == nil {
 		return
@@ -22,13 +22,6 @@ func writeRecording(b *strings.Builder, r *admin.RecordingStatus) {
 		fmt.Fprintf(b, ", %s free on the disk", byteSize(r.FreeBytes))
 	}
 	b.WriteString("\n")
-	switch {
-	case r.Error == "":
-	case r.Blocks:
-		fmt.Fprintf(b, "EXEC SESSIONS CANNOT BE RECORDED, AND ARE REFUSED: %s\n", message.OneLine(r.Error))
-	default:
-		fmt.Fprintf(b, "EXEC SESSIONS CANNOT BE RECORDED, AND RUN UNRECORDED: %s\n", message.OneLine(r.Error))
-	}
 }
 
 // sessionRows lists the running exec sessions. Unless all is true, it summarizes a long list.

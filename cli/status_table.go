@@ -12,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -29,42 +29,11 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		b.WriteString(", stopping")
 	}
 	b.WriteString("\n")
-	writeDrained(&b, s, now)
-	for _, stall := range s.Stalled {
-		fmt.Fprintf(&b, "THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: %s has not moved for %s\n",
-			message.OneLine(stall.Name()), age(stall.Since, now))
-	}
-	if s.Isolated {
-		fmt.Fprintf(&b, "THIS HOST SEEMS CUT OFF: %s\n", message.OneLine(s.IsolatedReason))
-	}
-	if s.AdminError != "" {
-		fmt.Fprintf(&b, "THE ADMIN SERVER HAS FAILED: %s\n", message.OneLine(s.AdminError))
-	}
-	writeAudit(&b, s.Audit)
-	for _, f := range s.Files {
-		fmt.Fprintf(&b, "THE %s %s CANNOT BE USED: %s\n",
-			strings.ToUpper(message.OneLine(f.What)), message.OneLine(f.Path), message.OneLine(f.Error))
-	}
-	if s.StateLost != "" {
-		fmt.Fprintf(&b, "REVOCATIONS MAY BE LOST: %s\n", message.OneLine(s.StateLost))
-	}
-	if s.WebhookError != "" {
-		fmt.Fprintf(&b, "THE WEBHOOK DOES NOT ACCEPT NOTICES: %s\n", message.OneLine(s.WebhookError))
-	}
-	if d := s.Decisions; d.NearLimit() {
-		fmt.Fprintf(&b, "%d OF AT MOST %d DECISIONS ARE IN EFFECT: lift the revocations that you no longer need\n",
-			d.Active, d.Limit)
-	}
-	writeHostProblems(&b, s.Peers)
-	writeGossipProblems(&b, s)
-	if s.Relay != nil && s.Relay.Error != "" {
-		fmt.Fprintf(&b, "THE RELAY DOES NOT LISTEN, RETRYING: %s\n", message.OneLine(s.Relay.Error))
-	}
-	writeConfig(&b, s.Config, now)
-	for _, difference := range configdiff.BetweenHosts(s, now) {
-		fmt.Fprintln(&b, message.OneLine(difference))
+	if c := s.Config; c != nil {
+		fmt.Fprintf(&b, "configuration %s, loaded %s ago\n", message.OneLine(c.File), age(c.LoadedAt, now))
 	}
 	writeRecording(&b, s.Recording)
+	writeProblems(&b, diagnosis.Problems(s, now), wide)
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON",
 		upstreamRows(s, now))
 	for _, c := range s.Clusters {
@@ -98,29 +67,17 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	return b.String()
 }
 
-func writeAudit(b *strings.Builder, a *admin.AuditStatus) {
-	if a == nil || a.Error == "" {
-		return
-	}
-	b.WriteString("AUDIT EVENTS CANNOT BE WRITTEN")
-	if a.Blocks {
-		b.WriteString(", " + strings.ToUpper(auditEffect(a)))
-	}
-	fmt.Fprintf(b, ": %s\n", message.OneLine(a.Error))
-}
-
-func writeConfig(b *strings.Builder, c *admin.ConfigStatus, now time.Time) {
-	if c == nil {
-		return
-	}
-	fmt.Fprintf(b, "configuration %s, loaded %s ago", message.OneLine(c.File), age(c.LoadedAt, now))
-	if r := c.LastReload; r != nil && !r.OK {
-		fmt.Fprintf(b, "; A RELOAD %s AGO WAS REFUSED:", age(r.At, now))
-		for problem := range strings.Lines(r.Error) {
-			fmt.Fprintf(b, "\n  %s", message.OneLine(problem))
+// writeProblems writes each problem with its remedy. Unless all is true, it shortens a long list.
+func writeProblems(b *strings.Builder, problems []diagnosis.Problem, all bool) {
+	for i, p := range problems {
+		if i == 0 {
+			b.WriteString("\n")
+		} else if i == summaryRows && !all {
+			fmt.Fprintf(b, "(%d problems; -o wide lists the other %d)\n", len(problems), len(problems)-i)
+			return
 		}
+		fmt.Fprintf(b, "%s: %s\n  → %s\n", strings.ToUpper(p.Severity), strings.ReplaceAll(p.Cause, "\n", "\n  "), p.Remedy)
 	}
-	b.WriteString("\n")
 }
 
 // writeTable writes rows below a heading, or nothing if there are no rows.

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -63,7 +65,17 @@ func full() admin.Status {
 
 const fullTable = `kuberelay v1.2.3 on bastion-1, up 3h
 configuration /etc/kuberelay/config.yaml, loaded 120m ago
-bastion-2 has a different configuration; it does not say in which section
+
+WARNING: API server 10.0.0.12:6443 of cluster prod is DOWN: connection refused [31m
+  → check that server: it is used again once its health checks pass
+WARNING: credential eks: exec plugin: exit code 1
+  → for details, see kuberelay's log
+WARNING: peer bastion-2 has a different configuration; it does not say in which section
+  → copy the right configuration file to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order
+NOTICE: peer bastion-2 responds over TCP only
+  → allow UDP to and from
+NOTICE: peer bastion-3 is dead
+  → is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?
 
 CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   LATENCY   VERSION   REASON
 prod      10.0.0.11:6443   READY           3h      closed    3           2         12ms      -         -
@@ -112,15 +124,31 @@ func TestStatusTable(t *testing.T) {
 	s.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
 	s.Peers = []admin.PeerStatus{{Name: "n1", Self: true, Address: "10.1.0.1:7946", NameConflict: "10.1.0.2:7946"}}
 	want := "kuberelay v1, up 0s, stopping\n" +
-		"THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: gossip (hooks) has not moved for 14s\n" +
-		"THIS PROCESS HANGS, AND THIS STATUS MAY BE OUT OF DATE: reload has not moved for 60s\n" +
-		"THIS HOST SEEMS CUT OFF: 2 of 2 peers reach a:6443\n" +
-		"THE ADMIN SERVER HAS FAILED: admin server on 127.0.0.1:9801: gone\n" +
-		"AUDIT EVENTS CANNOT BE WRITTEN, REQUESTS THAT CHANGE SOMETHING ARE REFUSED: audit log /a: no space left on device\n" +
-		"THE STATE FILE /s CANNOT BE USED: read-only file system\n" +
-		"THE WEBHOOK DOES NOT ACCEPT NOTICES: chat.example.org answers with status 404\n" +
-		"TWO INSTANCES ARE NAMED n1, at 10.1.0.1:7946 and 10.1.0.2:7946: change gossip.nodeName on one of them\n" +
-		"configuration /k.yaml, loaded 0s ago; A RELOAD 60s AGO WAS REFUSED:\n  k.yaml:3: a\n  k.yaml:4: b\n"
+		`configuration /k.yaml, loaded 0s ago
+
+ERROR: a part of the process is stuck, so its status may be out of date: gossip (hooks) has not moved for 14s
+  → unless a watchdog does so, restart kuberelay
+ERROR: a part of the process is stuck, so its status may be out of date: reload has not moved for 60s
+  → unless a watchdog does so, restart kuberelay
+ERROR: the state file /s cannot be used: read-only file system
+  → remove the cause: kuberelay tries again every second; do not restart it before
+ERROR: the last reload was refused 60s ago, so the previous configuration stays in effect
+  k.yaml:3: a
+  k.yaml:4: b
+  → correct it, then run kuberelay reload
+ERROR: audit events cannot be written, and requests that change something are refused: audit log /a: no space left on device
+  → free some space, or make the file system writable: it resumes by itself
+WARNING: the admin server has failed: admin server on 127.0.0.1:9801: gone
+  → restart kuberelay
+WARNING: the webhook does not accept notices: chat.example.org answers with status 404
+  → repair the receiver, or correct its address; kuberelay requests has what approvers have missed
+NOTICE: the process is stopping, and finishes the requests in flight
+  → wait until it has exited
+NOTICE: two hosts are named n1, at 10.1.0.1:7946 and 10.1.0.2:7946
+  → stop one of them, or give it another gossip.nodeName and restart it
+NOTICE: this host seems cut off: 2 of 2 peers reach a:6443
+  → check the network between this host and the API servers
+`
 	if d := cmp.Diff(want, statusTable(s, now, false)); d != "" {
 		t.Error(d)
 	}
@@ -130,9 +158,10 @@ func TestStatusExitCodes(t *testing.T) {
 	down := full()
 	down.Clusters[1] = admin.ClusterStatus{Name: "dev", Reason: "no API server is usable"}
 	refused := full()
-	refused.Config.LastReload.OK = false
+	earlier := time.Now().Add(-10 * time.Hour)
+	refused.Config.LastReload = &admin.ReloadStatus{At: earlier}
 	recorded, gap, blocked, hung := full(), full(), full(), full()
-	hung.Stalled = []admin.StallStatus{{What: "health checks of cluster prod", Part: "10.0.0.11:6443"}}
+	hung.Stalled = []admin.StallStatus{{What: "health checks of cluster prod", Part: "10.0.0.11:6443", Since: earlier}}
 	recorded.Audit = &admin.AuditStatus{Blocks: true}
 	gap.Audit = &admin.AuditStatus{Error: "no space left on device"}
 	blocked.Audit = &admin.AuditStatus{Blocks: true, Error: "no space left on device"}
@@ -147,13 +176,13 @@ func TestStatusExitCodes(t *testing.T) {
 	}{
 		{"all is well", full(), 0, ""},
 		{"a cluster is not ready", down, 3, "error: degraded: cluster dev is not ready: no API server is usable\n"},
-		{"a reload was refused", refused, 3, "error: degraded: the last reload was refused; the previous configuration stays in effect\n"},
-		{"a part stands still", hung, 3, "error: degraded: a part of the process is stuck, health checks of cluster prod (10.0.0.11:6443): restart kuberelay, unless a watchdog does\n"},
+		{"a reload was refused", refused, 3, "error: degraded: the last reload was refused 10h ago, so the previous configuration stays in effect\n"},
+		{"a part stands still", hung, 3, "error: degraded: a part of the process is stuck, so its status may be out of date: health checks of cluster prod (10.0.0.11:6443) has not moved for 10h\n"},
 		{"audit events are written", recorded, 0, ""},
 		{"audit events are lost", gap, 0, ""},
-		{"audit events cannot be written, and nothing changes", blocked, 3, "error: degraded: audit events cannot be written; requests that change something are refused\n"},
-		{"audit events cannot be written, and nothing is read", closed, 3, "error: degraded: audit events cannot be written; all requests are refused\n"},
-		{"decisions cannot be saved", unsaved, 3, "error: degraded: the state file /s cannot be used\n"},
+		{"audit events cannot be written, and nothing changes", blocked, 3, "error: degraded: audit events cannot be written, and requests that change something are refused: no space left on device\n"},
+		{"audit events cannot be written, and nothing is read", closed, 3, "error: degraded: audit events cannot be written, and all requests are refused: no space left on device\n"},
+		{"decisions cannot be saved", unsaved, 3, "error: degraded: the state file /s cannot be used: read-only file system\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			o := newOperated(t, tc.status, nil)
@@ -181,8 +210,12 @@ func TestStatusOfAnAdminAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := server.Addr().String()
-	for _, flag := range []string{"--admin", "--admin-address"} {
-		if r := run(t, "kuberelay", "status", flag, address); r.code != 0 || !strings.Contains(r.stdout, "alice") {
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(file, []byte(`admin: {address: "`+strings.TrimPrefix(address, "127.0.0.1")+`"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for flag, value := range map[string]string{"--admin": address, "--admin-address": address, "--config": file} {
+		if r := run(t, "kuberelay", "status", flag, value); r.code != 0 || !strings.Contains(r.stdout, "alice") {
 			t.Errorf("%s: %+v, want the table", flag, r)
 		}
 	}

@@ -58,7 +58,7 @@ func TestWideStatusListsClientsThatHaveNotCalledYet(t *testing.T) {
 func TestStatusSaysThatGossipDoesNotRun(t *testing.T) {
 	s := full()
 	s.GossipError = "gossip cannot listen on TCP 10.1.0.1:7946:\naddress already in use"
-	want := "\nGOSSIP IS NOT RUNNING, RETRYING: gossip cannot listen on TCP 10.1.0.1:7946: address already in use\n"
+	want := "\nWARNING: gossip is not running, so this host does not learn of revocations: gossip cannot listen on TCP 10.1.0.1:7946: address already in use\n"
 	if got := statusTable(s, now, false); !strings.Contains(got, want) {
 		t.Errorf("got %s, want in it %s", got, want)
 	}

@@ -270,7 +270,7 @@ type Listener struct {
 	// Name identifies the listener in logs and metrics.
 	Name string `yaml:"name"`
 
-	// Address is the address to listen on: host:port, unix:///absolute/path, unix:relative/path,
+	// Address is the address to listen on: host:port, unix:///absolute/path,
 	// unix:@name (a Linux abstract socket), or systemd:NAME (socket activation, by
 	// FileDescriptorName=). An empty host means all interfaces, and port 0 picks a free port. If
 	// systemd passes a socket with the same address, kuberelay uses that socket.

@@ -84,6 +84,11 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 		Config: g.config, Now: now, Sockets: sockets,
 		Revoked: func(client string) bool { return access.RevocationOf(client, now) != "" },
 		Refusal: func(grant *config.Grant) error {
+			if c := g.cluster(grant.Cluster); !grant.KubeconfigUser {
+				if err := readiness.NeverSent(grant.Credential, new(c.Config()), c.ServerURL()); err != nil {
+					return err
+				}
+			}
 			use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
 			return cs.refusals.Err(use, grant.Impersonate.User != "")
 		},

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
@@ -53,6 +55,18 @@ func TestTheRefusedCredentialOfAnIdleClientKeepsNoHostReady(t *testing.T) {
 	awaitRefusalOfAlice(t, r)
 	r.AwaitMetric(canServe, "0")
 	if err := r.Daemon.Ready(); err == nil || !strings.Contains(err.Error(), "refuses the credential other") {
+		t.Errorf("Ready: %v", err)
+	}
+}
+
+func TestAHostWhoseCredentialsAreNeverSentIsNotReady(t *testing.T) {
+	t.Parallel()
+	plain := fakeapi.New(t, fakeapi.Options{Plain: true})
+	r := testdaemon.StartShared(t, 1, onlyAliceAndBob, func(r *testdaemon.Shared, cfg *config.Configuration) {
+		r.Servers[0] = plain
+		cfg.Clusters[0].Connection = config.Connection{Load: func() (*rest.Config, error) { return &rest.Config{Host: plain.URL}, nil }}
+	})
+	if err := r.Daemon.Ready(); err == nil || !strings.Contains(err.Error(), "plain HTTP") {
 		t.Errorf("Ready: %v", err)
 	}
 }

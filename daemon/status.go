@@ -6,6 +6,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
@@ -138,7 +139,7 @@ func (r *statusReporter) report() admin.Status {
 	}
 	s.Expiring, _ = expiring()
 	s.Decisions, _ = decided()
-	return s
+	return diagnosis.WithProblems(s, time.Now())
 }
 
 // failing reports whether a cluster's requests fail. Failures before a server's recovery are ignored.

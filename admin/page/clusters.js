@@ -58,7 +58,7 @@ const fine = 4;
 // rank is lower the worse a cluster's problem is.
 function rank(c, routesOf) {
   if (!c.ready) return 0;
-  if (!c.upstreams.some(u => u.state === 'READY' && !u.through)) return 1;
+  if (c.failing || !c.upstreams.some(u => u.state === 'READY' && !u.through)) return 1;
   if (c.upstreams.some(u => u.state !== 'READY' || u.breaker !== 'closed' || u.failing)) return 2;
   return c.upstreams.some(u => u.draining || routesOf(c, u).some(r => r.level !== 'good')) ? 3 : fine;
 }
@@ -101,7 +101,7 @@ function reached(routes) {
 function server(u) {
   const emulated = u.apiVersion && !`${u.version}.`.replace(/^v/, '').startsWith(`${u.apiVersion}.`) ? ` (as ${u.apiVersion})` : '';
   const [id, through] = u.through ? u.id.split(/ (?=through )/) : [u.id];
-  return [{ cls: 'id', text: id }, through ? { tag: 'div', text: through } : '', small([u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
+  return [{ cls: 'id', text: id }, through ? { tag: 'div', text: through } : '', small([u.source === 'flag' ? 'configured' : u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
 }
 
 function health(u, now) {

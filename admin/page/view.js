@@ -8,13 +8,23 @@ import * as words from './words.js';
 
 const few = 50; // rows before a button asks for the others
 
+const fewProblems = 10;
+
+function problems(all) {
+  const items = all.map(p => ({ tag: 'li', cls: p.severity, parts: [{ tag: 'b', text: `${p.severity}:` }, ` ${p.cause}\n→ ${p.remedy}`] }));
+  fill($('warnings'), ...items.slice(0, fewProblems));
+  fill($('other-warnings'), ...items.slice(fewProblems));
+  fill($('others-count'), words.plural(items.length - fewProblems, 'more problem'));
+  $('others').hidden = items.length <= fewProblems;
+}
+
 // draw shows a status; now is the time by the server's clock.
 export function draw(s, now) {
   const v = words.verdict(s);
   const level = words.levels[v.level];
-  $('verdict').className = v.level;
-  fill($('verdict'), label(v.level, level.sign, level.word), ` ${v.text}.`);
-  fill($('warnings'), ...words.warnings(s, now).map(text => ({ tag: 'li', text })));
+  $('verdict').className = v.level === 'error' ? 'bad' : v.level;
+  fill($('verdict'), label($('verdict').className, level.sign, level.word), ` ${v.text}.`);
+  problems(s.problems);
   fill($('name'), s.node ?? '');
   fill($('about'), `${s.version}, up ${words.span(s.uptimeSeconds)}`);
   fill($('totals'), `In flight: ${words.plural(s.inFlight.requests, 'request')}, ${words.plural(s.inFlight.watches, 'watch').replace('watchs', 'watches')}, ` +

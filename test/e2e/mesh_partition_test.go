@@ -177,7 +177,7 @@ func TestMeshIsolated(t *testing.T) {
 	m.network.cut(clientsLink(2))
 	alone := m.nodes[2]
 	says := func() bool { // through its control socket, which needs no network
-		return strings.Contains(alone.operate("status").stdout, "THIS HOST SEEMS CUT OFF")
+		return strings.Contains(alone.operate("status").stdout, "this host seems cut off")
 	}
 	await(t, "word of node-3 that it is cut off", says)
 	t.Logf("node-3 says that it is cut off after %v", time.Since(begun).Round(time.Millisecond))

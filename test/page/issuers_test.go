@@ -21,7 +21,7 @@ func TestThePageSaysWhatAnIssuersStateMeansForTokens(t *testing.T) {
 	p.await(shown)
 	for part, all := range map[string][]string{
 		"#issuers":  {"https://a.test 2", "✓ ok", "https://b.test 1 3 h ago ! failing <b>503</b>", "https://c.test 0 never ✗ tokens refused"},
-		"#warnings": {"Issuer https://b.test: its tokens will be refused in 20 h", "Issuer https://c.test: its tokens are refused"},
+		"#warnings": {"issuer https://b.test: its tokens will be refused in 20h", "issuer https://c.test: its tokens are refused"},
 	} {
 		for _, want := range all {
 			if got := p.text(part); !strings.Contains(got, want) {

@@ -74,9 +74,8 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	p.await(shown)
 	for selector, want := range map[string][]string{
 		"header": {"kuberelay bastion-1", "v0.3.0, up 3 d"},
-		"#warnings": {"The last reload was refused 5 min ago", "did you mean \"read-only\"?", "Credential eks: the last refresh failed", "Peer bastion-2 has a different configuration.", "UDP to peer bastion-2 is blocked", "Peer bastion-3 does not respond.",
-			"Two instances are named bastion-3, at 10.1.0.3:7946 and 10.1.0.9:7946",
-			"Audit events cannot be written, and requests that change something are refused: audit log /var/log/kuberelay/audit.jsonl: no space left on device."},
+		"#warnings": {"the last reload was refused 5m", "did you mean \"read-only\"?", "credential eks: the last refresh failed",
+			"audit events cannot be written, and requests that change something are refused: audit log /var/log/kuberelay/audit.jsonl: no space left on device"},
 		"#totals":       {"4 requests, 47 watches, 2 log follows, 1 upgrade"},
 		"#clusters":     {"Cluster prod ✓ served", "Cluster staging ✓ served", "‖ drained", "↗ slow start, 40 %", "○ DOWN", "connect: connection refused, 3 of 3 probes failed", "◒ DEGRADED 9 min", "half-open", "dial tcp 10.0.0.12:6443: connect: connection refused", "max 240 ms"},
 		"#peers":        {"bastion-1 this instance ● alive", "≠ differs", "✗ blocked", "○ dead heard 10 min ago"},
@@ -94,7 +93,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 			}
 		}
 	}
-	if got, want := p.text("#verdict"), "! Attention 1 of 4 API servers ready, all 2 clusters are served."; got != want {
+	if got, want := p.text("#verdict"), "✗ Degraded 3 errors, listed below."; got != want {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
 	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ unreachable" {
@@ -111,14 +110,6 @@ func TestThePageSaysThatAllIsWellOrNot(t *testing.T) {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
 	p.screenshot("calm")
-	failed := calm()
-	failed.AdminError = "admin server on 127.0.0.1:9801: gone"
-	r.set(failed)
-	p.await(`document.querySelector('#warnings').textContent === 'The admin server has failed; the control socket still answers: admin server on 127.0.0.1:9801: gone.'`)
-	unsaved := calm()
-	unsaved.Files = []admin.FileStatus{{What: "state file", Path: "/s", Error: "read-only file system"}}
-	r.set(unsaved)
-	p.await(`document.querySelector('#warnings').textContent === 'The state file /s cannot be used: read-only file system.'`)
 	down := calm()
 	down.Clusters[0].Ready, down.Clusters[0].Reason = false, "no API server is usable; 10.0.0.11:6443 is DOWN (connection refused)"
 	r.set(down)
@@ -137,7 +128,7 @@ func TestThePageNamesStuckParts(t *testing.T) {
 	s.Stalled = []admin.StallStatus{{What: "health checks of cluster prod", Part: "10.0.0.11:6443", Since: began.Add(-time.Minute)}}
 	p := chromium.open(t, startRelay(t, s).base, desk)
 	p.await(shown)
-	if got := p.text("#verdict"); !strings.Contains(got, "Attention") || !strings.Contains(got, "A part of the process is stuck") {
+	if got := p.text("#verdict"); !strings.Contains(got, "Degraded") {
 		t.Errorf("the verdict is %q", got)
 	}
 	if got := p.text("#warnings"); !strings.Contains(got, "health checks of cluster prod (10.0.0.11:6443)") {

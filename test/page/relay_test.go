@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 )
 
 // relay is a real admin server with a fake status.
@@ -38,7 +39,7 @@ func (r *relay) set(s admin.Status) { r.now.Store(&s) }
 func (r *relay) start() {
 	r.t.Helper()
 	server, err := admin.New(admin.Config{Address: r.addr}, admin.Options{
-		Status:   func() admin.Status { r.asked.Add(1); return *r.now.Load() },
+		Status:   func() admin.Status { r.asked.Add(1); return diagnosis.WithProblems(*r.now.Load(), time.Now()) },
 		Ready:    func() error { return nil },
 		Registry: admin.NewMetrics(admin.Build{Version: "v0.3.0"}).Registry(),
 	})

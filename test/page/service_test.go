@@ -102,12 +102,12 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	p.shows(map[string]string{
 		cell("clusters", 1, 7): "bastion-3: ↪ through bastion-2 bastion-1, bastion-2: → direct",
 		cell("clusters", 2, 7): "bastion-1, bastion-2, bastion-3: ✗ unreachable",
-		"#warnings":            "Peer bastion-3 reaches API servers through another host.",
 		cell("peers", 1, 3):    "https://bastion-1.example.org:8443 team",
 		cell("peers", 3, 3):    "https://bastion-3.example.org:8443 team",
 		cell("peers", 1, 4):    "✗ 1 unreachable → 2 direct",
 		cell("peers", 3, 4):    "✗ 1 unreachable ↪ 2 through bastion-2",
 	})
+	p.warnsOf("peer bastion-3 reaches API servers through another host")
 	s := service()
 	cutOff(&s.Clusters[0], "bastion-2")
 	s.Peers[2].State = admin.PeerDead
@@ -116,12 +116,12 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	p.await("document.querySelectorAll('#clusters tbody tr').length === 4")
 	p.shows(map[string]string{
 		"#verdict":                     "! Attention 1 of 3 API servers ready, the cluster is served.",
-		"#warnings":                    "This host reaches cluster prod through bastion-2. This host could not go through peer bastion-4: refused. Peer bastion-3 does not respond.",
 		cell("clusters", 1, 7):         "bastion-1: ↪ through bastion-2 bastion-2: → direct",
 		cell("peers", 1, 4):            "✗ 2 unreachable ↪ 1 through bastion-2",
 		cell("peers", 3, 4):            "–",
 		"#clusters tr:nth-child(4) th": "10.0.0.11:6443 through bastion-2 kubeconfig",
 	})
+	p.warnsOf("cluster prod is reached through bastion-2", "cannot go through peer bastion-4: refused", "peer bastion-3 is dead")
 	p.screenshot("relayed")
 	p.quiet(r.base)
 }
@@ -133,7 +133,7 @@ func TestThePageShowsAFailingServerAndAPeersBreaker(t *testing.T) {
 	p := chromium.open(t, startRelay(t, s).base, desk)
 	p.await(shown)
 	for selector, want := range map[string]string{
-		"#warnings": "returned 500 for get secrets in namespace <b>web</b>, which another server served.",
+		"#warnings": "returned 500 for get secrets in namespace <b>web</b>, which another server served",
 		"#clusters tbody tr:nth-child(1) td:nth-child(2)": "failing",
 		"#clusters tbody tr:nth-child(1) td:nth-child(7)": "direct, breaker open",
 	} {

@@ -28,7 +28,7 @@ func TestThePageSaysWhoIsInWhichPod(t *testing.T) {
 			"staff/<b>ann</b> prod shop/web-0 nginx 3 min ago ● recorded 3fa9c1d2-77e0", "ci prod build/runner-7d9f8c6b54-x2x9q 3 min ago not recorded",
 			"Recordings in /var/log/kuberelay/sessions: 1.5 GiB of 100.0 GiB, 512 B free on the disk.",
 		},
-		"#warnings": {"Exec sessions cannot be recorded, and are refused: no space left on device."},
+		"#warnings": {"exec sessions cannot be recorded, and are refused: no space left on device"},
 	} {
 		for _, want := range all {
 			if got := p.text(part); !strings.Contains(got, want) {

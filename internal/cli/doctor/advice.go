@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -68,15 +69,15 @@ func (d *doctor) howToRestart() string {
 	if unit := d.unit(); unit != "" {
 		return "run systemctl restart " + unit
 	}
-	return "restart kuberelay"
+	return diagnosis.Restart
 }
 
 // whereItLogs is the advice if only the process's log has the cause.
 func (d *doctor) whereItLogs() string {
 	if unit := d.unit(); unit != "" {
-		return "see its log: journalctl -u " + unit
+		return diagnosis.SeeLog + ": journalctl -u " + unit
 	}
-	return "see its log"
+	return diagnosis.SeeLog
 }
 
 // howToRenew is the advice for one of this host's own certificates.

@@ -13,9 +13,9 @@ import (
 
 func TestAdviceAddressesTheProcessThatWasExamined(t *testing.T) {
 	for file, want := range map[string]string{
-		"/etc/kuberelay/config.yaml": "run systemctl start kuberelay; run systemctl restart kuberelay; see its log: journalctl -u kuberelay; kuberelay reload; kuberelay reload there",
-		"/etc/kuberelay/two.yaml":    "run systemctl start kuberelay@two; run systemctl restart kuberelay@two; see its log: journalctl -u kuberelay@two; kuberelay reload --config=/etc/kuberelay/two.yaml; kuberelay reload there",
-		"/my relay/c.yaml":           "run kuberelay serve --config='/my relay/c.yaml'; restart kuberelay; see its log; kuberelay reload --config='/my relay/c.yaml'; kuberelay reload there",
+		"/etc/kuberelay/config.yaml": "run systemctl start kuberelay; run systemctl restart kuberelay; see kuberelay's log: journalctl -u kuberelay; kuberelay reload; kuberelay reload there",
+		"/etc/kuberelay/two.yaml":    "run systemctl start kuberelay@two; run systemctl restart kuberelay@two; see kuberelay's log: journalctl -u kuberelay@two; kuberelay reload --config=/etc/kuberelay/two.yaml; kuberelay reload there",
+		"/my relay/c.yaml":           "run kuberelay serve --config='/my relay/c.yaml'; restart kuberelay; see kuberelay's log; kuberelay reload --config='/my relay/c.yaml'; kuberelay reload there",
 	} {
 		d := &doctor{options: Options{File: file}}
 		do := strings.Join([]string{d.howToStart(), d.howToRestart(), d.whereItLogs(), "kuberelay reload; kuberelay reload there"}, "; ")

@@ -1,9 +1,6 @@
 package doctor
 
 import (
-	"context"
-	"encoding/json"
-	"net/http"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -37,32 +34,6 @@ func (s *clusterState) discovered(addresses []string, perNode bool, known []*ser
 		}
 	}
 	return more
-}
-
-// examineCached examines servers from the cache. Their addresses may have been reassigned, so they count only
-// if they return the cluster's UID, where that is known.
-func (d *doctor) examineCached(
-	ctx context.Context, s *clusterState, addresses []string, known []*server,
-) ([]*server, []Finding) {
-	servers := s.discovered(addresses, s.cached.PerNode, known)
-	return servers, inParallel(servers, func(target *server) []Finding {
-		f := &findings{of: "cluster " + s.config.Name + ", " + target.id, list: d.server(ctx, s, target)}
-		if target.ready && s.cached.UID != "" && s.uidAt(ctx, target) != s.cached.UID {
-			target.ready = false
-			f.warn("servers", "check whether the address was reassigned", "is not used: it does not return the cluster's UID")
-		}
-		return f.list
-	})
-}
-
-// uidAt returns the UID of the namespace kube-system, or "" if the server does not return it.
-func (s *clusterState) uidAt(ctx context.Context, target *server) string {
-	var namespace struct{ Metadata struct{ UID string } }
-	a, err := s.requestAt(ctx, target, nil, http.MethodGet, "/api/v1/namespaces/kube-system", nil)
-	if err != nil || json.Unmarshal(a.body, &namespace) != nil {
-		return ""
-	}
-	return namespace.Metadata.UID
 }
 
 // responding returns the servers that accept requests, with the healthy ones first.

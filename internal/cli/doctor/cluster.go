@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -52,6 +53,11 @@ type server struct {
 	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
 	responds   bool   // it has sent a response, or at least a certificate
 	wrongName  bool   // its certificate is for another name
+	named      bool   // the user has listed it in addition to the kubeconfig's server
+
+	health *health.Result // nil unless it was probed
+	uid    string
+	noUID  health.IdentityError // why uid is empty
 }
 
 // clusters examines all clusters, and returns the state of each one that responds.
@@ -97,11 +103,12 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	}
 	s.cached = d.readCache(s)
 	examine := func(target *server) []Finding { return d.server(ctx, s, target) }
-	list := slices.Concat(f.list, inParallel(servers, examine))
+	list := bySubject(slices.Concat(f.list, inParallel(servers, examine), s.verify(servers)))
 	s.responsive = responding(servers)
 	if len(s.responsive) == 0 || s.responsive[0].failing {
-		cached, found := d.examineCached(ctx, s, slices.Concat(s.cached.Listed, s.cached.Unlisted), servers)
-		servers, list = append(servers, cached...), append(list, found...)
+		cached := s.discovered(slices.Concat(s.cached.Listed, s.cached.Unlisted), s.cached.PerNode, servers)
+		servers = append(servers, cached...)
+		list = bySubject(slices.Concat(list, inParallel(cached, examine), s.verify(servers)))
 		s.responsive = responding(servers)
 	}
 	f.list = nil
@@ -117,13 +124,15 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 			ofMore[i].Text = "is not used, which is normal behind a load balancer: " + ofMore[i].Text
 		}
 	}
-	unlisted, ofUnlisted := d.examineCached(ctx, s, s.cached.Unlisted, slices.Concat(servers, more))
-	d.failover(ctx, f, s, slices.Concat(servers, more, unlisted))
+	unlisted := s.discovered(s.cached.Unlisted, s.cached.PerNode, slices.Concat(servers, more))
+	servers = slices.Concat(servers, more, unlisted)
+	ofMore = bySubject(slices.Concat(ofMore, inParallel(unlisted, examine), s.verify(servers)))
+	d.failover(ctx, f, s, servers)
 	if !d.serversOnly {
 		d.groups(ctx, f, s)
 		d.progress(ctx, f, s)
 	}
-	return slices.Concat(list, f.list, ofMore, ofUnlisted), s
+	return slices.Concat(list, f.list, ofMore), s
 }
 
 // kubeconfig examines the connection and its user's credential.
@@ -186,7 +195,7 @@ func (d *doctor) hosts(f *findings, s *clusterState) []cluster.KnownHost {
 // servers are the known hosts, and those that the configuration names.
 func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.KnownHost) ([]*server, error) {
 	var all []*server
-	add := func(u *url.URL) {
+	add := func(u *url.URL, named bool) {
 		addresses := d.addresses(ctx, s, u)
 		if len(addresses) == 0 {
 			addresses = []string{""}
@@ -194,13 +203,13 @@ func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.K
 		for _, address := range addresses {
 			id := cmp.Or(address, hostPort(u))
 			if !slices.ContainsFunc(all, func(other *server) bool { return other.id == id }) {
-				all = append(all, &server{id: id, url: u, address: address, serverName: u.Hostname()})
+				all = append(all, &server{id: id, url: u, address: address, serverName: u.Hostname(), named: named})
 			}
 		}
 	}
 	for i, h := range known {
 		before := len(all)
-		add(h.URL)
+		add(h.URL, false)
 		for _, added := range all[before:] {
 			added.serverName, added.discovered = h.ServerName, i > 0
 		}
@@ -210,7 +219,7 @@ func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.K
 		if err != nil {
 			return nil, err
 		}
-		add(u)
+		add(u, true)
 	}
 	return all, nil
 }
@@ -264,13 +273,7 @@ func (s *clusterState) requestAt(
 			return new(net.Dialer).DialContext(ctx, network, target.address)
 		}
 	}
-	lease := other
-	if lease == nil {
-		lease = s.lease
-	}
-	if lease != nil && target.url.Scheme == "https" && !lease.Authorization().IsEmpty() {
-		r.Header.Set("Authorization", lease.Authorization().Reveal())
-	}
+	authorize(r.Header, target, cmp.Or(other, s.lease))
 	resp, err := transport.RoundTrip(r)
 	if err != nil {
 		return response{}, err
@@ -281,6 +284,13 @@ func (s *clusterState) requestAt(
 		return response{}, fmt.Errorf("read the response: %w", err)
 	}
 	return response{resp.StatusCode, read, resp.Header.Get("Date"), resp.TLS}, nil
+}
+
+// authorize sets a lease's header, unless it would be sent in clear text. lease may be nil.
+func authorize(h http.Header, target *server, lease *auth.Lease) {
+	if target.url.Scheme == "https" && !lease.Authorization().IsEmpty() {
+		h.Set("Authorization", lease.Authorization().Reveal())
+	}
 }
 
 // tls returns the TLS configuration to verify a server, with the client

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
@@ -82,9 +81,9 @@ func TestTroubleWithAServer(t *testing.T) {
 		"it speaks no TLS":                              {options: fakeapi.Options{Plain: true}, change: func(r *rest.Config) { r.Host = "https" + strings.TrimPrefix(r.Host, "http") }, check: "tls", verdict: Failed, text: "does not speak TLS", do: "is it the API server's port"},
 		"it is not ready":                               {trouble: func(_ *testing.T, s *fakeapi.Server) { s.FailReadyz("etcd") }, check: "readyz", verdict: Failed, text: "not ready (500): etcd", do: "etcd"},
 		"it refuses the credential":                     {trouble: answers("GET /readyz", 401), check: "readyz", verdict: Failed, text: "refuses the credential", do: "renew the credential"},
-		"it does not let the credential ask":            {trouble: answers("GET /readyz", 403), check: "readyz", verdict: Warning, text: "may not read it (403)", do: "system:public-info-viewer"},
-		"it is a gateway without readyz":                {trouble: answers("GET /readyz", 404), check: "readyz", verdict: Warning, text: "there is no /readyz", do: "healthCheck.path"},
-		"it does not let anonymous ask":                 {trouble: answers("GET /readyz", 401), change: func(r *rest.Config) { r.BearerToken = "" }, check: "readyz", verdict: Warning, text: "may not read it (401)", do: "system:public-info-viewer"},
+		"it does not let the credential ask":            {trouble: answers("GET /readyz", 403), check: "readyz", verdict: Warning, text: "treated as ready (403)", do: "system:public-info-viewer"},
+		"it is a gateway without readyz":                {trouble: answers("GET /readyz", 404), check: "readyz", verdict: Warning, text: "readyz not found", do: "healthCheck.path"},
+		"it does not let anonymous ask":                 {trouble: answers("GET /readyz", 401), change: func(r *rest.Config) { r.BearerToken = "" }, check: "readyz", verdict: Warning, text: "treated as ready (401)", do: "system:public-info-viewer"},
 		"its clock is an hour behind":                   {trouble: clock(-time.Hour), check: "clock", verdict: Failed, text: "its clock is 59m behind this host's", do: "NTP"},
 		"its clock is half a minute ahead":              {trouble: clock(30 * time.Second), check: "clock", verdict: Warning, text: "s ahead of this host's", do: "NTP"},
 		"a second of difference is rounding":            {trouble: clock(-time.Second), check: "clock", verdict: OK, text: "agrees"},
@@ -198,15 +197,6 @@ func TestACertificateThatLasts(t *testing.T) {
 	}
 }
 
-func FuzzFailing(f *testing.F) {
-	f.Add([]byte("[+]ping ok\n[-]etcd failed: reason withheld\n[-]é"))
-	f.Fuzz(func(t *testing.T, body []byte) {
-		if text := failingChecks(body); len(text) > 1000 || !utf8.ValidString(text) && utf8.Valid(body) || strings.ContainsAny(text, "\n") {
-			t.Errorf("%q", text)
-		}
-	})
-}
-
 func TestAllHostsOfAServiceAreExamined(t *testing.T) {
 	down := fakeapi.New(t, fakeapi.Options{})
 	other := fakeapi.New(t, fakeapi.Options{CA: down.CA})
@@ -222,7 +212,7 @@ func TestAllHostsOfAServiceAreExamined(t *testing.T) {
 }
 
 func TestAPeerWithAWrongClockOrThatWasRemovedIsAWarning(t *testing.T) {
-	got := short(new(doctor).peers(admin.Status{Peers: []admin.PeerStatus{{Name: "b", State: admin.PeerAlive, ClockOffsetSeconds: 600}, {Name: "c", State: admin.PeerRemoved}}}))
+	got := short(new(doctor).statusFindings(admin.Status{Peers: []admin.PeerStatus{{Name: "b", State: admin.PeerAlive, ClockOffsetSeconds: 600}, {Name: "c", State: admin.PeerRemoved}}}))
 	if want := "ok gossip of peer b\nwarning clock of peer b\nwarning gossip of peer c\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -94,7 +95,7 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 		f.ok("configuration", "is valid: %s, %s, %s",
 			message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
 			message.Count(len(cfg.Listeners), "listener"))
-		for _, warning := range cfg.Warnings(d.now()) {
+		for _, warning := range append(cfg.Warnings(d.now()), readiness.Warnings(cfg)...) {
 			f.warn("configuration", "change it, unless it is intended", "%s", warning)
 		}
 		for _, warning := range cfg.AbsentUsers() {

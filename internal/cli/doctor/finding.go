@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -47,6 +48,16 @@ func (f *findings) warn(check, do, format string, args ...any) {
 
 func (f *findings) fail(check, do, format string, args ...any) {
 	f.list = append(f.list, Finding{f.of, check, Failed, fmt.Sprintf(format, args...), do})
+}
+
+// bySubject moves each finding to the earlier ones about its subject.
+func bySubject(all []Finding) []Finding {
+	first := map[string]int{}
+	for i, f := range slices.Backward(all) {
+		first[f.Of] = i
+	}
+	slices.SortStableFunc(all, func(a, b Finding) int { return first[a.Of] - first[b.Of] })
+	return all
 }
 
 var examining = guard.At("doctor")

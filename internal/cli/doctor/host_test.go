@@ -207,7 +207,7 @@ func TestTheProcessThatRuns(t *testing.T) {
 			"ok process of process\nfailed recording of process\n"},
 		"peers are in trouble": {admin.Status{Version: "v1", Isolated: true, IsolatedReason: "2 of 2", Config: &admin.ConfigStatus{Hash: "x"}, Peers: []admin.PeerStatus{
 			{Name: "b", State: "dead"}, {Name: "c", State: "alive", UDP: "blocked", ConfigHash: "y"}}}, false,
-			"ok process of process\nwarning in-force of process\nfailed gossip of peer b\nfailed gossip of peer c\nwarning same-configuration of peer c\nfailed isolation of peers\n"},
+			"ok process of process\nwarning in-force of process\nwarning same-configuration of peer c\nfailed gossip of peer c\nfailed gossip of peer b\nfailed isolation of peers\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, f := brokered(t, &reviews{})

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
@@ -10,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -37,7 +37,7 @@ func (d *doctor) issuers(ctx context.Context, cfg *config.Configuration) []Findi
 func issuerFindings(s identify.IssuerState) []Finding {
 	f := &findings{of: "issuer " + s.URL}
 	if s.Err != nil {
-		f.fail("keys", issuerAdvice(oidcclient.Cause(s.Err), s.Err.Error()), "%v", s.Err)
+		f.fail("keys", diagnosis.IssuerRemedy(oidcclient.Cause(s.Err), s.Err.Error()), "%v", s.Err)
 		return f.list
 	}
 	f.ok("discovery", "it responds, and has exactly this name")
@@ -59,16 +59,4 @@ func issuerFindings(s identify.IssuerState) []Finding {
 		f.ok("clock", "agrees with this host's")
 	}
 	return f.list
-}
-
-// issuerAdvice says what to do about a fetch that has failed. It takes the cause and the error
-// as the status of a running process reports them.
-func issuerAdvice(cause, err string) string {
-	switch {
-	case cause == oidcclient.CauseURL:
-		return "correct the issuer's URL in the configuration: it is the iss claim of its tokens"
-	case strings.Contains(err, "x509:"):
-		return "set the issuer's caFile to the CA that signed its certificate"
-	}
-	return "check that the issuer is up, and that this host can reach it; behind a proxy, set HTTPS_PROXY for kuberelay"
 }

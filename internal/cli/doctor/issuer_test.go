@@ -51,7 +51,7 @@ func TestIssuersAreExamined(t *testing.T) {
 func TestAnIssuerThatOnlyTheProcessCannotReach(t *testing.T) {
 	f := newFolder(t, fakeapi.New(t, fakeapi.Options{}))
 	f.run(admin.Status{Issuers: []admin.IssuerStatus{{URL: "https://a.test", Keys: 1}, {URL: "https://b.test", Error: "timeout"}}})
-	if got := first(t, f.examine(), "issuers"); got.Verdict != Failed || !strings.Contains(got.Text, "https://b.test: timeout") {
+	if got := first(t, f.examine(), "issuers"); got.Verdict != Failed || !strings.Contains(got.Text, "https://b.test: its tokens are refused, because its keys cannot be fetched: timeout") {
 		t.Errorf("%v, want a failure", got)
 	}
 }

@@ -24,7 +24,7 @@ func (d *doctor) compareNetworkPaths(found []Finding, states map[string]*cluster
 	for _, c := range d.running.Clusters {
 		reached := slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State != health.Down.String() })
 		if s := states[c.Name]; s != nil && len(s.responsive) > 0 && !reached {
-			advise("served", "cluster "+c.Name,
+			advise("served", "cluster "+c.Name+" is not ready",
 				d.pathAdvice(s.endpoint.Proxy, s.responsive[0].url, "check that it is the proxy-url in "+s.config.Kubeconfig.Path))
 		}
 	}

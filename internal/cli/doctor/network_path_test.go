@@ -18,7 +18,7 @@ func TestDoctorSaysWhatOnlyItCanReach(t *testing.T) {
 	f := &findings{of: "issuer " + issuer}
 	for _, c := range [][2]string{{"prod", "DOWN"}, {"gone", "DOWN"}, {"refusing", "MISCONFIGURED"}} {
 		d.running.Clusters = append(d.running.Clusters, admin.ClusterStatus{Name: c[0], Upstreams: []admin.UpstreamStatus{{State: c[1]}}})
-		f.fail("served", "unchanged", "cluster %s: not ready", c[0])
+		f.fail("served", "unchanged", "cluster %s is not ready: down", c[0])
 	}
 	f.fail("issuers", "unchanged", "it cannot fetch the keys of %s: timeout", issuer)
 	f.ok("keys", "1 key")

@@ -27,7 +27,7 @@ func TestWhyAHostIsAlone(t *testing.T) {
 		"this host was removed":          {admin.Status{Peers: []admin.PeerStatus{{Name: "a", Self: true, State: admin.PeerRemoved}}}, "failed gossip of gossip\n", "stop it, or take it back: run kuberelay hosts remove --undo a"},
 		"another host has the same name": {admin.Status{Peers: []admin.PeerStatus{{Name: "a", Self: true, State: admin.PeerAlive, NameConflict: "b:1"}}}, "failed name of gossip\n", "stop one of them, or give it another gossip.nodeName and restart it"},
 	} {
-		found := checked(t, append(new(doctor).peers(c.status), relay(c.status)...))
+		found := checked(t, new(doctor).statusFindings(c.status))
 		if got := short(found); got != c.want || found[0].Do != c.do {
 			t.Errorf("%s: %+v, want %q and %q", name, found, c.want, c.do)
 		}
@@ -36,7 +36,7 @@ func TestWhyAHostIsAlone(t *testing.T) {
 
 func TestTwoClustersUnderOneNameAreAFailure(t *testing.T) {
 	peer := admin.PeerStatus{Name: "b", State: admin.PeerAlive, ConfigHash: "1", ConfigDiffersIn: []string{"cluster prod"}}
-	found := new(doctor).peers(admin.Status{Config: &admin.ConfigStatus{Hash: "1"}, Peers: []admin.PeerStatus{peer}})
+	found := new(doctor).statusFindings(admin.Status{Config: &admin.ConfigStatus{Hash: "1"}, Peers: []admin.PeerStatus{peer}})
 	if got, want := short(checked(t, found)), "ok gossip of peer b\nfailed same-cluster of peer b\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

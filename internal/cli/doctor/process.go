@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -52,39 +54,38 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	}
 	d.running = s
 	d.checkConfigInEffect(f, cfg, s)
-	for _, c := range s.Clusters {
-		if !c.Ready {
-			f.fail("served", "see the findings of the cluster", "cluster %s: %s", c.Name, c.Reason)
+	return true, bySubject(append(f.list, d.statusFindings(s)...))
+}
+
+// statusFindings returns the problems in the status of the running process, and what it shows to work.
+func (d *doctor) statusFindings(s admin.Status) []Finding {
+	f := &findings{of: "process"}
+	if r := s.Recording; r != nil && r.Error == "" {
+		f.ok("shells", "exec sessions can be recorded in %s", r.Directory)
+	}
+	if s.RevokedTotal > 0 {
+		f.ok("decisions", "revoked clients, people and credentials: %d", s.RevokedTotal)
+	}
+	for _, p := range s.Peers {
+		if f.of = "peer " + p.Name; !p.Self && p.State == admin.PeerAlive && p.UDP != admin.UDPBlocked {
+			f.ok("gossip", "%s is %s", p.Address, p.State)
 		}
 	}
-	for _, c := range s.Credentials {
-		if c.Error != "" {
-			f.fail("credentials", "see the findings of the credential, and the log", "credential %s: %s", c.Name, c.Error)
+	for _, p := range cmp.Or(s.Relay, new(admin.RelayStatus)).Peers {
+		if f.of = "relay"; p.Error == "" {
+			f.ok("relay", "%s at %s accepts this host", p.Name, p.Address)
 		}
 	}
-	for _, i := range s.Issuers {
-		if i.Error != "" {
-			f.fail("issuers", issuerAdvice(i.Cause, i.Error), "it cannot fetch the keys of %s: %s", i.URL, i.Error)
+	precise := strings.NewReplacer(
+		diagnosis.Restart, d.howToRestart(), diagnosis.SeeLog, d.whereItLogs(), diagnosis.ConfigFile, d.options.File)
+	for _, p := range diagnosis.Problems(s, time.Now()) {
+		report := f.warn
+		if f.of = p.Of; p.FailsDoctor {
+			report = f.fail
 		}
+		report(p.Check, precise.Replace(p.Remedy), "%s", strings.ReplaceAll(p.Cause, "\n", "; "))
 	}
-	if s.Audit != nil && s.Audit.Error != "" {
-		f.fail("recording", "free some space, or make the file system writable: it resumes by itself",
-			"audit events cannot be written: %s", s.Audit.Error)
-	}
-	checkRecording(f, s.Recording)
-	decisions(f, s)
-	if s.StateLost != "" {
-		f.warn("state", "see docs/changes.md#back-up-and-restore", "%s", s.StateLost)
-	}
-	if s.WebhookError != "" {
-		f.warn("webhook", "repair the receiver, or correct its address; kuberelay requests has what approvers have missed",
-			"the latest notice was not accepted: %s", s.WebhookError)
-	}
-	for _, file := range s.Files {
-		f.fail("files", "remove the cause: kuberelay tries again every second; do not restart it before",
-			"the %s %s cannot be used: %s", file.What, file.Path, file.Error)
-	}
-	return true, slices.Concat(f.list, drainedHosts(s), d.peers(s), relay(s))
+	return f.list
 }
 
 // withoutControlSocket returns the status of a process that has lost its control socket, but
@@ -101,12 +102,7 @@ func withoutControlSocket(ctx context.Context, c admin.Config) (s admin.Status, 
 
 // checkConfigInEffect compares the file with the configuration that the process uses.
 func (d *doctor) checkConfigInEffect(f *findings, cfg *config.Configuration, s admin.Status) {
-	if s.Config == nil {
-		return
-	}
-	if r := s.Config.LastReload; r != nil && !r.OK {
-		f.fail("in-force", "correct it, then run kuberelay reload",
-			"the last reload was refused: %s", strings.Join(strings.Split(strings.TrimSpace(r.Error), "\n"), "; "))
+	if s.Config == nil || s.Config.LastReload != nil && !s.Config.LastReload.OK {
 		return
 	}
 	same := s.Config.Hash == cfg.Hash()
@@ -126,12 +122,9 @@ func (d *doctor) checkConfigInEffect(f *findings, cfg *config.Configuration, s a
 		f.warn("in-force", do, "%s is not the configuration in effect (the process loaded %s)", d.options.File, s.Config.File)
 		return
 	}
-	if waiting := s.Config.NeedRestart; len(waiting) > 0 {
-		f.warn("in-force", "to apply them, "+d.howToRestart(),
-			"%s is in effect, except for changes that wait for a restart: %s", d.options.File, strings.Join(waiting, ", "))
-		return
+	if len(s.Config.NeedRestart) == 0 {
+		f.ok("in-force", "%s is in effect", d.options.File)
 	}
-	f.ok("in-force", "%s is in effect", d.options.File)
 }
 
 func sameFile(a, b string) bool {

@@ -9,15 +9,15 @@ import (
 )
 
 func TestRelay(t *testing.T) {
-	relayed := []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{{State: "DOWN"}, {State: "READY", Through: "b"}}}}
+	relayed := []admin.ClusterStatus{{Name: "prod", Ready: true, Upstreams: []admin.UpstreamStatus{{State: "DOWN"}, {State: "READY", Through: "b"}}}}
 	for want, s := range map[string]admin.Status{
-		"":                            {},
-		"ok relay;failed relay;":      {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}, {Name: "c", Error: "refused"}}}},
-		"ok relay;warning direct;":    {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}}}, Clusters: relayed},
-		"failed relay;warning relay;": {Relay: &admin.RelayStatus{Error: "address already in use"}},
+		"":                       {},
+		"ok relay;failed relay;": {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}, {Name: "c", Error: "refused"}}}},
+		"ok relay;warning upstreams;warning direct;": {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}}}, Clusters: relayed},
+		"failed relay;warning relay;":                {Relay: &admin.RelayStatus{Error: "address already in use"}},
 	} {
 		got := ""
-		for _, f := range relay(s) {
+		for _, f := range new(doctor).statusFindings(s) {
 			got += fmt.Sprintf("%s %s;", f.Verdict, f.Check)
 		}
 		if got != want {
@@ -37,7 +37,7 @@ func TestRelayAdviceFitsTheCause(t *testing.T) {
 		"gossip.allowedCIDRs": {admin.PeerAlive, []admin.RelayPeerStatus{{Name: "b", Error: "connection reset by peer"}}},
 	} {
 		s := admin.Status{Peers: []admin.PeerStatus{self, {Name: "b", State: c.peer}}, Relay: &admin.RelayStatus{Peers: c.checks}}
-		if f := first(t, relay(s), "relay"); !strings.Contains(f.Text+f.Do, want) {
+		if f := first(t, new(doctor).statusFindings(s), "relay"); !strings.Contains(f.Text+f.Do, want) {
 			t.Errorf("%+v, want %q", f, want)
 		}
 	}

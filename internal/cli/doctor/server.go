@@ -16,11 +16,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
-	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // The clock skews above which the check warns and fails. The validity of tokens and certificates depends
@@ -88,8 +88,11 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	}
 	d.clock(f, a.date, sent, d.now())
 	renew := d.howToRenewCredential("renew the credential of the kubeconfig's user", s.config.Kubeconfig.Path)
-	target.ready = checkAccess(f, a) && readiness(f, path, a, s.lease != nil && credentialKind(s.lease) != "", renew)
-	target.failing = a.code >= http.StatusInternalServerError
+	if checkAccess(f, a) {
+		s.probe(ctx, target, path)
+		target.ready = reportProbe(f, path, target.health, a.refusal(), renew)
+		target.failing = target.health.Kind != health.Pass
+	}
 }
 
 // serversSetting is where further API servers are named. Others cannot be discovered while
@@ -282,50 +285,4 @@ func (d *doctor) clock(f *findings, date string, sent, received time.Time) {
 	default:
 		f.ok("clock", "agrees with this host's")
 	}
-}
-
-// readiness evaluates the probe's response as health checks do, and reports
-// whether the server can be examined further. renew is the advice if it refuses the credential.
-func readiness(f *findings, path string, a response, credential bool, renew string) bool {
-	check := strings.TrimPrefix(path, "/")
-	switch {
-	case a.code >= 200 && a.code < 300:
-		f.ok(check, "is ready")
-		return true
-	case a.refusal() != nil: // only this path is refused: see [checkAccess]
-		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready",
-			"%s", a.refusal())
-		return true
-	case a.code == http.StatusUnauthorized && credential:
-		f.fail(check, renew, "the server refuses the credential of the kubeconfig's user (401)")
-		return false
-	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
-		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]: until then, any server that responds counts as ready",
-			"the kubeconfig's user may not read it (%d)", a.code)
-		return a.code == http.StatusForbidden
-	case a.code == http.StatusNotFound:
-		f.warn(check, "is it a gateway? Set healthCheck.path to a path that it serves",
-			"there is no %s (404): any server that responds counts as ready", path)
-		return true
-	}
-	f.fail(check, "see the API server's own log, and check etcd",
-		"the server is not ready (%d)%s", a.code, failingChecks(a.body))
-	return true
-}
-
-// failingChecks formats the names of the failed checks in a /readyz response, as the suffix of a message.
-func failingChecks(body []byte) string {
-	const most, longest = 10, 60
-	var all []string
-	for line := range strings.Lines(string(body[:min(len(body), 1<<16)])) {
-		name, ok := strings.CutPrefix(line, "[-]")
-		if ok && len(all) < most {
-			name, _, _ = strings.Cut(strings.TrimSpace(name), " ")
-			all = append(all, message.Cut(message.OneLine(name), longest))
-		}
-	}
-	if len(all) == 0 {
-		return ""
-	}
-	return ": " + strings.Join(all, ", ")
 }

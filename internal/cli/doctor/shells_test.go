@@ -19,7 +19,7 @@ func TestWhetherShellsCanBeRecorded(t *testing.T) {
 		"one that will be created":     {"DIR/sessions", nil, "recordings", "sessions can be written", OK},
 		"one that cannot be created":   {"DIR/none/sessions", nil, "recordings", "none", Failed},
 		"a process that records":       {"DIR", &admin.RecordingStatus{Directory: "/s"}, "shells", "can be recorded in /s", OK},
-		"one that refuses shells":      {"DIR", &admin.RecordingStatus{Blocks: true, Error: "disk full"}, "shells", "refused, as they cannot be recorded: disk full", Failed},
+		"one that refuses shells":      {"DIR", &admin.RecordingStatus{Blocks: true, Error: "disk full"}, "shells", "cannot be recorded, and are refused: disk full", Failed},
 		"one that ignores the failure": {"DIR", &admin.RecordingStatus{Error: "disk full"}, "shells", "unrecorded: disk full", Failed},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,9 +47,8 @@ func TestEachFailureToRecordHasItsAdvice(t *testing.T) {
 		{Error: "write /s/.probe: no space left on device"}: "free some space",
 		{Error: "open /s/.probe: permission denied"}:        "let kuberelay's user write",
 	} {
-		var f findings
-		if checkRecording(&f, &failure); !strings.Contains(f.list[0].Do, want) {
-			t.Errorf("%+v: %+v, want %q", failure, f.list, want)
+		if found := new(doctor).statusFindings(admin.Status{Recording: &failure}); !strings.Contains(found[0].Do, want) {
+			t.Errorf("%+v: %+v, want %q", failure, found, want)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -70,7 +71,7 @@ func refused(f *findings, check string, err error) {
 	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
 		switch cause := r.Err.Error(); {
 		case r.Reason == identify.ReasonIssuerUnavailable:
-			what, do = cause, issuerAdvice(oidcclient.Cause(r.Err), cause)
+			what, do = cause, diagnosis.IssuerRemedy(oidcclient.Cause(r.Err), cause)
 		case identify.IsEvidence(cause): // the cause begins with the token's identity
 			what = strings.TrimSuffix(cause, "; "+do)
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,9 +65,10 @@ func TestBothSidesAreWarnedOfAUsersCertificate(t *testing.T) {
 }
 
 func TestDrainedHostsAreNamed(t *testing.T) {
-	found := drainedHosts(admin.Status{DrainedSince: time.Now(), Peers: []admin.PeerStatus{
+	found := new(doctor).statusFindings(admin.Status{DrainedSince: time.Now(), Peers: []admin.PeerStatus{
 		{Name: "a", Self: true, State: admin.PeerAlive, Drained: true}, {Name: "b", State: admin.PeerAlive, Drained: true}, {Name: "c", State: admin.PeerAlive},
 	}})
+	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Verdict == OK })
 	if len(found) != 2 || !strings.Contains(found[0].Do, "kuberelay hosts undrain") || found[1].Of != "peer b" {
 		t.Errorf("%+v", found)
 	}

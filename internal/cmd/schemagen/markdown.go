@@ -26,7 +26,7 @@ This page lists every field of the YAML file that ` + "`kuberelay serve --config
 
 To validate a file, run ` + "`kuberelay check`" + `, which lists every error with its line number. Unknown fields, wrong types, durations without a unit and empty values are all errors. For completion in your editor, use the JSON Schema from ` + "`kuberelay schema`" + `.
 
-The file contains no secrets. It refers to tokens and private keys by path.
+The file contains no secrets. It refers to tokens and private keys by path. All paths must be absolute.
 
 `
 

@@ -247,6 +247,9 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 // Config returns the current configuration.
 func (c *Cluster) Config() config.Cluster { return *c.config.Load() }
 
+// ServerURL returns the URL of the kubeconfig's server.
+func (c *Cluster) ServerURL() string { return c.kubeconfig.Endpoint().URL.String() }
+
 // Route returns the data path's view of the cluster. The value stays the same for the cluster's
 // whole life.
 func (c *Cluster) Route() *proxy.Cluster { return c.route }

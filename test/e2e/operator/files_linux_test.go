@@ -27,7 +27,7 @@ func fileFaults() (all []fault) {
 	} {
 		all = append(all, fault{c.command + " " + c.file, func(_ *testing.T, h, _ *host) {
 			h.run(c.command + " " + h.path(c.file))
-			h.awaitOutput("kuberelay status --control-socket=$DIR/run/admin.sock | grep 'CANNOT BE USED'", h.path(c.file))
+			h.awaitOutput("kuberelay status --control-socket=$DIR/run/admin.sock | grep 'cannot be used'", h.path(c.file))
 			h.follow(h.advice(c.check, h.path(c.file)))
 		}})
 	}

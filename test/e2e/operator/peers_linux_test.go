@@ -12,7 +12,7 @@ var peerFaults = []fault{
 		second.start()
 		first.advice("gossip", "key is in "+first.path("gossip.key"))
 		second.advice("gossip", "key is in "+second.path("gossip.key"))
-		second.awaitOutput("kuberelay status $CONFIG", "THIS HOST IS ALONE")
+		second.awaitOutput("kuberelay status $CONFIG", "this host is alone")
 		second.run("cp " + first.path("gossip.key") + " $DIR/gossip.key; kuberelay reload $CONFIG")
 	}},
 	{"a host does not accept its peer's network", func(_ *testing.T, first, second *host) {

@@ -64,7 +64,7 @@ var processFaults = []fault{
 		h.advice("udp", "ss -lunp")
 		h.start()
 		h.advice("gossip", "ss -lntup")
-		h.awaitOutput("kuberelay status $CONFIG", "GOSSIP IS NOT RUNNING")
+		h.awaitOutput("kuberelay status $CONFIG", "gossip is not running")
 		h.awaitOutput("ss -lntup | grep "+h.address+":7946", fmt.Sprint("pid=", os.Getpid()))
 		other.Close()
 	}},

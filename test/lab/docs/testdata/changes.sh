@@ -137,7 +137,7 @@ alone)
 	mv whole.tgz kuberelay.tgz
 	bash -c "$2"
 	serves $first
-	fails says 'MAY BE LOST' kuberelay status
+	fails says 'may be lost' kuberelay status
 	;;
 uninstalled)
 	fails says kuberelay kubectl --kubeconfig=prod-admin.kubeconfig get -A -o name serviceaccounts,clusterroles,clusterrolebindings,roles,rolebindings

@@ -1,0 +1,93 @@
+package doctor
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+)
+
+// A server's health and identity are judged by the packages health and verify, as in the daemon.
+
+// probe sends a server the daemon's health check, and its request for the cluster's UID.
+func (s *clusterState) probe(ctx context.Context, target *server, path string) {
+	config, at := s.tls(target, nil), health.Target{ID: target.id, URL: target.url, Address: target.address}
+	prober := health.NewHTTPProber(health.HTTPProberOptions{
+		TLS: func(health.Target) *tls.Config { return config }, Proxy: s.endpoint.Proxy, UserAgent: s.userAgent,
+		Authorize: func(_ context.Context, _ health.Target, h http.Header) error {
+			authorize(h, target, s.lease)
+			return nil
+		},
+	})
+	defer prober.Forget(at.ID)
+	ctx, cancel := context.WithTimeout(ctx, 2*s.timeout)
+	defer cancel()
+	target.health = new(prober.Probe(ctx, at, path, false))
+	uid, err := prober.ClusterIdentity(ctx, at)
+	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
+		target.noUID = *failed
+	}
+	target.uid = uid
+}
+
+// reportProbe reports a probe's result, and whether the server can be examined further. renew is the advice if it
+// refuses the credential.
+func reportProbe(f *findings, path string, r *health.Result, refused *refusal, renew string) bool {
+	switch check := strings.TrimPrefix(path, "/"); {
+	case refused != nil: // only this path is refused: see [checkAccess]
+		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready", "%s", refused)
+	case r.Kind == health.Credential:
+		f.fail(check, renew, "the server refuses the credential of the kubeconfig's user (401)")
+	case r.Code == 0:
+		f.fail(check, "see the API server's own log", "no response: %v", r.Err)
+	case r.Kind != health.Pass:
+		f.fail(check, "see the API server's own log, and check etcd",
+			"the server is not ready (%d)%s", r.Code, strings.TrimSuffix(": "+strings.Join(r.FailedChecks, ", "), ": "))
+	case r.Note == "":
+		f.ok(check, "is ready")
+	case r.Code == http.StatusUnauthorized, r.Code == http.StatusForbidden:
+		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]",
+			"%s (%d)", r.Note, r.Code)
+	default:
+		f.warn(check, "set healthCheck.path to a path that it always serves", "%s (%d)", r.Note, r.Code)
+	}
+	return r.Code != 0 && r.Code != http.StatusUnauthorized
+}
+
+// verify applies the cluster identity check to the examined servers, of which the kubeconfig's come first. It warns
+// of each one that the daemon would not use, and no longer counts it as ready.
+func (s *clusterState) verify(servers []*server) (found []Finding) {
+	tracker, now := verify.NewTracker(s.cached.UID, false), time.Now()
+	addresses := map[*verify.Record]verify.Address{}
+	for _, target := range servers {
+		addresses[tracker.Record(target.id)] = verify.Address{
+			Server: target.id, Primary: !target.named && !target.discovered, Configured: target.named, Discovered: target.discovered,
+		}
+	}
+	tracker.SetAddresses(addresses, now)
+	for _, target := range servers {
+		probe := verify.Probe{Result: health.Result{Kind: health.Unreachable}, Regular: true, ListedHost: s.viaHosts}
+		if target.health != nil {
+			probe.Result = *target.health
+		}
+		check, _ := tracker.Record(target.id).BeginProbe()
+		if check.SetProbe(probe, now); probe.Code != 0 && probe.Host == nil {
+			check.SetUID(target.uid, target.noUID, source.Identity{}, now)
+		}
+		if _, err := check.Finish(now); err != nil && target.ready {
+			do := "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system"
+			if errors.Is(err, verify.ErrOtherUID) {
+				do = "remove it where you have named it, or check whether the address was reassigned"
+			}
+			target.ready = false
+			found = append(found, Finding{"cluster " + s.config.Name + ", " + target.id, "servers", Warning, "is not used: " + err.Error(), do})
+		}
+	}
+	return found
+}

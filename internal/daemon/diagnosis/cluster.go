@@ -1,0 +1,42 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+)
+
+// cluster adds the problems of a cluster and its API servers.
+func (r *report) cluster(c admin.ClusterStatus) {
+	if !c.Ready {
+		r.fail(Error, "served", "check its API servers, and the network between them and this host",
+			"cluster %s is not ready: %s", c.Name, c.Reason)
+		return
+	}
+	has := func(state string) bool {
+		return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
+	}
+	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
+		r.add(Error, "upstreams", "check etcd and their load", "cluster %s has only DEGRADED API servers left", c.Name)
+	}
+	if c.Failing {
+		r.add(Error, "requests", "read the error that a client gets, and see docs/runbooks.md#kuberelayerrorratiohigh",
+			"requests for cluster %s failed or were throttled within the last two minutes", c.Name)
+	}
+	for _, u := range c.Upstreams {
+		const seeItsLog = "see that server's log, and compare its flags and files with those of the others"
+		switch server := "API server " + u.ID + " of cluster " + c.Name; {
+		case u.State != "READY":
+			r.add(Warning, "upstreams", "check that server: it is used again once its health checks pass",
+				"%s is %s", server, strings.TrimSuffix(u.State+": "+u.Reason, ": "))
+		case u.Failing != nil:
+			r.add(Notice, "upstreams", seeItsLog,
+				"%s returned %d for %s, which another server served", server, u.Failing.Code, u.Failing.Kind)
+		case u.Breaker == "open", u.Breaker == "half-open":
+			r.add(Notice, "upstreams", seeItsLog, "%s has failed requests, so its circuit breaker is %s", server, u.Breaker)
+		case u.Draining:
+			r.add(Notice, "upstreams", "after its maintenance, undrain it", "%s is drained", server)
+		}
+	}
+}

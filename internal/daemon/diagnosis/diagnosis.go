@@ -1,0 +1,95 @@
+// Package diagnosis turns the status of a process into problems. kuberelay status, kuberelay doctor and the
+// status page all show the result of [Problems].
+//
+// The commands call it themselves, so that they also work with a process of an earlier release. Scripts rely on
+// their exit codes, so a problem keeps its severity, its check's name, and whether it fails doctor.
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// The values of [admin.Problem.Severity].
+const (
+	Error   = "error"   // kuberelay status exits with 3
+	Warning = "warning" // it does so with --strict
+	Notice  = "notice"
+)
+
+// Phrases in remedies that doctor makes more precise, since it knows the file and the systemd unit.
+const (
+	Restart    = "restart kuberelay"
+	SeeLog     = "see kuberelay's log"
+	ConfigFile = "configuration file"
+)
+
+// Problem is an [admin.Problem] with what doctor needs to know.
+type Problem struct {
+	admin.Problem
+	Of          string // doctor's heading
+	FailsDoctor bool   // otherwise doctor warns
+}
+
+// Problems returns what is wrong with a process, the most severe first.
+func Problems(s admin.Status, now time.Time) []Problem {
+	r := report{now: now, of: "process"}
+	r.process(s)
+	for _, c := range s.Clusters {
+		r.cluster(c)
+	}
+	r.credentials(s)
+	r.records(s)
+	r.drains(s)
+	r.gossip(s)
+	r.relay(s)
+	rank := func(p Problem) int { return slices.Index([]string{Error, Warning, Notice}, p.Severity) }
+	slices.SortStableFunc(r.found, func(a, b Problem) int { return cmp.Compare(rank(a), rank(b)) })
+	return r.found
+}
+
+// WithProblems returns s with its field Problems set.
+func WithProblems(s admin.Status, now time.Time) admin.Status {
+	s.Problems = []admin.Problem{}
+	for _, p := range Problems(s, now) {
+		s.Problems = append(s.Problems, p.Problem)
+	}
+	return s
+}
+
+// report collects problems.
+type report struct {
+	now   time.Time
+	of    string // for the problems that are added next
+	found []Problem
+}
+
+// add adds a problem of which doctor warns.
+func (r *report) add(severity, check, remedy, format string, args ...any) {
+	r.found = append(r.found, Problem{Of: r.of, Problem: admin.Problem{
+		Severity: severity, Check: check, Cause: message.OneLine(fmt.Sprintf(format, args...)), Remedy: message.OneLine(remedy),
+	}})
+}
+
+// fail adds a problem that fails doctor.
+func (r *report) fail(severity, check, remedy, format string, args ...any) {
+	r.add(severity, check, remedy, format, args...)
+	r.found[len(r.found)-1].FailsDoctor = true
+}
+
+// distance formats the time between now and t.
+func (r *report) distance(t time.Time) string { return duration.HumanDuration(r.now.Sub(t).Abs()) }
+
+func errorIf(affectsUsers bool) string {
+	if affectsUsers {
+		return Error
+	}
+	return Warning
+}

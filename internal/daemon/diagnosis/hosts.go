@@ -1,0 +1,167 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+const checkNetwork = "check the network between this host and the API servers"
+
+func isLivePeer(p admin.PeerStatus) bool { return !p.Self && p.State == admin.PeerAlive }
+
+// HasUndrainedPeer reports whether another host could take this host's clients.
+func HasUndrainedPeer(s admin.Status) bool {
+	return slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return isLivePeer(p) && !p.Drained })
+}
+
+// drains adds each drained host, because it is easy to forget to undrain one.
+func (r *report) drains(s admin.Status) {
+	if r.of = "this host"; !s.DrainedSince.IsZero() {
+		severity, effect := Warning, "so proxies and load balancers avoid it"
+		if !HasUndrainedPeer(s) {
+			severity, effect = Error, "and no undrained host is left for load balancers"
+		}
+		r.add(severity, "drained", "after its maintenance, run kuberelay hosts undrain",
+			"this host was drained %s ago, %s", r.distance(s.DrainedSince), effect)
+	}
+	for _, p := range s.Peers {
+		if r.of = "peer " + p.Name; isLivePeer(p) && p.Drained {
+			r.add(Notice, "drained", "after its maintenance, undrain it there", "peer %s is drained", p.Name)
+		}
+	}
+}
+
+// possiblyIntended are the causes of an absence that may be intended: the host was stopped, or is not set up yet.
+var possiblyIntended = []gossip.Cause{gossip.CauseLeft, gossip.CauseClosedPort, gossip.CauseSilent, gossip.CauseLookup}
+
+// gossip adds the problems between this host and its peers.
+func (r *report) gossip(s admin.Status) {
+	if r.of = "gossip"; s.GossipError != "" {
+		r.fail(Warning, "gossip", cmp.Or(s.GossipRemedy, SeeLog),
+			"gossip is not running, so this host does not learn of revocations: %s", s.GossipError)
+		return // no peer can be reached, whatever its own state is
+	}
+	effect := "no revocation passes between the two hosts"
+	if s.Alone() {
+		effect = "this host is alone, and learns of no revocations"
+	}
+	for _, p := range s.AbsentPeers {
+		add := r.fail
+		isDead := func(known admin.PeerStatus) bool { return known.Name == p.Name && known.State == admin.PeerDead }
+		if !slices.ContainsFunc(s.Peers, isDead) && slices.Contains(possiblyIntended, gossip.Cause(p.Cause)) {
+			add = r.add
+		}
+		r.of = "peer " + cmp.Or(p.Name, p.Address)
+		add(Warning, "gossip", p.Remedy, "no contact with %s: %s, so %s", r.of, p.Reason, effect)
+	}
+	for _, p := range s.Peers {
+		absent := slices.ContainsFunc(s.AbsentPeers, func(a admin.AbsentPeer) bool { return a.Name == p.Name })
+		r.peer(s, p, !p.Self && p.State != admin.PeerRemoved && (absent || p.State == admin.PeerLeft))
+	}
+	if r.of = "peers"; s.Isolated {
+		r.fail(Notice, "isolation", checkNetwork, "this host seems cut off: %s", s.IsolatedReason)
+	}
+}
+
+// peer adds the problems of one host, which may be this one. Those of a host that is gone do not fail doctor.
+func (r *report) peer(s admin.Status, p admin.PeerStatus, gone bool) {
+	r.member(s.Peers, p, gone)
+	switch {
+	case gone, p.Self, p.State == admin.PeerRemoved:
+	case p.State != admin.PeerAlive: // a process of an earlier release does not say why
+		r.fail(Notice, "gossip", "is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?",
+			"peer %s is %s", p.Name, p.State)
+	case p.UDP == admin.UDPBlocked:
+		r.fail(Notice, "gossip", "allow UDP to and from "+p.Address, "peer %s responds over TCP only", p.Name)
+	case slices.ContainsFunc(p.Observations, func(o admin.ObservationStatus) bool { return o.Through != "" }):
+		r.add(Notice, "direct", "check the network between that host and the API servers",
+			"peer %s reaches API servers through another host", p.Name)
+	}
+	switch difference := configdiff.FromPeer(s, p, r.now); {
+	case difference == "":
+	case len(configdiff.OtherClusters(p)) > 0:
+		r.fail(Warning, "same-cluster", "on the host that has the right cluster, run kuberelay hosts add --replace HOST > BUNDLE; "+
+			"on the other, run kuberelay renew --with-config BUNDLE", "peer %s", difference)
+	default:
+		r.add(Warning, "same-configuration", "copy the right "+ConfigFile+" to all hosts: clusters, credentials, policies, "+
+			"issuers, clients and shareLimits must be equal, with their file paths and order", "peer %s", difference)
+	}
+}
+
+// OfMembers returns the problems that a table of hosts does not show.
+func OfMembers(peers []admin.PeerStatus) []Problem {
+	var r report
+	for _, p := range peers {
+		r.member(peers, p, false)
+	}
+	return r.found
+}
+
+// member adds the problems with a host's membership, name, clock and keys.
+func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
+	removal, conflict := r.add, r.fail
+	if r.of = "peer " + p.Name; p.Self {
+		r.of, removal = "gossip", r.fail
+	} else if gone {
+		conflict = r.add
+	}
+	if p.State == admin.PeerRemoved {
+		removal(Notice, "gossip", "stop it, or take it back: run kuberelay hosts remove --undo "+message.ShellWord(p.Name),
+			"host %s was removed from the installation, but still runs", p.Name)
+	}
+	if p.NameConflict != "" {
+		conflict(Notice, "name", "stop one of them, or give it another gossip.nodeName and restart it",
+			"two hosts are named %s, at %s and %s", p.Name, p.Address, p.NameConflict)
+	}
+	if p.ClockOffsetSeconds != 0 {
+		r.add(Notice, "clock", "synchronise both clocks with NTP (see timedatectl): grants and timed revocations depend on the time",
+			"the clock of peer %s is %s this host's", p.Name, p.ClockDifference())
+	}
+	for _, self := range all {
+		if own := self.KeyIDs; self.Self && isLivePeer(p) && len(own) > 1 && slices.Equal(p.KeyIDs, own[:1]) {
+			r.add(Notice, "keys", "copy its file there, and reload", "the gossip key %s is missing on %s", own[len(own)-1], p.Name)
+		}
+	}
+}
+
+// relay adds the problems with routes through peers.
+func (r *report) relay(s admin.Status) {
+	r.of = "relay"
+	for _, c := range s.Clusters {
+		var peers []string
+		for _, u := range c.Upstreams {
+			if u.Through != "" && u.State == "READY" && !slices.Contains(peers, u.Through) {
+				peers = append(peers, u.Through)
+			}
+		}
+		if len(peers) > 0 {
+			r.add(Notice, "direct", checkNetwork, "cluster %s is reached through %s", c.Name, strings.Join(peers, ", "))
+		}
+	}
+	if s.Relay == nil {
+		return
+	}
+	if s.Relay.Error != "" {
+		r.fail(Notice, "relay", "free the port, or correct gossip.relay.bindAddress", "the relay does not listen: %s", s.Relay.Error)
+	}
+	switch {
+	case len(s.Relay.Peers) > 0, s.Alone(), s.GossipError != "": // a problem of gossip says why there is no peer
+	case !slices.ContainsFunc(s.Peers, isLivePeer):
+		r.add(Notice, "relay", "start another host, or check gossip.peers", "no peer is alive, so there is none to go through")
+	default:
+		r.add(Notice, "relay", "set gossip.relay on the other hosts, too", "no live peer has a relay")
+	}
+	for _, p := range s.Relay.Peers {
+		if p.Error != "" {
+			r.fail(Notice, "relay", "open that TCP port between the hosts, have this host's address in the peer's gossip.allowedCIDRs, "+
+				"and give both hosts certificates from the same CA; the peer's log has its reason",
+				"this host cannot go through peer %s: %s", p.Name, p.Error)
+		}
+	}
+}

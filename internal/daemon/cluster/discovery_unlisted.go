@@ -62,20 +62,22 @@ func (h *listHistory) advance(before serverList, listed []string, worked func(st
 	}
 	h.seen = lastN(append(slices.DeleteFunc(h.seen, isListed), listed...), maxSeen)
 
-	takeReplacement := func() (ok bool) {
+	takeReplacement := func(replaced string) (ok bool) {
 		if ok = len(h.added) > 0; ok {
 			h.added = h.added[1:]
+			// The address is free now, so the next server that has it is a new one.
+			h.seen = slices.DeleteFunc(h.seen, func(address string) bool { return address == replaced })
 		}
 		return ok
 	}
 	var left, earlier []listChange
 	for _, address := range before.addresses {
-		if !isListed(address) && !takeReplacement() && worked(address) {
+		if !isListed(address) && !takeReplacement(address) && worked(address) {
 			left = append(left, listChange{address, now})
 		}
 	}
 	for _, c := range before.unlisted {
-		if !isListed(c.address) && !c.expired(now) && !takeReplacement() {
+		if !isListed(c.address) && !c.expired(now) && !takeReplacement(c.address) {
 			earlier = append(earlier, c)
 		}
 	}

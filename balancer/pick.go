@@ -118,8 +118,15 @@ func untried[T any](buf, entries []*entry[T], r *Request) []*entry[T] {
 func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	switch policy := p.config.Load().Policy; policy {
 	case PolicyRandom, PolicyRoundRobin:
+		if r.Passthrough { // otherwise the pools of all nodes would take their turns in step
+			first := p.bindings.hash("") % uint64(len(c))
+			c = slices.Concat(c[first:], c[:first])
+		}
 		return p.draw(c, policy == PolicyRoundRobin, now)
 	case PolicyLeastRequest:
+		if r.Passthrough && !slices.ContainsFunc(c, func(e *entry[T]) bool { return e.streams.Load() > 0 }) {
+			return p.draw(c, false, now) // without any load, the lower weight would always lose
+		}
 		return p.lessLoaded(c, r.Kind.Stream(), now)
 	case PolicySticky:
 		if r.Own && r.Kind.Stream() && len(r.Tried) > 0 {

@@ -15,9 +15,15 @@ func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T]
 	if bound := findByTag(c, previous); bound != nil {
 		return bound
 	}
-	// Compare short requests, because the number of streams only shows how long a server has been
-	// up.
-	chosen := p.lessLoaded(preferred(c), false, now)
+	var chosen *entry[T]
+	if r.Passthrough {
+		// There are no short requests to compare, so the lower weight would always lose.
+		chosen = p.draw(preferred(c), false, now)
+	} else {
+		// Compare short requests, because the number of streams only shows how long a server has been
+		// up.
+		chosen = p.lessLoaded(preferred(c), false, now)
+	}
 	if r.Own && (previous != 0 || len(r.Tried) > 0) {
 		return chosen
 	}

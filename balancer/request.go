@@ -69,6 +69,9 @@ type Request struct {
 	// a request avoids paused members (see [Pool.Pause]), and never changes a sticky binding that
 	// exists.
 	Own bool
+	// Passthrough is true for a client's whole TCP connection, which may stay at its member for months.
+	// Such connections are spread over the members even if each pool has only one of them.
+	Passthrough bool
 	// Claim is the client's share of the retry budget, or nil. It also identifies the client to
 	// [Pool.PauseFor].
 	Claim *Claim

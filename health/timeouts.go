@@ -114,10 +114,18 @@ func (g *Group) Evidence(id string) silence.Evidence {
 	return e
 }
 
-// recordActivity updates lastActivity and responsiveSince from a probe's result.
+// recordActivity updates lastActivity, unansweredSince and responsiveSince from a probe's result.
 func (w *worker) recordActivity(r Result, now time.Time) {
 	if !r.Kind.isTimeout() || r.handshakeDone {
 		w.lastActivity = now
+	}
+	if r.Code != 0 && !w.unansweredSince.IsZero() {
+		w.fresh = true // the outage may have delayed the last dial, so measure connectTime again
+	}
+	if !r.Kind.isTimeout() && r.Kind != Unreachable {
+		w.unansweredSince = time.Time{}
+	} else if w.unansweredSince.IsZero() {
+		w.unansweredSince = w.started
 	}
 	switch {
 	case r.Kind != Pass && r.Kind != NotReady && r.Kind != ShuttingDown && r.Kind != Credential:

@@ -44,15 +44,18 @@ type transport struct {
 	connected    time.Time        // when the latest one was made; guarded by mu
 }
 
-// recordConnect records how long a new connection took. Overlapping dials count as one, because the
-// same outage may have delayed them all.
+// recordConnect records how long a new connection took. Overlapping dials count as the shortest of them,
+// because the others may have waited through an outage.
 func (tr *transport) recordConnect(began time.Time) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
-	if !began.Before(tr.connected) {
+	took := max(1, time.Since(began))
+	if began.Before(tr.connected) {
+		took = min(took, tr.connectTimes[0])
+	} else {
 		tr.connectTimes[1] = tr.connectTimes[0]
 	}
-	tr.connectTimes[0], tr.connected = max(1, time.Since(began)), time.Now()
+	tr.connectTimes[0], tr.connected = took, time.Now()
 }
 
 // typicalConnectTime returns how long a new connection usually takes. That is the shorter of the latest two

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Round robin without slow start leaves 63 % at one server. The limit is over seven standard deviations
-// above what a draw by weight leaves.
+// Round robin without slow start leaves 63 % at one server. The limit allows for chance.
 func TestConnectionsSpreadAfterARollingRestart(t *testing.T) {
 	const nodes, limit = 900, 900 * 3 / 4
 	for _, policy := range Policies() {

@@ -118,9 +118,8 @@ func untried[T any](buf, entries []*entry[T], r *Request) []*entry[T] {
 func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	switch policy := p.config.Load().Policy; policy {
 	case PolicyRandom, PolicyRoundRobin:
-		if r.Passthrough { // otherwise the pools of all nodes would take their turns in step
-			first := p.bindings.hash("") % uint64(len(c))
-			c = slices.Concat(c[first:], c[:first])
+		if r.Passthrough {
+			c = p.rotated(c)
 		}
 		return p.draw(c, policy == PolicyRoundRobin, now)
 	case PolicyLeastRequest:

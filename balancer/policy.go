@@ -3,6 +3,7 @@ package balancer
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -132,4 +133,15 @@ func (p *Pool[T]) draw(c []*entry[T], roundRobin bool, now time.Duration) *entry
 		}
 	}
 	return e
+}
+
+// rotated returns the candidates from a first one that is random, but fixed for this pool and these
+// candidates. Otherwise the pools of all nodes would take their round-robin turns in step.
+func (p *Pool[T]) rotated(c []*entry[T]) []*entry[T] {
+	var ids strings.Builder
+	for _, e := range c {
+		ids.WriteString(e.id)
+	}
+	first := p.bindings.hash(ids.String()) % uint64(len(c))
+	return slices.Concat(c[first:], c[:first])
 }

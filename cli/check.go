@@ -107,7 +107,7 @@ func check(s streams, file string, fileOnly bool) error {
 	}
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
-		warnings = slices.Concat(warnings, cfg.AbsentUsers(), cfg.ExpiringRevocations(time.Now()))
+		warnings = slices.Concat(warnings, cfg.AbsentUsers(), cfg.LoopWarnings(), cfg.ExpiringRevocations(time.Now()))
 		warnOfLostState(s, cfg, file)
 	}
 	for _, warning := range warnings {

@@ -19,23 +19,47 @@ func (c *Cluster) checkLoop(ctx context.Context, listeners []Listener) error {
 	hops := c.firstHops()
 	for i := range listeners {
 		l := &listeners[i]
-		servesOther := l.Cluster != c.Name && l.Cluster != ""
-		if servesOther || l.reach() > reachNetwork || len(hops) == 0 {
-			continue
-		}
-		bound, err := net.ResolveTCPAddr("tcp", l.Address)
-		if err != nil {
-			continue // reported for the listener's address
-		}
-		if bound.IP == nil {
-			bound.IP = net.IPv6unspecified
-		}
-		if !slices.ContainsFunc(hops, func(hop string) bool { return !listen.Reaches(ctx, hop, bound) }) {
+		if len(hops) > 0 && !slices.ContainsFunc(hops, func(hop string) bool { return !c.loops(ctx, hop, l) }) {
 			return fmt.Errorf("its server or proxy leads to kuberelay's own listener %q at %s, so requests would go round: use a kubeconfig that leads to the API servers",
 				l.Name, l.Address)
 		}
 	}
 	return nil
+}
+
+// LoopWarnings returns a warning for each configured server or egress proxy that is one of its cluster's
+// own listeners on this host. It looks up their names, for at most 5 s.
+func (c *Configuration) LoopWarnings() (warnings []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	for i := range c.Clusters {
+		cluster := &c.Clusters[i]
+		for _, hop := range slices.Compact(slices.Sorted(slices.Values(cluster.firstHops()))) {
+			for j := range c.Listeners {
+				if l := &c.Listeners[j]; cluster.loops(ctx, hop, l) {
+					warnings = append(warnings, fmt.Sprintf(
+						"cluster %q: %s leads to kuberelay's own listener %q, and adds no failover: make sure that servers lists every API server",
+						cluster.Name, hop, l.Name))
+				}
+			}
+		}
+	}
+	return warnings
+}
+
+// loops reports whether a listener serves the cluster, and a connection to hop would arrive there.
+func (c *Cluster) loops(ctx context.Context, hop string, l *Listener) bool {
+	if servesOther := l.Cluster != c.Name && l.Cluster != ""; servesOther || l.reach() > reachNetwork {
+		return false
+	}
+	bound, err := net.ResolveTCPAddr("tcp", l.Address)
+	if err != nil {
+		return false // reported for the listener's address
+	}
+	if bound.IP == nil {
+		bound.IP = net.IPv6unspecified
+	}
+	return listen.Reaches(ctx, hop, bound)
 }
 
 // firstHops returns the host:port that is dialled for each configured server: the server's, or an

@@ -73,6 +73,9 @@ func TestAKubeconfigMustNotLeadOnlyToItsOwnListener(t *testing.T) {
 		cfg := Configuration{Clusters: []Cluster{cluster}, Listeners: []Listener{DefaultListener("l", c.address, c.cluster)}}
 		var p problems
 		cfg.checkStart(&p)
+		if w := cfg.LoopWarnings(); (len(w) == 1) != (c.loop || c.others != nil) {
+			t.Errorf("%s: warnings: %q", name, w)
+		}
 		if c.loop != (len(p) > 0) || c.loop && (p[0].Path != "clusters[0].kubeconfig" || !strings.Contains(p[0].Error(), `leads to kuberelay's own listener "l"`)) {
 			t.Errorf("%s: problems: %v", name, p)
 		}

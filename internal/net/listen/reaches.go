@@ -20,7 +20,12 @@ func Reaches(ctx context.Context, target string, bound net.Addr) bool {
 	tcp := bound.(*net.TCPAddr)
 	host, _, _ := net.SplitHostPort(target)
 	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
-	return slices.ContainsFunc(ips, func(ip net.IP) bool { return ip.Equal(tcp.IP) || tcp.IP.IsUnspecified() && isLocal(ip) })
+	return slices.ContainsFunc(ips, func(ip net.IP) bool {
+		if ip.IsUnspecified() { // such a connection goes to loopback
+			return tcp.IP.IsUnspecified() || tcp.IP.Equal(net.IPv4(127, 0, 0, 1)) || tcp.IP.Equal(net.IPv6loopback)
+		}
+		return ip.Equal(tcp.IP) || tcp.IP.IsUnspecified() && isLocal(ip)
+	})
 }
 
 func isLocal(ip net.IP) bool {

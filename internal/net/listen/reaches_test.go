@@ -18,6 +18,8 @@ func TestWhichTargetsReachABoundAddress(t *testing.T) {
 		{"127.0.0.2:443", loopback, false},
 		{"127.0.0.1:6443", all, false},
 		{"192.0.2.1:443", all, false},
+		{"0.0.0.0:443", all, true},
+		{"0.0.0.0:443", loopback, true},
 		{"", all, false},
 		{"127.0.0.1:443", &net.UnixAddr{Name: "@socket"}, false},
 	} {

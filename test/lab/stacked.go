@@ -75,7 +75,7 @@ func (s *Stacked) start(ctx context.Context) (err error) {
 // Recover ends every fault, starts what is not running, and waits until all API servers are ready.
 func (s *Stacked) Recover(ctx context.Context) error {
 	for _, n := range s.Nodes {
-		if err := errors.Join(n.reconnect(), n.ResumeEtcd()); err != nil {
+		if err := errors.Join(n.Reconnect(), n.ResumeEtcd()); err != nil {
 			return err
 		}
 	}

@@ -107,9 +107,12 @@ func (n *StackedNode) Partition() error {
 	return ipAll(routes...)
 }
 
+// Disconnect drops all packets to and from the node, until [StackedNode.Reconnect].
+func (n *StackedNode) Disconnect() error { return ip("link set " + n.name + " nomaster") }
+
 // PowerOff disconnects the node and then kills its processes, so that no connection is reset.
 func (n *StackedNode) PowerOff() error {
-	err := ip("link set " + n.name + " nomaster")
+	err := n.Disconnect()
 	n.apiServer.kill()
 	n.etcd.kill()
 	return err
@@ -124,7 +127,8 @@ func (n *StackedNode) StopAPIServer(ctx context.Context, grace time.Duration) {
 	}
 }
 
-func (n *StackedNode) reconnect() error {
+// Reconnect undoes [StackedNode.Disconnect] and [StackedNode.Partition].
+func (n *StackedNode) Reconnect() error {
 	return ipAll("link set "+n.name+" master switch up", "-n "+n.name+" route flush type blackhole")
 }
 

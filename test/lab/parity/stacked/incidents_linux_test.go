@@ -31,6 +31,16 @@ var incidents = []incident{
 	{"quorum lost for 6 s", false, func(t *testing.T, used *lab.StackedNode) {
 		stall(t, 6*time.Second, cluster.Other(used), cluster.Other(cluster.Other(used)))
 	}},
+	{"network gap of 2.7 s", false, func(t *testing.T, used *lab.StackedNode) {
+		check(t, used.Disconnect())
+		gap, cancel := context.WithTimeout(t.Context(), 2700*time.Millisecond)
+		defer cancel()
+		if _, err := newClient(t, used.URL()).send(gap, http.MethodGet, "/version", ""); err == nil {
+			t.Error("the node still responds, so there was no incident")
+		}
+		<-gap.Done()
+		check(t, used.Reconnect())
+	}},
 	{"node powered off", true, func(t *testing.T, used *lab.StackedNode) { check(t, used.PowerOff()) }},
 	{"rolling restart", false, func(t *testing.T, n *lab.StackedNode) {
 		for range cluster.Nodes {

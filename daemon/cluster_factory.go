@@ -63,7 +63,10 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 				return f.registry.End(ctx, at(upstream), flight.Stale(enforce.ErrStale))
 			},
 			Cut: func(ctx context.Context, upstream string) {
-				f.registry.End(ctx, at(upstream), flight.Cut)
+				f.registry.End(ctx, at(upstream).Passthrough(false), flight.Cut)
+			},
+			ResetPassthrough: func(ctx context.Context, upstream string) int {
+				return f.registry.End(ctx, at(upstream).Passthrough(true), flight.Cut)
 			},
 			Drain: func(ctx context.Context, upstream string) {
 				f.registry.End(ctx, at(upstream), flight.Drain(enforce.ErrDrained))

@@ -107,6 +107,16 @@ func (g *generation) addr(name string) net.Addr {
 	return nil
 }
 
+// addrsServing returns the bound addresses of the listeners that serve a cluster.
+func (g *generation) addrsServing(cluster string) (all []net.Addr) {
+	for _, l := range g.listeners {
+		if serves := l.Config().Cluster; serves == cluster || serves == "" {
+			all = append(all, l.Addrs()...)
+		}
+	}
+	return all
+}
+
 // open opens the new listeners. Their addresses may overlap with those of the old listeners that are
 // about to be retired.
 func (g *generation) open(ctx context.Context, old *generation) error {

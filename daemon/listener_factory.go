@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -157,6 +158,7 @@ func (f *listenerFactory) newPassthrough(g *generation, c config.Listener) *fron
 	return frontend.Passing(c, &passthrough.Settings{
 		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: g.cluster(c.Cluster).Passthrough(),
 		Allowed: c.Allowed(), PerAddress: cmp.Or(c.MaxConnectionsPerAddress, config.DefaultMaxConnectionsPerAddress),
+		Listeners:  func() []net.Addr { return g.addrsServing(c.Cluster) },
 		KeepAlive:  c.KeepAlive,
 		DrainLimit: g.config.Grace / 2, // a connection that never pauses is closed before the stop would fail
 		AccessLog:  g.config.Log.AccessLog, Metrics: f.passed, Track: passthrough.In(&f.registry),

@@ -14,7 +14,8 @@ type Config struct {
 	Path string `yaml:"path"`
 
 	// Interval is the time between two probes of a READY upstream, ±20 %. It is at most 500ms
-	// while the state is changing, and grows to 10s for a DOWN upstream. Default 2s.
+	// while the state is changing, and grows to 10s for a DOWN upstream. Default 2s, which becomes 1s
+	// for an upstream that has passthrough or CONNECT connections.
 	Interval time.Duration `yaml:"interval"`
 
 	// Timeout is the time limit for one probe, from dialing to the end of the response. On slow

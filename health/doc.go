@@ -20,6 +20,7 @@
 //   - Reads and watches can move away from an unresponsive server after half of a probe's timeout.
 //     See outlier.go for the rule, and docs/adr/0032 for the reasons.
 //   - A server that has lost etcd is DEGRADED, and traffic leaves it if another is healthy: see etcd.go.
+//   - Passthrough connections leave a failed server by rules of their own: see passthrough.go.
 //   - On a slow network, the probe timeout grows to three times the time that connecting takes.
 //
 // # Probe rate

@@ -15,21 +15,30 @@ import (
 // Together with detectionLag, it stays below 7 s.
 const etcdGrace = 4400 * time.Millisecond
 
+// etcdCheckTimeout is the default of kube-apiserver's --etcd-readycheck-timeout. The server asks etcd for
+// only one probe a second, and gives all others the last result. Beside many other probers, a failure
+// thus arrives at once, but comes from a check that began this long before.
+const etcdCheckTimeout = 2 * time.Second
+
 // etcdFailure is a series of probes that timed out or named a failed etcd check.
 type etcdFailure struct {
-	since     time.Time // start of the first probe; zero if there is no series
-	confirmed bool      // the process has responded during the series, so it is not frozen or unreachable
+	since      time.Time // start of the first probe; zero if there is no series
+	checkBegan time.Time // like since, but earlier if that probe may have got the result of an earlier check
+	confirmed  bool      // the process has responded during the series, so it is not frozen or unreachable
 }
 
 // record updates the series with the adjusted result of a probe.
-func (f *etcdFailure) record(r Result, alive bool, started time.Time) {
+func (f *etcdFailure) record(r Result, alive bool, started, now time.Time) {
 	confirms := r.Kind == NotReady && (alive || slices.ContainsFunc(r.FailedChecks, isEtcdCheck))
 	switch {
 	case r.Kind == Local:
 	case !confirms && r.Kind != Timeout:
 		*f = etcdFailure{}
 	case f.since.IsZero():
-		*f = etcdFailure{since: started, confirmed: confirms}
+		*f = etcdFailure{since: started, checkBegan: started, confirmed: confirms}
+		if confirms && !alive && now.Sub(started) < etcdCheckTimeout {
+			f.checkBegan = now.Add(-etcdCheckTimeout)
+		}
 	case confirms:
 		f.confirmed = true
 	}

@@ -33,6 +33,13 @@ type Options struct {
 	// healthy. The caller should end whatever would keep getting stale data there. It is called
 	// repeatedly while the condition lasts, on the goroutine of Run.
 	OnStale func(id string)
+	// Passthrough reports whether a target has passthrough connections, and when any of them last
+	// received data. With the default interval, such a target is probed every second. It must not block.
+	Passthrough func(id string) (open bool, received time.Time)
+	// OnResetPassthrough is called for such a target if it sends nothing at all or has lost etcd, while
+	// another server can take over. It is called repeatedly while the condition lasts, on the goroutine
+	// of Run.
+	OnResetPassthrough func(id string)
 	// Standby reports whether a target gets no requests whatever its state. Such a target is probed, but
 	// has no effect on the states and probes of the others.
 	Standby func(id string) bool
@@ -112,8 +119,9 @@ func (g *Group) Run(ctx context.Context) error {
 	beat := g.options.Pulse.Beat("")
 	defer beat.End()
 	detector := outlierDetector{group: g, replaced: map[*worker]time.Time{}, probedAt: map[string]time.Time{}}
+	passthrough := passthroughDetector{group: g}
 	var tick <-chan time.Time
-	if g.options.Waiting != nil {
+	if g.options.Waiting != nil || g.options.Passthrough != nil {
 		tick = time.Tick(slowRequestPoll)
 	}
 	r.reconcile(ctx)
@@ -132,7 +140,10 @@ func (g *Group) Run(ctx context.Context) error {
 			g.reportCommonProblem()
 		case now := <-tick:
 			beat.Within(0)
-			detector.probeSlowTargets(now)
+			if g.options.Waiting != nil {
+				detector.probeSlowTargets(now)
+			}
+			passthrough.poll(time.Now()) // after a stall, now is when the tick was due
 			beat.Rest()
 			g.options.Rest.Wait(ctx)
 		}

@@ -70,6 +70,9 @@ func (k ResultKind) String() string {
 // isTimeout reports whether k is either kind of timeout.
 func (k ResultKind) isTimeout() bool { return k == Timeout || k == ConnectTimeout }
 
+// isUnanswered reports whether k is a timeout, or a packet that has not reached the server.
+func (k ResultKind) isUnanswered() bool { return k.isTimeout() || k == Unreachable }
+
 // Observation is the outcome of a client request: Pass, Refused, Unreachable, Reset, Timeout,
 // ShuttingDown or Certificate.
 type Observation = ResultKind

@@ -122,7 +122,7 @@ func (w *worker) recordActivity(r Result, now time.Time) {
 	if r.Code != 0 && !w.unansweredSince.IsZero() {
 		w.fresh = true // the outage may have delayed the last dial, so measure connectTime again
 	}
-	if !r.Kind.isTimeout() && r.Kind != Unreachable {
+	if !r.Kind.isUnanswered() {
 		w.unansweredSince = time.Time{}
 	} else if w.unansweredSince.IsZero() {
 		w.unansweredSince = w.started

@@ -23,6 +23,7 @@ type worker struct {
 	lastRequestSuccess atomic.Int64              // time of the last successful client request, in Unix nanoseconds
 	lastEtcdSuccess    atomic.Int64              // the same, of a request that needed etcd
 	lastProbeSuccess   atomic.Int64              // time of the last successful probe, in Unix nanoseconds
+	lastProbeData      atomic.Pointer[time.Time] // when a probe last got a TLS handshake or any response; never nil
 	probeStart         atomic.Pointer[time.Time] // start of the probe in flight; nil if there is none
 	// published is updated before OnTransition is called, and reported after it returns. The outlier
 	// detector and other workers read reported, so they never act on a state before the balancer knows
@@ -71,6 +72,7 @@ func newWorker(g *Group, t Target, now time.Time) *worker {
 		machine: newStateMachine(t, *g.config.Load(), now),
 		status:  Status{ID: t.ID, URL: address(t.URL)},
 	}
+	w.lastProbeData.Store(new(time.Time))
 	w.publish()
 	w.reported.Store(w.published.Load())
 	return w
@@ -95,7 +97,7 @@ func (w *worker) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-w.wake:
-			if w.processInbox() {
+			if w.processInbox() || w.applyPassthroughInterval() {
 				due = after(time.Until(w.due))
 			}
 		case <-due:
@@ -139,6 +141,9 @@ func (w *worker) scheduleNext(now time.Time) {
 	w.due = now.Add(wait)
 	if earliest := w.started.Add(minProbeGap); wait == 0 || w.requested && earliest.Before(w.due) {
 		w.due = earliest
+	}
+	if wait > passthroughInterval {
+		w.applyPassthroughInterval()
 	}
 }
 

@@ -56,7 +56,7 @@ func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 	pingAfter, withPing := w.pingDelay(timeout)
 	o := probeOutcome{result: panicResult}
 	probing.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
+		ctx, cancel := context.WithTimeout(w.traceProbeData(ctx), timeout)
 		defer cancel()
 		ping := make(chan bool, 1)
 		if withPing {

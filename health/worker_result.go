@@ -36,7 +36,7 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 	o.alive = o.alive || w.timedOut && w.requestsSucceed(now)
 	w.recordForbidden(o.result, now)
 	r := w.adjustResult(o, now)
-	w.etcd.record(r, o.alive, w.started)
+	w.etcd.record(r, o.alive, w.started, now)
 	firstNotReady := r.Kind == NotReady && w.machine.notReady == 0
 	firstTimeout := r.Kind.isTimeout() && !w.machine.timingOut()
 	reason := w.record(o, r)

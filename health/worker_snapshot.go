@@ -19,6 +19,10 @@ type workerSnapshot struct {
 	etcd                      etcdFailure
 	connectionsHung           bool
 	failingSince, lastFailure time.Time
+
+	// Further inputs of the passthrough detector, which are described at [worker].
+	unansweredSince time.Time
+	silenceLimit    time.Duration
 }
 
 // publishAndNotify publishes the state, calls OnTransition, and wakes the outlier detector.
@@ -60,6 +64,7 @@ func (w *worker) publish() {
 		status: s, lastResponse: resp, lastResort: m.lastResort(), responsiveness: w.responsiveness(),
 		overdue: w.currentOverdue(), etcd: w.etcd, connectionsHung: m.connectionsHung(),
 		failingSince: m.failingSince, lastFailure: m.lastFailure,
+		unansweredSince: w.unansweredSince, silenceLimit: w.silenceLimit(),
 	})
 }
 

@@ -44,7 +44,8 @@ type connection struct {
 	ctx      context.Context
 	end      context.CancelCauseFunc
 
-	target, upstream string // for the log; they belong to the goroutine of serve
+	target, upstream string    // for the log; they belong to the goroutine of serve
+	activity         *Activity // of the server; set by dial
 
 	toServer, toClient atomic.Int64 // bytes
 	awaitsResponse     atomic.Bool  // the last bytes were the client's
@@ -101,6 +102,8 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	defer attempt.Done()
 	defer server.Close()
+	c.activity.open.Add(1)
+	defer c.activity.open.Add(-1)
 	c.upstream = attempt.ID()
 	// TLS hides frame boundaries, so a drain may start at any time, and then waits for a pause in the
 	// traffic.
@@ -135,7 +138,10 @@ func (c *connection) join(server net.Conn, early int, toServer, toClient prometh
 	c.awaitsResponse.Store(true)
 	duplex.Join(c.ctx,
 		duplex.Side{Conn: c.client, Passed: sent, Arrived: func() { c.awaitsResponse.Store(true) }},
-		duplex.Side{Conn: server, Passed: received, Arrived: func() { c.awaitsResponse.Store(false) }})
+		duplex.Side{Conn: server, Passed: received, Arrived: func() {
+			c.awaitsResponse.Store(false)
+			c.activity.receive()
+		}})
 }
 
 // cut resets the connection, so that the client does not mistake a truncated response for a complete one.

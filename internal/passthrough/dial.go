@@ -4,9 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
-	"strconv"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -19,8 +17,8 @@ type Cluster struct {
 	// Members returns the members of the cluster's pool.
 	Members func() []Member
 	// Dial opens a TCP connection to a member by its route, and tells the health checks of a failure.
-	// It gives up early only if a better server is available.
-	Dial func(ctx context.Context, id string) (net.Conn, error)
+	// It gives up early only if a better server is available. It calls [CheckLoop] for each address.
+	Dial func(ctx context.Context, id string) (net.Conn, *Activity, error)
 }
 
 // Member is a member of a pool.
@@ -44,16 +42,9 @@ type attempt = balancer.Attempt[*upstream.Upstream]
 
 // dial connects to the best server that accepts the connection. The caller ends the attempt.
 func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn, attempt, *refusal) {
-	request := balancer.Request{Key: c.peer.String(), Kind: balancer.Upgrade}
-	for _, m := range members {
-		if leadsTo(m.FirstHop, c.client.LocalAddr()) {
-			request.Tried = append(request.Tried, m.ID)
-		}
-	}
-	if len(members) > 0 && len(request.Tried) == len(members) {
-		return nil, attempt{}, loop
-	}
-	var unresponsive []string // tried last, because a frozen server's kernel still accepts connections
+	request := balancer.Request{Key: c.peer.String(), Kind: balancer.Upgrade, Passthrough: true}
+	looping := map[string]bool{} // by FirstHop
+	var unresponsive []string    // tried last, because a frozen server's kernel still accepts connections
 	for _, m := range members {
 		if m.Silent {
 			unresponsive = append(unresponsive, m.ID)
@@ -71,15 +62,22 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 			break
 		}
 		a.Report(balancer.Neutral) // a TCP handshake is no success for the circuit breaker
-		ctx, abandon := context.WithCancelCause(c.ctx)
+		ctx, abandon := context.WithCancelCause(c.withLoopCheck())
 		f.Attempt(a.Value(), true, abandon)
-		server, err := cluster.Dial(ctx, a.ID())
+		server, activity, err := cluster.Dial(ctx, a.ID())
 		abandon(nil)
 		if err == nil {
+			c.activity = activity
 			return server, a, nil
 		}
 		a.Done()
 		request.Tried = append(request.Tried, a.ID())
+		if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == a.ID() }); i >= 0 && Looped(ctx) {
+			looping[members[i].FirstHop] = true
+		}
+	}
+	if len(looping) > 0 && !slices.ContainsFunc(members, func(m Member) bool { return !looping[m.FirstHop] }) {
+		return nil, attempt{}, loop
 	}
 	cluster.Route.Hooks.NoUpstream()
 	return nil, attempt{}, noServer
@@ -109,16 +107,4 @@ func certifiedFor(members []Member, target string) (ids []string) {
 	}
 	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	return ids
-}
-
-// leadsTo reports whether dialling hop would reach the listener itself, as it does if kuberelay
-// reads a kubeconfig that was edited for its clients.
-func leadsTo(hop string, listener net.Addr) bool {
-	tcp, ok := listener.(*net.TCPAddr)
-	if !ok {
-		return false
-	}
-	self := netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
-	hop = canonical(hop)
-	return hop == self.String() || self.Addr().IsLoopback() && hop == "localhost:"+strconv.Itoa(tcp.Port)
 }

@@ -29,6 +29,8 @@ type Settings struct {
 	// Connect requires each connection to begin with an HTTP CONNECT.
 	Connect bool
 	Cluster Cluster
+	// Listeners returns a new slice with the bound addresses of all listeners that serve the cluster.
+	Listeners func() []net.Addr
 	// Allowed are the networks of clients. Without any, only this machine is served.
 	Allowed []netip.Prefix
 	// PerAddress is how many connections one client address may have.

@@ -5,6 +5,8 @@ type Match struct {
 	by       subject
 	key      any    // Request.Cluster or Request.Listener
 	upstream string // the upstream's ID
+
+	byPassthrough, passthrough bool // see [Match.Passthrough]
 }
 
 type subject uint8
@@ -30,8 +32,18 @@ func To(cluster any) Match { return Match{by: byCluster, key: cluster} }
 // [Request.Listener].
 func Anonymous(listener any) Match { return Match{by: byListener, key: listener} }
 
+// Passthrough narrows m to the established passthrough connections if want is true, and otherwise to all
+// other requests.
+func (m Match) Passthrough(want bool) Match {
+	m.byPassthrough, m.passthrough = true, want
+	return m
+}
+
 // matches reports whether m selects the flight. The caller holds the flight's lock.
 func (f *Flight[C]) matches(m Match) bool {
+	if m.byPassthrough && m.passthrough != (f.Kind == "connection" && f.phase == streaming) {
+		return false
+	}
 	switch m.by {
 	case everything:
 		return true

@@ -87,3 +87,18 @@ func TestOnlyTheZeroMatchIsForAllRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestPassthroughConnectionsEndApartFromOtherRequests(t *testing.T) {
+	for _, want := range []bool{true, false} {
+		var r Registry[string]
+		u := &upstream.Upstream{ID: "u"}
+		open, dialing, exec := fly(&r, u, false), fly(&r, u, true), fly(&r, u, false)
+		open.Kind, dialing.Kind, exec.Kind = "connection", "connection", "upgrade"
+		open.Streaming(true, nil)
+		exec.Streaming(true, nil)
+		r.End(t.Context(), Match{}.Passthrough(want), Cut)
+		if (open.cause() != nil) != want || (dialing.cause() == nil) != want || (exec.cause() == nil) != want {
+			t.Errorf("%t: the connection got %v, the dial %v, the exec session %v", want, open.cause(), dialing.cause(), exec.cause())
+		}
+	}
+}

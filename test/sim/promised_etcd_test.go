@@ -21,6 +21,7 @@ const (
 	probesHang
 	probesFail
 	probesAlternate
+	probesPass // other probers run the check, and none of their checks has timed out yet
 )
 
 // awaitEtcd holds a request that needs etcd while the server has none. It reports whether to serve it.
@@ -30,7 +31,7 @@ func (s stageServer) awaitEtcd(w http.ResponseWriter, r *http.Request) bool {
 		http.Error(w, "[-]etcd failed: reason withheld", http.StatusInternalServerError)
 		return false
 	}
-	cached := r.URL.Query().Has("resourceVersion") || path.Base(r.URL.Path) == "ping" || r.URL.Path == "/version"
+	cached := probe && loss == probesPass || r.URL.Query().Has("resourceVersion") || path.Base(r.URL.Path) == "ping" || r.URL.Path == "/version"
 	if !cached {
 		s.blockWithoutEtcd(r)
 	}
@@ -129,7 +130,12 @@ func TestPromisedEtcdStallsCloseNothing(t *testing.T) {
 					if server == used {
 						lasts = c.used
 					}
-					server.etcdLoss.Store(loss)
+					if lasts == 3*time.Second && loss != probesHang { // in a stall, a check fails only by its timeout
+						server.etcdLoss.Store(probesHang)
+						time.AfterFunc(2*time.Second, func() { server.etcdLoss.Store(loss) })
+					} else {
+						server.etcdLoss.Store(loss)
+					}
 					time.AfterFunc(lasts, func() { server.etcdLoss.Store(hasEtcd) })
 				}
 				states := map[string]bool{}

@@ -99,7 +99,9 @@ type Hooks struct {
 	// EndStale resets an upstream's passthrough connections, moves or ends its watches, and returns how
 	// many there were. Other requests continue.
 	EndStale func(ctx context.Context, upstream string) (streams int)
-	// Cut aborts all requests to an upstream.
+	// ResetPassthrough resets an upstream's passthrough connections, and returns their number.
+	ResetPassthrough func(ctx context.Context, upstream string) (connections int)
+	// Cut aborts all requests to an upstream, apart from those connections.
 	Cut func(ctx context.Context, upstream string)
 	// Drain ends the watches and followed logs at an upstream at their next frame
 	// boundary.
@@ -208,6 +210,9 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,
 		Rest:         o.Rest,
+
+		Passthrough:        c.passthroughActivity,
+		OnResetPassthrough: c.resetPassthrough,
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.kubeconfig.OnChange(func(e *auth.Endpoint) {

@@ -107,7 +107,7 @@ func TestAnUnlistedAddressTakesOverOnlyForItsCluster(t *testing.T) {
 			probes := c.member(id).probes.Load()
 			c.await("further probes", func() bool { c.ProbeNow(""); return c.member(id).probes.Load() > probes+3 })
 			c.awaitState(all[0].Addr, "DOWN")
-			conn, err := c.Passthrough().Dial(t.Context(), id)
+			conn, _, err := c.Passthrough().Dial(t.Context(), id)
 			if err == nil {
 				conn.Close()
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -58,25 +59,33 @@ func isWrongCluster(s health.Status) bool {
 var errWrongCluster = httpclient.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}
 
 // dialName connects to a server by name, and skips any of its addresses that belong to another cluster.
+// For a passthrough connection, it also skips those of the cluster's own listeners.
 func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {
 	check := func(_, address string, _ syscall.RawConn) error {
 		s, _ := c.group.Status(address)
 		if m := c.member(address); m != nil && address != name && (isWrongCluster(s) || m.foreign()) {
 			return errWrongCluster
 		}
-		return nil
+		return passthrough.CheckLoop(ctx, address)
 	}
 	if c.dial == nil {
 		dialer := httpclient.NewDialer()
 		dialer.Control = check // after an error, the dialer tries the name's next address
 		return dialer.DialContext(ctx, network, name)
 	}
-	conn, err := c.dial(ctx, network, name)
-	if err == nil && check(network, conn.RemoteAddr().String(), nil) != nil {
-		conn.Close()
-		return nil, errWrongCluster
+	// A custom dialer shows its address only after connecting, when the listener would already dial again.
+	if err := passthrough.CheckLoop(ctx, name); err != nil {
+		return nil, err
 	}
-	return conn, err
+	conn, err := c.dial(ctx, network, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := check(network, conn.RemoteAddr().String(), nil); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 const (

@@ -103,8 +103,9 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 			Abandon:  func(id string) int { c.note("abandon " + id); return 1 },
 			Cut:      noting("cut"), Drain: noting("drain"), Removed: noting("removed"),
 
-			EndStale:    func(_ context.Context, id string) int { c.note("end stale " + id); return 1 },
-			MoveWatches: func(_ context.Context, id string) int { c.note("move watches " + id); return 1 },
+			ResetPassthrough: func(_ context.Context, id string) int { c.note("reset " + id); return 1 },
+			EndStale:         func(_ context.Context, id string) int { c.note("end stale " + id); return 1 },
+			MoveWatches:      func(_ context.Context, id string) int { c.note("move watches " + id); return 1 },
 		},
 	}
 	for _, e := range edit {

@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -45,6 +46,8 @@ type member struct {
 	identity   *identity      // tracks the cluster's UID, against which the address is verified
 	record     *verify.Record // whether the address is verified to belong to the cluster
 	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
+
+	activity *passthrough.Activity // shared by all members with this ID, because the connections outlive them
 	*memberState
 }
 
@@ -67,6 +70,7 @@ type memberState struct {
 	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
 	failing      atomic.Bool            // it was marked as failing at the last call of [Cluster.reportFailing]
 	endingStale  atomic.Bool            // a call of [Hooks.EndStale] is running
+	resetting    atomic.Bool            // a task of [Cluster.resetPassthrough] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 
 	// Guarded by memberSet.mu.

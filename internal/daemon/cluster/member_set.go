@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -134,7 +135,10 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 	for id, m := range wanted {
 		// A verification survives a new client certificate, but not a new URL or route.
 		m.identity, m.record = identity, identity.Record(fmt.Sprintln(id, m.url, m.through))
-		m.probing = new(atomic.Int32)
+		m.probing, m.activity = new(atomic.Int32), passthrough.NewActivity()
+		if before := old[id]; before != nil {
+			m.activity = before.activity
+		}
 		if before := old[id]; before != nil && before.record == m.record {
 			m.probing = before.probing // a probe of before may still open a connection that m's probes reuse
 			if before.sameTLS(m) {

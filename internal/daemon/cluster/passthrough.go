@@ -5,7 +5,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
@@ -14,27 +18,51 @@ import (
 
 // Passthrough returns what passthrough and CONNECT listeners need to know about the cluster.
 func (c *Cluster) Passthrough() passthrough.Cluster {
-	return passthrough.Cluster{
-		Route:   c.route,
-		Members: c.describeMembers,
-		Dial: func(ctx context.Context, id string) (net.Conn, error) {
-			c.usage.markUsed()
-			m := c.members.withByName()[id]
-			if m == nil {
-				return nil, net.ErrClosed // the member has just been removed
-			}
-			conn, err := m.connect(ctx)
-			if errors.As(err, new(httpclient.DeclinedError)) && m.record.LacksOnlyCredential() {
-				// The client verifies the server itself, and has a credential of its own.
-				evidence := silence.Source(func() silence.Evidence { return c.group.Evidence(id) })
-				conn, err = evidence.Dial(ctx, silence.QuickDial, m.dial)
-			}
-			if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-				c.group.ObserveError(id, err)
-			}
-			return conn, err
-		},
+	return passthrough.Cluster{Route: c.route, Members: c.describeMembers, Dial: c.dialPassthrough}
+}
+
+func (c *Cluster) dialPassthrough(ctx context.Context, id string) (net.Conn, *passthrough.Activity, error) {
+	c.usage.markUsed()
+	m := c.members.withByName()[id]
+	if m == nil {
+		return nil, nil, net.ErrClosed // the member has just been removed
 	}
+	conn, err := m.connect(ctx)
+	if errors.As(err, new(httpclient.DeclinedError)) && m.record.LacksOnlyCredential() {
+		// The client verifies the server itself, and has a credential of its own.
+		evidence := silence.Source(func() silence.Evidence { return c.group.Evidence(id) })
+		conn, err = evidence.Dial(ctx, silence.QuickDial, m.dial)
+	}
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) && !passthrough.Looped(ctx) {
+		c.group.ObserveError(id, err)
+	}
+	return conn, m.activity, err
+}
+
+// passthroughActivity implements [health.Options.Passthrough].
+func (c *Cluster) passthroughActivity(id string) (open bool, received time.Time) {
+	if m := c.member(id); m != nil {
+		return m.activity.Load()
+	}
+	return false, time.Time{}
+}
+
+// resetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send
+// the clients back to the same server.
+func (c *Cluster) resetPassthrough(id string) {
+	m := c.member(id)
+	s, _ := c.group.Status(id)
+	stillChosen := !c.otherTakesStreams(id) || s.State == health.Suspect && c.pool.OnlyOlderBeside(id)
+	if m == nil || s.State != health.Down && stillChosen || m.resetting.Swap(true) {
+		return
+	}
+	c.tasks.run(func(ctx context.Context) {
+		defer m.resetting.Store(false)
+		if n := c.hooks.ResetPassthrough(ctx, id); n > 0 {
+			c.log.Info("API server is unresponsive or has lost etcd; resetting its passthrough connections",
+				zap.String("upstream", id), zap.Int("connections", n), zap.String("reason", s.Reason))
+		}
+	})
 }
 
 func (c *Cluster) describeMembers() (all []passthrough.Member) {

@@ -116,8 +116,11 @@ func (c *Cluster) closeForeign(m *member) {
 // onReplaced aborts the requests to a DOWN server once another server responds. Until then they could not
 // be retried anywhere, so they wait as long as package silence allows.
 func (c *Cluster) onReplaced(id string) {
+	s, _ := c.group.Status(id)
 	switch m := c.member(id); {
 	case m == nil:
+	case s.Cause == health.Timeout, s.Cause == health.ConnectTimeout, s.Cause == health.Unreachable:
+		c.abortHTTPRequests(m) // resetPassthrough follows if nothing arrives on those connections either
 	case c.stoppingBehindLoadBalancer(m):
 		c.tasks.run(func(ctx context.Context) { c.abortWhenFinished(ctx, m) })
 	default:
@@ -196,6 +199,12 @@ func (c *Cluster) logUnresponsive(action, id, kind string, n int) {
 
 // abortRequests aborts all requests to a server. Streams end gradually, so as not to overload the other servers.
 func (c *Cluster) abortRequests(m *member) {
+	c.abortHTTPRequests(m)
+	c.tasks.run(func(ctx context.Context) { c.hooks.ResetPassthrough(ctx, m.upstream.ID) })
+}
+
+// abortHTTPRequests is like abortRequests, but leaves the passthrough connections open.
+func (c *Cluster) abortHTTPRequests(m *member) {
 	m.upstream.CloseIdle()
 	m.upstream.Dismiss()
 	c.tasks.run(func(ctx context.Context) { c.hooks.Cut(ctx, m.upstream.ID) })

@@ -114,7 +114,7 @@ func TestPassthroughConnectionsNeedNoCredentialOfKuberelay(t *testing.T) {
 	c.awaitState(id, "MISCONFIGURED")
 	c.await("both servers are in the pool", func() bool { return c.pool.Eligible() == 2 })
 	c.await("a passthrough connection", func() bool {
-		conn, err := c.Passthrough().Dial(t.Context(), id)
+		conn, _, err := c.Passthrough().Dial(t.Context(), id)
 		return err == nil && conn.Close() == nil
 	})
 	if c.write(id) == nil {

@@ -56,8 +56,8 @@ type Listener struct {
 	passed  *passthrough.Server // takes the connections in the modes passthrough and connect
 	host    hostAddresses
 
-	addr        atomic.Pointer[net.Addr]  // of the first socket, for the status; nil before Open
-	revocations atomic.Pointer[crl.Lists] // in force for clients' certificates; nil: there are none
+	addrs       atomic.Pointer[[]net.Addr] // of the sockets; nil before Open
+	revocations atomic.Pointer[crl.Lists]  // in force for clients' certificates; nil: there are none
 
 	refusals  logthrottle.Throttle // log lines about refused connections
 	accepting sync.WaitGroup       // the sockets' accept loops, and the reading of PROXY headers
@@ -115,8 +115,16 @@ func (l *Listener) Address() string { return l.address }
 
 // Addr is the address in use; nil before [Listener.Open].
 func (l *Listener) Addr() net.Addr {
-	if addr := l.addr.Load(); addr != nil {
-		return *addr
+	if addrs := l.Addrs(); addrs != nil {
+		return addrs[0]
+	}
+	return nil
+}
+
+// Addrs is like [Listener.Addr] for all sockets, of which systemd may pass several.
+func (l *Listener) Addrs() []net.Addr {
+	if addrs := l.addrs.Load(); addrs != nil {
+		return *addrs
 	}
 	return nil
 }
@@ -143,7 +151,11 @@ func (l *Listener) Open(ctx context.Context, replaced ...*Listener) error {
 		l.sockets = nil
 		return err
 	}
-	l.addr.Store(new(sockets[0].Addr()))
+	addrs := make([]net.Addr, len(sockets))
+	for i, socket := range sockets {
+		addrs[i] = socket.Addr()
+	}
+	l.addrs.Store(&addrs)
 	return nil
 }
 

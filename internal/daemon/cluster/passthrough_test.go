@@ -1,0 +1,24 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestPassthroughConnectionsAreResetOnlyIfAnotherServerTakesThem(t *testing.T) {
+	for _, drained := range []bool{false, true} {
+		all := servers(t, 2)
+		c := run(t, all)
+		c.awaitState(all[1].Addr, "READY")
+		if drained {
+			c.SetDrained([]string{all[1].Addr})
+		}
+		c.resetPassthrough(all[0].Addr)
+		c.await("the end of the task", func() bool { return !c.member(all[0].Addr).resetting.Load() })
+		c.mu.Lock()
+		if slices.Contains(c.called, "reset "+all[0].Addr) == drained || slices.Contains(c.called, "cut "+all[0].Addr) {
+			t.Errorf("the other server is drained: %t; hooks: %v", drained, c.called)
+		}
+		c.mu.Unlock()
+	}
+}

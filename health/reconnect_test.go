@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -43,4 +44,19 @@ func TestAFreshProbeFallsBackToTheExistingConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestADialThatWaitedThroughAnOutageIsNotTheConnectTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tr transport
+		for range 2 {
+			outage := time.Now()
+			<-time.After(8 * time.Second)
+			tr.recordConnect(time.Now().Add(-time.Millisecond))
+			tr.recordConnect(outage)
+		}
+		if got := tr.typicalConnectTime(); got != time.Millisecond {
+			t.Errorf("connecting takes %v, want 1ms", got)
+		}
+	})
 }

@@ -130,10 +130,11 @@ func TestPromisedDetectionIsAsQuickAfterAnOutage(t *testing.T) {
 	onStage(t, stagePlan{servers: 3, hosts: 1}, func(s *stage) {
 		server := s.servers[1]
 		is := func(state string) func() bool { return func() bool { return s.stateAt(s.front, server) == state } }
-		for range 5 {
-			s.net.freeze(server.host, true)
+		for n := range 10 {
+			s.part(s.front.name(), server.name)
 			s.within("the detection", s.await(is("DOWN")), 8500*time.Millisecond)
-			s.net.freeze(server.host, false)
+			time.Sleep(time.Duration(n) * 300 * time.Millisecond)
+			s.net.calm()
 			s.await(is("READY"))
 			time.Sleep(time.Second)
 		}

@@ -3,6 +3,7 @@ package balancer
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -15,9 +16,15 @@ func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T]
 	if bound := findByTag(c, previous); bound != nil {
 		return bound
 	}
-	// Compare short requests, because the number of streams only shows how long a server has been
-	// up.
-	chosen := p.lessLoaded(preferred(c), false, now)
+	var chosen *entry[T]
+	if r.Passthrough {
+		// There are no short requests to compare, so the lower weight would always lose.
+		chosen = p.draw(preferred(c), false, now)
+	} else {
+		// Compare short requests, because the number of streams only shows how long a server has been
+		// up.
+		chosen = p.lessLoaded(preferred(c), false, now)
+	}
 	if r.Own && (previous != 0 || len(r.Tried) > 0) {
 		return chosen
 	}
@@ -126,4 +133,15 @@ func (p *Pool[T]) draw(c []*entry[T], roundRobin bool, now time.Duration) *entry
 		}
 	}
 	return e
+}
+
+// rotated returns the candidates from a first one that is random, but fixed for this pool and these
+// candidates. Otherwise the pools of all nodes would take their round-robin turns in step.
+func (p *Pool[T]) rotated(c []*entry[T]) []*entry[T] {
+	var ids strings.Builder
+	for _, e := range c {
+		ids.WriteString(e.id)
+	}
+	first := p.bindings.hash(ids.String()) % uint64(len(c))
+	return slices.Concat(c[first:], c[:first])
 }

@@ -18,6 +18,9 @@ const (
 	// passthroughSilence is how long a server may send nothing, from the start of a probe. The next probe
 	// dials after 2 s, and TCP repeats its SYN 1 s later, so a gap of 2.7 s ends in time.
 	passthroughSilence = 3300 * time.Millisecond
+	// sendingGrace is how long data keeps the connections of a server that responds to no probe. The data may
+	// be only HTTP/2 pings, and a node that cannot renew its lease is NotReady after 40 to 50 s.
+	sendingGrace = 25 * time.Second
 	// confirmationLead is how long before a reset the probes start that have to confirm it.
 	confirmationLead = 300 * time.Millisecond
 )
@@ -100,6 +103,9 @@ func (d *passthroughDetector) poll(now time.Time) {
 func (d *passthroughDetector) downAndQuiet(w *worker, p *workerSnapshot, received time.Time) bool {
 	if !p.connectionsHung || !p.status.Cause.isUnanswered() {
 		return false
+	}
+	if limit := p.failingSince.Add(sendingGrace); received.After(limit) {
+		received = limit
 	}
 	end := latest(p.failingSince, received, d.runningSince).Add(p.silenceLimit)
 	d.probeBefore(end, w, p) // its probes back off, and may have missed the end of a gap

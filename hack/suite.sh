@@ -134,6 +134,9 @@ shrink) ## Reduce the failing world of a SEED to a minimal scenario file.
 flakes) ## Repeat tests, also under load and with pauses: ARGS="50 daemon".
 	hack/flakes.sh "$@"
 	;;
+stalls) ## Run make test, and stop it for 2 s at random moments.
+	hack/stall-test.sh "$@"
+	;;
 picture) ## Renew the README's picture of the status page.
 	KUBERELAY_SCREENSHOTS=bin/screenshots hack/page.sh -run=TestThePicture
 	install -m 0644 bin/screenshots/picture.png docs/status-page.png

@@ -29,6 +29,7 @@ var inNoTier = map[string]string{
 	"suite picture": "no test",
 	"suite shrink":  "no test",
 	"suite flakes":  "it repeats other tests, for days",
+	"suite stalls":  "it repeats other tests",
 }
 
 var (

@@ -42,7 +42,7 @@ func play(t *testing.T, test func(*testing.T, *scene)) {
 			client, server := net.Pipe()
 			select {
 			case s.dials <- server:
-				return client, nil
+				return sameRoute{client}, nil
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
@@ -51,6 +51,11 @@ func play(t *testing.T, test func(*testing.T, *scene)) {
 		test(t, s)
 	})
 }
+
+// sameRoute is a connection whose machine stays in its network.
+type sameRoute struct{ net.Conn }
+
+func (sameRoute) SourceUnchanged() bool { return true }
 
 // call is a request under way.
 type call struct {

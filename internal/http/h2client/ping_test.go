@@ -2,6 +2,7 @@ package h2client
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/silence"
@@ -79,4 +80,33 @@ func TestALatePingEndsACommittedResponseOnlyAfter45Seconds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAConnectionIsStaleOnceItsPingIsOverdue(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		s.watch()
+		<-time.After(6*time.Second - 1)
+		before := s.liveness()
+		if <-time.After(1); before != Live || s.liveness() != Stale {
+			t.Errorf("liveness %d and then %d, want Live and Stale", before, s.liveness())
+		}
+	})
+}
+
+// The events keep the connection from being pinged.
+func TestABlockedWriteEndsTheConnectionAfter45Seconds(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		_, p := s.watch()
+		close(p.deaf)
+		s.get()
+		blocked := s.get()
+		for second := 0; second <= 45; second++ {
+			if synctest.Wait(); s.Ready() != (second < 45) {
+				t.Fatalf("after %d s, ready is %t", second, s.Ready())
+			}
+			p.data(1, false, "event")
+			<-time.After(time.Second)
+		}
+		fails(t, blocked, errNotReading)
+	})
 }

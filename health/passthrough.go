@@ -104,7 +104,8 @@ func (d *passthroughDetector) downAndQuiet(w *worker, p *workerSnapshot, receive
 	if !p.connectionsHung || !p.status.Cause.isUnanswered() {
 		return false
 	}
-	if limit := p.failingSince.Add(sendingGrace); received.After(limit) {
+	passes := func(r probeResponse) bool { return r.kind == Pass }
+	if limit := p.failingSince.Add(sendingGrace); received.After(limit) && d.siblingHealthyFor(w, p.failingSince, sendingGrace, passes) {
 		received = limit
 	}
 	end := latest(p.failingSince, received, d.runningSince).Add(p.silenceLimit)

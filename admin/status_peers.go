@@ -36,7 +36,7 @@ type PeerStatus struct {
 	LastHeard    time.Time           `json:"lastHeard,omitzero"`
 	UDP          string              `json:"udp"`            // ok, blocked or unknown
 	Observations []ObservationStatus `json:"observations"`   // its view of the API servers
-	Load         *PeerLoad           `json:"load,omitempty"` // at most half a minute old; absent for this instance
+	Load         *PeerLoad           `json:"load,omitempty"` // updated about every half minute; absent for this instance
 
 	// ClockOffsetSeconds is how far its clock is ahead of this instance's, or behind if it is
 	// negative. It is absent if the two differ by at most five seconds.

@@ -2,7 +2,7 @@ package audit
 
 import "strings"
 
-const annotationForwardedFor = "kuberelay/unverified-forwarded-for" // the last 256 bytes of X-Forwarded-For. Any client can send it; an ingress adds the last address
+const annotationForwardedFor = "kuberelay/unverified-forwarded-for" // the whole addresses in the last 256 bytes of X-Forwarded-For. Any client can send it; an ingress adds the last address
 
 // maxForwardedFor is how many bytes of that header are kept.
 const maxForwardedFor = 256

@@ -73,23 +73,21 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 // --follow-kubeconfig, later loads keep the context of the first load.
 func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
 	c.pinned, c.follows = !flags.FollowKubeconfig, flags.FollowKubeconfig
-	flags.Servers = c.promoteServer(flags.Servers)
+	c.promoteServer(flags.Servers)
 	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login})
 }
 
-// promoteServer makes the first of --servers act as --server if nothing else names a server. It returns the
-// servers that remain. Errors are left to [config.ProxyFlags.Configuration].
-func (c *connection) promoteServer(servers []string) []string {
+// promoteServer makes the first of --servers act as --server if nothing else names a server. Errors are left to
+// [config.ProxyFlags.Configuration].
+func (c *connection) promoteServer(servers []string) {
 	if len(servers) == 0 {
-		return nil
+		return
 	}
 	first, invalid := config.ParseServer(servers[0])
 	_, err := c.load()
-	if _, current, _ := c.currentContext(); invalid != nil || err != nil || c.named.Load() || current.Cluster != "" {
-		return servers
+	if _, current, _ := c.currentContext(); invalid == nil && err == nil && !c.named.Load() && current.Cluster == "" {
+		c.overrides.ClusterInfo.Server = first.String()
 	}
-	c.overrides.ClusterInfo.Server = first.String()
-	return servers[1:]
 }
 
 // loader returns the loader for the kubeconfig files.

@@ -190,7 +190,7 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 				Text: fmt.Sprintf("goes through kuberelay proxy to the context %q, which is examined here", original)}}
 		}
 	}
-	f.proxy.Servers = f.conn.promoteServer(f.proxy.Servers)
+	f.conn.promoteServer(f.proxy.Servers)
 	o.Config, _, err = f.proxy.Configuration(config.Connection{Load: f.conn.load, Files: f.conn.files, Hosts: f.conn.hosts})
 	o.Fallback = f.conn.fallback()
 	return o, err

@@ -67,7 +67,7 @@ const fullTable = `kuberelay v1.2.3 on bastion-1, up 3h
 configuration /etc/kuberelay/config.yaml, loaded 120m ago
 
 WARNING: API server 10.0.0.12:6443 of cluster prod is DOWN: connection refused [31m
-  → check that server: it is used again once its health checks pass
+  → check that server: kuberelay keeps probing it
 WARNING: credential eks: exec plugin: exit code 1
   → for details, see kuberelay's log
 WARNING: peer bastion-2 has a different configuration; it does not say in which section

@@ -53,7 +53,7 @@ func TestServersDoesNotReplaceTheKubeconfigsServer(t *testing.T) {
 		if err := os.WriteFile(c.kubeconfig, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if left := c.promoteServer([]string{"https://other.test"}); len(left) != 1 || c.overrides.ClusterInfo.Server != "" {
+		if c.promoteServer([]string{"https://other.test"}); c.overrides.ClusterInfo.Server != "" {
 			t.Errorf("%s was replaced", server)
 		}
 	}

@@ -62,9 +62,9 @@ func TestTheRefusedCredentialOfAnIdleClientKeepsNoHostReady(t *testing.T) {
 func TestAHostWhoseCredentialsAreNeverSentIsNotReady(t *testing.T) {
 	t.Parallel()
 	plain := fakeapi.New(t, fakeapi.Options{Plain: true})
-	r := testdaemon.StartShared(t, 1, onlyAliceAndBob, func(r *testdaemon.Shared, cfg *config.Configuration) {
-		r.Servers[0] = plain
-		cfg.Clusters[0].Connection = config.Connection{Load: func() (*rest.Config, error) { return &rest.Config{Host: plain.URL}, nil }}
+	r := testdaemon.StartShared(t, 1, onlyAliceAndBob, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		cfg.Clusters[1].Connection = config.Connection{Load: func() (*rest.Config, error) { return &rest.Config{Host: plain.URL}, nil }}
+		testdaemon.ClientOf(cfg, "bob").Grants[0].Cluster = "other"
 	})
 	if err := r.Daemon.Ready(); err == nil || !strings.Contains(err.Error(), "plain HTTP") {
 		t.Errorf("Ready: %v", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // The two paths of the pods. The watch through kuberelay has the first to itself.
@@ -24,7 +25,7 @@ type cluster struct {
 
 func newCluster(t testing.TB) *cluster {
 	c := &cluster{history: fakeapi.NewHistory(t)}
-	ca := fakeapi.NewCA(t)
+	ca := &fakeapi.CA{Pair: pki.NewAuthority("demo", pki.Until(time.Now().AddDate(1, 0, 0)))} // or status warns of its expiry
 	var addresses []string
 	for range 3 {
 		s := fakeapi.New(t, fakeapi.Options{CA: ca})

@@ -54,6 +54,7 @@ type server struct {
 	responds   bool   // it has sent a response, or at least a certificate
 	wrongName  bool   // its certificate is for another name
 	named      bool   // the user has listed it in addition to the kubeconfig's server
+	namedAgain bool   // see [verify.Address.NamedAgain]
 
 	health *health.Result // nil unless it was probed
 	uid    string
@@ -161,6 +162,10 @@ func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *clusterState) {
 	}
 	s.lease = lease
 	what := credentialKind(lease)
+	if what == "" && s.endpoint.TLS == nil {
+		f.warn("credential", "use https if the cluster needs one", "none is sent over plain HTTP: probes are anonymous")
+		return
+	}
 	if what == "" {
 		f.warn("credential", "give the kubeconfig a user: health checks and discovery need one on most clusters",
 			"the kubeconfig's user has none: probes are anonymous")
@@ -202,7 +207,9 @@ func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.K
 		}
 		for _, address := range addresses {
 			id := cmp.Or(address, hostPort(u))
-			if !slices.ContainsFunc(all, func(other *server) bool { return other.id == id }) {
+			if i := slices.IndexFunc(all, func(other *server) bool { return other.id == id }); i >= 0 {
+				all[i].namedAgain = named
+			} else {
 				all = append(all, &server{id: id, url: u, address: address, serverName: u.Hostname(), named: named})
 			}
 		}

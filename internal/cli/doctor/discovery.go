@@ -89,10 +89,10 @@ func (d *doctor) groups(ctx context.Context, f *findings, s *clusterState) {
 		f.warn("api-groups", do, "%v", err)
 	case a.refusal() != nil:
 		f.fail("api-groups", askOperator, "%s", a.refusal())
-	case a.code != http.StatusOK:
+	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
 		f.warn("api-groups", do, "the kubeconfig's user may not list them (%d)", a.code)
 	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:
-		f.warn("api-groups", "is it an API server?", "the response to /apis is not a list of groups")
+		f.warn("api-groups", "is it an API server? If so, see its log", "the response to /apis is not a list of groups (%d)", a.code)
 	default:
 		f.ok("api-groups", "%s besides the core group", message.Count(len(list.Groups), "group"))
 	}

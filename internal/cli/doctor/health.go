@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,27 +61,37 @@ func reportProbe(f *findings, path string, r *health.Result, refused *refusal, r
 	return r.Code != 0 && r.Code != http.StatusUnauthorized
 }
 
-// verify applies the cluster identity check to the examined servers, of which the kubeconfig's come first. It warns
-// of each one that the daemon would not use, and no longer counts it as ready.
+// verify applies the cluster identity check to the examined servers. It warns of each
+// one that the daemon would not use, and no longer counts it as ready.
 func (s *clusterState) verify(servers []*server) (found []Finding) {
 	tracker, now := verify.NewTracker(s.cached.UID, false), time.Now()
 	addresses := map[*verify.Record]verify.Address{}
 	for _, target := range servers {
 		addresses[tracker.Record(target.id)] = verify.Address{
 			Server: target.id, Primary: !target.named && !target.discovered, Configured: target.named, Discovered: target.discovered,
+			NamedAgain: target.namedAgain,
+			Retained:   target.discovered && slices.Contains(s.cached.Unlisted, target.id) && !slices.Contains(s.failover.Listed, target.id),
 		}
 	}
 	tracker.SetAddresses(addresses, now)
-	for _, target := range servers {
-		probe := verify.Probe{Result: health.Result{Kind: health.Unreachable}, Regular: true, ListedHost: s.viaHosts}
+	check := func(target *server) error {
+		probe := verify.Probe{Result: health.Result{Kind: health.Unreachable}, Regular: true, ListedHost: s.viaHosts, LastResort: true}
 		if target.health != nil {
 			probe.Result = *target.health
 		}
-		check, _ := tracker.Record(target.id).BeginProbe()
-		if check.SetProbe(probe, now); probe.Code != 0 && probe.Host == nil {
-			check.SetUID(target.uid, target.noUID, source.Identity{}, now)
+		c, _ := tracker.Record(target.id).BeginProbe()
+		if c.SetProbe(probe, now); probe.Code != 0 && probe.Host == nil {
+			c.SetUID(target.uid, target.noUID, source.Identity{}, now)
 		}
-		if _, err := check.Finish(now); err != nil && target.ready {
+		_, err := c.Finish(now)
+		return err
+	}
+	for _, target := range servers {
+		_ = check(target) // a later server's response can change the result
+	}
+	for _, target := range servers {
+		// The daemon would ask the kubeconfig's server again.
+		if err := check(target); err != nil && target.ready && !errors.Is(err, verify.ErrAwaitingPrimary) {
 			do := "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system"
 			if errors.Is(err, verify.ErrOtherUID) {
 				do = "remove it where you have named it, or check whether the address was reassigned"

@@ -35,6 +35,7 @@ type member struct {
 	address    string         // IP:port, if the name has several addresses
 	unlisted   bool           // the address has left DNS or the list of hosts; not the opposite of listed
 	retained   bool           // it was discovered, but the cluster no longer lists it: see discovery_unlisted.go
+	namedAgain bool           // see [verify.Address.NamedAgain]
 	advertised bool           // it is a kuberelay host that the kubeconfig does not name as its server
 	listed     bool           // the host is in the kubeconfig's list of hosts
 	leaving    bool           // the member gets no new requests, and is removed after its last one
@@ -116,6 +117,8 @@ func membersOf(
 		if members[at.id] == nil {
 			members[at.id] = newMember(endpoint, u, source, serverName, at)
 			order = append(order, at.id)
+		} else if source == admin.SourceFlag {
+			members[at.id].namedAgain = true
 		}
 	}
 	addNamed := func(u *url.URL, source string) {

@@ -49,7 +49,7 @@ func (m *member) describe(probed bool) verify.Address {
 	return verify.Address{
 		Server: m.key, Primary: m.primary(), ByName: m.byName(), Configured: m.configured(), Relayed: m.relayed(),
 		Discovered: m.source == admin.SourceDiscovered && !m.advertised, Unlisted: m.unlisted, Unprobed: !probed,
-		Retained: m.retained,
+		Retained: m.retained, NamedAgain: m.namedAgain,
 	}
 }
 

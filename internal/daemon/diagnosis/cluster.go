@@ -18,7 +18,7 @@ func (r *report) cluster(c admin.ClusterStatus) {
 		return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
 	}
 	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
-		r.add(Error, "upstreams", "check etcd and their load", "cluster %s has only DEGRADED API servers left", c.Name)
+		r.add(Error, "upstreams", "check etcd, and the load on the API servers", "cluster %s has only DEGRADED API servers left", c.Name)
 	}
 	if c.Failing {
 		r.add(Error, "requests", "read the error that a client gets, and see docs/runbooks.md#kuberelayerrorratiohigh",
@@ -28,7 +28,7 @@ func (r *report) cluster(c admin.ClusterStatus) {
 		const seeItsLog = "see that server's log, and compare its flags and files with those of the others"
 		switch server := "API server " + u.ID + " of cluster " + c.Name; {
 		case u.State != "READY":
-			r.add(Warning, "upstreams", "check that server: it is used again once its health checks pass",
+			r.add(Warning, "upstreams", "check that server: kuberelay keeps probing it",
 				"%s is %s", server, strings.TrimSuffix(u.State+": "+u.Reason, ": "))
 		case u.Failing != nil:
 			r.add(Notice, "upstreams", seeItsLog,
@@ -38,5 +38,15 @@ func (r *report) cluster(c admin.ClusterStatus) {
 		case u.Draining:
 			r.add(Notice, "upstreams", "after its maintenance, undrain it", "%s is drained", server)
 		}
+	}
+}
+
+// plainHTTP adds a cluster to which a shared listener can send no credential.
+func (r *report) plainHTTP(s admin.Status, c admin.ClusterStatus) {
+	shared := slices.ContainsFunc(s.Listeners, func(l admin.ListenerStatus) bool { return l.Mode == "shared" && l.Cluster == c.Name })
+	encrypted := slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return !strings.HasPrefix(u.URL, "http://") })
+	if s.Config != nil && shared && len(c.Upstreams) > 0 && !encrypted {
+		r.add(Notice, "credentials", "use an https URL",
+			"cluster %s is reached over plain HTTP, so clients with a credential get 503", c.Name)
 	}
 }

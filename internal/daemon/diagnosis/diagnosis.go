@@ -44,6 +44,7 @@ func Problems(s admin.Status, now time.Time) []Problem {
 	r.process(s)
 	for _, c := range s.Clusters {
 		r.cluster(c)
+		r.plainHTTP(s, c)
 	}
 	r.credentials(s)
 	r.records(s)

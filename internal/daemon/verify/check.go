@@ -157,7 +157,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.notify()
-	allowedTestServers := t.allowsTestServers()
+	allowedTestServers, wasPrimary := t.allowsTestServers(), r.primary()
 	r.noteTestServer(c.response)
 	a, oldEpoch, oldUID, wasFailing := r.snapshot(now), t.epoch, t.uid, r.failing
 	c.response.ready, c.response.listedHost = c.probe.Regular && c.probe.Kind == health.Pass, c.probe.ListedHost
@@ -177,7 +177,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.recordOutcome(err)
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
-	primaryJustFailed := a.Primary && r.failing && !wasFailing
+	primaryJustFailed := a.Primary && r.failing && !wasFailing || wasPrimary && !a.Primary
 	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified() || t.allowsTestServers() != allowedTestServers
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers, t.testServers.inUse = true, true

@@ -72,7 +72,7 @@ func (r *Record) Invalidate(now time.Time) {
 
 func (r *Record) invalidate(now time.Time) {
 	r.expire(now)
-	r.emptySince, r.nextRead, r.testServer = time.Time{}, time.Time{}, false
+	r.emptySince, r.nextRead = time.Time{}, time.Time{}
 	r.invalidations++
 }
 
@@ -122,11 +122,12 @@ func (r *Record) snapshot(now time.Time) snapshot {
 		return snapshot{}
 	}
 	s := snapshot{Address: r.address, state: r.state(now), primariesFail: true}
+	s.Primary = r.primary()
 	s.sole = s.Primary && !r.tracker.multiAddress
 	s.namedTestServer = s.Configured && r.testServer && r.tracker.allowsTestServers()
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
-			s.primariesFail = s.primariesFail && (!other.address.Primary || other.failing)
+			s.primariesFail = s.primariesFail && (!other.primary() || other.failing)
 			s.otherVerified = s.otherVerified || other != r && !other.down && other.state(now) == Verified
 		}
 	}

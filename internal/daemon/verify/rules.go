@@ -146,7 +146,7 @@ func (t *Tracker) learnUID(resp response, a snapshot) error {
 // decide that.
 func (t *Tracker) learnHidden(resp response, a snapshot) {
 	// A primary address may be a gateway that forbids requests with an error page of its own.
-	hides := resp.ready && (resp.kind == forbidden || resp.kind == notKubernetes && a.Primary)
+	hides := resp.ready && (resp.kind == forbidden || resp.kind == notKubernetes && a.Primary && (!resp.generic || !a.NamedAgain))
 	newCredential := t.readWith != source.Identity{} && resp.credential != t.readWith
 	switch {
 	case hides && !t.hidden && (t.definesUID(a) || t.replacesPrimary(a) && t.savedUID == ""):

@@ -7,7 +7,7 @@ package verify
 // testServers is what a [Tracker] knows for that exemption.
 type testServers struct {
 	primary  bool // the latest primary address that responded is a test server
-	ruledOut bool // some address has responded as Kubernetes, or has asked for a credential
+	ruledOut bool // some address has responded as Kubernetes, or has refused the credential
 	inUse    bool // the exemption has applied to some address
 }
 
@@ -16,13 +16,20 @@ func (t *Tracker) allowsTestServers() bool {
 	return t.testServers.primary && !t.testServers.ruledOut && t.uid == "" && t.savedUID == ""
 }
 
+// primary reports whether the address counts as primary. A web server that is merely the first in the user's list
+// must not displace the API servers in it.
+func (r *Record) primary() bool {
+	mistaken := r.address.NamedAgain && r.testServer && r.tracker.testServers.ruledOut
+	return r.address.Primary && !mistaken
+}
+
 // noteTestServer records whether a response is a test server's. An error leaves that as it was.
 func (r *Record) noteTestServer(resp response) {
 	known := &r.tracker.testServers
 	switch {
 	case r.removed():
 	case resp.kind == hasUID, resp.kubernetes, resp.hostReport, resp.noCredential:
-		known.ruledOut = true
+		known.ruledOut, r.testServer = true, false
 	case resp.kind != noResponse:
 		if r.testServer = resp.generic; r.address.Primary {
 			known.primary = resp.generic

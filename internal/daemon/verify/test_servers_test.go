@@ -6,8 +6,28 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
+var testServer = reply{failure: health.IdentityError{Withheld: true, Unfamiliar: true, Generic: true}}
+
+func TestAWebServerThatIsFirstInTheListGivesWayToAnAPIServer(t *testing.T) {
+	for _, api := range []reply{prodUID, {failure: health.IdentityError{Withheld: true, Kubernetes: true}}} {
+		f := track(Address{Primary: true, ByName: true, NamedAgain: true}, configured).after(0, passes, testServer).after(1, passes, api)
+		want(t, "the API server", f.state(1), Verified)
+		f.at[1].SetDown(true)
+		if _, err := f.probe(0, passes, testServer); err == nil {
+			t.Error("the web server is used while the API server is down")
+		}
+	}
+}
+
+// An HTTP/1.0 server closes each connection, which ends a verification.
+func TestATestServerStaysOneThroughClosedConnectionsAndErrors(t *testing.T) {
+	f := track(server, configured).after(0, passes, testServer).after(1, passes, testServer)
+	f.at[1].Invalidate(f.now)
+	decision, _ := f.after(1, passes, status500).at[1].MayDial(new(Dial), f.now)
+	want(t, "a dial", decision, Allow)
+}
+
 func TestWhenANamedTestServerIsUsed(t *testing.T) {
-	testServer := reply{failure: health.IdentityError{Withheld: true, Unfamiliar: true, Generic: true}}
 	status := reply{failure: health.IdentityError{ServerError: true, Kubernetes: true}}
 	start := func() *fixture { return track(server, configured, configured) }
 	inUse := func() *fixture {

@@ -41,6 +41,7 @@ type Address struct {
 	Primary    bool   // see the package comment
 	ByName     bool   // it is the kubeconfig's server, dialled by its name as kubectl would
 	Configured bool   // the user has listed it in addition to the kubeconfig's server
+	NamedAgain bool   // it is also among the configured servers, as the first of --servers is without a kubeconfig
 	Discovered bool   // it comes from EndpointSlices
 	Relayed    bool   // it is reached through a peer
 	Unlisted   bool   // its DNS name, or the list of hosts, no longer has it

@@ -44,6 +44,8 @@ func certificate(kind string, expires time.Time) status {
 // All returns the cases. Their severities and verdicts decide exit codes, on which scripts rely.
 func All(now time.Time) []Case {
 	soon, past, ready := now.Add(time.Hour), now.Add(-time.Hour), server{State: "READY"}
+	plain := cluster(false, server{State: "READY", URL: "http://a"})
+	plain.Config, plain.Listeners = new(admin.ConfigStatus), []admin.ListenerStatus{{Mode: "shared", Cluster: "prod"}}
 	return []Case{
 		{"error", "warning stuck", "is stuck", status{Stalled: []admin.StallStatus{{What: "reload", Since: past}}}},
 		{"notice", "warning stopping", "is stopping", status{Draining: true}},
@@ -60,6 +62,7 @@ func All(now time.Time) []Case {
 		{"notice", "warning upstreams", "breaker is open", cluster(false, server{State: "READY", Breaker: "open"})},
 		{"notice", "warning upstreams", "prod is drained", cluster(false, server{State: "READY", Draining: true})},
 
+		{"notice", "warning credentials", "over plain HTTP", plain},
 		{"error", "failed credentials", "refused by", status{Credentials: []admin.CredentialStatus{{Error: "refused by", Refused: true}}}},
 		{"warning", "failed credentials", "plugin fails", status{Credentials: []admin.CredentialStatus{{Error: "plugin fails"}}}},
 		{"error", "warning expiry", "ann has expired", status{Credentials: []admin.CredentialStatus{{Name: "ann", FromFile: true}}}},

@@ -82,7 +82,7 @@ func (c *connection) withContextNames(err error) error {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(k.Contexts))
-	if similar := strictyaml.Nearest(name, names); similar != "" {
+	if similar := strictyaml.SuggestSpelling(name, names); similar != "" {
 		return fmt.Errorf("%w (did you mean %q?)", err, similar)
 	}
 	return fmt.Errorf("%w (the kubeconfig has: %s)", err, message.OneLine(message.List(names)))

@@ -35,5 +35,5 @@ func similarFlag(cmd *cobra.Command, err error) string {
 			names = append(names, f.Name)
 		}
 	})
-	return strictyaml.Nearest(unknown.GetSpecifiedName(), names)
+	return strictyaml.SuggestSpelling(unknown.GetSpecifiedName(), names)
 }

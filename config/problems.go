@@ -123,7 +123,7 @@ func nearest(name string, in names) string {
 		candidates = append(candidates, candidate)
 	}
 	slices.Sort(candidates)
-	return strictyaml.Nearest(name, candidates)
+	return strictyaml.SuggestSpelling(name, candidates)
 }
 
 // shorten bounds a value that an error quotes.

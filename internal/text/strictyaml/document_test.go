@@ -65,15 +65,15 @@ func TestAnEmptyDocumentHasNoPositions(t *testing.T) {
 	}
 }
 
-func TestNearest(t *testing.T) {
+func TestSuggestSpelling(t *testing.T) {
 	names := []string{"name", "match", "grants", "limits", "allowImpersonation", "uid"}
 	for name, want := range map[string]string{
 		"naem": "name", "Name": "name", "matches": "match", "grant": "grants", "limit": "limits", "id": "uid",
 		"allowedImpersonations": "allowImpersonation", "ALLOWIMPERSONATION": "allowImpersonation",
 		"colour": "", "x": "", "": "",
 	} {
-		if got := strictyaml.Nearest(name, names); got != want {
-			t.Errorf("Nearest(%q) = %q, want %q", name, got, want)
+		if got := strictyaml.SuggestSpelling(name, names); got != want {
+			t.Errorf("SuggestSpelling(%q) = %q, want %q", name, got, want)
 		}
 	}
 }

@@ -77,9 +77,9 @@ func Name(f reflect.StructField) string {
 // instead of inside.
 func HasSiblingTag(f reflect.StructField) bool { return f.Tag.Get("strict") == "sibling" }
 
-// Nearest returns the most similar of names to a misspelt one, or "" if none is
+// SuggestSpelling returns the most similar of names to a misspelt one, or "" if none is
 // similar.
-func Nearest(name string, names []string) string {
+func SuggestSpelling(name string, names []string) string {
 	best, bestDistance := "", max(1, len(name)/3)
 	for _, candidate := range names {
 		if strings.EqualFold(candidate, name) {

@@ -239,7 +239,7 @@ type UnknownField struct {
 }
 
 func unknownField(name string, known []string) error {
-	return &UnknownField{Nearest(name, known), known}
+	return &UnknownField{SuggestSpelling(name, known), known}
 }
 
 func (u *UnknownField) Error() string {

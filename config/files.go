@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -211,7 +212,7 @@ func (t *ListenerTLS) checkFiles(field string, p *problems) {
 	case !x509.NewCertPool().AppendCertsFromPEM(pem):
 		p.add(field+".clientCAFile", fmt.Errorf("%s does not contain a PEM certificate", t.ClientCAFile))
 	case filepath.IsAbs(t.ClientCRLFile):
-		_, err := crl.Read(t.ClientCRLFile, crl.Authorities(pem))
+		_, err := crl.Read(t.ClientCRLFile, pemcert.Parse(pem))
 		p.add(field+".clientCRLFile", fileperm.DeniedPublic(t.ClientCRLFile, err))
 	}
 }
@@ -248,7 +249,7 @@ func (c *Configuration) ExpiringRevocations(now time.Time) (all []string) {
 		if err != nil {
 			continue // checkFiles reports this, and errors in the CRL
 		}
-		lists, err := crl.Read(t.ClientCRLFile, crl.Authorities(pem))
+		lists, err := crl.Read(t.ClientCRLFile, pemcert.Parse(pem))
 		if err == nil && now.Add(crl.Soon).After(lists.Expires()) {
 			all = append(all,
 				fmt.Sprintf("listener %q: a revocation list in %s expires at %s; then all certificates of its CA are refused",

@@ -8,8 +8,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -75,7 +75,7 @@ func issuerCAs(c *config.Configuration) map[string]time.Time {
 	all := make(map[string]time.Time)
 	for _, path := range configdiff.IssuerCAFiles(c) {
 		text, _ := textfile.Read(path) // building the generation reports a file that cannot be read
-		all[path] = expiry.Last(crl.Authorities(text))
+		all[path] = expiry.Last(pemcert.Parse(text))
 	}
 	return all
 }

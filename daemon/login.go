@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -64,16 +65,11 @@ func loginsOf(cfg *config.Configuration) hosts.Logins {
 
 // certificatesIn returns only the certificates of a PEM file, which may also contain a private key.
 func certificatesIn(path string) (certificates []byte) {
-	rest, _ := textfile.Read(path) // the issuer's status reports a file that cannot be read
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return certificates
-		}
-		if block.Type == "CERTIFICATE" {
-			certificates = append(certificates, pem.EncodeToMemory(block)...)
-		}
+	text, _ := textfile.Read(path) // the issuer's status reports a file that cannot be read
+	for _, block := range pemcert.Blocks(text) {
+		certificates = append(certificates, pem.EncodeToMemory(block)...)
 	}
+	return certificates
 }
 
 // Clusters tells a client of this listener where it reaches each cluster.

@@ -16,8 +16,8 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -53,7 +53,7 @@ func Load(c gossip.Config) (*Settings, error) {
 		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the CA of all hosts' relay certificates",
 			c.Relay.CAFile)
 	}
-	s.caExpires = expiry.Last(crl.Authorities(pem))
+	s.caExpires = expiry.Last(pemcert.Parse(pem))
 	if err := s.loadOwn(c); err != nil {
 		return nil, fmt.Errorf("certFile: %s %w", c.Relay.CertFile, err)
 	}

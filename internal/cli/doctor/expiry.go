@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -20,7 +20,7 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 		text, _ := textfile.Read(path)
 		return text
 	}
-	caExpiry := func(pem []byte) time.Time { return expiry.Last(crl.Authorities(pem)) }
+	caExpiry := func(pem []byte) time.Time { return expiry.Last(pemcert.Parse(pem)) }
 	add := func(subject, check, advice, what string, expires time.Time) {
 		if !expires.IsZero() {
 			f := &findings{of: subject}
@@ -30,7 +30,7 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 	}
 	if relay := cfg.Gossip.Relay; relay.Enabled() {
 		add("relay", "certificate", d.howToRenew(relay.CertFile), relay.CertFile,
-			expiry.First(crl.Authorities(read(relay.CertFile))))
+			expiry.First(pemcert.Parse(read(relay.CertFile))))
 		add("relay", "authority", addSuccessor, relay.CAFile, caExpiry(read(relay.CAFile)))
 	}
 	for i := range cfg.Clusters {

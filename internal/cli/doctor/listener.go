@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -157,7 +158,7 @@ func (d *doctor) revocations(f *findings, t *config.ListenerTLS) {
 	if err != nil {
 		return // clientCAs reports it
 	}
-	lists, err := crl.Read(t.ClientCRLFile, crl.Authorities(authorities))
+	lists, err := crl.Read(t.ClientCRLFile, pemcert.Parse(authorities))
 	if err != nil {
 		f.fail("client-crl", "configure a file with the current revocation list of each client CA", "%v", err)
 		return
@@ -186,7 +187,7 @@ func (d *doctor) clientCAs(f *findings, path string) {
 		f.fail("client-ca", "configure a PEM file with certificates", "%v", err)
 		return
 	}
-	all := crl.Authorities(text)
+	all := pemcert.Parse(text)
 	if len(all) == 0 {
 		f.fail("client-ca", "configure a PEM file with certificates", "%s contains no certificate", path)
 		return

@@ -20,7 +20,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -130,7 +130,7 @@ func read(path string) (c Certificate, err error) {
 }
 
 func (f file) certificate() (Certificate, error) {
-	chain := crl.Authorities([]byte(f.Chain))
+	chain := pemcert.Parse([]byte(f.Chain))
 	if f.Version < 1 || len(chain) != 2 {
 		return Certificate{}, errors.New("want a version, a certificate and its CA")
 	}

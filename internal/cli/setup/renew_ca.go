@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -167,7 +167,7 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 // withSuccessor rewrites a PEM bundle: it puts successor first, and drops every certificate that has a
 // former CA's key. trusted reports whether the bundle had such a certificate, or the successor.
 func withSuccessor(text []byte, successor *x509.Certificate, former []*x509.Certificate) (next []byte, trusted bool) {
-	all := crl.Authorities(text)
+	all := pemcert.Parse(text)
 	others := slices.DeleteFunc(slices.Clone(all), func(c *x509.Certificate) bool {
 		return c.Equal(successor) || slices.ContainsFunc(former, func(f *x509.Certificate) bool {
 			return bytes.Equal(f.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -60,7 +60,7 @@ func (c *cluster) publishedCAs(ctx context.Context) caBundle {
 	if err != nil || code != http.StatusOK || json.Unmarshal(body, &configMap) != nil {
 		return nil
 	}
-	return crl.Authorities([]byte(configMap.Data["ca.crt"]))
+	return pemcert.Parse([]byte(configMap.Data["ca.crt"]))
 }
 
 // withCurrentCAs returns a cluster's stored server, with the CAs that it needs from now on. given is

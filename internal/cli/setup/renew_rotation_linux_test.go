@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -67,7 +67,7 @@ func TestBothHostsFollowARotationOfTheClustersCA(t *testing.T) {
 			}
 			for _, file := range []string{first.Config, second.Config} {
 				s := must(clientcmd.LoadFromFile(beside(file, "prod.kubeconfig"))).Clusters["prod"]
-				if !trustedCAs(s).equal(crl.Authorities(c.want)) || s.TLSServerName == "" {
+				if !trustedCAs(s).equal(pemcert.Parse(c.want)) || s.TLSServerName == "" {
 					t.Errorf("%s, own credentials %t: %s has other CAs, or has lost its server name", name, own, file)
 				}
 			}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -175,7 +175,7 @@ func (r *renewal) clusterOfToken(c *cluster, path string) (_ *config.Cluster, sa
 
 func trustedCAs(server *api.Cluster) caBundle {
 	inFile, _ := os.ReadFile(server.CertificateAuthority) // most kubeconfigs name no file
-	return crl.Authorities(slices.Concat(server.CertificateAuthorityData, inFile))
+	return pemcert.Parse(slices.Concat(server.CertificateAuthorityData, inFile))
 }
 
 // renewServer returns the server at which the daemon will use a token file. If kuberelay has written that

@@ -28,6 +28,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -216,19 +217,12 @@ func encodeKey(key crypto.PrivateKey) []byte {
 
 // ReadChain reads the certificates of a PEM file, at least one, and skips everything else.
 func ReadChain(path string) ([]*x509.Certificate, error) {
-	rest, err := textfile.Read(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	var chain []*x509.Certificate
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
+	for _, block := range pemcert.Blocks(text) {
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil, err

@@ -266,14 +266,6 @@ func BenchmarkParse(b *testing.B) {
 	}
 }
 
-func TestAuthoritiesOfAFile(t *testing.T) {
-	a, b := issue(t, nil, "a", 1, signer), issue(t, nil, "b", 2, signer)
-	got := Authorities(slices.Concat([]byte("# a comment\n"), inPEM("CERTIFICATE", a.Raw, []byte("damaged"), b.Raw)))
-	if !slices.EqualFunc(got, certificates(a, b), (*x509.Certificate).Equal) {
-		t.Errorf("got %v", got)
-	}
-}
-
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("-----BEGIN X509 CRL-----\nMAA=\n-----END X509 CRL-----\n"))
 	f.Add([]byte{0x30, 0})

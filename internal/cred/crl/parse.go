@@ -15,19 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
-// Authorities returns the certificates in a PEM file.
-func Authorities(file []byte) (all []*x509.Certificate) {
-	for {
-		var block *pem.Block
-		if block, file = pem.Decode(file); block == nil {
-			return all
-		}
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
-			all = append(all, c)
-		}
-	}
-}
-
 // Read parses a file that no other user may write.
 func Read(path string, authorities []*x509.Certificate) (*Lists, error) {
 	if err := fileperm.Public(path); err != nil {

@@ -3,13 +3,13 @@ package cluster
 import (
 	"time"
 
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
 // AuthorityExpiry returns when the kubeconfig's CA expires, or the zero time if the system's CAs are used.
 func (c *Cluster) AuthorityExpiry() time.Time {
-	return expiry.Last(crl.Authorities(c.kubeconfig.Endpoint().Authority))
+	return expiry.Last(pemcert.Parse(c.kubeconfig.Endpoint().Authority))
 }
 
 // CredentialExpiry returns when the kubeconfig's credential expires, and whether it is read from

@@ -12,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
 // caSection is the name of the pseudo-section under which hosts compare their CAs.
@@ -33,7 +33,7 @@ func WithAuthority(sections map[string]string, c *config.Configuration) map[stri
 	var trusted []string
 	for path := range paths {
 		content, _ := readRegular(path) // the status reports a file that cannot be read
-		for _, a := range crl.Authorities(content) {
+		for _, a := range pemcert.Parse(content) {
 			trusted = append(trusted, string(a.Raw))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -118,7 +119,7 @@ func (c *Certificates) read() (*tlsState, error) {
 		return nil, fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile)
 	}
 	s.config.ClientAuth = tls.RequestClientCert // see [tlsState.verify]
-	s.caDigest, s.issuers = sha256.Sum256(pem), crl.Authorities(pem)
+	s.caDigest, s.issuers = sha256.Sum256(pem), pemcert.Parse(pem)
 	return s, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -52,7 +53,7 @@ func TestRevocationListsAreReloaded(t *testing.T) {
 		}
 	}
 	serve(c)
-	server := crl.Authorities(cert)[0]
+	server := pemcert.Parse(cert)[0]
 	stale := ca.RevocationList(t, until)
 	for _, step := range []struct {
 		name    string

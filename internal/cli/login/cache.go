@@ -113,43 +113,35 @@ func (f *file) remove() (existed bool, err error) {
 	return err == nil, err
 }
 
-// tryLock takes the lock that serializes logins and refreshes, because many issuers accept a refresh token
-// only once. The lock is released when the process exits. The lock file is never deleted, so that all
-// processes lock the same file.
-func (f *file) tryLock() (unlock func(), err error) {
-	lock, err := os.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("the lock of logins: %w", err)
-	}
-	if err := filelock.Try(lock); err != nil {
-		lock.Close()
-		return nil, err
-	}
-	return func() { lock.Close() }, nil
-}
-
 const (
 	retryLock = 50 * time.Millisecond
 	// attemptsBeforeNotice is how many times the lock is tried before the person is told about the wait.
 	attemptsBeforeNotice = 20
 )
 
-// lock waits for the lock. It calls waiting, once, if that takes more than a
-// moment.
+// lock takes the lock that serializes logins and refreshes, because many issuers accept a refresh token
+// only once. It calls waiting, once, if that takes more than a moment. The lock is released when the
+// process exits. The lock file is never deleted, so that all processes lock the same file.
 func (f *file) lock(ctx context.Context, waiting func()) (unlock func(), err error) {
-	retry := time.NewTicker(retryLock)
-	defer retry.Stop()
-	for n := 1; ; n++ {
-		if unlock, err = f.tryLock(); !errors.Is(err, filelock.ErrLocked) {
-			return unlock, err
-		}
-		if n == attemptsBeforeNotice {
+	attempts := 0
+	lock, err := filelock.Wait(ctx, retryLock, func() (*os.File, error) {
+		if attempts++; attempts == attemptsBeforeNotice {
 			waiting()
 		}
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-retry.C:
-		}
+		return os.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	})
+	switch {
+	case errors.Is(err, filelock.ErrLocked):
+		return nil, context.Cause(ctx)
+	case err != nil:
+		return nil, fmt.Errorf("the lock of logins: %w", err)
 	}
+	return func() { lock.Close() }, nil
+}
+
+// tryLock is like lock, but returns [filelock.ErrLocked] instead of waiting.
+func (f *file) tryLock() (unlock func(), err error) {
+	ended, cancel := context.WithCancelCause(context.Background())
+	cancel(filelock.ErrLocked)
+	return f.lock(ended, func() {})
 }

@@ -39,26 +39,12 @@ func lockClusters(ctx context.Context, dir string) (unlock func(), err error) {
 
 // openLocked opens a file once its lock is free. Closing the file releases the lock.
 func openLocked(ctx context.Context, path string, flag int) (*os.File, error) {
-	for {
-		f, err := os.OpenFile(path, flag, 0o600)
-		if errors.Is(err, fs.ErrPermission) {
-			return nil, fmt.Errorf("%w: run this as root", err)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if filelock.Try(f) == nil {
-			// The previous holder may have removed or replaced the file. SameFile is false after an error.
-			locked, _ := f.Stat()
-			if current, _ := os.Stat(path); os.SameFile(locked, current) {
-				return f, nil
-			}
-		}
-		f.Close()
-		select {
-		case <-ctx.Done():
-			return nil, errors.New("another kuberelay hosts add, clusters, users or renew command is running: try again")
-		case <-time.After(20 * time.Millisecond):
-		}
+	f, err := filelock.Wait(ctx, 20*time.Millisecond, func() (*os.File, error) { return os.OpenFile(path, flag, 0o600) })
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		err = fmt.Errorf("%w: run this as root", err)
+	case errors.Is(err, filelock.ErrLocked):
+		err = errors.New("another kuberelay hosts add, clusters, users or renew command is running: try again")
 	}
+	return f, err
 }

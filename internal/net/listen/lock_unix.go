@@ -12,8 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/kuberelay/kuberelay/internal/os/filelock"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
@@ -29,26 +28,16 @@ func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	path := filepath.Join(dir, fmt.Sprintf(".kuberelay-%d.lock", os.Geteuid()))
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	for {
-		f, err := openLock(path)
-		if err != nil {
-			return func() {}, nil
-		}
-		locked, err := waitLock(ctx, f)
-		switch {
-		case err != nil:
+	switch f, err := filelock.Wait(ctx, 5*time.Millisecond, func() (*os.File, error) { return openLock(path) }); {
+	case err == nil:
+		return func() {
+			_ = os.Remove(path) // while the lock is held, so that no process waits for a deleted file
 			f.Close()
-			return nil, fmt.Errorf("another process of this user holds the lock on %s (see fuser %s)", path, path)
-		case !locked:
-			return func() { f.Close() }, nil
-		case isAt(f, path):
-			return func() {
-				_ = os.Remove(path) // while the lock is held, so that no process waits for a deleted file
-				f.Close()
-			}, nil
-		}
-		f.Close() // the previous holder of the lock has removed the file
+		}, nil
+	case errors.Is(err, filelock.ErrLocked):
+		return nil, fmt.Errorf("another process of this user holds the lock on %s (see fuser %s)", path, path)
 	}
+	return func() {}, nil
 }
 
 // openLock opens the lock file. It refuses a file that other users may have open.
@@ -73,36 +62,4 @@ func isPrivateFile(info fs.FileInfo) bool {
 	return info.Mode().IsRegular() &&
 		info.Mode().Perm()&fileperm.Others(info) == 0 &&
 		info.Sys().(*syscall.Stat_t).Uid == uint32(os.Geteuid())
-}
-
-// waitLock locks f. It returns false if the file system has no locks, and an
-// error if the time runs out.
-func waitLock(ctx context.Context, f *os.File) (locked bool, err error) {
-	retry := time.NewTicker(5 * time.Millisecond)
-	defer retry.Stop()
-	for {
-		switch err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
-		case err == nil:
-			return true, nil
-		case errors.Is(err, unix.EINTR):
-			continue
-		case !errors.Is(err, unix.EWOULDBLOCK):
-			return false, nil
-		}
-		select {
-		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-retry.C:
-		}
-	}
-}
-
-// isAt reports whether f is still the file at path.
-func isAt(f *os.File, path string) bool {
-	mine, err := f.Stat()
-	if err != nil {
-		return false
-	}
-	there, err := os.Lstat(path)
-	return err == nil && os.SameFile(mine, there)
 }

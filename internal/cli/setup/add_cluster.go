@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -57,20 +56,13 @@ type NewListener struct {
 // AddCluster does for a further cluster what [Run] does for the first. After an error, the host and
 // the cluster are as they were, or the error says what is left.
 func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err error) {
-	if r.Config, err = filepath.Abs(o.Config); err != nil {
-		return r, err
-	}
-	dir := filepath.Dir(r.Config)
-	unlock, err := lockClusters(ctx, dir)
+	e, err := editConfig(ctx, o.Config)
 	if err != nil {
 		return r, err
 	}
-	defer unlock()
-	text, old, err := readConfiguration(r.Config)
-	if err != nil {
-		return r, err
-	}
-	r.Host = old.Host
+	defer e.unlock()
+	dir, old := e.dir, e.old
+	r.Config, r.Host = e.path, old.Host
 	r.Kubeconfig, r.Token = clusterFiles(dir, o.Name)
 	if o.Replace {
 		r.Configuration = old
@@ -84,7 +76,8 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	if text, err = r.edit(ctx, o, socketunit.Resolve(ctx, old), used, text); err != nil {
+	text, err := r.edit(ctx, o, socketunit.Resolve(ctx, old), used, e.document)
+	if err != nil {
 		return r, err
 	}
 	c, err := o.connect()

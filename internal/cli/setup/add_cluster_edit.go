@@ -17,19 +17,16 @@ import (
 
 // edit returns the text of a configuration with the cluster, its credential, listener and grants.
 func (r *AddedCluster) edit(
-	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, text []byte,
+	ctx context.Context, o ClusterOptions, old *config.Configuration, used usedPorts, file *document,
 ) ([]byte, error) {
-	file, err := parseDocument(text)
-	if err != nil {
-		return nil, err
-	}
 	file.root.field("clusters").add(fmt.Sprintf("name: %q\nkubeconfig: {path: %q}", o.Name, r.Kubeconfig))
 	file.root.list("credentials").add(fmt.Sprintf("{name: %q, tokenFile: %q}", o.Name, r.Token))
 	r.copyGrants(o, old, file.root.field("clients"))
 	if err := r.addListeners(ctx, o, old, used, file.root.field("listeners")); err != nil {
 		return nil, err
 	}
-	if text, err = file.encode(); err != nil {
+	text, err := file.encode()
+	if err != nil {
 		return nil, err
 	}
 	r.Configuration, err = config.Parse(text, r.Config)

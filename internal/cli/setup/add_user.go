@@ -50,7 +50,7 @@ type AddedUser struct {
 
 // addition is the state of [AddUser].
 type addition struct {
-	*userEdit
+	*configEdit
 	AddedUser
 	options UserOptions
 	cluster *config.Cluster
@@ -62,12 +62,12 @@ type addition struct {
 // AddUser gives a Unix user a grant, or renews the user's stored credential. After an error, all files
 // are as they were.
 func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
-	e, err := editUsers(ctx, o.Config)
+	e, err := editConfig(ctx, o.Config)
 	if err != nil {
 		return nil, err
 	}
 	defer e.unlock()
-	a := &addition{userEdit: e, options: o, client: findUser(e.old, o.Name), disk: disk{owner: secretsOwner(e.old)}}
+	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name), disk: disk{owner: secretsOwner(e.old)}}
 	a.Config, a.Name, a.Client = e.path, o.Name, clientName(o.Name)
 	if a.client >= 0 {
 		a.Name, a.Client = unixUserOf(&e.old.Clients[a.client]), e.old.Clients[a.client].Name

@@ -36,7 +36,7 @@ func builtInPolicy(name string) (_ node, ok bool) {
 }
 
 // ensurePolicy adds a built-in policy, unless the configuration has a policy of that name.
-func (e *userEdit) ensurePolicy(name string) error {
+func (e *configEdit) ensurePolicy(name string) error {
 	for _, p := range e.old.Policies {
 		if p.Name == name {
 			return nil
@@ -50,8 +50,8 @@ func (e *userEdit) ensurePolicy(name string) error {
 	return nil
 }
 
-// removePolicies removes unused, unmodified built-in policies. [userEdit.ensurePolicy] can add them again.
-func (e *userEdit) removePolicies(unused func(name string) bool) {
+// removePolicies removes unused, unmodified built-in policies. [configEdit.ensurePolicy] can add them again.
+func (e *configEdit) removePolicies(unused func(name string) bool) {
 	list := e.root.field("policies")
 	list.removeItems(func(i int) bool {
 		name := e.old.Policies[i].Name

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,19 +26,13 @@ type RemovedCluster struct {
 // RemoveCluster undoes [AddCluster] on this host, and does not call the cluster, which may be gone.
 // It uses Config, Name and ForClients of the options. After an error, all files are as they were.
 func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err error) {
-	if r.Config, err = filepath.Abs(o.Config); err != nil {
-		return r, err
-	}
-	dir := filepath.Dir(r.Config)
-	unlock, err := lockClusters(ctx, dir)
+	e, err := editConfig(ctx, o.Config)
 	if err != nil {
 		return r, err
 	}
-	defer unlock()
-	text, old, err := readConfiguration(r.Config)
-	if err != nil {
-		return r, err
-	}
+	defer e.unlock()
+	dir, old := e.dir, e.old
+	r.Config = e.path
 	if err := checkRemovable(old, o.Name, r.Config); err != nil {
 		return r, err
 	}
@@ -47,7 +40,8 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	if err != nil {
 		return r, err
 	}
-	if text, err = withoutCluster(text, old, o.Name); err != nil {
+	text, err := withoutCluster(e.document, old, o.Name)
+	if err != nil {
 		return r, err
 	}
 	r.Configuration, err = config.Parse(text, r.Config)
@@ -92,11 +86,7 @@ func checkRemovable(cfg *config.Configuration, name, file string) error {
 
 // withoutCluster returns the text of a configuration without a cluster, its listeners, its grants, and
 // the credentials that nothing else uses.
-func withoutCluster(text []byte, cfg *config.Configuration, name string) ([]byte, error) {
-	file, err := parseDocument(text)
-	if err != nil {
-		return nil, err
-	}
+func withoutCluster(file *document, cfg *config.Configuration, name string) ([]byte, error) {
 	file.root.field("clusters").removeItems(func(i int) bool { return cfg.Clusters[i].Name == name })
 	file.root.field("listeners").removeItems(func(i int) bool { return cfg.Listeners[i].Cluster == name })
 	here, elsewhere := map[string]bool{name: true}, map[string]bool{} // where each credential is used

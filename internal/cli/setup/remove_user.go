@@ -29,7 +29,7 @@ type RemovedUser struct {
 // RemoveUser removes a Unix user's client and stored credentials from this host, and calls no cluster.
 // After an error, all files are as they were.
 func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err error) {
-	e, err := editUsers(ctx, path)
+	e, err := editConfig(ctx, path)
 	if err != nil {
 		return r, err
 	}
@@ -62,7 +62,7 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 }
 
 // removeClient removes a client, and the stored credentials and built-in policies that only it uses.
-func (e *userEdit) removeClient(client int) {
+func (e *configEdit) removeClient(client int) {
 	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.old.Clients), client, client+1)}
 	only := func(uses func(config.Grant) bool) bool { return anyGrant(e.old, uses) && !anyGrant(others, uses) }
 	e.root.removeKeepingComments("clients", client)

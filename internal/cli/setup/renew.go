@@ -75,19 +75,13 @@ type renewal struct {
 // reads the new files by itself. After an error, the files and the cluster are as they were, or the
 // error says what is left.
 func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
-	if o.Config, err = filepath.Abs(o.Config); err != nil {
-		return Renewed{}, err
-	}
-	r := &renewal{RenewOptions: o, dir: filepath.Dir(o.Config)}
-	unlock, err := lockClusters(ctx, r.dir)
+	e, err := editConfig(ctx, o.Config)
 	if err != nil {
 		return Renewed{}, err
 	}
-	defer unlock()
-	if r.text, r.old, err = readConfiguration(o.Config); err != nil {
-		return Renewed{}, err
-	}
-	r.cfg = r.old
+	defer e.unlock()
+	o.Config = e.path
+	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.disk.undo())

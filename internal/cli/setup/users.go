@@ -1,10 +1,7 @@
 package setup
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -107,48 +104,4 @@ func approverWarnings(cfg *config.Configuration, name string) (warnings []string
 		}
 	}
 	return warnings
-}
-
-// userEdit is a configuration file while a command changes its users.
-type userEdit struct {
-	*document
-	path, dir string
-	old       *config.Configuration
-	unlock    func()
-}
-
-func editUsers(ctx context.Context, path string) (_ *userEdit, err error) {
-	if path, err = filepath.Abs(path); err != nil {
-		return nil, err
-	}
-	e := &userEdit{path: path, dir: filepath.Dir(path)}
-	if e.unlock, err = lockClusters(ctx, e.dir); err != nil {
-		return nil, err
-	}
-	var text []byte
-	if text, e.old, err = readConfiguration(path); err == nil {
-		e.document, err = parseDocument(text)
-	}
-	if err != nil {
-		e.unlock()
-		return nil, err
-	}
-	return e, nil
-}
-
-// result returns the edited file as text and parsed.
-func (e *userEdit) result() (replacement, *config.Configuration, error) {
-	text, err := e.encode()
-	if err != nil {
-		return replacement{}, nil, err
-	}
-	cfg, err := config.Parse(text, e.path)
-	if problems, ok := errors.AsType[config.Problems](err); ok {
-		err = e.invalid(fmt.Errorf("%s: %w", problems[0].Path, problems[0].Err))
-	}
-	return replacement{e.path, text}, cfg, err
-}
-
-func (e *userEdit) invalid(problem error) error {
-	return fmt.Errorf("that would make %s invalid, so nothing was changed: %w", e.path, problem)
 }

@@ -1,0 +1,54 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// configEdit is a configuration file while a command changes it. Other commands wait until unlock is called.
+type configEdit struct {
+	*document
+	path, dir string
+	oldText   []byte
+	old       *config.Configuration
+	unlock    func()
+}
+
+func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
+	if path, err = filepath.Abs(path); err != nil {
+		return nil, err
+	}
+	e := &configEdit{path: path, dir: filepath.Dir(path)}
+	if e.unlock, err = lockClusters(ctx, e.dir); err != nil {
+		return nil, err
+	}
+	if e.oldText, e.old, err = readConfiguration(path); err == nil {
+		e.document, err = parseDocument(e.oldText)
+	}
+	if err != nil {
+		e.unlock()
+		return nil, err
+	}
+	return e, nil
+}
+
+// result returns the edited file as text and parsed.
+func (e *configEdit) result() (replacement, *config.Configuration, error) {
+	text, err := e.encode()
+	if err != nil {
+		return replacement{}, nil, err
+	}
+	cfg, err := config.Parse(text, e.path)
+	if problems, ok := errors.AsType[config.Problems](err); ok {
+		err = e.invalid(fmt.Errorf("%s: %w", problems[0].Path, problems[0].Err))
+	}
+	return replacement{e.path, text}, cfg, err
+}
+
+func (e *configEdit) invalid(problem error) error {
+	return fmt.Errorf("that would make %s invalid, so nothing was changed: %w", e.path, problem)
+}

@@ -46,16 +46,16 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if o.Config, err = filepath.Abs(o.Config); err != nil {
 		return r, err
 	}
-	a, err := loadCA(o.Config)
-	if err != nil {
-		return r, err
-	}
 	unlock, err := lockClusters(ctx, filepath.Dir(o.Config))
 	if err != nil {
 		return r, err
 	}
 	defer unlock()
-	text, cfg, err := readHostConfiguration(o.Config) // again: another command may have added a host meanwhile
+	text, cfg, err := readHostConfiguration(o.Config)
+	if err != nil {
+		return r, err
+	}
+	a, err := loadCA(o.Config, cfg)
 	if err != nil {
 		return r, err
 	}
@@ -113,11 +113,7 @@ func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {
 }
 
 // loadCA loads the CA from the configuration file's directory. It fails if this host cannot add hosts.
-func loadCA(path string) (*authority.Authority, error) {
-	_, cfg, err := readHostConfiguration(path)
-	if err != nil {
-		return nil, err
-	}
+func loadCA(path string, cfg *config.Configuration) (*authority.Authority, error) {
 	a, err := authority.Load(filepath.Dir(path))
 	switch {
 	case errors.Is(err, authority.ErrNoKey) && len(cfg.Host.Peers) > 0:

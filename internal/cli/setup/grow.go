@@ -43,21 +43,19 @@ type conversion struct {
 func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	g := &conversion{paths: o.paths(), disk: &disk{owner: o.Layout.Owner}}
 	g.Config, g.Backup = g.paths.Config, g.paths.Config+".before"
-	text, old, err := readConfiguration(g.Config)
+	e, err := editConfig(ctx, g.Config)
 	if err != nil {
 		return r, err
 	}
-	if g.old = old; old.Host != nil {
+	defer e.unlock()
+	if g.old, g.file = e.old, e.document; g.old.Host != nil {
 		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add",
-			old.Host.Name)
+			g.old.Host.Name)
 	}
 	if err := g.determineHost(ctx, o); err != nil {
 		return r, err
 	}
 	g.Warnings = loopbackWarnings(g.Host)
-	if g.file, err = parseDocument(text); err != nil {
-		return r, err
-	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, g.disk.undo())
@@ -81,16 +79,11 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	if err != nil {
 		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
 	}
-	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: text}
+	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.oldText}
 	if g.disk.install(o.Layout.Config, backup); g.disk.err != nil {
 		return r, g.disk.err
 	}
-	// The file is overwritten, so that it keeps its owner and mode.
-	if err := os.WriteFile(g.Config, edited, 0o600); err != nil {
-		if restoring := os.WriteFile(g.Config, text, 0o600); restoring != nil {
-			g.disk.created = g.disk.created[:len(g.disk.created)-1] // keeps the backup
-			return r, fmt.Errorf("%w: the previous configuration is in %s", err, g.Backup)
-		}
+	if err := g.disk.replace([]replacement{{e.path, edited}}); err != nil {
 		return r, err
 	}
 	return g.Grown, nil

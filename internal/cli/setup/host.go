@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -15,7 +16,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
-	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // Tests replace the name service and the machine's addresses.
@@ -154,7 +154,11 @@ address: %q    # where the other hosts reach it
 }
 
 // replaceHost replaces a host file atomically.
-func replaceHost(h *config.Host) error { return fileperm.Write(h.Path, encodeHost(h), 0o644) }
+func replaceHost(h *config.Host) error {
+	var d disk
+	err := d.replace([]replacement{{h.Path, encodeHost(h)}})
+	return errors.Join(err, d.undo())
+}
 
 // RemovePeer removes a host from the peers in h, the host file of the configuration at configPath.
 func RemovePeer(ctx context.Context, h *config.Host, configPath, name string) error {

@@ -7,34 +7,43 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/os/filelock"
 )
 
+var errBusy = errors.New("another kuberelay init, hosts, clusters, users or renew command is running: try again")
+
 // lockClusters waits until no other command changes the hosts, clusters or users of the installation in a
-// directory. It locks the CA key or, on a host without it, a temporary file. It does not lock the directory,
-// because every user who can read that could then block these commands.
+// directory. It locks a temporary file, because a command may create or replace any other. It also locks the
+// CA key, as releases up to v0.7.0 do, which is enough in a read-only directory. It does not lock the
+// directory, because every user who can read that could then block these commands.
 func lockClusters(ctx context.Context, dir string) (unlock func(), err error) {
-	key, err := openLocked(ctx, filepath.Join(dir, authority.KeyFile), os.O_RDONLY)
-	if err == nil {
-		return func() { key.Close() }, nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
+	temporary, err := openLocked(ctx, filepath.Join(dir, ".lock"), os.O_RDONLY|os.O_CREATE)
+	if errors.Is(err, errBusy) {
 		return nil, err
 	}
-	switch f, err := openLocked(ctx, filepath.Join(dir, ".lock"), os.O_RDONLY|os.O_CREATE); {
-	case errors.Is(err, fs.ErrNotExist):
-		return func() {}, nil // the caller reports that the configuration is missing
-	case err != nil:
-		return nil, err
-	default:
-		return func() {
-			_ = os.Remove(f.Name()) // a file that stays is reused
-			f.Close()
-		}, nil
+	key, keyErr := openLocked(ctx, filepath.Join(dir, authority.KeyFile), os.O_RDONLY)
+	if !errors.Is(keyErr, fs.ErrNotExist) {
+		err = keyErr
 	}
+	if runtime.GOOS == "windows" {
+		key.Close() // there, the lock would keep this command from reading the key
+	}
+	unlock = func() {
+		key.Close() // harmless if nil or closed
+		if temporary != nil {
+			_ = os.Remove(temporary.Name()) // a file that stays is reused
+			temporary.Close()
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the caller reports a missing configuration
+		unlock()
+		return nil, err
+	}
+	return unlock, nil
 }
 
 // openLocked opens a file once its lock is free. Closing the file releases the lock.
@@ -44,7 +53,7 @@ func openLocked(ctx context.Context, path string, flag int) (*os.File, error) {
 	case errors.Is(err, fs.ErrPermission):
 		err = fmt.Errorf("%w: run this as root", err)
 	case errors.Is(err, filelock.ErrLocked):
-		err = errors.New("another kuberelay hosts add, clusters, users or renew command is running: try again")
+		err = errBusy
 	}
 	return f, err
 }

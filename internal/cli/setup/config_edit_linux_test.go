@@ -1,0 +1,98 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+)
+
+func TestTwoCommandsAtOnceLoseNeitherChange(t *testing.T) {
+	o, file := earlierInstallation(t)
+	synctest.Test(t, func(t *testing.T) {
+		grown := make(chan error, 1)
+		// AddUser prints the roles between reading and writing the configuration.
+		must(AddUser(t.Context(), UserOptions{Config: file, Name: "daemon", PrintRoles: func(*AddedUser) error {
+			go func() {
+				_, err := Grow(t.Context(), o)
+				grown <- err
+			}()
+			synctest.Wait()
+			return nil
+		}}))
+		if err := <-grown; err != nil {
+			t.Fatal(err)
+		}
+	})
+	if cfg := must(config.Load(file)); cfg.Host == nil || findUser(cfg, "daemon") < 0 {
+		t.Errorf("a change is lost: host %v, user at %d", cfg.Host, findUser(cfg, "daemon"))
+	}
+}
+
+func TestCommandsExcludeEachOtherWhileTheCAKeyChanges(t *testing.T) {
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, file := earlierInstallation(t)
+	key := beside(file, authority.KeyFile)
+	for _, change := range []string{"created", "replaced"} {
+		first := must(editConfig(impatient, file))
+		os.Remove(key)
+		write(t, key, change)
+		if second, err := editConfig(impatient, file); err == nil {
+			second.unlock()
+			t.Errorf("a second command runs once the key is %s", change)
+		}
+		first.unlock()
+	}
+}
+
+func TestAddingAHostReadsTheCAAfterItHasWaited(t *testing.T) {
+	_, first := firstHost(t)
+	synctest.Test(t, func(t *testing.T) {
+		other, added := must(editConfig(t.Context(), first.Config)), make(chan error)
+		go func() {
+			_, _, err := add(t, AddOptions{Config: first.Config, Name: "bastion-2"})
+			added <- err
+		}()
+		synctest.Wait()
+		os.Remove(first.AuthorityKey)
+		other.unlock()
+		if err := <-added; !errors.Is(err, authority.ErrNoKey) {
+			t.Errorf("the former CA was used: %v", err)
+		}
+	})
+}
+
+// A command that never writes to the old file leaves a whole one, wherever it is killed.
+func TestFilesAreReplacedAtomicallyWithTheirOwnerModeAndSymlink(t *testing.T) {
+	o, file := earlierInstallation(t)
+	check := func(path string, command func()) {
+		text, target := string(must(os.ReadFile(path))), filepath.Join(t.TempDir(), "target")
+		if err := errors.Join(os.Rename(path, target), os.Symlink(target, path), os.Chmod(target, 0o640)); err != nil {
+			t.Fatal(err)
+		}
+		os.Chown(target, -1, 12345) // only root can
+		old := must(os.Open(target))
+		defer old.Close()
+		write(t, target+stagedSuffix, "left by a killed command")
+		write(t, beside(file, ".lock"), "")
+		command()
+		if string(must(io.ReadAll(old))) != text {
+			t.Errorf("%s was overwritten in place", path)
+		}
+		if link, _ := os.Readlink(path); link != target || string(must(os.ReadFile(target))) == text {
+			t.Errorf("the symlink %s was not followed", path)
+		}
+		if info := must(os.Stat(path)); info.Mode() != 0o640 || *ownerOf(info) != *ownerOf(must(old.Stat())) {
+			t.Errorf("%s has the mode %v and the owner %v", path, info.Mode(), ownerOf(info))
+		}
+	}
+	check(file, func() { must(Grow(t.Context(), o)) })
+	check(o.paths().HostFile, func() { bundleFor(t, file, "bastion-3") })
+}

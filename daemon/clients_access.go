@@ -9,6 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -98,7 +99,8 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
 	} else {
 		watched := cs.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, credential.live)
-		t.Credential, t.Credentials, t.Caller = c.Credential, watched, credential.config.Caller
+		admission.SetCredentials(&t, watched)
+		t.Credential, t.Caller = c.Credential, credential.config.Caller
 	}
 	if c.Impersonate.ForPeople() {
 		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}

@@ -75,6 +75,9 @@ type clientCAConn struct {
 	caDigest caDigest
 }
 
+// Connection limits and the lookup of the peer's user find the socket through this method.
+var _ interface{ NetConn() net.Conn } = (*clientCAConn)(nil)
+
 // NetConn returns the underlying connection.
 func (m *clientCAConn) NetConn() net.Conn { return m.Conn }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
 
@@ -103,6 +104,8 @@ type listedGroups interface {
 	APIServices() []byte
 }
 
+var _ listedGroups = (*apigroups.Table)(nil)
+
 // aggregatedGroups serves [hosts.GroupsPath]. A client takes a 404 as final until its next periodic
 // refresh, so a host that has just started waits for the list.
 func (in *incoming) aggregatedGroups(client *Client, cluster string) {
@@ -131,11 +134,7 @@ func (in *incoming) aggregatedGroups(client *Client, cluster string) {
 // client's grants.
 func (c *Client) credentialRefused(cluster string) bool {
 	refused := func(g *Grant) bool {
-		if g == nil {
-			return false
-		}
-		checked, ok := g.Credentials.(interface{ IsRefused(impersonates bool) bool })
-		return ok && checked.IsRefused(g.As != nil || g.People != nil)
+		return g != nil && g.checked != nil && g.checked.IsRefused(g.As != nil || g.People != nil)
 	}
 	return refused(c.Grants[cluster]) || slices.ContainsFunc(c.OnRequest[cluster], refused)
 }

@@ -24,6 +24,8 @@ var ForbiddenImpersonation = answer.Status{
 
 var errForbiddenImpersonation = errors.New("the cluster does not let the credential impersonate a client's user")
 
+var _ forward.Impersonator = shared{}
+
 // Impersonates implements [forward.Impersonator]. A filtered list of namespaces handles a 403 itself.
 func (s shared) Impersonates() bool {
 	c := s.Caller
@@ -35,8 +37,8 @@ func (s shared) Impersonates() bool {
 // ForbiddenImpersonation implements [forward.Impersonator].
 func (s shared) ForbiddenImpersonation(body []byte) *forward.Failure {
 	grant := s.Caller.Grant
-	if watched, ok := grant.Credentials.(interface{ Doubt() }); ok {
-		watched.Doubt()
+	if grant.checked != nil {
+		grant.checked.Doubt()
 	}
 	if _, due := s.listener.refusals.Due(grant.Credential, time.Now()); due {
 		s.listener.Log.Warn(errForbiddenImpersonation.Error()+": apply the roles that kuberelay rbac prints",

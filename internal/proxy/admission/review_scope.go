@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
@@ -16,6 +17,8 @@ type discoveredGroups interface {
 	// AwaitOwner waits until it is known who serves the group version.
 	AwaitOwner(ctx context.Context, group, version string)
 }
+
+var _ discoveredGroups = (*apigroups.Table)(nil)
 
 // clusterWide reports whether the cluster says that the request's resource is cluster-scoped.
 func clusterWide(ctx context.Context, on *forward.Cluster, r *policy.Request) bool {

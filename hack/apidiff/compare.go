@@ -14,16 +14,16 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// compare returns the incompatible changes between two results of describe, and the number of
+// compare returns the incompatible changes between two results of describe, and the names with
 // compatible ones. Both sides use the dependencies of the module in tree, as a program that
 // upgrades would.
-func compare(tree, released, current string) (broken []string, added int, err error) {
+func compare(tree, released, current string) (broken, added []string, err error) {
 	fset := token.NewFileSet()
 	var files [2]*ast.File
 	paths := []string{"unsafe"} // without any path, load would take the package in tree
 	for i, source := range []string{released, current} {
 		if files[i], err = parser.ParseFile(fset, "", source, parser.SkipObjectResolution); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 		for _, spec := range files[i].Imports {
 			paths = append(paths, strings.Trim(spec.Path.Value, `"`))
@@ -31,21 +31,22 @@ func compare(tree, released, current string) (broken []string, added int, err er
 	}
 	loaded, err := load(tree, packages.NeedTypes, paths...)
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	config := types.Config{Importer: dependencies(loaded), IgnoreFuncBodies: true}
 	var sides [2]*types.Package
 	for i, file := range files {
 		if sides[i], err = config.Check("api", fset, []*ast.File{file}, nil); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 	}
 	if sides[0].Scope().Len() == 0 {
-		return nil, 0, errors.New("the release declares nothing")
+		return nil, nil, errors.New("the release declares nothing")
 	}
 	for _, change := range apidiff.Changes(sides[0], sides[1]).Changes {
 		if change.Compatible {
-			added++
+			name, _, _ := strings.Cut(change.Message, ": ")
+			added = append(added, name)
 		} else {
 			broken = append(broken, change.Message)
 		}

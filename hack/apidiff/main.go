@@ -1,5 +1,5 @@
 // Command apidiff fails if a program that compiles with a release of kuberelay may not
-// compile with the tree.
+// compile with the tree, or if the tree exports a new name without a reason in additions.txt.
 //
 //	apidiff TREE RELEASE.txt...  compares the tree with each release
 //	apidiff TREE                 prints the tree's API, to be saved as releases/NAME.txt
@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 )
 
 func main() {
@@ -45,6 +46,8 @@ func run(args []string, out io.Writer) error {
 		return err
 	}
 	var verdict error
+	var unreleased []string
+	newest := slices.MaxFunc(releases, byVersion)
 	for _, file := range releases {
 		released, err := os.ReadFile(file)
 		if err != nil {
@@ -54,11 +57,14 @@ func run(args []string, out io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("cannot compare with %s: %w", file, err)
 		}
-		fmt.Fprintf(out, "%s: %d incompatible changes, %d compatible\n", file, len(broken), added)
+		fmt.Fprintf(out, "%s: %d incompatible changes, %d compatible\n", file, len(broken), len(added))
+		if file == newest {
+			unreleased = added
+		}
 		for _, change := range broken {
 			fmt.Fprintln(out, " ", change)
 			verdict = errIncompatible
 		}
 	}
-	return verdict
+	return errors.Join(verdict, checkAdditions(tree, unreleased))
 }

@@ -64,6 +64,7 @@ func module(t *testing.T, api, internalName, internal string) string {
 	write(t, filepath.Join(tree, "go.mod"), "module example.org/m\ngo 1.26\n")
 	write(t, filepath.Join(tree, "api", "api.go"), api)
 	write(t, filepath.Join(tree, "internal", internalName, "internal.go"), internal)
+	write(t, filepath.Join(tree, additionsFile), "Api_Config.Added: a reason")
 	return tree
 }
 
@@ -112,6 +113,26 @@ func TestACheckThatCannotRunFails(t *testing.T) {
 	} {
 		if err := run(args, new(strings.Builder)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("run(%q) = %v, want an error with %q", args, err, want)
+		}
+	}
+}
+
+func TestNamesSinceTheNewestReleaseNeedAReason(t *testing.T) {
+	tree := module(t, "package api\nvar First, Second, New int", "none", "package none")
+	args := []string{
+		tree,
+		write(t, filepath.Join(tree, "v0.10.0.txt"), "package api\nvar Api_First, Api_Second int"),
+		write(t, filepath.Join(tree, "v0.9.0.txt"), "package api\nvar Api_First int"),
+	}
+	for list, want := range map[string]string{
+		"# a comment\n\nApi_New: why\n": "",
+		"":                              "Api_New is newly exported",
+		"Api_New: \n":                   "Api_New is newly exported",
+		"Api_New: why\nApi_Second: why": "Api_Second is not new",
+	} {
+		write(t, filepath.Join(tree, additionsFile), list)
+		if err := run(args, new(strings.Builder)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("with the list %q: got %v, want %q", list, err, want)
 		}
 	}
 }

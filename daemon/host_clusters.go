@@ -3,11 +3,11 @@ package daemon
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -66,9 +66,7 @@ func (h *host) readHiddenUIDs(ctx context.Context) {
 func readUID(ctx context.Context, c *cluster.Cluster) string {
 	ctx, cancel := context.WithTimeout(ctx, hiddenUIDInterval)
 	defer cancel()
-	var namespace struct{ Metadata struct{ UID string } }
-	if body, _, err := c.Route().Get(ctx, "/api/v1/namespaces/kube-system?resourceVersion=0", "application/json"); err == nil {
-		_ = json.Unmarshal(body, &namespace) // an error response contains no UID
-	}
-	return namespace.Metadata.UID
+	body, _, _ := c.Route().Get(ctx, clusteruid.Target, "application/json") // after an error, there is no UID
+	uid, _ := clusteruid.Parse(body)
+	return uid
 }

@@ -10,14 +10,12 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 )
 
 const (
-	identityPath    = "/api/v1/namespaces/kube-system"
 	identityTimeout = 5 * time.Second
 	maxIdentityBody = 1 << 20
-	// fromCache lets the API server respond from its watch cache, which works even if etcd is slow.
-	fromCache = "?resourceVersion=0"
 	// Only the metadata is needed (Kubernetes API concepts, "Receiving
 	// resources as PartialObjectMetadata").
 	identityAccept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json"
@@ -65,7 +63,7 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 		ctx, cancel = context.WithTimeout(ctx, identityTimeout)
 		defer cancel()
 	}
-	res := p.get(ctx, t, identityPath+fromCache, identityAccept, maxIdentityBody, false)
+	res := p.get(ctx, t, clusteruid.Target, identityAccept, maxIdentityBody, false)
 	if res.err != nil {
 		_, reason := classify(res.err)
 		return "", &IdentityError{reason: address(t.URL) + ": " + reason}
@@ -73,13 +71,13 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 	if report := hosts.ParseReport(res.body); report != nil && report.UID != "" { // from a kuberelay host
 		return report.UID, nil
 	}
-	e := &IdentityError{reason: fmt.Sprintf("%s returns HTTP %d to %s", address(t.URL), res.code, identityPath)}
+	e := &IdentityError{reason: fmt.Sprintf("%s returns HTTP %d to %s", address(t.URL), res.code, clusteruid.Path)}
 	switch {
 	case res.code == http.StatusOK:
 		if uid, ok := namespaceUID(res.body); ok {
 			return uid, nil
 		}
-		e.Withheld, e.reason = true, fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), identityPath)
+		e.Withheld, e.reason = true, fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), clusteruid.Path)
 	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
 		e.ServerError = res.code != http.StatusTooManyRequests
 		if seconds, err := strconv.ParseUint(res.retryAfter, 10, 32); err == nil {
@@ -106,12 +104,10 @@ func isKubernetesObject(body []byte) bool {
 	return json.Unmarshal(body, &object) == nil && (object.Kind != "" || object.Metadata != nil)
 }
 
-// namespaceUID reads metadata.uid of the kube-system namespace.
+// namespaceUID returns the UID of the kube-system namespace, if it is safe to log.
 func namespaceUID(body []byte) (string, bool) {
-	var object struct{ Metadata struct{ Name, UID string } }
-	err := json.Unmarshal(body, &object)
-	if err != nil || object.Metadata.Name != "kube-system" || !validName([]byte(object.Metadata.UID)) {
-		return "", false
+	if uid, ok := clusteruid.Parse(body); ok && validName([]byte(uid)) {
+		return uid, true
 	}
-	return object.Metadata.UID, true
+	return "", false
 }

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 )
 
 // uidTimeout bounds the UID request to a configured cluster, which may be down.
@@ -73,8 +73,7 @@ func (c *cluster) isSameAs(ctx context.Context, uid string, served *config.Clust
 
 // uid returns the UID of the namespace kube-system, which identifies the cluster; "" if it is not readable.
 func (c *cluster) uid(ctx context.Context) (string, error) {
-	_, responseBody, err := c.call(ctx, http.MethodGet, "/api/v1/namespaces/kube-system", nil)
-	var o object
-	_ = json.Unmarshal(responseBody, &o) // a refusal has no UID
-	return o.Metadata.UID, err
+	_, body, err := c.call(ctx, http.MethodGet, clusteruid.Target, nil)
+	uid, _ := clusteruid.Parse(body)
+	return uid, err
 }

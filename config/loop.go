@@ -20,7 +20,7 @@ func (c *Cluster) checkLoop(ctx context.Context, listeners []Listener) error {
 	for i := range listeners {
 		l := &listeners[i]
 		if len(hops) > 0 && !slices.ContainsFunc(hops, func(hop string) bool { return !c.loops(ctx, hop, l) }) {
-			return fmt.Errorf("its server or proxy leads to kuberelay's own listener %q at %s, so requests would go round: use a kubeconfig that leads to the API servers",
+			return fmt.Errorf("its server or proxy leads to kuberelay's own listener %q at %s, so requests would go round: use a kubeconfig that leads to the API servers, or list them in servers",
 				l.Name, l.Address)
 		}
 	}

@@ -11,5 +11,6 @@ var knownFailures = map[uint64]string{
 
 // knownSharingFailures is [knownFailures] for [TestOracleOfSharing].
 var knownSharingFailures = map[uint64]string{
-	244: "a hanging connection is not replaced: the gateway refuses the probes, so its address cannot be verified again",
+	244:    "a hanging connection is not replaced: the gateway refuses the probes, so its address cannot be verified again",
+	870453: "the same as 244",
 }

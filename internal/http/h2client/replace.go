@@ -19,7 +19,12 @@ const (
 	replaceInterval = 10 * time.Second
 	// maxReplaced is how many replaced connections keep all their watches.
 	maxReplaced = 3
+	// maxLingering is the number of replaced connections with streams at which no other is replaced.
+	maxLingering = 8
 )
+
+// ReplacementWait is how long requests wait for the new connection, before they use the old one.
+const ReplacementWait = time.Second
 
 // ErrMoved ends a watch that keeps a replaced connection open. See [Request.Movable].
 var ErrMoved = errors.New("the watch has to continue on a newer connection")
@@ -41,7 +46,7 @@ func (b *Body) replaceIfSlow() {
 	c.mu.Lock()
 	inUse, sent := !c.noNewStreams, b.upload.lastSent
 	c.mu.Unlock()
-	if !inUse || !t.replacements.Allow(sent) {
+	if !inUse || len(t.lingering()) >= maxLingering || !t.replacements.Allow(sent) {
 		return
 	}
 	evidence := t.evidence()
@@ -62,7 +67,7 @@ func (t *Transport) awaitReplacement(ctx context.Context) {
 	if replacing {
 		select {
 		case <-d.done:
-		case <-time.After(time.Until(d.began.Add(AvoidFor))):
+		case <-time.After(time.Until(d.began.Add(ReplacementWait))):
 		case <-ctx.Done():
 		}
 	}
@@ -72,18 +77,25 @@ func (t *Transport) awaitReplacement(ctx context.Context) {
 // Watches would keep any number of replaced connections open, so those of the oldest ones are moved.
 func (t *Transport) retire(old, next *conn) {
 	old.replaced.Store(true)
-	var replaced []*conn
 	for _, c := range t.connections() {
 		if c != next {
 			Conn{c}.Drain()
 		}
-		if c.replaced.Load() && c.hasLongStreams() {
-			replaced = append(replaced, c)
-		}
 	}
+	replaced := t.lingering()
 	for _, c := range replaced[:max(0, len(replaced)-maxReplaced)] {
 		c.moveWatches()
 	}
+}
+
+// lingering returns the replaced connections that watches or followed logs keep open, the oldest first.
+func (t *Transport) lingering() (conns []*conn) {
+	for _, c := range t.connections() {
+		if c.replaced.Load() && c.hasLongStreams() {
+			conns = append(conns, c)
+		}
+	}
+	return conns
 }
 
 func (c *conn) hasLongStreams() bool {

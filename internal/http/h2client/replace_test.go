@@ -52,7 +52,7 @@ func TestAConnectionStaysInUseIfItsReplacementIsSlowOrFails(t *testing.T) {
 		s.giveUpAfter(slowFailure)
 		next := s.get()
 		p.got("HEADERS 3", "CANCEL 3")
-		<-time.After(AvoidFor)
+		<-time.After(ReplacementWait)
 		p.got("HEADERS 5")
 		s.silent().conn.Close()
 		p.serves(5, next)
@@ -70,6 +70,24 @@ func TestANewWatchUsesNoConnectionThatIsOlderThanAReplacement(t *testing.T) {
 		s.giveUpAfter(slowFailure)
 		s.accept().serves(1, s.get())
 		spare.got("end")
+	})
+}
+
+func TestStreamsThatCannotMoveKeepAtMostEightConnectionsOpen(t *testing.T) {
+	play(t, func(t *testing.T, s *scene) {
+		s.evidence = func() silence.Evidence { return silence.Evidence{} }
+		_, first := s.watch()
+		servers := []*server{first}
+		for len(servers) < 20 && s.giveUpAfter(replaceInterval) {
+			_, next := s.watch()
+			servers = append(servers, next)
+			for _, p := range servers {
+				p.data(1, false, "event")
+			}
+		}
+		if len(servers) != 9 {
+			t.Errorf("%d connections, want the current one and eight more", len(servers))
+		}
 	})
 }
 

@@ -29,10 +29,6 @@ const (
 // Recently is how long received data alone shows that a connection works.
 const Recently = time.Second
 
-// AvoidFor is how long a request waits for another connection, before it uses one that is downloading or being
-// replaced.
-const AvoidFor = time.Second
-
 // State is a snapshot of a [Transport] and its best connection, for a caller that chooses between
 // this and other connections. Times are zero for what has not happened.
 type State struct {

@@ -22,6 +22,8 @@ const (
 	underLoad = 2
 	// maxDownloading is the number of HTTP/2 connections at which a write opens no other to avoid a download.
 	maxDownloading = 3
+	// downloadWait is how long a request waits for a dial to avoid a download, which slows that dial down too.
+	downloadWait = 5 * time.Second
 	// http2Backoff is how long writes use the pool after an HTTP/2 dial has failed.
 	http2Backoff = time.Second
 	// shutdownWindow is how long a stopping server's HTTP/1.1 connections may seem open after its GOAWAY.
@@ -152,8 +154,10 @@ func (in *choiceInput) useBestHTTP2() connAction {
 	h2 := &in.http2
 	mayDial := in.offered && h2.DialBegan.IsZero() && !in.within(http2Backoff, h2.DialFailed) && !in.pool.atLimit
 	switch {
-	case h2.Downloading == 0 && !h2.Replacing:
-	case in.within(h2client.AvoidFor, h2.DialBegan):
+	case h2.Replacing && in.within(h2client.ReplacementWait, h2.DialBegan):
+		return actionAwaitHTTP2
+	case h2.Downloading == 0:
+	case in.within(downloadWait, h2.DialBegan):
 		return actionAwaitHTTP2
 	case mayDial && h2.Downloading < maxDownloading:
 		return actionDialHTTP2
@@ -215,7 +219,7 @@ func (in *choiceInput) fallBackToHTTP2(step connAction) connAction {
 		return in.useHTTP2If(true, actionWait) // until the connection responds or is lost, as with kubectl
 	case step == actionFail:
 		return in.useHTTP2If(r.dial == dialRejected || !in.health.Alternative, step)
-	case h2.Downloading > 0 && in.within(h2client.AvoidFor, r.began):
+	case h2.Downloading > 0 && in.within(downloadWait, r.began):
 		return step
 	case afterPause || in.slow(r.began):
 		// Another server is the better choice, unless this one shows that only new connections are slow.

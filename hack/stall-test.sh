@@ -16,8 +16,8 @@ running_tree() {
 		END { visit(root) }'
 }
 
-# signal NAME PIDS ignores the processes that have exited.
-signal() { xargs kill "-$1" <<<"$2" 2>/dev/null || true; }
+# signal NAME PIDS accepts the 123 with which xargs reports a process that has exited.
+signal() { xargs kill "-$1" <<<"$2" 2>/dev/null || [ $? = 123 ]; }
 
 make test ARGS="-count=1 $*" &
 tests=$! stopped='' stalls=0

@@ -57,8 +57,8 @@ func TestClusterIdentitySaysWhyItIsUnknown(t *testing.T) {
 		body string
 		want IdentityError
 	}{
-		{403, `{"kind":"Status"}`, IdentityError{Withheld: true}},
-		{200, "<html>", IdentityError{Withheld: true, Unfamiliar: true}},
+		{403, `{"kind":"Status"}`, IdentityError{Withheld: true, Kubernetes: true}},
+		{200, "<html>", IdentityError{Withheld: true, Unfamiliar: true, Generic: true}},
 		{403, `{"error":"no"}`, IdentityError{Withheld: true, Unfamiliar: true}},
 		{401, "", IdentityError{Unauthenticated: true}},
 		{429, "", IdentityError{Throttled: true, RetryAfter: time.Minute}},

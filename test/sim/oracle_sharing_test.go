@@ -39,8 +39,7 @@ func sharingOf(seed uint64) *plan {
 	if d.oneIn(2) {
 		p.add(call{kind: anyOf(d, watchCall, logCall), at: d.seconds(3, 30), until: begin + episodes*episodeLength})
 	}
-	for n := range time.Duration(episodes) {
-		at := begin + n*episodeLength
+	for at := begin; at < begin+episodes*episodeLength; at += episodeLength {
 		p.add(call{kind: writeCall, at: at - 5*time.Second})
 		anyOf(d, p.drawDownload, p.drawDownload, p.drawGap, p.drawHangingBackend, p.drawSlowFailures)(d, at)
 	}

@@ -41,7 +41,7 @@ func TestThePageShowsFailingRequests(t *testing.T) {
 	s.Clusters[0].Failing, s.Clusters[0].Upstreams[0].Source = true, admin.SourceFlag
 	p := chromium.open(t, startRelay(t, s).base, desk)
 	p.await(shown)
-	p.shows(map[string]string{"#verdict": "✗ Degraded 1 error, listed below.", "#clusters td small": "configured"})
+	p.shows(map[string]string{"#verdict": "✗ Degraded 1 error, listed below.", "#clusters .id + small": "configured"})
 	p.warnsOf("Error: requests for cluster prod failed")
 	p.screenshot("degraded")
 }

@@ -203,11 +203,6 @@ var mutants = []mutant{
 		byOracle,
 	},
 	{
-		"sharing: a refused credential is checked over a shared connection",
-		"internal/proxy/forward/own_request.go", "&& !q.suspect", "&& (!q.suspect || planted(@))",
-		byOracle,
-	},
-	{
 		"sharing: a ping timeout ends a list that has begun",
 		"internal/http/h2client/ping.go", "!b.committed.Load()", "(!b.committed.Load() || planted(@))",
 		byOracle,

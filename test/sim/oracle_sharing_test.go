@@ -81,6 +81,9 @@ func (p *plan) drawDownload(d dice, at time.Duration) {
 		// Nobody can foresee the first 401, so it does not come while a download may still be small.
 		first := anyOf(d, at-20*time.Second, p.knownLarge(big)+time.Second)
 		p.add(call{kind: anyOf(d, readCall, writeCall), at: first, second: true})
+		if first < at {
+			p.add(call{kind: writeCall, at: at + slack, second: true})
+		}
 		for again := first + 2*time.Second; again < at+downloadTime; again += d.seconds(1, 6) {
 			p.add(call{kind: anyOf(d, readCall, writeCall, watchCall), at: again, until: again, second: true})
 		}

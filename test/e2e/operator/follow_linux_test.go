@@ -84,6 +84,9 @@ func wantAllAdviceFollowed(t *testing.T) {
 	seen := regexp.MustCompile(` --config=\S+?(,|;|\s|$)`).ReplaceAllString(followed.String(), "$1")
 	files, err := filepath.Glob("../../../internal/cli/doctor/*.go")
 	must(t, err)
+	ofStatus, err := filepath.Glob("../../../internal/daemon/diagnosis/*.go")
+	must(t, err)
+	files = append(files, ofStatus...)
 	for _, file := range append(files, "../../../internal/daemon/peering/absence.go", "../../../internal/os/fileperm/denied.go") {
 		if strings.HasSuffix(file, "_test.go") {
 			continue

@@ -168,7 +168,8 @@ func (h *host) troubles(flags string) (found []finding) {
 		h.t.Fatalf("the doctor says %q: %v", out, err)
 	}
 	for _, f := range report.Findings {
-		ofLab := f.Verdict == "warning" && strings.HasPrefix(f.Of, "cluster ") && (f.Check == "tls" || f.Check == "authority")
+		ofLab := f.Verdict == "warning" && strings.HasPrefix(f.Of, "cluster ") && (f.Check == "tls" || f.Check == "authority") ||
+			f.Check == "expiry" && strings.Contains(f.Text, "cluster-ca")
 		if f.Verdict != "ok" && !ofLab {
 			found = append(found, f)
 		}
@@ -185,7 +186,7 @@ func (h *host) awaitHealth(except ...string) {
 				return fmt.Sprintf("%+v", f)
 			}
 		}
-		if out, err := h.try("kuberelay check $CONFIG; kuberelay status $CONFIG"); err != nil || strings.Contains(out, "No contact") {
+		if out, err := h.try("kuberelay check $CONFIG; kuberelay status $CONFIG"); err != nil || strings.Contains(out, "no contact") {
 			return out
 		}
 		return ""

@@ -38,8 +38,8 @@ var peerFaults = []fault{
 		first.follow(first.advice("gossip", "it was stopped"))
 		first.awaitHealthAlone()
 		second.start()
-		first.advice("gossip", "it was removed from the installation, but still runs")
-		second.follow(second.advice("gossip", "this host was removed"))
+		first.advice("gossip", "was removed from the installation, but still runs")
+		second.follow(second.advice("gossip", "was removed from the installation"))
 	}},
 	{"a host was added and never set up", func(t *testing.T, first, second *host) {
 		first.run("kuberelay hosts add $CONFIG " + first.address + "9 > unused.bundle; kuberelay reload $CONFIG")

@@ -54,7 +54,7 @@ func (h *host) endsDeadlock(d deadlock.Deadlock) {
 		if err == nil {
 			h.t.Error("kuberelay status ends with 0")
 		}
-		said, _, _ = strings.Cut(out, "\nconfiguration")
+		said, _, _ = strings.Cut(out, "\nCLUSTER")
 		return ""
 	})
 	after := time.Since(began)

@@ -18,7 +18,7 @@ type fault func(context.Context, *world) (end func() error, err error)
 var incidents = []incident{
 	{name: "quiet night", begin: noFault, cause: "READY"},
 	{name: "removed roles", begin: removeRoles, page: "ClusterUnavailable", warnings: "CredentialRefused", possible: "CredentialUnavailable", cause: "may not impersonate"},
-	{name: "refused credential", begin: refuseCredential, warnings: "CredentialRefused", possible: "CredentialUnavailable", cause: "the credential ci is refused"},
+	{name: "refused credential", begin: refuseCredential, warnings: "CredentialRefused", possible: "CredentialUnavailable", cause: "credential ci: refused"},
 	{name: "every request fails", begin: answerAll(500), page: "ErrorRatioHigh", cause: "requests for cluster prod fail"},
 	{name: "429 for everything", begin: answerAll(429), page: "ErrorRatioHigh", cause: "were throttled"},
 	{name: "short failure", begin: failBriefly, cause: "READY"},
@@ -26,7 +26,7 @@ var incidents = []incident{
 	{name: "runaway client", begin: runAway, warnings: "LimitsHit", cause: "script"},
 	{name: "dead host", begin: killHost, warnings: "Down PeerFailed", cause: "this host is alone"},
 	{name: "cut-off host", begin: cutOffHost, warnings: "UpstreamDown", possible: "BreakerOpen", cause: "no API server is usable"},
-	{name: "forgotten drain", begin: drainHost, warnings: "HostDrained", cause: "this host is drained"},
+	{name: "forgotten drain", begin: drainHost, warnings: "HostDrained", cause: "this host was drained"},
 	{name: "drained last host", begin: drainLastHost, page: "AllHostsDrained", warnings: "Down PeerFailed", possible: "HostDrained", cause: "no undrained host is left"},
 	{name: "etcd without quorum", begin: stopEtcd, page: "ClusterUnavailable", warnings: "UpstreamDegraded", possible: "LatencyHigh BreakerOpen", cause: "check etcd"},
 	{name: "dead server", begin: killServer, warnings: "UpstreamDown NoRedundancy", possible: "BreakerOpen", cause: "is DOWN"},

@@ -5,9 +5,13 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"testing/synctest"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
@@ -69,7 +73,41 @@ func TestAddingAHostReadsTheCAAfterItHasWaited(t *testing.T) {
 	})
 }
 
-// A command that never writes to the old file leaves a whole one, wherever it is killed.
+func TestAKilledCommandLeavesAWholeFile(t *testing.T) {
+	if file := os.Getenv("TEST_KILLED_CONFIG"); file != "" {
+		// The kernel kills this process at the first such event beside the symlink's target.
+		events := must(unix.InotifyInit())
+		must(unix.FcntlInt(uintptr(events), unix.F_SETOWN, os.Getpid()))
+		must(unix.FcntlInt(uintptr(events), unix.F_SETSIG, int(unix.SIGKILL)))
+		must(unix.FcntlInt(uintptr(events), unix.F_SETFL, unix.O_ASYNC))
+		must(unix.InotifyAddWatch(events, filepath.Dir(must(os.Readlink(file))), uint32(must(strconv.Atoi(os.Getenv("TEST_KILLED_AT"))))))
+		useNames(t)
+		must(Grow(t.Context(), Options{Host: "bastion-2", Layout: Layout{Config: filepath.Dir(file)}}))
+		return
+	}
+	for _, event := range []int{unix.IN_MODIFY, unix.IN_CREATE, unix.IN_CLOSE_WRITE, unix.IN_MOVED_TO} {
+		_, file := earlierInstallation(t)
+		text, target := string(must(os.ReadFile(file))), filepath.Join(t.TempDir(), "target")
+		if err := errors.Join(os.Rename(file, target), os.Symlink(target, file)); err != nil {
+			t.Fatal(err)
+		}
+		command := exec.CommandContext(t.Context(), must(os.Executable()), "-test.run=^"+t.Name()+"$")
+		command.Env = append(os.Environ(), "TEST_KILLED_CONFIG="+file, "TEST_KILLED_AT="+strconv.Itoa(event), "TMPDIR="+t.TempDir())
+		if out, err := command.CombinedOutput(); err == nil || err.Error() != "signal: killed" {
+			t.Fatalf("event %#x: the command was not killed: %v\n%s", event, err, out)
+		}
+		if _, err := config.Check(file); err != nil {
+			t.Fatalf("event %#x: %v", event, err)
+		}
+		if changed := string(must(os.ReadFile(file))) != text; changed != (event == unix.IN_MOVED_TO) {
+			t.Errorf("event %#x: the file has changed: %t", event, changed)
+		}
+		if _, err := AddUser(t.Context(), UserOptions{Config: file, Name: "daemon", PrintRoles: func(*AddedUser) error { return nil }}); err != nil {
+			t.Errorf("event %#x: the next command fails: %v", event, err)
+		}
+	}
+}
+
 func TestFilesAreReplacedAtomicallyWithTheirOwnerModeAndSymlink(t *testing.T) {
 	o, file := earlierInstallation(t)
 	check := func(path string, command func()) {

@@ -99,7 +99,7 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
 	} else {
 		watched := cs.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, credential.live)
-		admission.SetCredentials(&t, watched)
+		t.Credentials = admission.CheckedCredentials(watched) // the compiler checks the methods that the gates need
 		t.Credential, t.Caller = c.Credential, credential.config.Caller
 	}
 	if c.Impersonate.ForPeople() {

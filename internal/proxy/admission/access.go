@@ -117,8 +117,6 @@ type Terms struct {
 	// The credentials then belong to the client, so the client sees credential errors as it would on a
 	// single listener.
 	KubeconfigUser bool
-
-	checked CheckedCredentials // see [SetCredentials]; nil for the kubeconfig's user
 }
 
 // Caller holds the authenticated client of a request and the result of its authorization.

@@ -13,6 +13,8 @@ type CheckedCredentials interface {
 	Doubt()
 }
 
-// SetCredentials gives t its credentials, and enables the gates that depend on their checks. It is not a
-// method, because package proxy exports Terms.
-func SetCredentials(t *Terms, c CheckedCredentials) { t.Credentials, t.checked = c, c }
+// checked returns nil for credentials that the host does not check, such as the kubeconfig's user's.
+func (t *Terms) checked() CheckedCredentials {
+	c, _ := t.Credentials.(CheckedCredentials)
+	return c
+}

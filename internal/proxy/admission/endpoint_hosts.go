@@ -134,7 +134,7 @@ func (in *incoming) aggregatedGroups(client *Client, cluster string) {
 // client's grants.
 func (c *Client) credentialRefused(cluster string) bool {
 	refused := func(g *Grant) bool {
-		return g != nil && g.checked != nil && g.checked.IsRefused(g.As != nil || g.People != nil)
+		return g != nil && g.checked() != nil && g.checked().IsRefused(g.As != nil || g.People != nil)
 	}
 	return refused(c.Grants[cluster]) || slices.ContainsFunc(c.OnRequest[cluster], refused)
 }

@@ -37,8 +37,8 @@ func (s shared) Impersonates() bool {
 // ForbiddenImpersonation implements [forward.Impersonator].
 func (s shared) ForbiddenImpersonation(body []byte) *forward.Failure {
 	grant := s.Caller.Grant
-	if grant.checked != nil {
-		grant.checked.Doubt()
+	if grant.checked() != nil {
+		grant.checked().Doubt()
 	}
 	if _, due := s.listener.refusals.Due(grant.Credential, time.Now()); due {
 		s.listener.Log.Warn(errForbiddenImpersonation.Error()+": apply the roles that kuberelay rbac prints",

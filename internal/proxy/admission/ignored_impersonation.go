@@ -18,5 +18,5 @@ var IgnoredImpersonation = answer.Status{
 // impersonationIgnored reports whether the cluster is known to ignore impersonation headers, and to run
 // such requests as the user of the grant's credential.
 func (g *Grant) impersonationIgnored() bool {
-	return g.checked != nil && g.checked.ImpersonationIgnored()
+	return g.checked() != nil && g.checked().ImpersonationIgnored()
 }

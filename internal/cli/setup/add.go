@@ -46,7 +46,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if o.Config, err = filepath.Abs(o.Config); err != nil {
 		return r, err
 	}
-	unlock, err := lockClusters(ctx, filepath.Dir(o.Config))
+	unlock, err := lockClusters(ctx, o.Config)
 	if err != nil {
 		return r, err
 	}

@@ -23,7 +23,7 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		return nil, err
 	}
 	e := &configEdit{path: path, dir: filepath.Dir(path)}
-	if e.unlock, err = lockClusters(ctx, e.dir); err != nil {
+	if e.unlock, err = lockClusters(ctx, path); err != nil {
 		return nil, err
 	}
 	if e.oldText, e.old, err = readConfiguration(path); err == nil {

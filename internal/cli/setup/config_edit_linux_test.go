@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -133,4 +134,52 @@ func TestFilesAreReplacedAtomicallyWithTheirOwnerModeAndSymlink(t *testing.T) {
 	}
 	check(file, func() { must(Grow(t.Context(), o)) })
 	check(o.paths().HostFile, func() { bundleFor(t, file, "bastion-3") })
+}
+
+func TestCommandsExcludeEachOtherThroughASymlink(t *testing.T) {
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, file := earlierInstallation(t)
+	link := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.Symlink(file, link); err != nil {
+		t.Fatal(err)
+	}
+	defer must(editConfig(impatient, file)).unlock()
+	if _, err := editConfig(impatient, link); !errors.Is(err, errBusy) {
+		t.Errorf("a second command gets %v", err)
+	}
+}
+
+func TestAFailedFirstRenameIsUndone(t *testing.T) {
+	dir, d := t.TempDir(), new(disk)
+	irreplaceable := filepath.Join(dir, "config.yaml")
+	if err := os.Mkdir(irreplaceable, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	d.public(filepath.Join(dir, "host.yaml"), nil)
+	if _, ok := errors.AsType[*os.LinkError](d.replace([]replacement{{irreplaceable, nil}})); !ok {
+		t.Fatal("the rename did not fail")
+	}
+	if err, left := d.undo(), must(os.ReadDir(dir)); err != nil || len(left) != 1 {
+		t.Errorf("left: %v, %v", left, err)
+	}
+}
+
+func TestANewConfigurationAppearsWhole(t *testing.T) {
+	useNames(t)
+	check := func(dir string, command func()) {
+		events := must(unix.InotifyInit1(unix.IN_NONBLOCK))
+		defer unix.Close(events)
+		must(unix.InotifyAddWatch(events, dir, unix.IN_MODIFY))
+		command()
+		written := make([]byte, 1<<16)
+		if strings.Contains(string(written[:must(unix.Read(events, written))]), "\x00config.yaml\x00") {
+			t.Error("config.yaml was written in place")
+		}
+		must(config.Load(filepath.Join(dir, "config.yaml")))
+	}
+	h, second := newHost(t), t.TempDir()
+	h.Host, h.Layout.Config = "bastion-1", t.TempDir()
+	check(h.Layout.Config, func() { must(h.run(t)) })
+	check(second, func() { must(join(t, bundleFor(t, h.paths().Config, "bastion-2"), second)) })
 }

@@ -104,6 +104,9 @@ func (d *disk) create(path string, mode fs.FileMode, owned bool, do func() error
 	d.created = append(d.created, path)
 	if d.err = os.Chmod(path, mode); d.err == nil && owned && d.owner != nil {
 		d.err = os.Lchown(path, d.owner.UID, d.owner.GID)
+		if d.owner.UID == os.Geteuid() && mode>>3&0o7 == mode&0o7 {
+			d.err = nil // the owner may not be in the file's group, which grants nothing here
+		}
 	}
 }
 

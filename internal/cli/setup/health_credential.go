@@ -60,7 +60,7 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 		return err
 	}
 	r.Configuration = cfg
-	if d.public(r.Config, text); d.err != nil {
+	if d.installConfig(r.Config, false, text); d.err != nil {
 		return d.err
 	}
 	return o.Layout.checkLoads(r.Config)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -166,7 +165,7 @@ func RemovePeer(ctx context.Context, h *config.Host, configPath, name string) er
 	if !slices.ContainsFunc(h.Peers, isRemoved) {
 		return nil
 	}
-	unlock, err := lockClusters(ctx, filepath.Dir(configPath))
+	unlock, err := lockClusters(ctx, configPath)
 	if err != nil {
 		return err
 	}

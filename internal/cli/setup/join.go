@@ -96,7 +96,8 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	if forClients, unsuitable := o.ForClients(cfg); unsuitable == nil && !fileExists(in(clientKubeconfig)) {
 		d.public(in(clientKubeconfig), forClients)
 	}
-	if d.install(layout.Config, b.Config); d.err != nil { // last, because the package's unit starts only with this file
+	// This comes last, because the package's unit starts only with this file.
+	if d.installConfig(r.Config, b.Config.Secret, b.Config.Content); d.err != nil {
 		return r, d.err
 	}
 	return r, layout.checkLoads(r.Config)

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,21 +17,28 @@ import (
 
 var errBusy = errors.New("another kuberelay init, hosts, clusters, users or renew command is running: try again")
 
-// lockClusters waits until no other command changes the hosts, clusters or users of the installation in a
-// directory. It locks a temporary file, because a command may create or replace any other. It also locks the
+// lockClusters waits until no other command changes the hosts, clusters or users of a configuration file.
+// It locks a temporary file, because a command may create or replace any other. It also locks the
 // CA key, as releases up to v0.7.0 do, which is enough in a read-only directory. It does not lock the
 // directory, because every user who can read that could then block these commands.
-func lockClusters(ctx context.Context, dir string) (unlock func(), err error) {
-	temporary, err := openLocked(ctx, filepath.Join(dir, ".lock"), os.O_RDONLY|os.O_CREATE)
-	if errors.Is(err, errBusy) {
-		return nil, err
+func lockClusters(ctx context.Context, configPath string) (unlock func(), err error) {
+	var temporary *os.File
+	target, _ := filepath.EvalSymlinks(configPath)
+	for _, path := range []string{cmp.Or(target, configPath), configPath} { // a symlink's target may be read-only
+		if temporary, err = openLocked(ctx, filepath.Join(filepath.Dir(path), ".lock"), os.O_RDONLY|os.O_CREATE); err == nil {
+			break
+		}
+		if errors.Is(err, errBusy) {
+			return nil, err
+		}
 	}
-	key, keyErr := openLocked(ctx, filepath.Join(dir, authority.KeyFile), os.O_RDONLY)
-	if !errors.Is(keyErr, fs.ErrNotExist) {
-		err = keyErr
-	}
+	key, keyErr := openLocked(ctx, filepath.Join(filepath.Dir(configPath), authority.KeyFile), os.O_RDONLY)
 	if runtime.GOOS == "windows" {
 		key.Close() // there, the lock would keep this command from reading the key
+		keyErr = cmp.Or(err, keyErr)
+	}
+	if !errors.Is(keyErr, fs.ErrNotExist) {
+		err = keyErr
 	}
 	unlock = func() {
 		key.Close() // harmless if nil or closed

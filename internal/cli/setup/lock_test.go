@@ -20,11 +20,11 @@ func TestCommandsExcludeEachOtherWithAndWithoutTheCAKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			for range 2 {
-				unlock, err := lockClusters(impatient, dir)
+				unlock, err := lockClusters(impatient, filepath.Join(dir, "config.yaml"))
 				if err != nil {
 					t.Fatal(err)
 				}
-				_, err = lockClusters(impatient, dir)
+				_, err = lockClusters(impatient, filepath.Join(dir, "config.yaml"))
 				unlock()
 				if err == nil || !strings.HasSuffix(err.Error(), "is running: try again") {
 					t.Errorf("the second command: %v", err)

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -27,6 +28,18 @@ func (d *disk) put(dir string, f bundleFile) []replacement {
 	return nil
 }
 
+// installConfig creates a configuration file atomically, because its presence means that the host is set up.
+func (d *disk) installConfig(path string, secret bool, content []byte) {
+	_ = os.Remove(path + stagedSuffix) // left by a crash
+	d.install(filepath.Dir(path), bundleFile{Name: filepath.Base(path) + stagedSuffix, Secret: secret, Content: content})
+	if d.err = cmp.Or(d.err, checkAbsent(path)); d.err != nil {
+		return
+	}
+	if d.err = fileperm.Rename(path+stagedSuffix, path); d.err == nil {
+		d.created[len(d.created)-1] = path
+	}
+}
+
 // replace replaces files atomically, and keeps their owners and modes. All new files are written
 // before the first is renamed, so a full disk changes nothing.
 func (d *disk) replace(files []replacement) error {
@@ -50,11 +63,18 @@ func (d *disk) replace(files []replacement) error {
 		}
 		targets = append(targets, target)
 	}
-	d.created = nil // do not undo from here on: a renamed certificate may depend on a new CA
-	for _, target := range targets {
-		if err := os.Rename(target+stagedSuffix, target); err != nil {
-			return fmt.Errorf("%w: finish the renewal by renaming the remaining files that end in %s", err, stagedSuffix)
+	for i, target := range targets {
+		if err := fileperm.Rename(target+stagedSuffix, target); err != nil {
+			if i == 0 {
+				return fmt.Errorf("%w: if the file is a mount point, mount its directory instead", err)
+			}
+			d.created = nil // do not undo: a renamed certificate may depend on a new CA
+			return fmt.Errorf("%w: finish the change by renaming the remaining files that end in %s", err, stagedSuffix)
 		}
+	}
+	d.created = nil
+	for _, target := range targets {
+		_ = fileperm.SyncDirectory(filepath.Dir(target)) // an error would make callers undo what the new files need
 	}
 	return nil
 }

@@ -261,7 +261,7 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		return r, err
 	}
 	d.secret(r.Token, []byte(token))
-	if d.public(r.Config, text); d.err != nil {
+	if d.installConfig(r.Config, false, text); d.err != nil {
 		return r, d.err
 	}
 	if err := o.Layout.checkLoads(r.Config); err != nil {

@@ -27,17 +27,22 @@ func Write(path string, content []byte, mode os.FileMode) error {
 	}
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = retryWhileOpen(runtime.GOOS, func() error { return os.Rename(f.Name(), path) })
+		err = Rename(f.Name(), path)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return syncDirectory(filepath.Dir(path))
+	return SyncDirectory(filepath.Dir(path))
 }
 
-// syncDirectory makes a rename survive a power failure. Not every file system
+// Rename is [os.Rename], but on Windows it waits while another process has the file open.
+func Rename(from, to string) error {
+	return retryWhileOpen(runtime.GOOS, func() error { return os.Rename(from, to) })
+}
+
+// SyncDirectory makes a rename survive a power failure. Not every file system
 // supports it, and Windows never does.
-func syncDirectory(path string) error {
+func SyncDirectory(path string) error {
 	directory, err := os.Open(path)
 	if err != nil {
 		return err

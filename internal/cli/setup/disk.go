@@ -23,7 +23,8 @@ func fileExists(path string) bool {
 func checkAbsent(paths ...string) error {
 	for _, path := range paths {
 		if fileExists(path) {
-			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another directory with --dir", path)
+			return fmt.Errorf("%s exists, and no file is replaced: move it away, or choose another directory with --dir. "+
+				"If a command was killed, see docs/changes.md#recover-from-a-killed-command", path)
 		}
 	}
 	return nil

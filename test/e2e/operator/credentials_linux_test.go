@@ -3,8 +3,10 @@ package operator
 import (
 	"crypto/sha256"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +29,18 @@ var credentialFaults = []fault{
 		commands := second.advice("certificate", "on the host that has authority.key").commands()
 		first.run(commands[0] + " $CONFIG")
 		second.run(commands[1])
+	}},
+	{"a certificate lacks the host's name", func(t *testing.T, h, _ *host) {
+		a, err := authority.Load(h.dir)
+		must(t, err)
+		chain, err := authority.ReadChain(h.path("tls.crt"))
+		must(t, err)
+		chain[0].IPAddresses = slices.DeleteFunc(chain[0].IPAddresses, net.ParseIP(h.address).Equal)
+		other, err := a.Renew(chain[0], year)
+		must(t, err)
+		h.write("tls.crt", other)
+		h.advice("certificate", "is not valid for "+h.address)
+		h.run("kuberelay renew $CONFIG")
 	}},
 	{"a company's certificate expires", func(_ *testing.T, h, _ *host) {
 		h.run("cp $DIR/tls.crt $DIR/tls.key .")

@@ -76,6 +76,10 @@ var notFollowedHere = map[string]string{
 	"kubectl config":     "it only shows more",
 	"is incomplete":      "it says what is affected",
 	"kuberelay requests": "it only shows more",
+
+	"has the right cluster":  "it needs a second cluster; test/lab/docs runs the command after a cluster's rebuild",
+	"renew --with-config":    "it is the second half of that advice",
+	"--impersonation=legacy": "it needs API servers with a feature gate turned off",
 }
 
 // wantAllAdviceFollowed fails for each text in the doctor's source that names a command, and that

@@ -76,7 +76,8 @@ func TestTheREADMERepeatsTheFiguresOfTheManual(t *testing.T) {
 	if err := errors.Join(pageErr, readmeErr); err != nil {
 		t.Fatal(err)
 	}
-	// figure returns the median in a column of a part's first row.
+	// figure returns the median in a column of a part's first row. Adding nextRow selects the second.
+	const nextRow = 7
 	figure := func(part string, column int) string {
 		_, row, found := strings.Cut(string(page), "| `"+part+"`:")
 		if !found {
@@ -96,6 +97,7 @@ func TestTheREADMERepeatsTheFiguresOfTheManual(t *testing.T) {
 		milliseconds("proxy-distant", 2) + " instead of " + milliseconds("proxy-distant", 1),
 		milliseconds("proxy-plugin", 2) + " instead of " + milliseconds("proxy-plugin", 1),
 		ratios("get", wrk), ratios("serve", wrk), ratios("http2-get", h2load),
+		figure("write", 4) + " times", figure("latency", nextRow+4) + " times",
 		figure("idle", 2) + " KiB", figure("idle-http2", 2) + " KiB over HTTP/2",
 	} {
 		if !strings.Contains(string(readme), want) {

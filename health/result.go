@@ -109,6 +109,10 @@ type Result struct {
 	connectTime time.Duration
 }
 
+// inconclusive reports whether the server has responded, but this host cannot judge it yet, as while it waits
+// for the cluster's UID.
+func (r Result) inconclusive() bool { return r.Kind == Local && r.Code != 0 }
+
 // Reason describes the result of probing path in one line.
 func (r Result) Reason(path string) string {
 	switch {

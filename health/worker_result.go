@@ -68,7 +68,7 @@ func (w *worker) record(o probeOutcome, r Result) (reason string) {
 		reason += " (probed without a credential: none could be obtained)"
 	}
 	w.status.LastProbe = w.started
-	if r.Kind != Pass {
+	if r.Kind != Pass && !r.inconclusive() {
 		w.status.LastError, w.status.LastErrorAt = reason, w.started
 	}
 	readySince := w.started
@@ -95,7 +95,7 @@ func (w *worker) sample(o probeOutcome, r Result, reason string, now time.Time) 
 		w.recoveredAt = now
 	}
 	w.machine.sample(r.Kind, r.FailedChecks, reason, w.started, now, w.group.siblingsOf(w))
-	if r.Kind == Pass && w.machine.state == Ready {
+	if r.Kind == Pass && w.machine.state == Ready || r.inconclusive() && w.machine.last == Unprobed {
 		w.machine.reason = reason
 	}
 	if r.Kind == NotReady && o.alive {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -91,7 +92,9 @@ func (c *Cluster) observe(id string, o proxy.Observation, err error) {
 		c.group.ObserveError(id, err)
 		c.outage.begin()
 	case proxy.ObserveTimeout:
-		c.group.Observe(id, health.Timeout)
+		if !errors.Is(err, errAwaitsVerification) {
+			c.group.Observe(id, health.Timeout)
+		}
 	case proxy.ObserveReset:
 		c.group.Observe(id, health.Reset)
 	case proxy.ObserveDoubt:

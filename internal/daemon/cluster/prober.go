@@ -96,8 +96,8 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 	}
 	err := c.finishCheck(m, check)
 	c.hosts.recordHostList(m, r, err == nil)
-	if throttled && r.Kind == health.Pass && err != nil {
-		r.Code = http.StatusTooManyRequests // so that the failure does not speed the probes up
+	if throttled && r.Kind == health.Pass && err != nil && !errors.Is(err, verify.ErrAwaitingPrimary) && !c.hasOtherVerified(m) {
+		r.Code = http.StatusTooManyRequests // slows down the probes of all servers, which the failure would speed up
 	}
 	current := c.member(m.upstream.ID)
 	replaced := current != nil && current.record != m.record // the kubeconfig changed during the probe

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -33,6 +35,9 @@ func (c *Cluster) verifiedDial(m *member, dial httpclient.DialFunc) httpclient.D
 	}
 }
 
+// errAwaitsVerification is in the error of a dial whose timeout says nothing about the server's health.
+var errAwaitsVerification = errors.New("not yet verified to belong to the cluster")
+
 // awaitDialAllowed waits until a new connection to the member may be used, or returns why it may not.
 func (c *Cluster) awaitDialAllowed(ctx context.Context, m *member) error {
 	for dial := new(verify.Dial); ; {
@@ -41,7 +46,7 @@ func (c *Cluster) awaitDialAllowed(ctx context.Context, m *member) error {
 			return denied
 		}
 		if !sleep(ctx, changed, nil) {
-			return ctx.Err()
+			return fmt.Errorf("%w: %w", errAwaitsVerification, context.Cause(ctx))
 		}
 	}
 }

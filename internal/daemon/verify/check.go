@@ -18,6 +18,9 @@ const (
 	// readRetryInterval is the time between failed UID requests to an address that gets requests
 	// anyway, or that has responded with 429.
 	readRetryInterval = 5 * time.Second
+	// primaryGrace is for how long a primary address may pass its probes and fail the UID request before the
+	// others are used in its place. They may be another cluster's, so one failure is not enough.
+	primaryGrace = 4 * time.Second
 )
 
 // Check is one attempt to verify an address. It belongs to one goroutine, which calls in this order:
@@ -26,9 +29,10 @@ const (
 //	Record.BeginRead, Check.SetUID, Check.Finish
 type Check struct {
 	record        *Record
-	number        int      // the number of the probe; zero after BeginRead
-	invalidations int      // the record's count when the request was sent
-	before        snapshot // the address when SetProbe was called
+	number        int       // the number of the probe; zero after BeginRead
+	invalidations int       // the record's count when the request was sent
+	before        snapshot  // the address when SetProbe was called
+	askedAt       time.Time // when SetProbe asked for the UID, or a 429 prevented that
 	probe         Probe
 	response      response
 }
@@ -70,6 +74,9 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	if p.Host == nil { // the UID is yet to be requested, so earlier invalidations do not matter
 		c.invalidations = r.invalidations
 	}
+	if p.Code == http.StatusTooManyRequests {
+		c.askedAt = now
+	}
 	switch {
 	case p.Mismatch != nil:
 	case p.Host != nil:
@@ -79,6 +86,7 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	case !r.needsUID(p, c.before, now):
 		c.response.err = errors.New("it has not shown the UID of its kube-system namespace yet")
 	default:
+		c.askedAt = now
 		return true, c.before.state != Verified && !c.before.sole
 	}
 	return false, false
@@ -159,7 +167,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	defer t.notify()
 	allowedTestServers, wasPrimary := t.allowsTestServers(), r.primary()
 	r.noteTestServer(c.response)
-	a, oldEpoch, oldUID, wasFailing := r.snapshot(now), t.epoch, t.uid, r.failing
+	a, oldEpoch, oldUID, wasFailing := r.snapshot(now), t.epoch, t.uid, r.cannotIdentify()
 	c.response.ready, c.response.listedHost = c.probe.Regular && c.probe.Kind == health.Pass, c.probe.ListedHost
 
 	verified, err := false, c.probe.Mismatch
@@ -174,10 +182,10 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 		r.expire(now)
 		r.foreign, r.epoch = errors.Is(err, ErrOtherUID) || r.state(now) == Foreign, t.epoch
 	}
-	c.recordOutcome(err)
+	c.recordOutcome(err, now)
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
-	primaryJustFailed := a.Primary && r.failing && !wasFailing || wasPrimary && !a.Primary
+	primaryJustFailed := a.Primary && r.cannotIdentify() && !wasFailing || wasPrimary && !a.Primary
 	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified() || t.allowsTestServers() != allowedTestServers
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers, t.testServers.inUse = true, true
@@ -205,7 +213,7 @@ func (c *Check) markVerified(now time.Time) {
 }
 
 // recordOutcome stores what later checks and waiting dials need to know about this check.
-func (c *Check) recordOutcome(err error) {
+func (c *Check) recordOutcome(err error, now time.Time) {
 	r, p := c.record, c.probe
 	if c.response.noCredential || c.response.kind != noResponse {
 		r.noCredential = c.response.noCredential
@@ -216,5 +224,11 @@ func (c *Check) recordOutcome(err error) {
 	if p.Regular && p.Kind != health.Local {
 		startingHost := p.Host != nil && p.Host.Problem == hosts.Unidentified
 		r.failing = p.Mismatch != nil || p.Kind != health.Pass && !startingHost
+	}
+	if c.response.kind != noResponse {
+		r.readsFailSince, r.readsFail = time.Time{}, false
+	} else if !c.askedAt.IsZero() {
+		r.readsFailSince = cmp.Or(r.readsFailSince, c.askedAt)
+		r.readsFail = now.Sub(r.readsFailSince) >= primaryGrace
 	}
 }

@@ -37,6 +37,9 @@ type Record struct {
 	lastErr       error // why that probe denied the address requests
 	failing       bool  // the latest regular probe has failed
 
+	readsFailSince time.Time // when the current series of failed UID requests began
+	readsFail      bool      // that series has lasted for primaryGrace
+
 	nextRead     time.Time  // probes do not request the UID before this time
 	codeAtRead   int        // the HTTP status of the probe that last requested the UID
 	noCredential bool       // the UID cannot be requested, for lack of a credential that the address accepts
@@ -103,6 +106,9 @@ func (r *Record) LacksOnlyCredential() bool {
 	return r.noCredential && !r.foreign && !r.address.Retained
 }
 
+// cannotIdentify reports whether waiting for the address to return a UID is useless.
+func (r *Record) cannotIdentify() bool { return r.failing || r.readsFail }
+
 func (r *Record) removed() bool { return r.tracker.records[r.key] != r }
 
 // snapshot describes an address, and its relation to the cluster's other addresses, at one moment.
@@ -110,7 +116,8 @@ type snapshot struct {
 	Address
 	state           State
 	sole            bool // it is primary, and the cluster has never had another address
-	primariesFail   bool // every primary address has failed its latest probe
+	primariesFail   bool // every primary address has failed its latest probe, or keeps failing the UID request
+	primaryPasses   bool // some primary address has not failed its latest probe
 	otherVerified   bool // another address is Verified and not DOWN
 	namedTestServer bool // see [testServers]
 }
@@ -127,7 +134,8 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	s.namedTestServer = s.Configured && r.testServer && r.tracker.allowsTestServers()
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
-			s.primariesFail = s.primariesFail && (!other.primary() || other.failing)
+			s.primariesFail = s.primariesFail && (!other.primary() || other.cannotIdentify())
+			s.primaryPasses = s.primaryPasses || other.primary() && !other.failing
 			s.otherVerified = s.otherVerified || other != r && !other.down && other.state(now) == Verified
 		}
 	}

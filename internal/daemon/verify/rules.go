@@ -132,7 +132,7 @@ func (t *Tracker) learnUID(resp response, a snapshot) error {
 	case t.replacesPrimary(a) && t.savedUID != "" && resp.uid != t.savedUID:
 		return otherUID(resp.uid, t.savedUID)
 	case t.replacesPrimary(a):
-		t.setUID(resp.uid, t.savedUID == "")
+		t.setUID(resp.uid, t.savedUID == "" || a.primaryPasses) // a primary address that runs may lead to a new cluster
 	case t.hidden && t.uid == "" && (resp.hostReport || a.state == Verified):
 		// The UID can be read at this address, although it is hidden at the others.
 		t.uid, t.provisional = resp.uid, true

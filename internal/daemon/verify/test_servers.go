@@ -2,7 +2,7 @@ package verify
 
 // A test server responds to the UID request with a 200 or 404 that is not Kubernetes's, so it can never be
 // verified. If the kubeconfig's server is one, there is no cluster to protect, and the test servers that the user
-// has named are exempt too.
+// has named are exempt too. The same holds while that server fails, if the user has named it among them.
 
 // testServers is what a [Tracker] knows for that exemption.
 type testServers struct {
@@ -13,7 +13,19 @@ type testServers struct {
 
 // allowsTestServers reports whether the exemption applies to the cluster.
 func (t *Tracker) allowsTestServers() bool {
-	return t.testServers.primary && !t.testServers.ruledOut && t.uid == "" && t.savedUID == ""
+	return !t.testServers.ruledOut && t.uid == "" && t.savedUID == "" && (t.testServers.primary || t.namedPrimariesFail())
+}
+
+// namedPrimariesFail reports whether the primary addresses fail, and are merely the first in the user's list.
+func (t *Tracker) namedPrimariesFail() (fail bool) {
+	for _, r := range t.records {
+		if r.address.Primary && !r.address.Unprobed {
+			if fail = r.address.NamedAgain && r.cannotIdentify(); !fail {
+				break
+			}
+		}
+	}
+	return fail
 }
 
 // primary reports whether the address counts as primary. A web server that is merely the first in the user's list

@@ -19,6 +19,19 @@ func TestAWebServerThatIsFirstInTheListGivesWayToAnAPIServer(t *testing.T) {
 	}
 }
 
+func TestTestServersAreUsedWhileTheFirstInTheListFails(t *testing.T) {
+	first := Address{Primary: true, ByName: true, NamedAgain: true}
+	for _, f := range []*fixture{
+		track(first, configured).after(0, refused, noReply),
+		track(first, configured).after(0, passes, status500).advance(primaryGrace).after(0, passes, status500),
+	} {
+		_, err := f.probe(1, passes, testServer)
+		want(t, "the error of a test server", err, nil)
+		_, err = f.advance(readRetryInterval).after(0, passes, prodUID).probe(1, passes, testServer)
+		want(t, "it is used after the first has responded as an API server", err == nil, false)
+	}
+}
+
 // An HTTP/1.0 server closes each connection, which ends a verification.
 func TestATestServerStaysOneThroughClosedConnectionsAndErrors(t *testing.T) {
 	f := track(server, configured).after(0, passes, testServer).after(1, passes, testServer)

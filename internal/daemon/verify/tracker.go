@@ -16,7 +16,7 @@ type Tracker struct {
 
 	uid         string // empty if it is not known
 	hidden      bool   // the credential may not read the UID
-	provisional bool   // neither a primary address nor savedUID has confirmed uid and hidden
+	provisional bool   // a primary address may still replace uid and hidden
 	epoch       int    // incremented when the UID changes, which makes every address Unverified
 	savedUID    string // the UID that an earlier process or kubeconfig had
 	urlChanged  bool   // an earlier kubeconfig had another URL, so discovered addresses may be another cluster's

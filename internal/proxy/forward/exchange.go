@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -64,6 +65,9 @@ type attempt struct {
 
 // breakerOutcome returns what the circuit breaker counts for the attempt.
 func (a *attempt) breakerOutcome(of Account) balancer.Outcome {
+	if _, declined := errors.AsType[httpclient.DeclinedError](a.err); declined { // as for a server that awaits verification
+		return balancer.Neutral
+	}
 	return of.breakerOutcome(a.Value(), a.outcome)
 }
 

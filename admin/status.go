@@ -145,6 +145,8 @@ type UpstreamStatus struct {
 	// listed while it is in use, with the ID "HOST:PORT through PEER".
 	Through string `json:"through,omitempty"`
 
+	BreakerCause string `json:"breakerCause,omitempty"` // why its circuit breaker is open or half-open
+
 	// Failing is present if it has repeatedly failed requests that another server has served. It has no
 	// effect on the state.
 	Failing *FailingStatus `json:"failing,omitempty"`

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,8 +33,8 @@ func (s BreakerState) String() string {
 }
 
 // breaker is one member's circuit breaker. While it is closed, gobreaker counts outcomes and decides
-// when to trip. This type adds exponential backoff of the open time, a half-open state that is tested
-// by health probes, and a lock-free path for successes.
+// when to trip. This type adds exponential backoff of the open time, a half-open state that the pool's
+// owner tests, and a lock-free path for successes.
 type breaker struct {
 	clock   clock
 	random  func() float64              // returns a number in [0,1)
@@ -52,6 +53,7 @@ type breaker struct {
 	circuit         *gobreaker.TwoStepCircuitBreaker[struct{}] // replaced each time the breaker closes
 	doublings       int                                        // how many times the open time has doubled
 	reopenWindowEnd time.Duration                              // reopening before this time increases the backoff
+	cause           string                                     // why the breaker last opened
 	pending         []transition
 	notifying       bool
 }
@@ -98,14 +100,23 @@ func (b *breaker) configure(c BreakerConfig) {
 	}
 }
 
-// readyToTrip is called with the lock held.
+// readyToTrip also records the cause. It is called with the lock held.
 func (b *breaker) readyToTrip(n gobreaker.Counts) bool {
-	if n.ConsecutiveFailures >= b.config.ConsecutiveFailures {
-		return true
+	switch requests := uint64(n.Requests) + b.successes.Load().sum(b.clock.now()); {
+	case n.ConsecutiveFailures >= b.config.ConsecutiveFailures:
+		b.cause = fmt.Sprintf("it failed %d requests in a row", n.ConsecutiveFailures)
+	case requests >= uint64(b.config.MinRequests) && float64(n.TotalFailures) >= b.config.FailureRatio*float64(requests):
+		b.cause = fmt.Sprintf("it failed %d of %d requests within %v", n.TotalFailures, requests, b.config.Window)
+	default:
+		return false
 	}
-	requests := uint64(n.Requests) + b.successes.Load().sum(b.clock.now())
-	return requests >= uint64(b.config.MinRequests) &&
-		float64(n.TotalFailures) >= b.config.FailureRatio*float64(requests)
+	return true
+}
+
+func (b *breaker) lastCause() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.cause
 }
 
 func (b *breaker) current() generation { return generation(b.generation.Load()) }
@@ -131,10 +142,6 @@ func (b *breaker) report(began generation, o Outcome) {
 	b.failing.Store(o == Failure)
 	tripped := b.circuit.State() != gobreaker.StateClosed
 	if tripped {
-		b.doublings++
-		if b.clock.now() >= b.reopenWindowEnd {
-			b.doublings = 0
-		}
 		b.open(jitter)
 	}
 	b.mu.Unlock()
@@ -143,7 +150,18 @@ func (b *breaker) report(began generation, o Outcome) {
 	}
 }
 
-// probe applies the result of a health probe, which closes or reopens a half-open breaker.
+// trip opens the breaker, whatever its counts. One that is already open only gets the new cause.
+func (b *breaker) trip(cause string) {
+	jitter := b.random()
+	b.mu.Lock()
+	if b.cause = cause; b.state() != BreakerOpen {
+		b.open(jitter)
+	}
+	b.mu.Unlock()
+	b.notify()
+}
+
+// probe applies the result of a trial, which closes or reopens a half-open breaker.
 func (b *breaker) probe(ok bool) {
 	if b.state() != BreakerHalfOpen {
 		return
@@ -154,7 +172,6 @@ func (b *breaker) probe(ok bool) {
 		if ok {
 			b.close()
 		} else {
-			b.doublings++
 			b.open(jitter)
 		}
 	}
@@ -194,8 +211,11 @@ func (b *breaker) record(ok bool) {
 
 var halfOpening = guard.At("breaker")
 
-// open opens the breaker for the time that openTime returns. The caller holds the lock.
+// open advances the backoff, and opens the breaker for that time. The caller holds the lock.
 func (b *breaker) open(jitter float64) {
+	if b.doublings++; b.state() == BreakerClosed && b.clock.now() >= b.reopenWindowEnd {
+		b.doublings = 0
+	}
 	b.setState(BreakerOpen)
 	opened := b.current()
 	halfOpening.After(b.openTime(jitter), func() {

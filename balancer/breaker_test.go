@@ -57,6 +57,23 @@ func TestBreakerOpens(t *testing.T) {
 	}
 }
 
+func TestABreakerKnowsItsCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPool(PolicySticky, Ready, Ready)
+		play(t, p, "a", strings.Repeat("SF", 10))
+		equal(t, "after half of the requests", p.BreakerCause("a"), "it failed 10 of 20 requests within 10s")
+		play(t, p, "b", "FFFFF 3s")
+		equal(t, "after a row", p.BreakerCause("b"), "it failed 5 requests in a row")
+		p.OpenBreaker("b", "broken")
+		advance(3 * time.Second)
+		equal(t, "the new cause", p.BreakerCause("b"), "broken")
+		equal(t, "after the original time", status(t, p, "b").Breaker, BreakerHalfOpen)
+		p.OpenBreaker("b", "broken")
+		advance(7 * time.Second)
+		equal(t, "within the doubled time", status(t, p, "b").Breaker, BreakerOpen)
+	})
+}
+
 // Bypassing gobreaker's lock must not change gobreaker's decisions.
 func TestBreakerCountsAsGobreaker(t *testing.T) {
 	opened := 0

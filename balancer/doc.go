@@ -24,9 +24,9 @@
 //
 // # Circuit breakers
 //
-// The breakers are built on sony/gobreaker. A member with an open breaker is used only if there is
-// no other. A half-open breaker is tested by health probes, never by client requests. A member that
-// recovers from being down starts with a closed breaker.
+// The breakers are built on sony/gobreaker. One opens by its counts of failures, or by [Pool.OpenBreaker].
+// Its member is then used only if there is no other. A half-open breaker is tested by the pool's owner,
+// never by client requests. A member that recovers from being down starts with a closed breaker.
 //
 // # Performance
 //

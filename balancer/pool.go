@@ -222,14 +222,28 @@ func (p *Pool[T]) publish(entries []*entry[T]) {
 	close(p.current.Swap(s).replaced)
 }
 
-// HalfOpenResult applies the result of a member's health probe. Only probes close or reopen a
-// half-open breaker. The call is cheap and has no effect in the other states, so call it for every
-// probe. The failed probes of a Down or Misconfigured member have no effect either, because the
-// breaker's open time must not grow while the member is down.
+// HalfOpenResult closes or reopens a half-open breaker after a trial, such as a health probe. It has no
+// effect in the other states. The failed trials of a Down or Misconfigured member have no effect either,
+// because the breaker's open time must not grow while the member is down.
 func (p *Pool[T]) HalfOpenResult(id string, ok bool) {
 	if e := find(p.current.Load().entries, id); e != nil && (ok || e.class < Down) {
 		e.breaker.probe(ok)
 	}
+}
+
+// OpenBreaker opens the breaker of a member that the caller has found to be broken, with the usual backoff.
+func (p *Pool[T]) OpenBreaker(id, cause string) {
+	if e := find(p.current.Load().entries, id); e != nil {
+		e.breaker.trip(cause)
+	}
+}
+
+// BreakerCause returns why a member's breaker last opened, or "" if it never has.
+func (p *Pool[T]) BreakerCause(id string) string {
+	if e := find(p.current.Load().entries, id); e != nil {
+		return e.breaker.lastCause()
+	}
+	return ""
 }
 
 // Eligible is the number of members that requests may be sent to: those that

@@ -131,6 +131,9 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 					reason = fmt.Sprintf("returned %d for %s, which another server served", f.Code, f.Kind)
 				}
 			}
+			if u.BreakerCause != "" && u.State == "READY" {
+				reason = u.BreakerCause
+			}
 			if u.Draining {
 				state += ",DRAINING"
 			}

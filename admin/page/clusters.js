@@ -108,7 +108,8 @@ function health(u, now) {
   return [state(u.state), ' ', ago(u.since, now), u.draining ? label('warn', '‖', 'drained') : '',
     u.failing ? label('warn', '!', 'failing') : '',
     u.unlisted ? label('warn', '‖', u.name ? 'no longer in DNS' : 'no longer listed') : '',
-    u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '', small(u.reason)];
+    u.weight < 1 && u.state === 'READY' ? label('warn', '↗', `slow start, ${Math.round(u.weight * 100)} %`) : '',
+    small(u.state === 'READY' && u.breakerCause || u.reason)];
 }
 
 function lastError(u, now) {

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
 const (
@@ -45,6 +47,10 @@ type apiServer struct {
 	lagsSince   atomic.Int64 // when it began to fall behind; 0: it is up to date
 	reused      atomic.Bool  // its address is vacant, or the second cluster's
 	reuses      atomic.Int32 // how often that has changed
+
+	// On a stage.
+	injector incident.Injector
+	uidReads atomic.Int64
 }
 
 // wire is the key of a request's connection in its context.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
 // stageTick is the time between two events of a watch, and between two lines of a log or a shell.
@@ -22,7 +24,13 @@ type stageServer struct{ *apiServer }
 func (w *world) startStageServer(n int) *apiServer {
 	name := fmt.Sprintf("server%d", n)
 	s := &apiServer{world: w, n: n, name: name, host: w.net.listen(name, fmt.Sprintf("10.0.0.%d", n+1), 6443)}
-	s.http = &http.Server{Handler: stageServer{s}, ErrorLog: log.New(io.Discard, "", 0)}
+	handler := s.injector.Wrap(stageServer{s})
+	s.http = &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == identity {
+			s.uidReads.Add(1)
+		}
+		handler.ServeHTTP(w, r)
+	})}
 	config := authority().server()
 	config.NextProtos = []string{"h2", "http/1.1"}
 	w.work.Go(func() { _ = s.http.Serve(tls.NewListener(s.host, config)) })
@@ -52,6 +60,9 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.stream(conn, now, func(int) string { return way })
 	case query.Has("watch"):
 		after, _ := strconv.Atoi(query.Get("resourceVersion"))
+		if r.Header.Get(incident.NumberHeader) != "" { // it reads only one event
+			after = now - 2
+		}
 		s.stream(w, after+1, func(n int) string {
 			s.blockWithoutEtcd(r)
 			return fmt.Sprintf(`{"type":"ADDED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":%q,"resourceVersion":"%d"}}}`, way, n)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"flag"
 	"io"
@@ -14,8 +15,12 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
@@ -35,6 +40,8 @@ type stagePlan struct {
 	passthrough bool                          // the hosts inherit a socket named raw
 	expires     time.Duration                 // when the client's token does, after warmUp; 0: never
 	edit        func(c *config.Configuration) // changes the hosts' defaults
+	policy      balancer.Policy
+	before      func(s *stage) // runs before the daemons start; the client then makes no reads before the test
 }
 
 // stage is a world with default settings and a good network, in which a test causes one fault and
@@ -47,6 +54,7 @@ type stage struct {
 	http   *http.Client
 	ctx    context.Context // ends the client's requests
 	opened sync.WaitGroup  // the client's streams
+	logs   *observer.ObservedLogs
 }
 
 // onStage runs a test once for each moment. Before it, the client has made enough reads for
@@ -72,7 +80,7 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 			defer s.close()
 			defer cancel()
 			s.open(p)
-			for range 50 {
+			for n := 0; n < 50 && p.before == nil; n++ {
 				s.expect(stageObject, http.StatusOK, time.Second)
 				time.Sleep(stageTick)
 			}
@@ -84,9 +92,14 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 }
 
 func (s *stage) open(p stagePlan) {
+	core, logs := observer.New(zap.InfoLevel)
+	s.log, s.logs = zap.New(zapcore.NewTee(s.log.Core(), core)), logs
 	s.prepareFiles()
 	for n := range p.servers {
 		s.servers = append(s.servers, s.startStageServer(n))
+	}
+	if p.before != nil {
+		p.before(s)
 	}
 	for n := range p.hosts {
 		s.relays = append(s.relays, &relay{world: s.world, n: n, settings: settings{gone: map[int]bool{}}})
@@ -157,6 +170,7 @@ func (s *stage) start(r *relay, load func() (*config.Configuration, error)) {
 	}
 	c, err := load()
 	if err == nil {
+		c.Clusters[0].Balancer.Policy = cmp.Or(s.plan.policy, c.Clusters[0].Balancer.Policy)
 		var d *daemon.Daemon
 		if d, err = daemon.New(c, o); err == nil {
 			r.set(d)
@@ -361,11 +375,13 @@ func (s *stage) part(one, other string) {
 }
 
 // stateAt returns the state in which a daemon has an API server.
-func (s *stage) stateAt(r *relay, server *apiServer) string {
+func (s *stage) stateAt(r *relay, server *apiServer) string { return s.statusAt(r, server).State }
+
+func (s *stage) statusAt(r *relay, server *apiServer) admin.UpstreamStatus {
 	for _, u := range r.running().Status().Clusters[0].Upstreams {
 		if u.ID == server.host.address.String() {
-			return u.State
+			return u
 		}
 	}
-	return ""
+	return admin.UpstreamStatus{}
 }

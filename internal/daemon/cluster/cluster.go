@@ -132,6 +132,7 @@ type Cluster struct {
 
 	// What is known about the upstreams.
 	prober    prober
+	tests     serverTests
 	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
@@ -185,9 +186,10 @@ func New(o Options) (*Cluster, error) {
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,
 	})
-	c.route = newRoute(c)
+	c.route, c.tests.cluster = newRoute(c), c
 	forward.SetComparisonHooks(c.route, forward.ComparisonHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
+		Failed: func(id string) { c.tests.suspect(id, "") },
 	})
 	c.prober = prober{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
 		TLS:         c.probeTLS,

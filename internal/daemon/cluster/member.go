@@ -74,6 +74,8 @@ type memberState struct {
 	resetting    atomic.Bool            // a task of [Cluster.resetPassthrough] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 
+	test testState // guarded by serverTests.mu
+
 	// Guarded by memberSet.mu.
 	announced    bool // the member's first state was logged
 	assumed      bool // its balancer class is a guess, which its first probe replaces

@@ -41,12 +41,15 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 	return o, true
 }
 
-// ConsiderPeers takes two hints about an upstream: the state that one peer reports, and the state that most
-// peers agree on, if any. If the peer disagrees with this host on whether the upstream is up, the upstream
-// is probed at once, even during backoff. The majority's state is used only for an upstream that this host
-// has never probed.
-func (c *Cluster) ConsiderPeers(id string, peer, majority gossip.State) {
-	local := c.group.State(id)
+// ConsiderPeers takes two hints about an upstream: one peer's observation, and the state that most peers
+// agree on, if any. If the peer disagrees with this host on whether the upstream is up, the upstream is
+// probed at once, even during backoff. If its breaker is open, the upstream is tested. The majority's state
+// is used only for an upstream that this host has never probed.
+func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gossip.State) {
+	if seen.Breaker == balancer.BreakerOpen.String() {
+		c.tests.suspect(id, seen.Node)
+	}
+	peer, local := seen.Direct(), c.group.State(id)
 	if peer == gossip.StateDown && local != health.Down || peer.Up() && local != health.Ready {
 		c.group.ProbeNow(id)
 	}

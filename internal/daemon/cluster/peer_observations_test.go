@@ -28,7 +28,7 @@ func TestPeerObservationsCountUntilTheFirstProbe(t *testing.T) {
 	} {
 		t.Run(string(peers), func(t *testing.T) {
 			c, id := unstarted(t)
-			c.ConsiderPeers(id, peers, peers)
+			c.ConsiderPeers(id, gossip.Observation{State: peers}, peers)
 			c.want("what peers see", decided, 1)
 			c.onProbe(id, health.Result{Kind: health.Local})
 			c.want("a probe that did not leave this host", decided, 1)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 )
 
@@ -32,6 +33,9 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,
 			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
+		}
+		if m.Breaker != balancer.BreakerClosed {
+			u.BreakerCause = c.pool.BreakerCause(m.ID)
 		}
 		c.addMemberStatus(&u)
 		s.Upstreams = append(s.Upstreams, u)

@@ -62,6 +62,8 @@ func (c *Cluster) onTransition(t health.Transition) {
 	}
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
+	} else if t.From == health.Down { // it starts afresh, as its breaker does
+		forward.EndFailing(c.route, t.ID)
 	}
 	if !m.retained || t.To != health.Ready {
 		c.probeRetained()
@@ -155,12 +157,17 @@ func (c *Cluster) onUnresponsive(id string) {
 	if c.pool.OnlyOlderBeside(id) {
 		return // a delay does less harm than a wrong 404 from an older version
 	}
-	c.logUnresponsive("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
+	c.moveWaiting(id)
 	if c.otherTakesStreams(id) {
 		c.tasks.run(func(ctx context.Context) {
 			c.logUnresponsive("moving its watches to others", id, "watches", c.hooks.MoveWatches(ctx, id))
 		})
 	}
+}
+
+// moveWaiting sends the requests that wait for an upstream's response headers to others, if they may be repeated.
+func (c *Cluster) moveWaiting(id string) {
+	c.logUnresponsive("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
 }
 
 // otherTakesStreams reports whether streams that leave an upstream can continue at another one now.
@@ -227,8 +234,7 @@ func logTransition(log *zap.Logger, t health.Transition, first, discovered bool)
 	log.Log(level, "API server is "+t.To.String(), append(fields, zap.String("reason", t.Reason))...)
 }
 
-// onProbe applies a probe's result to the member, the outage and the circuit breaker. Only probes test a
-// half-open breaker, never client requests.
+// onProbe applies a probe's result to the member, the outage and the circuit breaker.
 func (c *Cluster) onProbe(id string, r health.Result) {
 	m := c.member(id)
 	if m == nil || r.Kind == health.Local { // a local failure says nothing about the server
@@ -253,7 +259,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	} else if r.Unconnected {
 		c.outage.begin()
 	}
-	c.pool.HalfOpenResult(id, r.Kind == health.Pass)
+	c.tests.onProbe(m, r.Kind == health.Pass)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.responded.Store(true)
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {
@@ -275,13 +281,19 @@ func logTrouble(log *zap.Logger, trouble string) {
 	}
 }
 
+// onBreaker reports a breaker's change. The trials between an opening and a closing are logged only for debugging.
 func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
 	c.metrics.Upstream(c.name, id).Breaker(to.String())
-	c.log.Info("circuit breaker is "+to.String(), zap.String("upstream", id), zap.String("was", from.String()))
-	c.hooks.Event(admin.Event{
-		Kind: admin.EventBreaker, Cluster: c.name, Upstream: id,
-		Text: "the breaker is " + to.String() + ", was " + from.String(),
-	})
+	level, text := zap.DebugLevel, "the breaker is "+to.String()+", was "+from.String()
+	fields := []zap.Field{zap.String("upstream", id), zap.String("was", from.String())}
+	if from == balancer.BreakerClosed {
+		cause := c.pool.BreakerCause(id)
+		level, text, fields = zap.WarnLevel, text+": "+cause, append(fields, zap.String("cause", cause))
+	} else if to == balancer.BreakerClosed {
+		level = zap.InfoLevel
+	}
+	c.log.Log(level, "circuit breaker is "+to.String(), fields...)
+	c.hooks.Event(admin.Event{Kind: admin.EventBreaker, Cluster: c.name, Upstream: id, Text: text})
 	if m := c.member(id); m != nil {
 		c.hooks.Observed(m.key)
 	}

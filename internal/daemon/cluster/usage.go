@@ -63,17 +63,17 @@ func (u *usage) onAttempt(_ context.Context, id string, _ bool) (waited bool) {
 	return false
 }
 
-// stalledUpstreams implements [health.Options.Waiting]. It scans the requests only after a recent attempt
-// or stall, because there may be thousands of streams.
+// stalledUpstreams implements [health.Options.Waiting], and makes a test due after a long wait. It scans the
+// requests only after a recent attempt or stall, because there may be thousands of streams.
 func (u *usage) stalledUpstreams(longer time.Duration) (ids []string) {
 	c, now := u.cluster, time.Now()
 	attempted := u.attempted.Swap(false)
 	if !attempted && u.scanUntil.IsZero() {
 		return nil
 	}
-	for _, stalled := range c.hooks.Stalled(longer) {
-		if stalled.Cluster == c.name {
-			ids = append(ids, stalled.ID)
+	if ids = c.stalled(longer); len(ids) > 0 {
+		for _, id := range c.stalled(longWait) {
+			c.tests.suspect(id, "")
 		}
 	}
 	if attempted || len(ids) > 0 {
@@ -86,6 +86,16 @@ func (u *usage) stalledUpstreams(longer time.Duration) (ids []string) {
 		return slices.DeleteFunc(c.IDs(), func(id string) bool {
 			return !slices.Contains(ids, id) && c.group.State(id) != health.Ready
 		})
+	}
+	return ids
+}
+
+// stalled returns this cluster's upstreams among those of [Hooks.Stalled].
+func (c *Cluster) stalled(longer time.Duration) (ids []string) {
+	for _, u := range c.hooks.Stalled(longer) {
+		if u.Cluster == c.name {
+			ids = append(ids, u.ID)
+		}
 	}
 	return ids
 }

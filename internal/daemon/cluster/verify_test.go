@@ -100,7 +100,7 @@ func TestAnUnverifiedAddressGetsNoRequest(t *testing.T) {
 					c = run(t, all[:1], frequentProbes, discovering)
 					c.awaitCall("changed")
 				}
-				c.ConsiderPeers(id, gossip.StateReady, gossip.StateReady)
+				c.ConsiderPeers(id, gossip.Observation{State: gossip.StateReady}, gossip.StateReady)
 				c.wantRefused(id, test.reason)
 
 				all[1].Handle(kubeSystem)

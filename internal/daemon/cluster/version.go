@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -58,6 +59,14 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 			Text: "runs " + describe(version) + ", was " + describe(was),
 		})
 	}
+}
+
+// sameVersion reports whether the balancer takes two members for the same version.
+func (c *Cluster) sameVersion(a, b *member) bool {
+	assumed := c.pool.Version()
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	return cmp.Or(apiVersion(a.version), assumed) == cmp.Or(apiVersion(b.version), assumed)
 }
 
 func apiVersion(v health.Version) balancer.Version {

@@ -1,10 +1,13 @@
 package diagnosis
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
 // cluster adds the problems of a cluster and its API servers.
@@ -25,19 +28,35 @@ func (r *report) cluster(c admin.ClusterStatus) {
 			"requests for cluster %s failed or were throttled within the last two minutes", c.Name)
 	}
 	for _, u := range c.Upstreams {
-		const seeItsLog = "see that server's log, and compare its flags and files with those of the others"
-		switch server := "API server " + u.ID + " of cluster " + c.Name; {
-		case u.State != "READY":
-			r.add(Warning, "upstreams", "check that server: kuberelay keeps probing it",
-				"%s is %s", server, strings.TrimSuffix(u.State+": "+u.Reason, ": "))
-		case u.Failing != nil:
-			r.add(Notice, "upstreams", seeItsLog,
-				"%s returned %d for %s, which another server served", server, u.Failing.Code, u.Failing.Kind)
-		case u.Breaker == "open", u.Breaker == "half-open":
-			r.add(Notice, "upstreams", seeItsLog, "%s has failed requests, so its circuit breaker is %s", server, u.Breaker)
-		case u.Draining:
-			r.add(Notice, "upstreams", "after its maintenance, undrain it", "%s is drained", server)
+		r.upstream(c, u)
+	}
+}
+
+// upstream adds the problem of an API server, if it has one.
+func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
+	var facts []string
+	severity, remedy := Notice, "see that server's log, and compare its flags and files with those of the others"
+	switch {
+	case u.Reason == verify.ErrAwaitingPrimary.Error():
+		severity, remedy, facts = Warning, "check the kubeconfig's server", []string{"is " + u.Reason}
+	case u.State != "READY":
+		severity, remedy = Warning, "check that server: kuberelay keeps probing it"
+		facts = []string{strings.TrimSuffix("is "+u.State+": "+u.Reason, ": ")}
+	case u.Failing != nil:
+		facts = []string{fmt.Sprintf("returned %d for %s, which another server served", u.Failing.Code, u.Failing.Kind)}
+	}
+	if (u.Breaker == "open" || u.Breaker == "half-open") && u.State != "DOWN" {
+		if facts == nil {
+			facts = []string{"passes its health checks"}
 		}
+		// A daemon of v0.8.0 or earlier gives no cause.
+		facts = append(facts, "its circuit breaker is "+u.Breaker+" because "+cmp.Or(u.BreakerCause, "it failed requests"))
+	}
+	if facts == nil && u.Draining {
+		remedy, facts = "after its maintenance, undrain it", []string{"is drained"}
+	}
+	if facts != nil {
+		r.add(severity, "upstreams", remedy, "API server %s of cluster %s %s", u.ID, c.Name, strings.Join(facts, "; "))
 	}
 }
 

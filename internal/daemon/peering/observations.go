@@ -94,7 +94,7 @@ func worse(a, b gossip.Observation) bool {
 func (o *observations) onObservation(seen gossip.Observation) {
 	for _, p := range o.known.Load().upstreams[seen.Upstream] {
 		majority, _ := o.gossip.Majority(seen.Upstream) // "" if there is none
-		p.cluster.ConsiderPeers(p.id, seen.Direct(), majority)
+		p.cluster.ConsiderPeers(p.id, seen, majority)
 	}
 }
 

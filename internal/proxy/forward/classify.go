@@ -29,6 +29,9 @@ func (x *exchange) recordOutcome() {
 		}
 		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.at.err, x.at.latency)
 	}
+	if x.at.outcome.lostResponse() || x.at.resp != nil && Transient(x.at.resp.StatusCode) {
+		x.Cluster.failed(x.at.ID())
+	}
 	x.trace(&x.at, x.at.outcome, x.at.resp)
 }
 

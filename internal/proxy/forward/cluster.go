@@ -195,6 +195,12 @@ func (c *Cluster) hedged(result string) {
 	}
 }
 
+func (c *Cluster) failed(upstream string) {
+	if f := c.comparisonHooks.Failed; f != nil {
+		f(upstream)
+	}
+}
+
 func (c *Cluster) mismatched(u *upstream.Upstream) {
 	if f := c.Hooks.Mismatched; f != nil {
 		f(u.ID)

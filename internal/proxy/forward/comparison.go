@@ -28,6 +28,9 @@ type ComparisonHooks struct {
 	Starting func(except string) (until time.Time, changed <-chan struct{})
 	// Moved reports a move.
 	Moved func(Move)
+	// Failed reports a 5xx, a 429, a lost connection, a timeout or a lost hedge, whoever has caused it. It must
+	// not block.
+	Failed func(upstream string)
 }
 
 // Move says that a client has left a server that failed its request, for one that served it.

@@ -45,6 +45,13 @@ func FailingAt(c *Cluster, upstream string) (f Failing, ok bool) {
 	return Failing{mark.kind.String(), mark.err.code, mark.err.message, mark.until}, true
 }
 
+// EndFailing removes the mark of an upstream that was repaired.
+func EndFailing(c *Cluster, upstream string) {
+	c.comparisons.mu.Lock()
+	defer c.comparisons.mu.Unlock()
+	delete(c.comparisons.marks, upstream)
+}
+
 // weighEvidence may mark a server after a client's rescue or move. t.mu is held.
 func (t *comparisonTable) weighEvidence(client string, e *kindEntry, moved bool, now time.Time) {
 	upstream, rescued := e.failed[0], e.rescues >= rescuesToMove

@@ -191,6 +191,7 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 	x.Cluster.hedged(result)
 	if won && !same {
 		x.retry.setPrimary(first.ID())
+		x.Cluster.failed(first.ID())
 	}
 	if !same && !won && (!second.call.Ended() || !second.usable()) {
 		// A loser with a usable response remains available for a retry.

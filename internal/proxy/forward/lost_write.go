@@ -69,7 +69,9 @@ func (w *Write) AwaitResponse() {
 		return
 	}
 	at.outcome = w.deadlineOf(at.sent).ignoreClientTimeout(classifyError(at.ctx, err))
-	w.Cluster.observe(at.Value(), at.outcome, err)
+	if w.Cluster.observe(at.Value(), at.outcome, err); at.outcome.lostResponse() {
+		w.Cluster.failed(at.ID())
+	}
 	w.dropResponse()
 	w.Failure = &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
 }
@@ -91,9 +93,7 @@ func (w *Write) Lost() *Failure {
 		return nil
 	case w.Failure == nil:
 		return lostAtHost(at.resp)
-	}
-	switch at.outcome {
-	case outcomeReset, outcomeStaleConn, outcomeMismatched, outcomeTimeout, outcomeAbandoned:
+	case at.outcome.lostResponse():
 		return w.Failure
 	}
 	return nil

@@ -131,6 +131,11 @@ var (
 	outcomeHedgeLost = outcome{label: "overtaken", breaker: balancer.Neutral}
 )
 
+// lostResponse reports whether the request was sent, and the upstream or the network has lost its response.
+func (o outcome) lostResponse() bool {
+	return o == outcomeReset || o == outcomeStaleConn || o == outcomeMismatched || o == outcomeTimeout || o == outcomeAbandoned
+}
+
 // classifyError returns the outcome of an attempt that ended without response headers. ctx is the
 // attempt's context, and its cause says who ended the attempt.
 func classifyError(ctx context.Context, err error) outcome {

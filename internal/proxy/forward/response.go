@@ -55,6 +55,7 @@ func (r reply) serve() {
 	lost := r.respond()
 	if lost != nil {
 		r.trace(r.at, outcomeReset, nil)
+		r.Cluster.failed(r.at.ID())
 	}
 	switch {
 	case r.LongRunning: // already reported; the API server is often not the cause of its end

@@ -114,6 +114,7 @@ func (s *Source) SameCluster() bool { return s.x.Cluster.origin() == s.x.origin 
 func (s *Source) Broken() {
 	if s.x.at.open {
 		s.x.trace(&s.x.at, outcomeReset, nil)
+		s.x.Cluster.failed(s.x.at.ID())
 	}
 }
 

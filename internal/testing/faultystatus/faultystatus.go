@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
 // Case is a status, and its most severe problem.
@@ -60,6 +61,8 @@ func All(now time.Time) []Case {
 		{"warning", "warning upstreams", "is DEGRADED", cluster(false, ready, server{State: "DEGRADED"})},
 		{"notice", "warning upstreams", "returned 500", cluster(false, server{State: "READY", Failing: &admin.FailingStatus{Code: 500}})},
 		{"notice", "warning upstreams", "breaker is open", cluster(false, server{State: "READY", Breaker: "open"})},
+		{"notice", "warning upstreams", "open because <b>", cluster(false, server{State: "READY", Breaker: "open", BreakerCause: "<b>"})},
+		{"warning", "warning upstreams", "prod is not used until", cluster(false, ready, server{State: "SUSPECT", Reason: verify.ErrAwaitingPrimary.Error()})},
 		{"notice", "warning upstreams", "prod is drained", cluster(false, server{State: "READY", Draining: true})},
 
 		{"notice", "warning credentials", "over plain HTTP", plain},

@@ -1,0 +1,131 @@
+// Package incident has the common ways in which an API server breaks, and a client that counts what it loses
+// meanwhile. test/sim uses them on the simulated clock, and test/lab/parity with real processes.
+package incident
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+// Extent says which requests a fault affects.
+type Extent uint8
+
+// The values of [Extent].
+const (
+	Connections Extent = iota // the port is closed, which is up to the test
+	Everything                // all requests
+	API                       // all requests but health checks
+	Resource                  // only the requests for [Collection]
+)
+
+// Fault is one way in which a server breaks.
+type Fault struct {
+	Name     string
+	Extent   Extent
+	Overload bool // it looks like an overload: the server is slow, or throttles
+	// Wrap returns the handler of the affected requests, given that of a working server.
+	Wrap func(working http.Handler) http.Handler
+}
+
+// Common are the faults for which the manual compares kuberelay with HAProxy.
+var Common = []Fault{
+	{"refused", Connections, false, nil},
+	{"frozen", Everything, false, Delay(time.Hour)},
+	{"unready", Everything, false, Status(500, 0)},
+	{"401", Everything, false, instead(fakeapi.Unauthorized().ServeHTTP)},
+	{"500", API, false, Status(500, 0)},
+	{"503", API, false, Status(503, 0)},
+	{"429", API, true, Status(429, 1)},
+	{"reset", API, false, instead(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })},
+	{"hang", API, true, Delay(time.Hour)},
+	{"slow", API, true, Delay(3 * time.Second)},
+	{"one-resource", Resource, false, Status(500, 0)},
+}
+
+// Rare are further faults.
+var Rare = []Fault{
+	{"gateway-502", API, false, instead(fakeapi.Text(502, "<html>Bad Gateway</html>").ServeHTTP)},
+	{"server-timeout", API, false, instead(fakeapi.Timeout504().ServeHTTP)},
+	{"503-retry-after", API, false, Status(503, 3)},
+	{"priority-and-fairness", API, true, instead(fakeapi.APF().ServeHTTP)},
+	{"late-500", API, true, func(h http.Handler) http.Handler { return Delay(3 * time.Second)(Status(500, 0)(h)) }},
+	{"truncated", API, false, instead(truncate)},
+}
+
+func instead(h http.HandlerFunc) func(http.Handler) http.Handler {
+	return func(http.Handler) http.Handler { return h }
+}
+
+// Status is a [Fault.Wrap] that returns an error, with Retry-After unless that is 0.
+func Status(code, retryAfter int) func(http.Handler) http.Handler {
+	return instead(fakeapi.Status(code, "", "injected fault", retryAfter).ServeHTTP)
+}
+
+// Delay is a [Fault.Wrap] that responds late.
+func Delay(d time.Duration) func(http.Handler) http.Handler {
+	return func(working http.Handler) http.Handler { return fakeapi.Delay(d, working) }
+}
+
+func truncate(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = io.WriteString(w, `{"kind":`)
+	_ = http.NewResponseController(w).Flush()
+	panic(http.ErrAbortHandler)
+}
+
+func (f *Fault) affects(path string) bool {
+	health := strings.HasPrefix(path, "/readyz") || strings.HasPrefix(path, "/livez")
+	return f.Extent == Everything || f.Extent == API && !health || f.Extent == Resource && strings.HasPrefix(path, Collection)
+}
+
+// Injector breaks one server. The zero value injects nothing.
+type Injector struct {
+	Fault    atomic.Pointer[Fault]
+	Injected atomic.Int64 // the requests that a fault has affected
+	Served   atomic.Int64 // the other requests for [Collection]
+
+	mu     sync.Mutex
+	writes []string // the numbers of a [Client]'s writes that the server may have processed
+}
+
+// Wrap returns a handler that applies the current fault.
+func (i *Injector) Wrap(working http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		f := i.Fault.Load()
+		if n := r.Header.Get(NumberHeader); n != "" && r.Method == http.MethodPost && (f == nil || f.Name != "401") {
+			i.mu.Lock()
+			i.writes = append(i.writes, n)
+			i.mu.Unlock()
+		}
+		if f != nil && f.affects(r.URL.Path) {
+			i.Injected.Add(1)
+			f.Wrap(working).ServeHTTP(w, r)
+			return
+		}
+		if strings.HasPrefix(r.URL.Path, Collection) {
+			i.Served.Add(1)
+		}
+		working.ServeHTTP(w, r)
+	})
+}
+
+// RepeatedWrites returns how often a write of one [Client] has arrived again, at any of the servers.
+func RepeatedWrites(servers ...*Injector) int {
+	arrived, distinct := 0, map[string]bool{}
+	for _, i := range servers {
+		i.mu.Lock()
+		for _, n := range i.writes {
+			arrived++
+			distinct[n] = true
+		}
+		i.mu.Unlock()
+	}
+	return arrived - len(distinct)
+}

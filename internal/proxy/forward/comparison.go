@@ -47,9 +47,6 @@ func SetComparisonHooks(c *Cluster, h ComparisonHooks) { c.comparisonHooks = h }
 
 // comparison is the state of one run of the retry loop.
 type comparison struct {
-	failed      []string // the upstreams that have failed the request's kind
-	avoid       []string // the upstreams from which the request is steered away
-	refusing    []string // the upstreams that refuse its credential, although another accepts it
 	steeredFrom string
 
 	firstError balancer.Attempt[*upstream.Upstream] // the first attempt that got a [serverError]
@@ -62,18 +59,18 @@ type comparison struct {
 // beginComparison finds the upstreams that the request should avoid.
 func (x *exchange) beginComparison() {
 	s := &x.retry
-	s.refusing = x.Cluster.serversRefusing(x.Sender.Credentials())
+	s.avoid.add(refusesCredential, x.Cluster.serversRefusing(x.Sender.Credentials())...)
 	known, rescued := x.Cluster.comparisons.lookup(x.Request)
 	if known != nil {
-		s.failed = known.failed
+		s.avoid.add(failedKind, known.failed...)
 	}
-	switch {
-	case len(x.failedAt) > 0 && (x.responseBegun() || !x.isRead()): // a resumed stream, or a repeated write
-		s.avoid = x.failedAt
+	switch failedAt := s.avoid.ids(failedRequest); {
+	case len(failedAt) > 0 && (x.responseBegun() || !x.isRead()): // a resumed stream, or a repeated write
+		s.avoid.add(steeredAway, failedAt...)
 	case known != nil && known.steer:
-		s.avoid = known.failed
+		s.avoid.add(steeredAway, known.failed...)
 	case rescued != nil && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim): // this read could not be rescued
-		s.avoid = rescued.failed
+		s.avoid.add(steeredAway, rescued.failed...)
 	}
 }
 
@@ -81,11 +78,11 @@ func (x *exchange) beginComparison() {
 func (s *retryState) steer(c *choice) {
 	c.final = true // identical watches may be at such an upstream
 	from := c.ID()
-	refuses := slices.Contains(s.refusing, from)
-	if !refuses && !slices.Contains(s.avoid, from) {
+	refuses := s.avoid.has(from, refusesCredential)
+	if !s.avoid.has(from, bySteering) {
 		return
 	}
-	other := s.pickAlternative(from, s.avoid)
+	other := s.pickAlternative(from, bySteering)
 	if !other.ok {
 		return
 	}
@@ -113,10 +110,8 @@ func (c *Cluster) pickAlternative(id string, r balancer.Request) choice {
 	return choice{}
 }
 
-func (s *retryState) pickAlternative(id string, excluded []string) choice {
-	r := s.balancerRequest()
-	r.Tried = slices.Concat(s.tried, s.refusing, excluded)
-	return s.Cluster.pickAlternative(id, r)
+func (s *retryState) pickAlternative(id string, avoid avoidReason) choice {
+	return s.Cluster.pickAlternative(id, s.balancerRequest(avoid))
 }
 
 // compareAttempt records the current attempt's error, if it has one that is compared.
@@ -129,7 +124,7 @@ func (x *exchange) compareAttempt() {
 
 func (x *exchange) noteError(e serverError) {
 	s, at := &x.retry, &x.at
-	if x.failedAt = including(x.failedAt, at.ID()); x.responseBegun() && at.tunnel == nil {
+	if s.avoid.add(failedRequest, at.ID()); x.responseBegun() && at.tunnel == nil {
 		return // package resume has its own search for a server
 	}
 	if !s.hasError {
@@ -142,9 +137,11 @@ func (x *exchange) noteError(e serverError) {
 	}
 	do, h := x.applyEvent(comparisonInput{
 		event: eventError, err: e, resendable: resendable && firstValue(at.resp.Header, "Retry-After") == "",
-		others: x.Cluster.alternatives(at.ID(), balancer.Request{Tried: s.refusing, Claim: x.Account.Claim}),
+		others: x.Cluster.alternatives(at.ID(), balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim}),
 	})
-	s.resend, s.failed = do.resend, h.failed
+	s.resend = do.resend
+	s.avoid.forget(failedKind)
+	s.avoid.add(failedKind, h.failed...)
 }
 
 func (x *exchange) applyEvent(in comparisonInput) (comparisonActions, kindHistory) {
@@ -161,7 +158,7 @@ func (a *attempt) succeeded() bool {
 func (x *exchange) endComparison() {
 	switch succeeded := x.at.succeeded(); {
 	case succeeded && x.responseBegun():
-		x.failedAt = excluding(x.failedAt, x.at.ID())
+		x.retry.avoid.forget(failedRequest, x.at.ID())
 	case x.responseBegun(), succeeded && x.isWebSocketExec():
 	case succeeded:
 		x.noteSuccess()
@@ -191,7 +188,7 @@ func (x *exchange) endExecComparison() {
 
 func (x *exchange) noteSuccess() {
 	s := &x.retry
-	if !s.hasError && s.steeredFrom == "" && !slices.Contains(s.failed, x.Result.Upstream) {
+	if !s.hasError && s.steeredFrom == "" && !s.avoid.has(x.Result.Upstream, failedKind) {
 		return // the fast path: decideComparison would change nothing
 	}
 	do, h := x.applyEvent(comparisonInput{event: eventSuccess, rescued: s.hasError})

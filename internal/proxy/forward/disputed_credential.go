@@ -170,8 +170,8 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 	if x.at.outcome != outcomeUnauthorized || !x.Body.rewindable() {
 		return choice{}, false
 	}
-	s.tried = append(s.tried, from)
-	if next = x.Cluster.pickAccepting(x.HTTP.Context(), x.Sender.Credentials(), from, s.balancerRequest()); next.ok {
+	s.avoid.add(wasTried, from)
+	if next = x.Cluster.pickAccepting(x.HTTP.Context(), x.Sender.Credentials(), from, s.balancerRequest(byBalancer)); next.ok {
 		x.discardForRetry(outcomeUnauthorized.label)
 		if accepting, _ := Dispute(x.Cluster, configured(x.Sender.Credentials())); slices.Contains(accepting, next.ID()) {
 			s.moveWithCredential(from, next.ID())

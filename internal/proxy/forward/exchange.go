@@ -25,8 +25,6 @@ type exchange struct {
 	shared sharedWatch
 	origin string       // the [upstream.Options.Origin] of the upstream at which a stream began
 	stream hosts.Stream // identifies the stream to a kuberelay host
-
-	failedAt []string // the upstreams that have responded with a [serverError], also while resuming a stream
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that

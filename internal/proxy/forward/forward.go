@@ -58,7 +58,7 @@ func (x *exchange) begin(query string) *Failure {
 		}
 	}
 	uploadTime := x.bufferBody()
-	if f := x.roundTrip(x.Start.Add(uploadTime), x.after.avoid...); f != nil {
+	if f := x.roundTrip(x.Start.Add(uploadTime)); f != nil {
 		x.endAttempt()
 		return f
 	}
@@ -83,8 +83,14 @@ func (x *exchange) end() {
 // A [Source] calls roundTrip again after the response to the client has begun, with another query in
 // x.out. Interim responses are not passed on in that case.
 func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
-	x.retry = retryState{Request: x.Request, retryHistory: retryHistory{since: since}, repeating: x.retry.repeating}
-	x.retry.tried = append(x.retry.buffer[:0], avoid...)
+	x.retry = retryState{
+		Request: x.Request, retryHistory: retryHistory{since: since}, avoid: x.retry.avoid, repeating: x.retry.repeating,
+	}
+	x.retry.avoid.forget(^failedRequest)
+	x.retry.avoid.add(wasTried, avoid...)
+	if x.after.upstream != "" {
+		x.retry.avoid.add(wasTried, x.after.upstream)
+	}
 	if x.downstreamAttempt().Again {
 		x.retry.retries = x.maxRetries()
 	}

@@ -3,7 +3,6 @@ package forward
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -102,7 +101,7 @@ func (x *exchange) pickHedge() (c choice) {
 	}
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
 		Kind: x.Kind, Claim: x.Account.Claim,
-		Tried: slices.Concat(x.retry.tried, x.retry.refusing, []string{x.at.ID()}),
+		Tried: append(x.retry.avoid.ids(byHedge), x.at.ID()),
 	}, x.Cluster.Hedge().Budget)
 	if !c.ok {
 		x.Cluster.hedged(hedgeDenied)
@@ -195,7 +194,7 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 	}
 	if !same && !won && (!second.call.Ended() || !second.usable()) {
 		// A loser with a usable response remains available for a retry.
-		x.retry.tried = append(x.retry.tried, loser.ID())
+		x.retry.avoid.add(wasTried, loser.ID())
 	}
 	x.at, x.out, x.Result.Upstream = winner.attempt, winner.out, winner.ID()
 	x.Flight.Attempt(winner.Value(), x.retry.mayAbandon(), winner.cancel)

@@ -55,7 +55,7 @@ func (x *exchange) announceAttempt(u *upstream.Upstream) {
 	out.attempt = hosts.Attempt{
 		FailsOver: true,
 		Again:     x.retry.retries > 0 || x.retry.maybeProcessed,
-		Others:    x.Cluster.Pool.Eligible() > len(x.retry.tried)+1,
+		Others:    x.Cluster.Pool.Eligible() > len(x.retry.avoid.ids(byBalancer))+1,
 	}
 	if x.Resumable {
 		x.stream = x.stream.Next()

@@ -24,10 +24,10 @@ type Write struct {
 // lostWrite says where a write has lost its response. The requests that follow it up go to the same cluster,
 // over new and verified connections, and to another upstream if possible.
 type lostWrite struct {
-	set    bool
-	origin string // see [upstream.Options.Origin]
-	avoid  []string
-	until  time.Time // the end of their wait for an upstream, but not of an attempt
+	set      bool
+	origin   string    // see [upstream.Options.Origin]
+	upstream string    // empty if that is a host which is alive
+	until    time.Time // the end of their wait for an upstream, but not of an attempt
 }
 
 // lostWriteHold is how long a lost write waits for an upstream, which is enough for a single API server to restart.
@@ -129,7 +129,7 @@ func (w *Write) BeginRetry() bool {
 	}
 	x.after = lostWrite{set: true, origin: x.at.Value().Origin, until: time.Now().Add(lostWriteHold)}
 	if w.Failure != nil { // a host that has reported the loss is itself alive
-		x.after.avoid = []string{x.at.ID()}
+		x.after.upstream = x.at.ID()
 	}
 	w.dropResponse()
 	x.Cluster.retried("lost_write")
@@ -145,7 +145,7 @@ func (w *Write) Repeat(body []byte) {
 		x.Body.Payload, x.out.scheme = body, ""
 		x.HTTP.Header.Set("Content-Type", "application/json")
 	}
-	if w.Failure = x.roundTrip(time.Now(), x.after.avoid...); w.Failure != nil {
+	if w.Failure = x.roundTrip(time.Now()); w.Failure != nil {
 		x.endAttempt()
 	}
 	w.AwaitResponse()

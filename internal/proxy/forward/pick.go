@@ -1,8 +1,8 @@
 package forward
 
 import (
+	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
@@ -14,9 +14,8 @@ type retryState struct {
 	*Request
 	retryHistory
 	comparison
-	repeating bool      // see [Source.Repeat]
-	tried     []string  // upstreams that are not chosen again
-	buffer    [4]string // backs tried, to save an allocation
+	repeating bool // see [Source.Repeat]
+	avoid     avoidList
 }
 
 // choice is the upstream for the next attempt, if there is one.
@@ -38,35 +37,34 @@ func (c *choice) release() {
 
 // pick asks the balancer for an upstream that was not tried.
 func (s *retryState) pick() (c choice) {
-	c.Attempt, c.ok = s.Cluster.Pool.Pick(s.balancerRequest())
-	if c.ok && len(s.avoid)+len(s.refusing) > 0 {
+	c.Attempt, c.ok = s.Cluster.Pool.Pick(s.balancerRequest(byBalancer))
+	if c.ok && s.avoid.ids(bySteering&^byBalancer) != nil {
 		s.steer(&c)
 	}
 	return c
 }
 
-func (s *retryState) balancerRequest() balancer.Request {
+func (s *retryState) balancerRequest(avoid avoidReason) balancer.Request {
 	return balancer.Request{
-		Key: s.Account.Key, Kind: s.Kind, Tried: s.tried, Held: !s.holdUntil.IsZero(), Claim: s.Account.Claim,
+		Key: s.Account.Key, Kind: s.Kind, Tried: s.avoid.ids(avoid), Held: !s.holdUntil.IsZero(), Claim: s.Account.Claim,
 		Own: s.resuming() || s.primary != "",
 	}
 }
 
 // skip returns an attempt to the balancer without sending it. The upstream counts as tried, so it
-// is chosen again only after [retryState.hold] has waited and cleared that list.
+// is chosen again only after [retryState.hold] has waited.
 func (s *retryState) skip(c *choice) {
 	c.release()
-	s.tried = append(s.tried, c.ID())
+	s.avoid.add(wasTried, c.ID())
 }
 
 // hold finds an upstream when the balancer has none left. It first falls back to the kubeconfig's
 // server, where kubectl proxy would send the request. After that, it waits for an upstream to come
 // back. The caller has checked that the request may be sent again.
 func (s *retryState) hold() choice {
-	if s.after.set {
-		s.holdUntil = s.after.until
-	} else if s.holdUntil.IsZero() {
-		s.holdUntil = time.Now().Add(s.Cluster.Pool.Config().Retry.HoldWhenAllDown)
+	if s.holdUntil.IsZero() {
+		s.avoid.forget(wasFallback)
+		s.holdUntil = cmp.Or(s.after.until, time.Now().Add(s.Cluster.Pool.Config().Retry.HoldWhenAllDown))
 	}
 	if c := s.pickFallback(); c.ok {
 		return c
@@ -90,7 +88,7 @@ func (s *retryState) hold() choice {
 		case <-ctx.Done():
 			return choice{}
 		}
-		s.tried = s.tried[:0]
+		s.avoid.forget(wasTried)
 		if c := s.pick(); c.ok {
 			return c
 		}
@@ -126,10 +124,9 @@ func (s *retryState) pickFallback() (c choice) {
 	if s.downstreamAttempt().Others {
 		return c
 	}
-	request := s.balancerRequest()
-	request.Tried = slices.Concat(request.Tried, s.fallbacks)
-	if c.Attempt, c.ok = s.Cluster.LastTry(request); c.ok {
-		c.fallback, s.fallbacks = true, append(s.fallbacks, c.ID())
+	if c.Attempt, c.ok = s.Cluster.LastTry(s.balancerRequest(byFallback)); c.ok {
+		c.fallback = true
+		s.avoid.add(wasFallback, c.ID())
 	}
 	return c
 }

@@ -64,8 +64,8 @@ func (x *exchange) noteRefusal() {
 
 // expectsRefusal reports whether an upstream is known to refuse the request's credential.
 func (x *exchange) expectsRefusal(u *upstream.Upstream) bool {
-	if len(x.retry.refusing) > 0 {
-		return slices.Contains(x.retry.refusing, u.ID)
+	if refusing := x.retry.avoid.ids(refusesCredential); refusing != nil {
+		return slices.Contains(refusing, u.ID)
 	}
 	return x.Cluster.refusals.expected(x.Sender.Credentials(), x.Lease)
 }

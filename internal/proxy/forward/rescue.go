@@ -90,7 +90,7 @@ func (x *exchange) awaitAlternative() choice {
 		if starting := x.Cluster.comparisonHooks.Starting; starting != nil {
 			until, changed = starting(id)
 		}
-		if c := x.retry.pickAlternative(id, x.retry.failed); c.ok || !time.Now().Before(until) {
+		if c := x.retry.pickAlternative(id, byRescue); c.ok || !time.Now().Before(until) {
 			return c
 		}
 		select {

@@ -34,7 +34,7 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 		x.discardForRetry(reason)
 		return s.pick(), true
 	case actionRetryOrHold, actionRetryOrStop:
-		s.tried = append(s.tried, x.at.ID())
+		s.avoid.add(wasTried, x.at.ID())
 	}
 	next = s.pick()
 	if !next.ok && action == actionRetryOrStop || !s.chargeRetry(&x.at, firstReset) {

@@ -50,7 +50,6 @@ type retryInput struct {
 type retryHistory struct {
 	since     time.Time // the start of retryWindow
 	holdUntil time.Time // the end of the wait for an upstream; zero if the request was never held
-	fallbacks []string  // upstreams that were tried as a fallback
 	primary   string    // the client's upstream, if the request has gone to a secondary
 
 	retries        int  // retries and hedges that count against retry.maxAttempts
@@ -125,7 +124,7 @@ func decideRetry(in retryInput, h retryHistory) (action retryAction, reason stri
 
 // restart begins a new retry window, with new fallbacks and a new hold.
 func (h *retryHistory) restart(now time.Time) {
-	h.since, h.holdUntil, h.fallbacks = now, time.Time{}, nil
+	h.since, h.holdUntil = now, time.Time{}
 }
 
 // hasAttemptsLeft reports whether the limits on attempts allow another one. A free attempt is allowed

@@ -110,7 +110,7 @@ func serverBack(in *retryInput, _ *retryHistory)   { in.recovered = true }
 func watchGot4xx(in *retryInput, _ *retryHistory)  { in.watchRejected = true }
 func windowOver(_ *retryInput, h *retryHistory)    { h.since = ago(retryWindow) }
 func windowNew(_ *retryInput, h *retryHistory)     { h.since = decisionTime }
-func wasHeld(_ *retryInput, h *retryHistory)       { h.holdUntil, h.fallbacks = decisionTime, []string{"a"} }
+func wasHeld(_ *retryInput, h *retryHistory)       { h.holdUntil = decisionTime }
 func retried(_ *retryInput, h *retryHistory)       { h.retries++ }
 func repeated(_ *retryInput, h *retryHistory)      { h.repeats++ }
 func wasReset(_ *retryInput, h *retryHistory)      { h.wasReset = true }

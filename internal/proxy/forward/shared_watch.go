@@ -42,7 +42,9 @@ func (s *sharedWatch) join(x *exchange, next *choice) (moved bool) {
 		return false
 	}
 	for at := s.seat.Meet(next.ID(), ""); at != next.ID(); at = s.seat.Meet(next.ID(), at) {
-		request := balancer.Request{Kind: x.Kind, Tried: x.retry.tried, Own: x.retry.resuming(), Claim: x.Account.Claim}
+		request := balancer.Request{
+			Kind: x.Kind, Tried: x.retry.avoid.ids(byBalancer), Own: x.retry.resuming(), Claim: x.Account.Claim,
+		}
 		if there, ok := c.Pool.PickMember(at, request); ok {
 			next.release()
 			*next = choice{Attempt: there, ok: true, final: true}

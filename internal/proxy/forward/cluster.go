@@ -88,9 +88,8 @@ type Cluster struct {
 	refusals    refusals
 	retired     atomic.Pointer[flight.EndedError]
 
-	comparisons      comparisonTable
-	comparisonHooks  ComparisonHooks
-	credentialChecks credentialChecks
+	comparisons     comparisonTable
+	comparisonHooks ComparisonHooks
 }
 
 // Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.

@@ -8,7 +8,7 @@
 // response.go and upgrade.go then pass the response on, or failure.go makes an error response.
 //
 // An error that only one server may give is compared with another server's response: see comparison.go
-// and disputed_credential.go.
+// and refusals.go.
 //
 // A watch or a followed log may need that loop more than once, and long after its handler has
 // returned. Package resume runs the loop through a [Source].

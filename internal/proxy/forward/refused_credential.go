@@ -2,9 +2,15 @@ package forward
 
 import (
 	"net/http"
+	"slices"
+	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
+
+// This file is the retry loop's side of a 401. [refusals] owns what the cluster remembers of it.
 
 // flowSchemaHeader is set by the API server's priority and fairness filter, which runs after
 // authentication. A response with this header therefore shows that the credential was accepted.
@@ -50,4 +56,45 @@ func (x *exchange) renewLease() bool {
 	}
 	x.Lease, x.out.scheme = lease, ""
 	return true
+}
+
+// noteRefusal records what the current attempt's response shows about its credential.
+func (x *exchange) noteRefusal() {
+	status := x.at.resp.StatusCode
+	othersRefusal := status == http.StatusUnauthorized && x.at.outcome != outcomeUnauthorized // such as a webhook's
+	if x.out.injected && !x.shared.joined && !othersRefusal {
+		x.Cluster.refusals.note(x.Sender.Credentials(), x.Lease, x.at.sent, status)
+	}
+}
+
+// expectsRefusal reports whether an upstream is known to refuse the request's credential.
+func (x *exchange) expectsRefusal(u *upstream.Upstream) bool {
+	if refusing := x.retry.avoid.ids(refusesCredential); refusing != nil {
+		return slices.Contains(refusing, u.ID)
+	}
+	return x.Cluster.refusals.expected(x.Sender.Credentials(), x.Lease)
+}
+
+// retryRefused chooses a server that accepts the credential that the current attempt's server has refused. A
+// request of any method may go there, because it was not processed.
+func (x *exchange) retryRefused() (next choice, more bool) {
+	s, from := &x.retry, x.at.ID()
+	if x.at.outcome != outcomeUnauthorized || !x.Body.rewindable() {
+		return choice{}, false
+	}
+	s.avoid.add(wasTried, from)
+	if next = x.Cluster.pickAccepting(x.HTTP.Context(), x.Sender.Credentials(), from, s.balancerRequest(byBalancer)); next.ok {
+		x.discardForRetry(outcomeUnauthorized.label)
+		if accepting, _ := Dispute(x.Cluster, configured(x.Sender.Credentials())); slices.Contains(accepting, next.ID()) {
+			s.moveWithCredential(from, next.ID())
+		}
+	}
+	return next, next.ok
+}
+
+// moveWithCredential moves the client from a server that refuses its credential.
+func (r *Request) moveWithCredential(from, to string) {
+	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.allowMove(r.Account.Key, time.Now()) {
+		r.move(from, to, serverError{http.StatusUnauthorized, "the server refuses a credential that another accepts"})
+	}
 }

@@ -48,7 +48,7 @@ var mutants = []mutant{
 	},
 	{
 		"writes stay at the one server that fails them",
-		"internal/proxy/forward/comparison_decision.go", "\t\th.steer = true\n", "\t\th.steer = !planted(@)\n",
+		"internal/proxy/steering/decision.go", "\t\th.steer = true\n", "\t\th.steer = !planted(@)\n",
 		"partial failure",
 	},
 

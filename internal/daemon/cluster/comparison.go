@@ -63,7 +63,7 @@ func (c *Cluster) onMove(m forward.Move) {
 
 // failing returns an upstream's mark for the status, or nil.
 func (c *Cluster) failing(id string) *admin.FailingStatus {
-	if f, ok := forward.FailingAt(c.route, id); ok {
+	if f, ok := forward.Comparisons(c.route).FailingAt(id); ok {
 		return &admin.FailingStatus{Kind: f.Kind, Code: f.Code, Until: f.Until.UTC()}
 	}
 	return nil
@@ -72,7 +72,7 @@ func (c *Cluster) failing(id string) *admin.FailingStatus {
 // reportFailing updates the metric of an upstream's mark, and logs a new mark. It is also called after each
 // probe, because a mark expires without an event.
 func (c *Cluster) reportFailing(id string) {
-	f, failing := forward.FailingAt(c.route, id)
+	f, failing := forward.Comparisons(c.route).FailingAt(id)
 	c.metrics.Upstream(c.name, id).Failing(failing)
 	if m := c.member(id); m != nil && !m.failing.Swap(failing) && failing {
 		c.log.Warn("API server fails requests that another one serves", zap.String("upstream", id),

@@ -176,7 +176,7 @@ func (t *serverTests) pass(m *member, r testRead) {
 	m.test.failed = m.test.failed && !repaired
 	t.mu.Unlock()
 	if repaired { // under the sticky policy, no client comes back to find that out
-		forward.EndFailing(t.cluster.route, m.upstream.ID)
+		forward.Comparisons(t.cluster.route).EndFailing(m.upstream.ID)
 	}
 	t.cluster.pool.HalfOpenResult(m.upstream.ID, true)
 }

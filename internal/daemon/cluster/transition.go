@@ -63,7 +63,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
 	} else if t.From == health.Down { // it starts afresh, as its breaker does
-		forward.EndFailing(c.route, t.ID)
+		forward.Comparisons(c.route).EndFailing(t.ID)
 	}
 	if !m.retained || t.To != health.Ready {
 		c.probeRetained()

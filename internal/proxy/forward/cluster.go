@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/fairshare"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
@@ -88,7 +89,7 @@ type Cluster struct {
 	refusals    refusals
 	retired     atomic.Pointer[flight.EndedError]
 
-	comparisons     comparisonTable
+	comparisons     steering.Table
 	comparisonHooks ComparisonHooks
 }
 

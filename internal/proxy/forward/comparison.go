@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -16,7 +17,7 @@ import (
 //   - A failed read is sent to another server at once. If it succeeds there, it is "rescued" (rescue.go).
 //   - The client's next request of the same kind is "steered" to another server, whose response is final.
 //
-// server_error.go says which errors are compared, [decideComparison] decides, and [comparisonTable] remembers.
+// server_error.go says which errors are compared, [decideComparison] decides, and [steering.Table] remembers.
 // This file connects them with the retry loop.
 
 // ComparisonHooks connect the comparison of servers with the cluster's owner. Each may be nil.
@@ -45,14 +46,17 @@ type Move struct {
 // SetComparisonHooks must be called before the cluster's first request.
 func SetComparisonHooks(c *Cluster, h ComparisonHooks) { c.comparisonHooks = h }
 
+// Comparisons returns what a cluster remembers of its servers' errors.
+func Comparisons(c *Cluster) *steering.Table { return &c.comparisons }
+
 // comparison is the state of one run of the retry loop.
 type comparison struct {
 	steeredFrom string
 
-	firstError balancer.Attempt[*upstream.Upstream] // the first attempt that got a [serverError]
+	firstError balancer.Attempt[*upstream.Upstream] // the first attempt that got a [steering.ServerError]
 	hasError   bool                                 // there is such an attempt
 	counted    bool                                 // its breaker counts it even without a rescue
-	resend     bool                                 // [comparisonActions.resend] for the latest attempt
+	resend     bool                                 // [steering.Actions.resend] for the latest attempt
 	rescuing   bool                                 // the current attempt is that of [exchange.rescue]
 }
 
@@ -60,17 +64,15 @@ type comparison struct {
 func (x *exchange) beginComparison() {
 	s := &x.retry
 	s.avoid.add(refusesCredential, x.Cluster.serversRefusing(x.Sender.Credentials())...)
-	known, rescued := x.Cluster.comparisons.lookup(x.Request)
-	if known != nil {
-		s.avoid.add(failedKind, known.failed...)
-	}
+	known := x.Cluster.comparisons.Lookup(x.Account.Key, x.requestKind())
+	s.avoid.add(failedKind, known.Failed...)
 	switch failedAt := s.avoid.ids(failedRequest); {
 	case len(failedAt) > 0 && (x.responseBegun() || !x.isRead()): // a resumed stream, or a repeated write
 		s.avoid.add(steeredAway, failedAt...)
-	case known != nil && known.steer:
-		s.avoid.add(steeredAway, known.failed...)
-	case rescued != nil && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim): // this read could not be rescued
-		s.avoid.add(steeredAway, rescued.failed...)
+	case known.Steered != nil:
+		s.avoid.add(steeredAway, known.Steered...)
+	case known.Rescued != nil && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim): // this read could not be rescued
+		s.avoid.add(steeredAway, known.Rescued...)
 	}
 }
 
@@ -122,7 +124,7 @@ func (x *exchange) compareAttempt() {
 	}
 }
 
-func (x *exchange) noteError(e serverError) {
+func (x *exchange) noteError(e steering.ServerError) {
 	s, at := &x.retry, &x.at
 	if s.avoid.add(failedRequest, at.ID()); x.responseBegun() && at.tunnel == nil {
 		return // package resume has its own search for a server
@@ -131,22 +133,22 @@ func (x *exchange) noteError(e serverError) {
 		repeated := x.Account.Client != nil && at.Value().FailedLast(*x.Account.Client)
 		s.firstError, s.hasError, s.counted = at.Attempt, true, at.outcome.breaker == balancer.Failure && !repeated
 	}
-	resendable := e.failedAdmission() // only [Write.RepeatAfterWebhookError] sends it
+	resendable := failedAdmission(e) // only [Write.RepeatAfterWebhookError] sends it
 	if x.isRead() {
 		resendable = at.latency <= rescueTimeout && at.outcome != outcomeColdCache && x.Body.empty()
 	}
-	do, h := x.applyEvent(comparisonInput{
-		event: eventError, err: e, resendable: resendable && firstValue(at.resp.Header, "Retry-After") == "",
-		others: x.Cluster.alternatives(at.ID(), balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim}),
+	do := x.applyEvent(steering.Input{
+		Event: steering.EventError, Err: e, Resendable: resendable && firstValue(at.resp.Header, "Retry-After") == "",
+		Others: x.Cluster.alternatives(at.ID(), balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim}),
 	})
-	s.resend = do.resend
+	s.resend = do.Resend
 	s.avoid.forget(failedKind)
-	s.avoid.add(failedKind, h.failed...)
+	s.avoid.add(failedKind, do.Failed...)
 }
 
-func (x *exchange) applyEvent(in comparisonInput) (comparisonActions, kindHistory) {
-	in.upstream, in.now, in.steered, in.sticky = x.at.ID(), time.Now(), x.retry.steeredFrom != "", x.sticky()
-	return x.Cluster.comparisons.apply(x.Account.Key, x.requestKind(), in)
+func (x *exchange) applyEvent(in steering.Input) steering.Actions {
+	in.Upstream, in.Now, in.Steered, in.Sticky = x.at.ID(), time.Now(), x.retry.steeredFrom != "", x.sticky()
+	return x.Cluster.comparisons.Apply(x.Account.Key, x.requestKind(), in)
 }
 
 // succeeded reports whether the attempt has a response that is not an error.
@@ -163,9 +165,9 @@ func (x *exchange) endComparison() {
 	case succeeded:
 		x.noteSuccess()
 	case x.retry.hasError:
-		x.applyEvent(comparisonInput{event: eventNotRescued})
+		x.applyEvent(steering.Input{Event: steering.EventNotRescued})
 	case x.retry.steeredFrom != "":
-		x.applyEvent(comparisonInput{event: eventSteeredInVain, clientError: x.at.err == nil && clientError(x.at.resp)})
+		x.applyEvent(steering.Input{Event: steering.EventSteeredInVain, ClientError: x.at.err == nil && clientError(x.at.resp)})
 	}
 }
 
@@ -180,7 +182,7 @@ func (x *exchange) endExecComparison() {
 	case x.at.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()):
 	case x.at.tunnelError != nil:
 		x.noteError(*x.at.tunnelError)
-		x.applyEvent(comparisonInput{event: eventNotRescued})
+		x.applyEvent(steering.Input{Event: steering.EventNotRescued})
 	case x.Result.Bytes >= int64(execStatusLen):
 		x.noteSuccess()
 	}
@@ -191,22 +193,22 @@ func (x *exchange) noteSuccess() {
 	if !s.hasError && s.steeredFrom == "" && !s.avoid.has(x.Result.Upstream, failedKind) {
 		return // the fast path: decideComparison would change nothing
 	}
-	do, h := x.applyEvent(comparisonInput{event: eventSuccess, rescued: s.hasError})
+	do := x.applyEvent(steering.Input{Event: steering.EventSuccess, Rescued: s.hasError})
 	from := s.steeredFrom
 	if s.hasError {
 		from = cmp.Or(from, s.firstError.ID())
 	}
-	if do.move {
-		x.move(from, x.at.ID(), h.lastError)
+	if do.Move {
+		x.move(from, x.at.ID(), do.Err)
 	}
 	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not open a breaker.
-	if do.rescued && x.isBuiltin() && !x.Target.ReachesBeyond() {
-		x.countRescue(h.lastError)
+	if do.Rescued && x.isBuiltin() && !x.Target.ReachesBeyond() {
+		x.countRescue(do.Err)
 	}
 }
 
 // countRescue reports a rescued read to the breaker of the server that has failed it.
-func (x *exchange) countRescue(e serverError) {
+func (x *exchange) countRescue(e steering.ServerError) {
 	pool, first := x.Cluster.Pool, x.retry.firstError
 	if !x.retry.counted {
 		failed := pool.Again(first, x.Kind)
@@ -214,14 +216,24 @@ func (x *exchange) countRescue(e serverError) {
 		failed.Done()
 	}
 	if state, _ := pool.Breaker(first.ID()); state == balancer.BreakerOpen {
-		x.Cluster.comparisons.breakerOpened(first.ID(), x.requestKind(), e, time.Now())
+		x.Cluster.comparisons.BreakerOpened(first.ID(), x.requestKind(), e, time.Now())
 	}
 }
 
 // move binds the client to another upstream, and reports that. It does nothing if the client has already left.
-func (r *Request) move(from, to string, e serverError) {
+func (r *Request) move(from, to string, e steering.ServerError) {
 	moved := !r.sticky() || r.Cluster.Pool.Rebind(r.Account.Key, from, to)
 	if f := r.Cluster.comparisonHooks.Moved; moved && f != nil {
-		f(Move{r.Account.name(), from, to, r.requestKind().String(), e.code, e.message})
+		f(Move{r.Account.name(), from, to, r.requestKind().String(), e.Code, e.Message})
+	}
+}
+
+func (r *Request) requestKind() steering.Kind {
+	t := &r.Target
+	if !t.IsResource || t.ReachesBeyond() {
+		return steering.Kind{Path: r.Path}
+	}
+	return steering.Kind{
+		Verb: t.Verb, Group: t.Group, Version: t.Version, Resource: t.Resource, Subresource: t.Subresource, Namespace: t.Namespace,
 	}
 }

@@ -151,7 +151,7 @@ func (c *compared) wantNamed(failing, open string) {
 	c.t.Helper()
 	var gotFailing, gotOpen string
 	for _, m := range c.Pool.Status() {
-		if _, ok := forward.FailingAt(c.Cluster, m.ID); ok {
+		if _, ok := forward.Comparisons(c.Cluster).FailingAt(m.ID); ok {
 			gotFailing += m.ID[:1]
 		}
 		if m.Breaker != balancer.BreakerClosed {

@@ -7,18 +7,19 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 )
 
 func TestAMarkNamesTheKindAndExpires(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
 		c.fail("a", internalError("broken"))
 		c.want("ann", listWidgets, fiveRescues)
-		want := forward.Failing{
+		want := steering.Failing{
 			Kind: "list widgets.example.com in namespace web", Code: 500, Message: "broken",
 			Until: time.Now().Add(10 * time.Minute),
 		}
 		<-time.After(10*time.Minute - time.Second)
-		if got, _ := forward.FailingAt(c.Cluster, upstreamID('a')); got != want {
+		if got, _ := forward.Comparisons(c.Cluster).FailingAt(upstreamID('a')); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		<-time.After(time.Second)

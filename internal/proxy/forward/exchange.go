@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/target"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -58,7 +59,7 @@ type attempt struct {
 	latency  time.Duration       // the time from sending to the response headers; negative if none arrived
 	outcome  outcome
 
-	tunnelError *serverError // see [kubeletError]
+	tunnelError *steering.ServerError // see [kubeletError]
 }
 
 // breakerOutcome returns what the circuit breaker counts for the attempt.

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -94,7 +95,9 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 
 // moveWithCredential moves the client from a server that refuses its credential.
 func (r *Request) moveWithCredential(from, to string) {
-	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.allowMove(r.Account.Key, time.Now()) {
-		r.move(from, to, serverError{http.StatusUnauthorized, "the server refuses a credential that another accepts"})
+	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.AllowMove(r.Account.Key, time.Now()) {
+		r.move(from, to, steering.ServerError{
+			Code: http.StatusUnauthorized, Message: "the server refuses a credential that another accepts",
+		})
 	}
 }

@@ -8,6 +8,10 @@ import (
 	"go.uber.org/zap"
 )
 
+// rescueTimeout is how long another server has to respond to a failed read. A read whose error took longer
+// than this is not sent again.
+const rescueTimeout = 2 * time.Second
+
 var errRescueTimeout = errors.New("the second API server does not respond in time")
 
 // rescue sends a read that has got a server error to other servers, for as long as [decideComparison] asks

@@ -11,15 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
-
-// serverError is an error response that another API server might not give.
-type serverError struct {
-	code    int
-	message string
-}
 
 // The texts by which an error shows its cause.
 var (
@@ -44,7 +39,7 @@ func containsAny(body []byte, texts []string) bool {
 }
 
 // comparableError returns the current attempt's error, if it is worth comparing with another server's response.
-func (x *exchange) comparableError() (e serverError, ok bool) {
+func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	o, resp := x.at.outcome, x.at.resp
 	if o != outcomeServerError && o != outcomeUnavailable && o != outcomeColdCache ||
 		!x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
@@ -69,7 +64,7 @@ func (x *exchange) comparableError() (e serverError, ok bool) {
 	return newServerError(resp.StatusCode, body), true
 }
 
-// maxComparedPath bounds the size of a [requestKind]. Valid names give paths of up to about 700 bytes.
+// maxComparedPath bounds the size of a [steering.Kind]. Valid names give paths of up to about 700 bytes.
 const maxComparedPath = 1024
 
 // comparable reports whether an error in response to the request can say something about the API server.
@@ -86,7 +81,7 @@ func (r *Request) comparable() bool {
 var urlQuery = regexp.MustCompile(`\?[^\s"]+`)
 
 // newServerError reads the message from the start of a body: a Status as JSON or protobuf, or plain text.
-func newServerError(code int, body []byte) serverError {
+func newServerError(code int, body []byte) steering.ServerError {
 	const maxMessage = 300
 	var status metav1.Status
 	var wrapped runtime.Unknown
@@ -99,14 +94,14 @@ func newServerError(code int, body []byte) serverError {
 		status.Message = string(body)
 	}
 	text := urlQuery.ReplaceAllString(strings.TrimSpace(status.Message), "")
-	return serverError{code, message.Cut(message.OneLine(text), maxMessage)}
+	return steering.ServerError{Code: code, Message: message.Cut(message.OneLine(text), maxMessage)}
 }
 
 // failedAdmission recognises the API server's own response to a write for which it could not call an
 // admission webhook. Nothing was stored then. A webhook's own denial begins with other words.
-func (e serverError) failedAdmission() bool {
-	return e.code == http.StatusInternalServerError &&
-		strings.HasPrefix(e.message, "Internal error occurred: failed calling webhook ")
+func failedAdmission(e steering.ServerError) bool {
+	return e.Code == http.StatusInternalServerError &&
+		strings.HasPrefix(e.Message, "Internal error occurred: failed calling webhook ")
 }
 
 // execStatusLen is the least that a server sends over a WebSocket to report a command's result.
@@ -116,7 +111,7 @@ const execStatusLen = len(`{"metadata":{},"status":"Success"}`)
 // 1.30, the API server responds with 101 before it dials the kubelet, and reports a failure on channel 3.
 //
 // Source: k8s.io/apiserver, pkg/util/proxy/streamtranslator.go.
-func kubeletError(frames []byte) *serverError {
+func kubeletError(frames []byte) *steering.ServerError {
 	const start = "\x03" + `{"metadata":{},"status":"Failure","message":"Internal error occurred: error sending request`
 	i := bytes.Index(frames, []byte(start))
 	if i < 0 {

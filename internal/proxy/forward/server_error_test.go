@@ -7,6 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 )
 
 func TestTheMessageOfAServerError(t *testing.T) {
@@ -18,7 +20,7 @@ func TestTheMessageOfAServerError(t *testing.T) {
 		"bad gateway\n":                        "bad gateway",
 		`{"message":"Post \"https://node/exec/a/b/c?command=login\u0026command=hunter2\": refused"}`: `Post "https://node/exec/a/b/c": refused`,
 	} {
-		if got := newServerError(500, []byte(body)).message; got != want {
+		if got := newServerError(500, []byte(body)).Message; got != want {
 			t.Errorf("%q has the message %q, want %q", body, got, want)
 		}
 	}
@@ -29,9 +31,9 @@ func FuzzServerError(f *testing.F) {
 	f.Add([]byte("k8s\x00\x12\x03\x1a\x01\xff"))
 	f.Add([]byte(strings.Repeat("ü", 500)))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, e := range []*serverError{new(newServerError(500, body)), kubeletError(body)} {
-			if e != nil && (len(e.message) > 310 || !utf8.ValidString(e.message) || strings.ContainsAny(e.message, "\n\x1b")) {
-				t.Errorf("the message %q is not one short line", e.message)
+		for _, e := range []*steering.ServerError{new(newServerError(500, body)), kubeletError(body)} {
+			if e != nil && (len(e.Message) > 310 || !utf8.ValidString(e.Message) || strings.ContainsAny(e.Message, "\n\x1b")) {
+				t.Errorf("the message %q is not one short line", e.Message)
 			}
 		}
 	})

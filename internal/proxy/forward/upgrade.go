@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/frame"
@@ -146,7 +147,7 @@ type direction struct {
 	frames *frame.WebSocket // tracks frame boundaries; nil if they are not needed
 
 	findsError   bool // kubeletError is wanted
-	kubeletError *serverError
+	kubeletError *steering.ServerError
 }
 
 // pass copies until either side or ctx ends.

@@ -1,4 +1,4 @@
-package forward
+package steering
 
 import (
 	"maps"
@@ -22,38 +22,38 @@ type Failing struct {
 }
 
 type failingMark struct {
-	kind  requestKind
-	err   serverError
+	kind  Kind
+	err   ServerError
 	until time.Time
 }
 
 // move records that a client has left an upstream.
 type move struct {
 	client, upstream string
-	kind             requestKind
+	kind             Kind
 	at               time.Time
 }
 
 // FailingAt returns the mark of an upstream, if it has one.
-func FailingAt(c *Cluster, upstream string) (f Failing, ok bool) {
-	c.comparisons.mu.Lock()
-	mark := c.comparisons.marks[upstream]
-	c.comparisons.mu.Unlock()
+func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
+	t.mu.Lock()
+	mark := t.marks[upstream]
+	t.mu.Unlock()
 	if !time.Now().Before(mark.until) {
 		return f, false
 	}
-	return Failing{mark.kind.String(), mark.err.code, mark.err.message, mark.until}, true
+	return Failing{mark.kind.String(), mark.err.Code, mark.err.Message, mark.until}, true
 }
 
 // EndFailing removes the mark of an upstream that was repaired.
-func EndFailing(c *Cluster, upstream string) {
-	c.comparisons.mu.Lock()
-	defer c.comparisons.mu.Unlock()
-	delete(c.comparisons.marks, upstream)
+func (t *Table) EndFailing(upstream string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.marks, upstream)
 }
 
 // weighEvidence may mark a server after a client's rescue or move. t.mu is held.
-func (t *comparisonTable) weighEvidence(client string, e *kindEntry, moved bool, now time.Time) {
+func (t *Table) weighEvidence(client string, e *kindEntry, moved bool, now time.Time) {
 	upstream, rescued := e.failed[0], e.rescues >= rescuesToMove
 	if !moved && !rescued || t.failedElsewhere(e.kind, upstream, now) {
 		return
@@ -63,9 +63,9 @@ func (t *comparisonTable) weighEvidence(client string, e *kindEntry, moved bool,
 	}
 }
 
-// breakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
+// BreakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
 // before one of them has had enough rescues of one kind, so all rescues from that server count.
-func (t *comparisonTable) breakerOpened(upstream string, kind requestKind, e serverError, now time.Time) {
+func (t *Table) BreakerOpened(upstream string, kind Kind, e ServerError, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	rescues := 0
@@ -82,7 +82,7 @@ func (t *comparisonTable) breakerOpened(upstream string, kind requestKind, e ser
 }
 
 // failedElsewhere reports whether another server has recently failed a kind, for any client.
-func (t *comparisonTable) failedElsewhere(kind requestKind, upstream string, now time.Time) bool {
+func (t *Table) failedElsewhere(kind Kind, upstream string, now time.Time) bool {
 	for _, c := range t.clients.Range {
 		if seen := c.(*clientHistory).find(kind, now); seen != nil {
 			for id, at := range seen.errorTimes {
@@ -96,7 +96,7 @@ func (t *comparisonTable) failedElsewhere(kind requestKind, upstream string, now
 }
 
 // mark replaces an upstream's mark. t.mu is held.
-func (t *comparisonTable) mark(upstream string, kind requestKind, e serverError, now time.Time) {
+func (t *Table) mark(upstream string, kind Kind, e ServerError, now time.Time) {
 	if t.marks == nil {
 		t.marks = map[string]failingMark{}
 	}
@@ -106,7 +106,7 @@ func (t *comparisonTable) mark(upstream string, kind requestKind, e serverError,
 
 // addMove records a move, and returns how many clients have recently left its upstream for its kind. It ignores
 // a move whose error came before such a move, because one outage of all servers could explain both. t.mu is held.
-func (t *comparisonTable) addMove(m move, errorAt time.Time) (clients int) {
+func (t *Table) addMove(m move, errorAt time.Time) (clients int) {
 	t.moves = slices.DeleteFunc(t.moves, func(old move) bool {
 		return old.client == m.client || m.at.Sub(old.at) >= errorMemory
 	})
@@ -123,7 +123,7 @@ func (t *comparisonTable) addMove(m move, errorAt time.Time) (clients int) {
 }
 
 // withdrawMarks drops the evidence against other servers for a kind that an upstream has just failed. t.mu is held.
-func (t *comparisonTable) withdrawMarks(kind requestKind, upstream string) {
+func (t *Table) withdrawMarks(kind Kind, upstream string) {
 	maps.DeleteFunc(t.marks, func(id string, m failingMark) bool { return m.kind == kind && id != upstream })
 	t.moves = slices.DeleteFunc(t.moves, func(m move) bool { return m.kind == kind && m.upstream != upstream })
 }

@@ -1,4 +1,4 @@
-package forward
+package steering
 
 import (
 	"path"
@@ -18,44 +18,36 @@ const (
 	maxComparedClients = 4096
 )
 
-// requestKind is a class of requests that a server probably fails alike. It has either a path or the other
+// Kind is a class of requests that a server probably fails alike. It has either a path or the other
 // fields. Each pod's logs and sessions are kinds of their own, because they depend on its node.
-type requestKind struct {
-	verb, group, version, resource, subresource, namespace string
-	path                                                   string
-}
-
-func (r *Request) requestKind() requestKind {
-	t := &r.Target
-	if !t.IsResource || t.ReachesBeyond() {
-		return requestKind{path: r.Path}
-	}
-	return requestKind{t.Verb, t.Group, t.Version, t.Resource, t.Subresource, t.Namespace, ""}
+type Kind struct {
+	Verb, Group, Version, Resource, Subresource, Namespace string
+	Path                                                   string
 }
 
 // clone returns a kind that shares no memory with its request's headers.
-func (k requestKind) clone() requestKind {
-	for _, s := range []*string{&k.verb, &k.group, &k.version, &k.resource, &k.subresource, &k.namespace, &k.path} {
+func (k Kind) clone() Kind {
+	for _, s := range []*string{&k.Verb, &k.Group, &k.Version, &k.Resource, &k.Subresource, &k.Namespace, &k.Path} {
 		*s = strings.Clone(*s)
 	}
 	return k
 }
 
 // String returns the path, or a form such as "patch deployments.apps/scale in namespace web".
-func (k requestKind) String() string {
-	if k.path != "" {
-		return message.OneLine(k.path)
+func (k Kind) String() string {
+	if k.Path != "" {
+		return message.OneLine(k.Path)
 	}
-	text := k.verb + " " + path.Join(strings.TrimSuffix(k.resource+"."+k.group, "."), k.subresource)
-	if k.namespace != "" {
-		text += " in namespace " + k.namespace
+	text := k.Verb + " " + path.Join(strings.TrimSuffix(k.Resource+"."+k.Group, "."), k.Subresource)
+	if k.Namespace != "" {
+		text += " in namespace " + k.Namespace
 	}
 	return message.OneLine(text)
 }
 
-// comparisonTable owns what a cluster remembers of errors and their comparison. The zero value is ready to
+// Table owns what a cluster remembers of errors and their comparison. The zero value is ready to
 // use, and safe for concurrent use. Only changes take the lock.
-type comparisonTable struct {
+type Table struct {
 	clients sync.Map // *clientHistory by [Account.Key]
 
 	mu       sync.Mutex // serialises the changes of clients, and guards the rest
@@ -67,12 +59,12 @@ type comparisonTable struct {
 
 type clientHistory struct {
 	kinds   atomic.Pointer[[]*kindEntry] // never nil; the least recently changed first
-	movedAt time.Time                    // guarded by comparisonTable.mu
+	movedAt time.Time                    // guarded by Table.mu
 }
 
 // kindEntry does not change once it is in the table.
 type kindEntry struct {
-	kind requestKind
+	kind Kind
 	kindHistory
 }
 
@@ -84,25 +76,36 @@ func (e *kindEntry) evictable(now time.Time) bool {
 	return len(e.errorTimes) == 1 && !e.moved && (e.rescues > 0 || now.Sub(e.lastErrorAt) >= comparisonPause)
 }
 
-// lookup returns the history of a request's client and kind, and the history that suggests that the request will
-// need a rescue. For a new pod's log, that may be another pod's. Both may be nil. It neither locks nor allocates.
-func (t *comparisonTable) lookup(r *Request) (known, rescued *kindEntry) {
-	found, ok := t.clients.Load(r.Account.Key)
-	if !ok {
-		return nil, nil
-	}
-	c, now := found.(*clientHistory), time.Now()
-	known = c.find(r.requestKind(), now)
-	newLog := known == nil && r.Target.Subresource == "log"
-	for _, e := range *c.kinds.Load() {
-		if e.rescues > 0 && !e.expired(now) && (e == known || newLog && strings.HasSuffix(e.kind.path, "/log")) {
-			rescued = e
-		}
-	}
-	return known, rescued
+// Advice lists the upstreams that have failed a client's kind of request.
+type Advice struct {
+	Failed  []string // all of them
+	Steered []string // those from which requests are steered away
+	Rescued []string // those at which a read will probably need a rescue
 }
 
-func (c *clientHistory) find(kind requestKind, now time.Time) *kindEntry {
+// Lookup returns the advice for a request. It neither locks nor allocates.
+func (t *Table) Lookup(client string, kind Kind) (a Advice) {
+	found, ok := t.clients.Load(client)
+	if !ok {
+		return a
+	}
+	c, now := found.(*clientHistory), time.Now()
+	known := c.find(kind, now)
+	if known != nil {
+		if a.Failed = known.failed; known.steer {
+			a.Steered = known.failed
+		}
+	}
+	newLog := known == nil && strings.HasSuffix(kind.Path, "/log")
+	for _, e := range *c.kinds.Load() {
+		if e.rescues > 0 && !e.expired(now) && (e == known || newLog && strings.HasSuffix(e.kind.Path, "/log")) {
+			a.Rescued = e.failed
+		}
+	}
+	return a
+}
+
+func (c *clientHistory) find(kind Kind, now time.Time) *kindEntry {
 	for _, e := range *c.kinds.Load() {
 		if e.kind == kind && !e.expired(now) {
 			return e
@@ -111,49 +114,50 @@ func (c *clientHistory) find(kind requestKind, now time.Time) *kindEntry {
 	return nil
 }
 
-// apply runs [decideComparison] on the history of a client's kind, and stores the result. If there is no room
+// Apply runs [decideComparison] on the history of a client's kind, and stores the result. If there is no room
 // for a new kind, nothing follows the event.
-func (t *comparisonTable) apply(key string, kind requestKind, in comparisonInput) (comparisonActions, kindHistory) {
+func (t *Table) Apply(key string, kind Kind, in Input) Actions {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if in.event == eventError {
-		t.withdrawMarks(kind, in.upstream)
+	if in.Event == EventError {
+		t.withdrawMarks(kind, in.Upstream)
 	}
-	c := t.client(key, in.now)
+	c := t.client(key, in.Now)
 	if c == nil {
-		return comparisonActions{}, kindHistory{}
+		return Actions{}
 	}
-	old := c.find(kind, in.now)
+	old := c.find(kind, in.Now)
 	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(e *kindEntry) bool {
-		return e == old || e.expired(in.now)
+		return e == old || e.expired(in.Now)
 	})
-	evictable := func(e *kindEntry) bool { return e.evictable(in.now) }
+	evictable := func(e *kindEntry) bool { return e.evictable(in.Now) }
 	if i := slices.IndexFunc(kinds, evictable); len(kinds) == maxKinds && i >= 0 {
 		kinds = slices.Delete(kinds, i, i+1)
 	}
 	if old == nil {
-		if in.event != eventError || len(kinds) == maxKinds {
-			return comparisonActions{}, kindHistory{}
+		if in.Event != EventError || len(kinds) == maxKinds {
+			return Actions{}
 		}
 		old = &kindEntry{kind: kind.clone()}
 	}
-	in.mayMove = c.mayMove(in.now)
+	in.mayMove = c.mayMove(in.Now)
 	do, history := decideComparison(in, old.kindHistory)
 	entry := &kindEntry{old.kind, history}
 	c.kinds.Store(new(append(kinds, entry)))
-	if do.move {
-		c.movedAt = in.now
+	if do.Move {
+		c.movedAt = in.Now
 	}
-	if do.move || do.rescued {
-		t.weighEvidence(key, entry, do.move, in.now)
+	if do.Move || do.Rescued {
+		t.weighEvidence(key, entry, do.Move, in.Now)
 	}
-	return do, history
+	do.Failed, do.Err = history.failed, history.lastError
+	return do
 }
 
 func (c *clientHistory) mayMove(now time.Time) bool { return now.Sub(c.movedAt) >= moveInterval }
 
-// allowMove reports whether a client may move now for another reason than an event, and counts that move.
-func (t *comparisonTable) allowMove(key string, now time.Time) bool {
+// AllowMove reports whether a client may move now for another reason than an event, and counts that move.
+func (t *Table) AllowMove(key string, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.client(key, now)
@@ -165,7 +169,7 @@ func (t *comparisonTable) allowMove(key string, now time.Time) bool {
 }
 
 // client returns a client's history, which may be new. It returns nil if the table is full. t.mu is held.
-func (t *comparisonTable) client(key string, now time.Time) *clientHistory {
+func (t *Table) client(key string, now time.Time) *clientHistory {
 	if now.Sub(t.prunedAt) >= moveInterval {
 		t.prune(now)
 	}
@@ -183,7 +187,7 @@ func (t *comparisonTable) client(key string, now time.Time) *clientHistory {
 }
 
 // prune forgets the clients that have neither a recent error nor a recent move. t.mu is held.
-func (t *comparisonTable) prune(now time.Time) {
+func (t *Table) prune(now time.Time) {
 	t.prunedAt = now
 	for key, value := range t.clients.Range {
 		c := value.(*clientHistory)

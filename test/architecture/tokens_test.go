@@ -14,6 +14,7 @@ func TestCodeIsFinished(t *testing.T) {
 			switch n := n.(type) {
 			case *ast.CallExpr:
 				switch callee := call(n); {
+				case callee == "panic" && s.pkg == "internal/testing/incident": // net/http has no other way to abort a response
 				case callee == "panic" && !s.test && s.pkg != "internal/run/guard" && s.pkg != "internal/testing/pki": // both do so for tests
 					t.Errorf("%s: product code returns errors, it does not panic", s.at(n.Pos()))
 				case callee == "time.Sleep" && s.test && !synctest:

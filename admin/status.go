@@ -154,7 +154,7 @@ type UpstreamStatus struct {
 
 // FailingStatus says which requests an API server has failed.
 type FailingStatus struct {
-	Kind  string    `json:"kind"`           // such as "get secrets in namespace web", or a path
+	Kind  string    `json:"kind"`           // such as "get secrets", or a path
 	Code  int       `json:"code"`           // the HTTP status code
 	Until time.Time `json:"until,omitzero"` // when this expires, unless the server fails again
 }

@@ -9,8 +9,12 @@ import (
 // that are Ready, of the same version, not paused for the client, and not in r.Tried. The policy's choice is
 // first. Under the sticky policy it depends only on r.Key, so that a client uses one alternative at a time.
 func (p *Pool[T]) Alternatives(id string, r Request) []string {
-	now := p.clock.now()
-	candidates := unpaused(nil, untried(nil, p.current.Load().readyLike(id), &r), r.Claim, now)
+	s, now := p.current.Load(), p.clock.now()
+	ready := s.readyLike(id)
+	if r.AnyVersion {
+		ready = s.ready()
+	}
+	candidates := unpaused(nil, untried(nil, ready, &r), r.Claim, now)
 	candidates = slices.DeleteFunc(candidates, func(e *entry[T]) bool { return e.id == id })
 	if len(candidates) == 0 {
 		return nil
@@ -26,6 +30,16 @@ func (p *Pool[T]) Alternatives(id string, r Request) []string {
 		}
 	}
 	return ids
+}
+
+// ready returns the Ready members of all versions.
+func (s *snapshot[T]) ready() (entries []*entry[T]) {
+	for _, g := range s.groups {
+		if g.tier == tierReady {
+			entries = append(entries, g.entries...)
+		}
+	}
+	return entries
 }
 
 // readyLike returns the Ready members that have the version of the member id, or else of the pool.

@@ -82,6 +82,9 @@ func (s *snapshot[T]) candidates(buf []*entry[T], r *Request, now time.Duration)
 // It skips members that run an older Kubernetes version than clients may have seen, as long as an
 // up-to-date member is Ready: retrying the same member is safer than using an older API.
 func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
+	if r.AnyVersion {
+		return untried(buf, s.ready(), r)
+	}
 	for i := range s.groups {
 		g := &s.groups[i]
 		if g.older && !s.groups[0].older && s.groups[0].tier == tierReady {

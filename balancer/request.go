@@ -72,6 +72,8 @@ type Request struct {
 	// Passthrough is true for a client's whole TCP connection, which may stay at its member for months.
 	// Such connections are spread over the members even if each pool has only one of them.
 	Passthrough bool
+	// AnyVersion lets [Pool.Alternatives] and [Pool.PickMember] choose among the Ready members of all versions.
+	AnyVersion bool
 	// Claim is the client's share of the retry budget, or nil. It also identifies the client to
 	// [Pool.PauseFor].
 	Claim *Claim

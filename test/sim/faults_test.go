@@ -48,7 +48,7 @@ var mutants = []mutant{
 	},
 	{
 		"writes stay at the one server that fails them",
-		"internal/proxy/steering/decision.go", "\t\th.steer = true\n", "\t\th.steer = !planted(@)\n",
+		"internal/proxy/steering/decision.go", "\t\tf.steers = true\n", "\t\tf.steers = !planted(@)\n",
 		"partial failure",
 	},
 

@@ -64,9 +64,7 @@ func (c incidentCell) run(t *testing.T) {
 			s.inject(&c.fault, servers[:c.broken]...)
 		}
 		c.checkOutage(s, client, servers[:c.broken], servers[c.broken:])
-		if c.policy == balancer.PolicySticky { // steering keeps other clients away for ten minutes
-			c.checkRecovery(s, client, servers[:c.broken])
-		}
+		c.checkRecovery(s, client, servers[:c.broken])
 		if n := incident.RepeatedWrites(&servers[0].injector, &servers[1].injector, &servers[2].injector); n > 0 {
 			s.t.Errorf("%d writes arrived twice", n)
 		}

@@ -64,7 +64,7 @@ func (c *Cluster) onMove(m forward.Move) {
 // failing returns an upstream's mark for the status, or nil.
 func (c *Cluster) failing(id string) *admin.FailingStatus {
 	if f, ok := forward.Comparisons(c.route).FailingAt(id); ok {
-		return &admin.FailingStatus{Kind: f.Kind, Code: f.Code, Until: f.Until.UTC()}
+		return &admin.FailingStatus{Kind: f.Kind.String(), Code: f.Code, Until: f.Until.UTC()}
 	}
 	return nil
 }
@@ -76,6 +76,6 @@ func (c *Cluster) reportFailing(id string) {
 	c.metrics.Upstream(c.name, id).Failing(failing)
 	if m := c.member(id); m != nil && !m.failing.Swap(failing) && failing {
 		c.log.Warn("API server fails requests that another one serves", zap.String("upstream", id),
-			zap.String("kind", f.Kind), zap.Int("code", f.Code), zap.String("error", f.Message))
+			zap.String("kind", f.Kind.String()), zap.Int("code", f.Code), zap.String("error", f.Message))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
@@ -52,12 +54,30 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		// A daemon of v0.8.0 or earlier gives no cause.
 		facts = append(facts, "its circuit breaker is "+u.Breaker+" because "+cmp.Or(u.BreakerCause, "it failed requests"))
 	}
+	if u.State == "READY" && !u.Draining && (facts != nil || c.Failing) && onlyOlderBeside(c, u) {
+		facts = append(facts, "keeps all writes, because the other servers run an older version")
+		remedy = "if they fail there, drain it; the older version drops fields that it does not know"
+	}
 	if facts == nil && u.Draining {
 		remedy, facts = "after its maintenance, undrain it", []string{"is drained"}
 	}
 	if facts != nil {
 		r.add(severity, "upstreams", remedy, "API server %s of cluster %s %s", u.ID, c.Name, strings.Join(facts, "; "))
 	}
+}
+
+// onlyOlderBeside reports whether a server has the version in use, and the other READY ones have older versions.
+func onlyOlderBeside(c admin.ClusterStatus, u admin.UpstreamStatus) (older bool) {
+	own, err := version.ParseGeneric(u.APIVersion)
+	for _, other := range c.Upstreams {
+		if other.ID != u.ID && other.State == "READY" && err == nil && u.APIVersion == c.APIVersion {
+			order, _ := own.Compare(other.APIVersion) // 0 for an unknown version
+			if older = order > 0; !older {
+				break
+			}
+		}
+	}
+	return older
 }
 
 // plainHTTP adds a cluster to which a shared listener can send no credential.

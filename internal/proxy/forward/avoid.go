@@ -14,8 +14,6 @@ const (
 	refusesCredential
 	// It has recently failed this kind of request for this client.
 	failedKind
-	// The same, and so this request is steered away from it.
-	steeredAway
 	// It has responded to this request with a server error. Only this outlasts one run of the retry loop.
 	failedRequest
 )
@@ -25,10 +23,10 @@ const (
 	// The balancer moves a sticky client away from what it has to skip, so it is not given the other reasons.
 	byBalancer = wasTried
 	byFallback = wasTried | wasFallback
-	// Steering replaces the balancer's choice, if there is another server.
-	bySteering = wasTried | refusesCredential | steeredAway
-	byHedge    = wasTried | refusesCredential
-	byRescue   = wasTried | refusesCredential | failedKind
+	// A steered request, a rescue and a hedge are optional, and so avoid every server that may fail.
+	byComparison = wasTried | refusesCredential | failedKind | failedRequest
+	// A 401 is certain, so a server that has only failed the request's kind is better.
+	afterRefusal = wasTried | refusesCredential
 )
 
 // avoidList says which upstreams a request avoids, and why. It is empty for a request without errors.
@@ -69,4 +67,7 @@ func (l *avoidList) ids(why avoidReason) (ids []string) {
 	return ids
 }
 
-func (l *avoidList) has(id string, why avoidReason) bool { return slices.Contains(l.ids(why), id) }
+// has reports whether an upstream has any of the reasons. An empty id stands for any upstream.
+func (l *avoidList) has(id string, why avoidReason) bool {
+	return slices.ContainsFunc(*l, func(u avoidedUpstream) bool { return u.why&why != 0 && (u.id == id || id == "") })
+}

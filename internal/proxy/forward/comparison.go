@@ -1,7 +1,6 @@
 package forward
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"time"
@@ -11,14 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// A READY server may fail requests that the others serve, as when it cannot reach a webhook. The same error may
-// also come from all servers, and only a comparison tells the two apart. There are two ways to compare:
-//
-//   - A failed read is sent to another server at once. If it succeeds there, it is "rescued" (rescue.go).
-//   - The client's next request of the same kind is "steered" to another server, whose response is final.
-//
-// server_error.go says which errors are compared, [decideComparison] decides, and [steering.Table] remembers.
-// This file connects them with the retry loop.
+// This file connects the retry loop with package steering. server_error.go says which errors are compared.
 
 // ComparisonHooks connect the comparison of servers with the cluster's owner. Each may be nil.
 type ComparisonHooks struct {
@@ -51,48 +43,60 @@ func Comparisons(c *Cluster) *steering.Table { return &c.comparisons }
 
 // comparison is the state of one run of the retry loop.
 type comparison struct {
-	steeredFrom string
+	first        balancer.Attempt[*upstream.Upstream] // the first choice that has got a server error, or was replaced
+	compared     bool                                 // there is such a choice
+	counted      bool                                 // its breaker counts the error even without a rescue
+	steeredFrom  string
+	otherVersion bool // the request was sent to another Kubernetes version
+	resend       bool // the latest attempt's error allows a rescue, or the repeat of a write
+	rescuing     bool // the current attempt is that of [exchange.rescue]
+}
 
-	firstError balancer.Attempt[*upstream.Upstream] // the first attempt that got a [steering.ServerError]
-	hasError   bool                                 // there is such an attempt
-	counted    bool                                 // its breaker counts it even without a rescue
-	resend     bool                                 // [steering.Actions.resend] for the latest attempt
-	rescuing   bool                                 // the current attempt is that of [exchange.rescue]
+func (r *Request) steeringRequest() steering.Request {
+	t, s := &r.Target, steering.Request{Client: r.Account.Key}
+	if !t.IsResource {
+		s.Kind.Path = r.Path
+		return s
+	}
+	s.Kind = steering.Kind{Verb: t.Verb, Group: t.Group, Version: t.Version, Resource: t.Resource, Subresource: t.Subresource}
+	if s.Scope.Namespace = t.Namespace; t.ReachesBeyond() {
+		s.Kind.Verb, s.Scope.Pod = "get", r.Path // an exec is a GET over WebSocket, and a POST over SPDY
+	}
+	return s
 }
 
 // beginComparison finds the upstreams that the request should avoid.
 func (x *exchange) beginComparison() {
-	s := &x.retry
-	s.avoid.add(refusesCredential, x.Cluster.serversRefusing(x.Sender.Credentials())...)
-	known := x.Cluster.comparisons.Lookup(x.Account.Key, x.requestKind())
-	s.avoid.add(failedKind, known.Failed...)
-	switch failedAt := s.avoid.ids(failedRequest); {
-	case len(failedAt) > 0 && (x.responseBegun() || !x.isRead()): // a resumed stream, or a repeated write
-		s.avoid.add(steeredAway, failedAt...)
-	case known.Steered != nil:
-		s.avoid.add(steeredAway, known.Steered...)
-	case known.Rescued != nil && !x.Cluster.Pool.HasSpareRetry(x.Account.Claim): // this read could not be rescued
-		s.avoid.add(steeredAway, known.Rescued...)
-	}
+	x.retry.avoid.add(refusesCredential, x.Cluster.serversRefusing(x.Sender.Credentials())...)
+	x.retry.avoid.add(failedKind, x.Cluster.comparisons.Failed(x.steeringRequest())...)
 }
 
 // steer replaces the balancer's choice if the request should avoid that upstream, and another is available.
 func (s *retryState) steer(c *choice) {
-	c.final = true // identical watches may be at such an upstream
-	from := c.ID()
-	refuses := s.avoid.has(from, refusesCredential)
-	if !s.avoid.has(from, bySteering) {
-		return
+	var other choice
+	switch from := c.ID(); {
+	case s.avoid.has(from, refusesCredential):
+		if other = s.Cluster.pickAlternative(from, s.balancerRequest(afterRefusal)); other.ok {
+			s.moveWithCredential(from, other.ID())
+		}
+	case s.avoid.has(from, failedRequest), // a resumed stream, or a repeated write
+		s.avoid.has(from, failedKind) && s.Cluster.comparisons.Steer(s.steeringRequest(), steering.Choice{
+			Upstream: from, Write: !s.isRead(), CanRescue: !s.isRead() || s.Cluster.Pool.HasSpareRetry(s.Account.Claim),
+		}):
+		if other = s.pickAlternative(from); other.ok {
+			s.steeredFrom = from
+			s.setFirst(c.Attempt, false)
+		}
 	}
-	other := s.pickAlternative(from, bySteering)
-	if !other.ok {
-		return
+	if other.ok {
+		c.release()
+		*c = other
 	}
-	c.release()
-	if *c = other; refuses {
-		s.moveWithCredential(from, other.ID())
-	} else {
-		s.steeredFrom = from
+}
+
+func (c *comparison) setFirst(a balancer.Attempt[*upstream.Upstream], counted bool) {
+	if !c.compared {
+		c.first, c.compared, c.counted = a, true, counted
 	}
 }
 
@@ -112,8 +116,21 @@ func (c *Cluster) pickAlternative(id string, r balancer.Request) choice {
 	return choice{}
 }
 
-func (s *retryState) pickAlternative(id string, avoid avoidReason) choice {
-	return s.Cluster.pickAlternative(id, s.balancerRequest(avoid))
+// pickAlternative chooses a server that has failed neither the request nor its kind.
+func (s *retryState) pickAlternative(id string) choice {
+	r := s.balancerRequest(byComparison)
+	c := s.Cluster.pickAlternative(id, r)
+	if r.AnyVersion = s.goesToKubelet(); !c.ok && r.AnyVersion {
+		c = s.Cluster.pickAlternative(id, r)
+		s.otherVersion = s.otherVersion || c.ok
+	}
+	return c
+}
+
+// goesToKubelet reports whether the request is for a log, exec, attach or port-forward. Only these may use another
+// Kubernetes version, because an older one drops an object's new fields without an error.
+func (r *Request) goesToKubelet() bool {
+	return r.Target.Group == "" && r.Target.Resource == "pods" && r.Target.ReachesBeyond() && r.comparable()
 }
 
 // compareAttempt records the current attempt's error, if it has one that is compared.
@@ -129,26 +146,19 @@ func (x *exchange) noteError(e steering.ServerError) {
 	if s.avoid.add(failedRequest, at.ID()); x.responseBegun() && at.tunnel == nil {
 		return // package resume has its own search for a server
 	}
-	if !s.hasError {
-		repeated := x.Account.Client != nil && at.Value().FailedLast(*x.Account.Client)
-		s.firstError, s.hasError, s.counted = at.Attempt, true, at.outcome.breaker == balancer.Failure && !repeated
-	}
+	repeated := x.Account.Client != nil && at.Value().FailedLast(*x.Account.Client)
+	s.setFirst(at.Attempt, at.outcome.breaker == balancer.Failure && !repeated)
 	resendable := failedAdmission(e) // only [Write.RepeatAfterWebhookError] sends it
 	if x.isRead() {
 		resendable = at.latency <= rescueTimeout && at.outcome != outcomeColdCache && x.Body.empty()
 	}
-	do := x.applyEvent(steering.Input{
-		Event: steering.EventError, Err: e, Resendable: resendable && firstValue(at.resp.Header, "Retry-After") == "",
-		Others: x.Cluster.alternatives(at.ID(), balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim}),
+	others := balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim, AnyVersion: x.goesToKubelet()}
+	compare := x.Cluster.comparisons.AddError(x.steeringRequest(), steering.Attempt{
+		Upstream: at.ID(), Err: e, Others: x.Cluster.alternatives(at.ID(), others), FailedAt: s.avoid.ids(failedRequest),
 	})
-	s.resend = do.Resend
+	s.resend = compare && resendable && firstValue(at.resp.Header, "Retry-After") == ""
 	s.avoid.forget(failedKind)
-	s.avoid.add(failedKind, do.Failed...)
-}
-
-func (x *exchange) applyEvent(in steering.Input) steering.Actions {
-	in.Upstream, in.Now, in.Steered, in.Sticky = x.at.ID(), time.Now(), x.retry.steeredFrom != "", x.sticky()
-	return x.Cluster.comparisons.Apply(x.Account.Key, x.requestKind(), in)
+	s.avoid.add(failedKind, x.Cluster.comparisons.Failed(x.steeringRequest())...)
 }
 
 // succeeded reports whether the attempt has a response that is not an error.
@@ -162,16 +172,12 @@ func (x *exchange) endComparison() {
 	case succeeded && x.responseBegun():
 		x.retry.avoid.forget(failedRequest, x.at.ID())
 	case x.responseBegun(), succeeded && x.isWebSocketExec():
-	case succeeded:
-		x.noteSuccess()
-	case x.retry.hasError:
-		x.applyEvent(steering.Input{Event: steering.EventNotRescued})
-	case x.retry.steeredFrom != "":
-		x.applyEvent(steering.Input{Event: steering.EventSteeredInVain, ClientError: x.at.err == nil && clientError(x.at.resp)})
+	default:
+		x.noteResult(succeeded, x.at.err == nil && clientError(x.at.resp))
 	}
 }
 
-// isWebSocketExec reports whether the request's 101 does not show that it has succeeded: see [kubeletError].
+// isWebSocketExec reports whether the request's 101 does not show that it has succeeded: see [execError].
 func (r *Request) isWebSocketExec() bool {
 	return (r.Target.Subresource == "exec" || r.Target.Subresource == "attach") && r.WebSocket()
 }
@@ -181,42 +187,48 @@ func (x *exchange) endExecComparison() {
 	switch {
 	case x.at.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()):
 	case x.at.tunnelError != nil:
-		x.noteError(*x.at.tunnelError)
-		x.applyEvent(steering.Input{Event: steering.EventNotRescued})
+		if kubeletFailure.MatchString(x.at.tunnelError.Message) {
+			x.noteError(*x.at.tunnelError)
+		}
+		x.noteResult(false, true)
 	case x.Result.Bytes >= int64(execStatusLen):
-		x.noteSuccess()
+		x.noteResult(true, false)
 	}
 }
 
-func (x *exchange) noteSuccess() {
+// noteResult passes a [steering.Result] on, and applies what follows from it.
+func (x *exchange) noteResult(succeeded, refused bool) {
 	s := &x.retry
-	if !s.hasError && s.steeredFrom == "" && !s.avoid.has(x.Result.Upstream, failedKind) {
-		return // the fast path: decideComparison would change nothing
+	if !s.compared && !s.avoid.has(x.Result.Upstream, failedKind) {
+		return // the fast path: nothing would change
 	}
-	do := x.applyEvent(steering.Input{Event: steering.EventSuccess, Rescued: s.hasError})
-	from := s.steeredFrom
-	if s.hasError {
-		from = cmp.Or(from, s.firstError.ID())
+	r := steering.Result{
+		Upstream: x.at.ID(), Succeeded: succeeded, Refused: refused, FailedAt: s.avoid.ids(failedRequest),
+		SteeredFrom: s.steeredFrom, Sticky: x.sticky(), OtherVersion: s.otherVersion,
 	}
+	if s.compared {
+		r.First = s.first.ID()
+	}
+	do := x.Cluster.comparisons.End(x.steeringRequest(), r)
 	if do.Move {
-		x.move(from, x.at.ID(), do.Err)
+		x.move(r.First, r.Upstream, do.Err)
 	}
 	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not open a breaker.
-	if do.Rescued && x.isBuiltin() && !x.Target.ReachesBeyond() {
+	if do.Rescued && x.isRead() && x.isBuiltin() && !x.Target.ReachesBeyond() {
 		x.countRescue(do.Err)
 	}
 }
 
 // countRescue reports a rescued read to the breaker of the server that has failed it.
 func (x *exchange) countRescue(e steering.ServerError) {
-	pool, first := x.Cluster.Pool, x.retry.firstError
+	pool, first := x.Cluster.Pool, x.retry.first
 	if !x.retry.counted {
 		failed := pool.Again(first, x.Kind)
 		failed.Report(balancer.Failure)
 		failed.Done()
 	}
 	if state, _ := pool.Breaker(first.ID()); state == balancer.BreakerOpen {
-		x.Cluster.comparisons.BreakerOpened(first.ID(), x.requestKind(), e, time.Now())
+		x.Cluster.comparisons.BreakerOpened(x.steeringRequest(), first.ID(), e)
 	}
 }
 
@@ -224,16 +236,6 @@ func (x *exchange) countRescue(e steering.ServerError) {
 func (r *Request) move(from, to string, e steering.ServerError) {
 	moved := !r.sticky() || r.Cluster.Pool.Rebind(r.Account.Key, from, to)
 	if f := r.Cluster.comparisonHooks.Moved; moved && f != nil {
-		f(Move{r.Account.name(), from, to, r.requestKind().String(), e.Code, e.Message})
-	}
-}
-
-func (r *Request) requestKind() steering.Kind {
-	t := &r.Target
-	if !t.IsResource || t.ReachesBeyond() {
-		return steering.Kind{Path: r.Path}
-	}
-	return steering.Kind{
-		Verb: t.Verb, Group: t.Group, Version: t.Version, Resource: t.Resource, Subresource: t.Subresource, Namespace: t.Namespace,
+		f(Move{r.Account.name(), from, to, r.steeringRequest().Kind.String(), e.Code, e.Message})
 	}
 }

@@ -24,7 +24,7 @@ func TestTheOperatorSeesAFailingServer(t *testing.T) {
 		}
 	}
 	s := r.State(bound)
-	if f := s.Failing; s.State != "READY" || f == nil || f.Code != 500 || f.Kind != "list secrets in namespace team-a" {
+	if f := s.Failing; s.State != "READY" || f == nil || f.Code != 500 || f.Kind != "list secrets" {
 		t.Errorf("the server is %s, with the mark %+v", s.State, f)
 	}
 	upstream := `upstream="` + s.ID + `"}`
@@ -43,18 +43,31 @@ func TestTheOperatorSeesAFailingServer(t *testing.T) {
 func TestAnExecThatFailsAfterIts101Steers(t *testing.T) {
 	t.Parallel()
 	frame := func(channel, payload string) string { return "\x82" + string(rune(1+len(payload))) + channel + payload }
-	const unreachable = `{"metadata":{},"status":"Failure","message":"Internal error occurred: error sending request: refused"}`
+	status := func(text string) string {
+		return `{"metadata":{},"status":"Failure","message":"Internal error occurred: ` + text + `"}`
+	}
+	unreachable, noCommand := frame("\x03", status("error sending request: refused")), frame("\x03", status("error executing command in container"))
 	success := frame("\x03", `{"metadata":{},"status":"Success"}`)
-	for first, moves := range map[string]bool{
-		frame("\x03", unreachable): true, frame("\x01", unreachable): false,
-		frame("\x01", "\x03{ error sending request"): false,
+	for _, c := range []struct {
+		first, other  string
+		steers, moves bool
+	}{
+		{unreachable, success, true, true},
+		{frame("\x03", status("unable to upgrade connection: Unauthorized")), success, true, true},
+		{frame("\x03", status("unable to upgrade connection: Forbidden (user=a)")), success, true, true},
+		{unreachable, noCommand, true, false},
+		{unreachable, strings.Repeat(frame("\x01", "output"), 1000) + noCommand, true, false},
+		{noCommand, success, false, false},
+		{frame("\x03", status("unable to upgrade connection: container not found")), success, false, false},
+		{frame("\x01", status("error sending request: refused")), success, false, false},
+		{frame("\x01", "\x03{ error sending request"), success, false, false},
 	} {
 		r := testdaemon.Start(t, testdaemon.Servers(t, 2),
 			testdaemon.EditListener(func(l *config.Listener) { l.Filter.RejectPaths = nil }))
 		bound := r.Bound()
-		r.Servers[bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(first))
-		r.Servers[1-bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(success))
-		for _, want := range []string{first, map[bool]string{true: success, false: first}[moves]} {
+		r.Servers[bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(c.first))
+		r.Servers[1-bound].Handle(testdaemon.PodExec, fakeapi.Upgrade(c.other))
+		for _, want := range []string{c.first, map[bool]string{true: c.other, false: c.first}[c.steers]} {
 			w := r.Dial(t)
 			w.Send(testdaemon.Lines("GET " + testdaemon.PodExec + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket))
 			if got := w.Receive("GET"); got.Code != http.StatusSwitchingProtocols {
@@ -64,8 +77,8 @@ func TestAnExecThatFailsAfterIts101Steers(t *testing.T) {
 			w.Conn.Close()
 			r.Await("the tunnel's end", func() bool { return r.Daemon.Status().InFlight.Upgrades == 0 })
 		}
-		if moved := r.Bound() != bound; moved != moves {
-			t.Errorf("after %q, the client has moved: %t", first, moved)
+		if moved := r.Bound() != bound; moved != c.moves {
+			t.Errorf("after %q and %.200q, the client has moved: %t", c.first, c.other, moved)
 		}
 	}
 }
@@ -109,7 +122,7 @@ func TestRetryWritesRepeatsAWriteWhoseWebhookWasNotCalled(t *testing.T) {
 	}{
 		"it succeeds":           {false, 3, named, noWebhook, created, 201, 2},
 		"its refusal is final":  {false, 3, named, noWebhook, fakeapi.Text(409, "exists"), 409, 2},
-		"only once":             {false, 3, named, noWebhook, noWebhook, 500, 2},
+		"up to maxAttempts":     {false, 2, named, noWebhook, noWebhook, 500, 2},
 		"its loss is reported":  {false, 3, named, noWebhook, fakeapi.Hangup(), 502, 2},
 		"without the flag":      {true, 3, named, noWebhook, created, 500, 1},
 		"without retries":       {false, 1, named, noWebhook, created, 500, 1},

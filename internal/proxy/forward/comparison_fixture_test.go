@@ -24,10 +24,11 @@ import (
 // compared is a cluster on the simulated clock. Its servers are named by letters, and all clients begin at a.
 type compared struct {
 	*forward.Cluster
-	t      *testing.T
-	claims map[string]*balancer.Claim
-	moves  []forward.Move
-	with   forward.Credentials // nil for the cluster's own
+	t          *testing.T
+	claims     map[string]*balancer.Claim
+	moves      []forward.Move
+	with       forward.Credentials // nil for the cluster's own
+	afterWrite func(*forward.Write)
 
 	mu      sync.Mutex // guards the rest
 	faults  map[string]http.Handler
@@ -120,6 +121,7 @@ func (c *compared) send(client, request string) string {
 	if c.with != nil {
 		admitted.Sender = senderWith{admitted.Sender, c.with}
 	}
+	admitted.Listener.AfterWrite = c.afterWrite
 	forward.Serve(admitted)
 	synctest.Wait()
 	c.mu.Lock()

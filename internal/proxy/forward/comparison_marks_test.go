@@ -15,8 +15,9 @@ func TestAMarkNamesTheKindAndExpires(t *testing.T) {
 		c.fail("a", internalError("broken"))
 		c.want("ann", listWidgets, fiveRescues)
 		want := steering.Failing{
-			Kind: "list widgets.example.com in namespace web", Code: 500, Message: "broken",
-			Until: time.Now().Add(10 * time.Minute),
+			Kind:        steering.Kind{Verb: "list", Group: "example.com", Version: "v1", Resource: "widgets"},
+			ServerError: steering.ServerError{Code: 500, Message: "broken"},
+			Until:       time.Now().Add(10 * time.Minute),
 		}
 		<-time.After(10*time.Minute - time.Second)
 		if got, _ := forward.Comparisons(c.Cluster).FailingAt(upstreamID('a')); got != want {

@@ -3,7 +3,6 @@ package forward
 import (
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
@@ -17,15 +16,15 @@ type senderWith struct {
 
 func (s senderWith) Credentials() Credentials { return s.credential }
 
-// The client has an error of another kind.
+// The client has had an error at another server.
 func TestARequestWithoutErrorsDoesNotAllocate(t *testing.T) {
 	const path = "/api/v1/namespaces/web/pods"
 	r := &Request{
 		Cluster: new(Cluster), Account: Account{Key: "ann"}, Sender: senderWith{credential: new(auth.Credential)},
-		Path: path, Target: target.Parse(http.MethodGet, path, ""),
+		Result: Result{Upstream: "b"}, Path: path, Target: target.Parse(http.MethodGet, path, ""),
 	}
 	table := &r.Cluster.comparisons
-	table.Apply("ann", steering.Kind{Path: "/other"}, steering.Input{Upstream: "a", Now: time.Now()})
+	table.AddError(r.steeringRequest(), steering.Attempt{Upstream: "a"})
 	x := &exchange{Request: r, at: attempt{outcome: outcomeOK, resp: &http.Response{StatusCode: http.StatusOK}}}
 	if n := testing.AllocsPerRun(100, func() {
 		x.beginComparison()

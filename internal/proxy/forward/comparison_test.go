@@ -65,9 +65,12 @@ func TestWhatFollowsAnErrorAtOneServer(t *testing.T) {
 		"a write without its webhook":   {createMap, noWebhook, nil, steered},
 		"a write without its key":       {"PATCH " + inWeb + "/secrets/a", noKey, nil, steered},
 		"an exec without its kubelet":   {exec, internalError("error dialing backend: no route to host"), nil, steered},
+		"another error of a write":      {createMap, fakeapi.Text(502, "no"), nil, "a502 b200"},
+		"another error of an exec":      {exec, internalError("Authorization error"), nil, steered},
+		"a KMS v1 plugin":               {createMap, internalError("Internal error occurred: rpc error: code = Unavailable"), nil, steered},
 
-		"another error of a write":   {createMap, internalError("failed to allocate a serviceIP"), nil, ignored},
-		"another error of an exec":   {exec, internalError("container not found"), nil, ignored},
+		"a write's error of etcd":    {createMap, internalError("etcdserver: request timed out"), nil, ignored},
+		"a write's timeout":          {createMap, fakeapi.Timeout504(), nil, "a504 a504"},
 		"an error of etcd":           {getSecret, internalError("etcdserver: leader changed"), nil, ignored},
 		"the client's own timeout":   {getSecret + "?timeout=1s", fakeapi.Delay(time.Second, internalError("deadline exceeded")), nil, ignored},
 		"a lost etcd":                {getSecret, internalError("rpc error: code = Unavailable desc = EOF"), nil, ignored},
@@ -199,6 +202,7 @@ func ofKind(n int) string { return fmt.Sprint(listWidgets, n) }
 
 func TestRescuesUseHalfOfTheRetryBudget(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
+		c.Hooks.BudgetExhausted = func() { t.Error("a skipped rescue counts as an exhausted budget") }
 		c.configure(func(c *balancer.Config) { c.Retry.Budget = 0 }) // leaves 30 retries, and 15 for a client
 		c.fail("a", noKey)
 		for i, want := range []int{8, 7, 0} {
@@ -216,19 +220,6 @@ func TestRescuesUseHalfOfTheRetryBudget(t *testing.T) {
 	})
 }
 
-func TestTheLogsOfManyPodsAreSteeredWhenTheBudgetIsUsed(t *testing.T) {
-	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.fail("a", fakeapi.Kubelet500())
-		results := map[string]int{}
-		for pod := range 100 {
-			results[c.send("ann", fmt.Sprintf("GET %s/pods/%d/log", inWeb, pod))]++
-		}
-		if results["ab200"] != 18 || results["b200"] != 82 {
-			t.Errorf("got %v, want 18 rescued and 82 steered", results)
-		}
-	})
-}
-
 func TestAClientMovesAtMostOnceAMinute(t *testing.T) {
 	const createPod = "POST " + inWeb + "/pods"
 	compare(t, "ab", func(t *testing.T, c *compared) {
@@ -242,52 +233,6 @@ func TestAClientMovesAtMostOnceAMinute(t *testing.T) {
 		<-time.After(time.Second)
 		c.want("ann", createPod, "a200")
 		c.wantAt("ann", "a")
-	})
-}
-
-func TestOtherPoliciesAvoidTheServerForOneKindAndTenMinutes(t *testing.T) {
-	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.configure(func(c *balancer.Config) { c.Policy = balancer.PolicyRoundRobin })
-		c.fail("a", noWebhook)
-		c.want("ann", createMap, "a500 b200 b200 b200")
-		c.want("ann", "GET /version", "a200 b200")
-		c.fail("a", nil)
-		<-time.After(10*time.Minute - time.Second)
-		c.want("ann", createMap, "b200 b200")
-		<-time.After(time.Second)
-		if c.want("ann", createMap, "a200 b200"); len(c.moves) != 1 {
-			t.Errorf("moves: %+v, want one", c.moves)
-		}
-	})
-}
-
-func TestInventedPathsFillOnlyTheirClientsTable(t *testing.T) {
-	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.fail("ab", noKey)
-		for n := range 32 {
-			c.want("ann", ofKind(n), "ab500")
-			<-time.After(2 * time.Second) // for the budget
-		}
-		c.fail("b", nil)
-		c.want("ann", getLog, "a500 a500")
-		for n := range 40 { // rescued kinds make room for new ones
-			c.want("bob", ofKind(n), "ab200")
-			<-time.After(2 * time.Second)
-		}
-		<-time.After(10 * time.Minute)
-		c.want("ann", getLog, "ab200")
-	})
-}
-
-func TestABurstOfFailedReadsDoesNotKeepTheTableFull(t *testing.T) {
-	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.fail("a", noKey)
-		for n := range 100 {
-			c.send("ann", ofKind(n))
-		}
-		c.want("ann", getLog, "a500 a500")
-		<-time.After(30 * time.Second)
-		c.want("ann", getLog, "ab200")
 	})
 }
 

@@ -3,17 +3,30 @@
 // to it (rules.go).
 //
 // Start reading at forward.go. Its loop picks an upstream (pick.go), sends the request, and classifies
-// the result as an outcome (outcome.go). From that outcome and the request's history, decideRetry
-// (retry_decision.go) decides whether there is another attempt, and retry.go applies the decision.
-// response.go and upgrade.go then pass the response on, or failure.go makes an error response.
+// the result as an outcome (outcome.go). response.go and upgrade.go then pass the response on, or
+// failure.go makes an error response. avoid.go says which upstreams each choice avoids, and
+// comparison.go may steer the request away from the balancer's choice.
 //
-// An error that only one server may give is compared with another server's response: see comparison.go
-// and refusals.go.
+// # Where another attempt is sent
 //
-// A watch or a followed log may need that loop more than once, and long after its handler has
-// returned. Package resume runs the loop through a [Source].
+// While an attempt waits for its response:
 //
-// Package writeretry may run it once more for a write whose response was lost, through a [Write].
+//   - exchange.do (hedge.go) sends a late read to a second upstream.
+//   - exchange.reconnect (reconnect.go) repeats it over a new connection.
+//
+// After an attempt, in this order:
+//
+//   - exchange.nextAttempt (retry.go) retries as decideRetry says, from the outcome and the history.
+//   - exchange.retryRefused (refused_credential.go) takes a 401 to a server that accepts the credential.
+//   - exchange.rescue (rescue.go) takes a read's server error to other servers.
+//
+// These run the whole loop again:
+//
+//   - [Source.Reopen] and [Source.Repeat], for package resume: a watch or a followed log may need that
+//     long after its handler has returned.
+//   - [Write.Repeat] and [Write.RepeatAfterWebhookError], for package writeretry.
+//
+// kuberelay's own requests have a shorter loop, [Call.Send].
 //
 // docs/failover.md says which requests are sent again. The rest is here, with the defaults.
 //

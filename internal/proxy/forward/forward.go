@@ -16,7 +16,9 @@ func Serve(r *Request) {
 	x.Request, x.retry.Request = r, r
 	defer func() { // deferred, because the HTTP server survives a panic
 		x.end()
+		avoid := x.retry.avoid[:0] // reused, because a client's requests fill it for minutes after an error
 		*x = exchange{}
+		x.retry.avoid = avoid
 		exchanges.Put(x)
 	}()
 	if f := x.afterWrite(x.begin(r.HTTP.URL.RawQuery)); f != nil {

@@ -101,7 +101,7 @@ func (x *exchange) pickHedge() (c choice) {
 	}
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
 		Kind: x.Kind, Claim: x.Account.Claim,
-		Tried: append(x.retry.avoid.ids(byHedge), x.at.ID()),
+		Tried: append(x.retry.avoid.ids(byComparison), x.at.ID()),
 	}, x.Cluster.Hedge().Budget)
 	if !c.ok {
 		x.Cluster.hedged(hedgeDenied)

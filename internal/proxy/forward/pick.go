@@ -38,7 +38,8 @@ func (c *choice) release() {
 // pick asks the balancer for an upstream that was not tried.
 func (s *retryState) pick() (c choice) {
 	c.Attempt, c.ok = s.Cluster.Pool.Pick(s.balancerRequest(byBalancer))
-	if c.ok && s.avoid.ids(bySteering&^byBalancer) != nil {
+	if c.ok && s.avoid.has("", byComparison&^byBalancer) {
+		c.final = true // identical watches may be at such an upstream
 		s.steer(&c)
 	}
 	return c

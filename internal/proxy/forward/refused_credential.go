@@ -3,7 +3,6 @@ package forward
 import (
 	"net/http"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -95,7 +94,7 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 
 // moveWithCredential moves the client from a server that refuses its credential.
 func (r *Request) moveWithCredential(from, to string) {
-	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.AllowMove(r.Account.Key, time.Now()) {
+	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.AllowMove(r.Account.Key) {
 		r.move(from, to, steering.ServerError{
 			Code: http.StatusUnauthorized, Message: "the server refuses a credential that another accepts",
 		})

@@ -14,7 +14,7 @@ const rescueTimeout = 2 * time.Second
 
 var errRescueTimeout = errors.New("the second API server does not respond in time")
 
-// rescue sends a read that has got a server error to other servers, for as long as [decideComparison] asks
+// rescue sends a read that has got a server error to other servers, for as long as package steering asks
 // for that and the limits on retries allow it. Unlike a retry, it keeps the first response until there is a
 // success to replace it: another server's 403 or 404 may come from a cache that lags.
 func (x *exchange) rescue() *Failure {
@@ -32,13 +32,7 @@ func (x *exchange) rescueOnce() *Failure {
 	s.resend = false
 	next := x.awaitAlternative()
 	defer next.release() // in case the attempt is never sent
-	if !next.ok || !x.sameLeaseAt(next.Value()) {
-		return nil
-	}
-	if !x.Cluster.Pool.SpareRetry(x.Account.Claim) {
-		if f := x.Cluster.Hooks.BudgetExhausted; f != nil {
-			f()
-		}
+	if !next.ok || !x.sameLeaseAt(next.Value()) || !x.Cluster.Pool.SpareRetry(x.Account.Claim) {
 		return nil
 	}
 	s.retries++
@@ -94,7 +88,7 @@ func (x *exchange) awaitAlternative() choice {
 		if starting := x.Cluster.comparisonHooks.Starting; starting != nil {
 			until, changed = starting(id)
 		}
-		if c := x.retry.pickAlternative(id, byRescue); c.ok || !time.Now().Before(until) {
+		if c := x.retry.pickAlternative(id); c.ok || !time.Now().Before(until) {
 			return c
 		}
 		select {
@@ -106,22 +100,24 @@ func (x *exchange) awaitAlternative() choice {
 	return choice{}
 }
 
-// RepeatAfterWebhookError sends a write to another server if its first server could not call an admission
-// webhook, and reports whether it did. The new result replaces that of the first attempt, which has stored
-// nothing. The budget is not charged, because Helm's parallel writes all fail at once. Call it after
-// [Write.AwaitResponse].
+// RepeatAfterWebhookError sends a write to other servers while they cannot call an admission webhook, and
+// reports whether it did. The new result replaces those of the earlier attempts, which have stored nothing.
+// Two addresses may lead to one server, so one repeat is not enough; but a further one follows only quick errors.
+// The budget is not charged, because Helm's parallel writes all fail at once. Call it after [Write.AwaitResponse].
 func (w *Write) RepeatAfterWebhookError() bool {
-	x := w.x
-	if w.Failure != nil || !x.retry.resend {
-		return false
+	x, repeats := w.x, 0
+	for quick := true; w.Failure == nil && x.retry.resend && repeats < x.maxRetries(); repeats++ {
+		if quick = quick && x.at.latency < rescueTimeout; !quick && repeats > 0 {
+			break
+		}
+		other := x.awaitAlternative()
+		if !other.ok {
+			break
+		}
+		other.release() // the repeat is steered there
+		w.dropResponse()
+		x.Cluster.retried(outcomeServerError.label)
+		w.Repeat(nil)
 	}
-	other := x.awaitAlternative()
-	if !other.ok {
-		return false
-	}
-	other.release() // the repeat is steered there
-	w.dropResponse()
-	x.Cluster.retried(outcomeServerError.label)
-	w.Repeat(nil)
-	return true
+	return repeats > 0
 }

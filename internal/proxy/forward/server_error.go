@@ -16,23 +16,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// The texts by which an error shows its cause.
-var (
-	// Source: k8s.io/apiserver, pkg/util/webhook/error.go; k8s.io/apiextensions-apiserver,
-	// pkg/apiserver/conversion/webhook_converter.go.
-	webhookErrors = []string{"failed calling webhook", "conversion webhook for"}
-	// Source: k8s.io/apimachinery, pkg/util/proxy/upgradeaware.go; k8s.io/client-go, transport/spdy/spdy.go.
-	kubeletErrors = []string{"error dialing backend", "error sending request", "/containerLogs/"}
-	// Source: k8s.io/apiserver, pkg/server/options/encryptionconfig, pkg/storage/value and pkg/storage/etcd3.
-	decryptionErrors = []string{
-		"no matching prefix found", "no matching key was found", "tried to read encrypted data",
-		"unable to transform", "is not transformable", "failed to decrypt", "message authentication failed",
-		"invalid padding on input", "invalid PKCS7 data", "not large enough for encryption",
-	}
-	// Source: go.etcd.io/etcd, api/v3rpc/rpctypes; k8s.io/apiserver, pkg/storage/errors. A KMS plugin or a
-	// tunnel to the nodes also fails with an "rpc error", but within one of the texts above.
-	etcdErrors = []string{"etcdserver: ", "rpc error: code = ", "could not be completed at this time"}
-)
+// fromEtcd recognises the errors of etcd and its client, which are left to the health checks. A KMS v1 plugin
+// also returns a bare "rpc error", but the API server reports that after "Internal error occurred".
+//
+// Source: go.etcd.io/etcd, api/v3rpc/rpctypes; k8s.io/apiserver, pkg/storage/errors and pkg/storage/etcd3.
+var fromEtcd = regexp.MustCompile(`etcdserver: |could not be completed at this time|^rpc error: code = `)
 
 func containsAny(body []byte, texts []string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(body, []byte(text)) })
@@ -52,19 +40,18 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	cancel := x.at.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	body := peekBody(resp)
-	local := containsAny(body, webhookErrors) || containsAny(body, decryptionErrors) ||
-		x.Target.ReachesBeyond() && containsAny(body, kubeletErrors)
-	switch {
-	case !local && (!x.isRead() || expired || containsAny(body, etcdErrors)), // the health checks find a lost etcd
+	switch e = newServerError(resp.StatusCode, body); {
+	case !failedAdmission(e) && (expired || fromEtcd.MatchString(e.Message)),
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
 		timeout && isRequestTimeout(body),
+		lostAtHost(resp) != nil,                                    // a host that has not been probed yet
 		strings.Contains(x.Path, "/apis/") && fromAggregator(resp): // all servers share an APIService's condition
 		return e, false
 	}
-	return newServerError(resp.StatusCode, body), true
+	return e, true
 }
 
-// maxComparedPath bounds the size of a [steering.Kind]. Valid names give paths of up to about 700 bytes.
+// maxComparedPath bounds the size of a [steering.Request]. Valid names give paths of up to about 700 bytes.
 const maxComparedPath = 1024
 
 // comparable reports whether an error in response to the request can say something about the API server.
@@ -107,15 +94,21 @@ func failedAdmission(e steering.ServerError) bool {
 // execStatusLen is the least that a server sends over a WebSocket to report a command's result.
 const execStatusLen = len(`{"metadata":{},"status":"Success"}`)
 
-// kubeletError finds the error of an exec or attach in the first frames of its WebSocket. Since Kubernetes
+// execError finds the internal error of an exec or attach in the frames of its WebSocket. Since Kubernetes
 // 1.30, the API server responds with 101 before it dials the kubelet, and reports a failure on channel 3.
 //
 // Source: k8s.io/apiserver, pkg/util/proxy/streamtranslator.go.
-func kubeletError(frames []byte) *steering.ServerError {
-	const start = "\x03" + `{"metadata":{},"status":"Failure","message":"Internal error occurred: error sending request`
+func execError(frames []byte) *steering.ServerError {
+	const start = "\x03" + `{"metadata":{},"status":"Failure","message":"Internal error occurred: `
 	i := bytes.Index(frames, []byte(start))
 	if i < 0 {
 		return nil
 	}
 	return new(newServerError(http.StatusInternalServerError, frames[i+1:]))
 }
+
+// kubeletFailure matches such an error if the kubelet was unreachable or has refused the API server, and not
+// if the pod lacks the container or the command.
+//
+// Source: k8s.io/client-go, transport/spdy/spdy.go; k8s.io/kubernetes, pkg/kubelet/server/server.go.
+var kubeletFailure = regexp.MustCompile(`^Internal error occurred: (error sending request|unable to upgrade connection: (Unauthorized|Forbidden))`)

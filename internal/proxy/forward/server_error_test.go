@@ -31,7 +31,7 @@ func FuzzServerError(f *testing.F) {
 	f.Add([]byte("k8s\x00\x12\x03\x1a\x01\xff"))
 	f.Add([]byte(strings.Repeat("ü", 500)))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, e := range []*steering.ServerError{new(newServerError(500, body)), kubeletError(body)} {
+		for _, e := range []*steering.ServerError{new(newServerError(500, body)), execError(body)} {
 			if e != nil && (len(e.Message) > 310 || !utf8.ValidString(e.Message) || strings.ContainsAny(e.Message, "\n\x1b")) {
 				t.Errorf("the message %q is not one short line", e.Message)
 			}

@@ -116,7 +116,7 @@ func (r reply) tunnel(tap Tap) {
 	}
 	server.Close()
 	directions.Wait() // the deadline, or closing the connections, ends the other direction
-	r.Result.Bytes, r.Result.BytesIn, r.at.tunnelError = down.bytes, up.bytes, down.kubeletError
+	r.Result.Bytes, r.Result.BytesIn, r.at.tunnelError = down.bytes, up.bytes, down.execError
 	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 
@@ -146,8 +146,8 @@ type direction struct {
 	bytes  int64
 	frames *frame.WebSocket // tracks frame boundaries; nil if they are not needed
 
-	findsError   bool // kubeletError is wanted
-	kubeletError *steering.ServerError
+	findsError bool // execError is wanted
+	execError  *steering.ServerError
 }
 
 // pass copies until either side or ctx ends.
@@ -162,8 +162,8 @@ func (d *direction) pass(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if d.findsError && d.bytes < peekLimit && d.kubeletError == nil {
-			d.kubeletError = kubeletError((*buf)[:min(n, peekLimit)])
+		if d.findsError && d.execError == nil {
+			d.execError = execError((*buf)[:n])
 		}
 		if n > 0 {
 			written, werr := d.dst.Write((*buf)[:n])

@@ -1,102 +1,132 @@
 package steering
 
 import (
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
-func TestDecideComparison(t *testing.T) {
-	type (
-		in    = Input
-		round = comparisonRound
-		do    = Actions
-	)
-	a, b, ab := []string{"a"}, []string{"b"}, []string{"a", "b"}
-	for name, c := range map[string]struct {
-		before round
-		age    time.Duration // of the errors in before
-		paused time.Duration // what is left of a pause
-		in     in
-		do     do
-		after  round
-		pause  time.Duration
-	}{
-		"an error is compared at once": {
-			in: in{Upstream: "a", Others: b, Resendable: true}, do: do{Resend: true}, after: round{failed: a}},
-		"a server that is alone has not failed with all others": {
-			in: in{Upstream: "a", Resendable: true}, do: do{Resend: true}, after: round{failed: a}},
-		"a write's error is only remembered": {
-			in: in{Upstream: "a", Others: b}, after: round{failed: a}},
-		"a third server is tried": {
-			before: round{failed: a}, in: in{Upstream: "b", Others: []string{"a", "c"}, Resendable: true},
-			do: do{Resend: true}, after: round{failed: ab}},
-		"a steered request's error is final": {
-			before: round{failed: a, steer: true},
-			in:     in{Upstream: "b", Others: []string{"a", "c"}, Resendable: true, Steered: true},
-			after:  round{failed: ab, steer: true}},
-		"errors at all servers pause the kind": {
-			before: round{failed: a, steer: true, rescues: 4}, age: 29 * time.Second,
-			in: in{Upstream: "b", Others: a, Resendable: true}, pause: 30 * time.Second},
-		"a server whose error is old is tried again": {
-			before: round{failed: a, steer: true, moved: true}, age: 30 * time.Second,
-			in: in{Upstream: "b", Others: a, Resendable: true}, do: do{Resend: true}, after: round{failed: b}},
-		"an error does not extend a pause": {
-			paused: time.Second, in: in{Upstream: "a", Others: b, Resendable: true}, pause: time.Second},
-		"nothing is steered in a pause": {
-			paused: time.Second, in: in{Event: EventNotRescued}, pause: time.Second},
-		"a request that was not rescued steers": {
-			before: round{failed: a}, in: in{Event: EventNotRescued}, after: round{failed: a, steer: true}},
-		"a steered request's 404 steers the next": {
-			before: round{failed: a, steer: true}, age: 29 * time.Second,
-			in: in{Event: EventSteeredInVain, ClientError: true}, after: round{failed: a, steer: true}},
-		"but not for long": {
-			before: round{failed: a, steer: true}, age: 30 * time.Second,
-			in: in{Event: EventSteeredInVain, ClientError: true}, after: round{failed: a}},
-		"its other failures end the steering": {
-			before: round{failed: a, steer: true}, in: in{Event: EventSteeredInVain}, after: round{failed: a}},
-		"unless steering has already helped": {
-			before: round{failed: a, steer: true, moved: true}, in: in{Event: EventSteeredInVain},
-			after: round{failed: a, steer: true, moved: true}},
-		"a success at a server that had failed ends the round": {
-			before: round{failed: a, rescues: 4}, in: in{Event: EventSuccess, Upstream: "a", mayMove: true}},
-		"an ordinary success elsewhere changes nothing": {
-			before: round{failed: a, rescues: 4}, in: in{Event: EventSuccess, Upstream: "b", mayMove: true},
-			after: round{failed: a, rescues: 4}},
-		"the fourth rescue is counted": {
-			before: round{failed: a, rescues: 3}, in: in{Event: EventSuccess, Upstream: "b", Rescued: true, mayMove: true},
-			do: do{Rescued: true}, after: round{failed: a, rescues: 4}},
-		"the fifth rescue moves": {
-			before: round{failed: a, rescues: 4}, in: in{Event: EventSuccess, Upstream: "b", Rescued: true, mayMove: true},
-			do: do{Rescued: true, Move: true}, after: round{failed: a, rescues: 5, steer: true, moved: true}},
-		"a client that has just moved is steered instead": {
-			before: round{failed: a, rescues: 4}, in: in{Event: EventSuccess, Upstream: "b", Rescued: true},
-			do: do{Rescued: true}, after: round{failed: a, rescues: 5, steer: true}},
-		"one steered success moves": {
-			before: round{failed: a, steer: true}, in: in{Event: EventSuccess, Upstream: "b", Steered: true, mayMove: true},
-			do: do{Move: true}, after: round{failed: a, steer: true, moved: true}},
-		"a sticky client that has come back moves again": {
-			before: round{failed: a, steer: true, moved: true},
-			in:     in{Event: EventSuccess, Upstream: "b", Steered: true, mayMove: true, Sticky: true},
-			do:     do{Move: true}, after: round{failed: a, steer: true, moved: true}},
-		"under other policies, a kind moves once": {
-			before: round{failed: a, steer: true, moved: true},
-			in:     in{Event: EventSuccess, Upstream: "b", Steered: true, mayMove: true},
-			after:  round{failed: a, steer: true, moved: true}},
+// user sends one kind of request, for which the balancer always chooses the server a.
+type user struct {
+	*Table
+	name          string
+	servers       []string
+	write, sticky bool
+}
+
+// send sends a request in a namespace while some servers fail. It returns the servers that were asked, and a !
+// if the client has moved.
+func (u user) send(namespace, failing string) (asked string) {
+	r := Request{u.name, Kind{Verb: "get", Resource: "pods"}, Scope{Namespace: namespace}}
+	without := func(ids ...string) []string {
+		return slices.DeleteFunc(slices.Clone(u.servers), func(id string) bool { return slices.Contains(ids, id) })
+	}
+	result := Result{Upstream: "a", First: "a", Sticky: u.sticky}
+	if u.Steer(r, Choice{Upstream: "a", Write: u.write, CanRescue: true}) {
+		result.Upstream, result.SteeredFrom = without(u.Failed(r)...)[0], "a"
+	}
+	for {
+		asked += result.Upstream
+		if !strings.Contains(failing, result.Upstream) {
+			result.Succeeded, result.Refused = failing != "404" && failing != "429", failing == "404"
+			break
+		}
+		result.FailedAt = append(result.FailedAt, result.Upstream)
+		if !u.AddError(r, Attempt{Upstream: result.Upstream, Others: without(result.Upstream), FailedAt: result.FailedAt}) || u.write {
+			break
+		}
+		result.Upstream = without(u.Failed(r)...)[0]
+	}
+	if u.End(r, result).Move {
+		asked += "!"
+	}
+	return asked
+}
+
+// play runs a script of durations, and of requests in the form NAMESPACE:FAILING:ASKED.
+func (u user) play(t *testing.T, script string) {
+	t.Helper()
+	for i, step := range strings.Fields(script) {
+		if d, err := time.ParseDuration(step); err == nil {
+			time.Sleep(d)
+		} else if parts := strings.Split(step, ":"); u.send(parts[0], parts[1]) != parts[2] {
+			t.Fatalf("step %d, %s, has another result", i, step)
+		}
+	}
+}
+
+const fourRescues = "x:a:ab x:a:ab x:a:ab x:a:ab "
+
+func TestDecisions(t *testing.T) {
+	const ninePaused = "1:ab:ab 2:ab:ab 3:ab:ab 4:ab:ab 5:ab:ab 6:ab:ab 7:ab:ab 8:ab:ab x:a:ab 9:ab:ab "
+	for name, c := range map[string]struct{ user, script string }{
+		"a move ends the steering":                   {"sticky write", "x:a:a x:a:b! x::a"},
+		"the next request is steered, however late":  {"sticky write", "x:a:a 9m x:a:b!"},
+		"unless the error is forgotten":              {"sticky write", "x:a:a 10m x:a:a"},
+		"other namespaces are steered for 30 s":      {"sticky write", "x:a:a y:a:b 29s z:a:b 1s z:a:a y:a:b 30s y::a y::a"},
+		"so are requests after a 404":                {"sticky write", "x:a:a x:404:b 29s x:404:b 1s x:404:a x:404:a"},
+		"another failure ends the steering":          {"sticky write", "x:a:a x:429:b x::a"},
+		"unless steering has already helped":         {"write", "x:a:a x:a:b! x:429:b x::b"},
+		"a client that has just moved is steered":    {"sticky write", "x:a:a x:a:b! x:a:a x:a:b 29s x:a:b 1s x::a x::a"},
+		"the fifth rescue moves, in any namespace":   {"sticky", fourRescues + "y:a:ab!"},
+		"a success ends the row":                     {"sticky", fourRescues + "x::a x:a:ab"},
+		"a read tries again every 30 s":              {"", fourRescues + "x:a:ab! 29s x:a:b 1s x:a:ab x:a:b 30s x:a:ab 30s x::a x::a"},
+		"only one request is the trial":              {"write", "x:a:a x:a:b! 30s x:404:a x::b 30s x::a"},
+		"a third server is tried":                    {"three", "x:ab:abc"},
+		"also by writes":                             {"three write", "x:ab:a x:ab:b x:ab:c!"},
+		"errors at all servers pause the namespace":  {"", "x:ab:ab 29s x:ab:a y:a:ab 1s x:ab:ab"},
+		"nothing in it is steered meanwhile":         {"write", "x:ab:a x:ab:b y:a:a x:ab:a y:a:b!"},
+		"nine of them pause the kind":                {"", ninePaused + "x:a:a 30s x:a:ab"},
+		"a server whose error is old is tried again": {"three write", "x:a:a x:ab:b 30s x:c:c x:a:a x:a:b!"},
+		"so is one that failed another namespace":    {"", fourRescues + "x:a:ab! y:b:ba"},
+		"a write's trials back off to 10 minutes": {"write", "x:a:a x:a:b! 29s x:a:b 1s x:a:a 59s x:a:b 1s x:a:a 119s x:a:b 1s " +
+			"x:a:a 239s x:a:b 1s x:a:a 479s x:a:b 1s x:a:a 599s x:a:b 1s x:a:a 599s x:a:b 1s x::a x::a"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.in.Now = time.Unix(1e9, 0)
-			got, h := decideComparison(c.in, kindHistory{
-				errorTimes: map[string]time.Time{"a": c.in.Now.Add(-c.age)}, pausedUntil: c.in.Now.Add(c.paused),
-				lastErrorAt: c.in.Now.Add(-c.age), comparisonRound: c.before,
+			synctest.Test(t, func(t *testing.T) {
+				u := user{new(Table), "ann", []string{"a", "b"}, strings.Contains(c.user, "write"), strings.Contains(c.user, "sticky")}
+				if strings.Contains(c.user, "three") {
+					u.servers = append(u.servers, "c")
+				}
+				u.play(t, c.script)
 			})
-			if pause := h.pausedUntil.Sub(c.in.Now); !cmp.Equal(got, c.do) || pause != c.pause {
-				t.Errorf("got %+v and a pause of %v, want %+v and %v", got, pause, c.do, c.pause)
+		})
+	}
+}
+
+func TestWhatBeginsAndEndsAMark(t *testing.T) {
+	const marked, moves = fourRescues + "x:a:ab! ", "x:a:a x:a:b! 1s"
+	opens := func(t *Table) {
+		t.BreakerOpened(Request{Kind: Kind{Verb: "get", Resource: "pods"}}, "a", ServerError{})
+	}
+	for name, c := range map[string]struct {
+		write   bool
+		clients []string // their scripts
+		then    func(*Table)
+		want    bool
+	}{
+		"five rescues":                  {false, []string{marked}, nil, true},
+		"then a successful trial":       {false, []string{marked + "30s x::a"}, nil, false},
+		"then an error elsewhere":       {false, []string{marked, "y:ab:ab"}, nil, false},
+		"then a repair":                 {false, []string{marked}, func(t *Table) { t.EndFailing("a") }, false},
+		"after an error elsewhere":      {false, []string{"y:ab:ab", marked}, nil, false},
+		"five rescues of two clients":   {false, []string{fourRescues, "x:a:ab"}, nil, false},
+		"the same with an opening":      {false, []string{fourRescues, "x:a:ab"}, opens, true},
+		"three moves":                   {true, []string{moves, moves, moves}, nil, true},
+		"three moves in two namespaces": {true, []string{moves, moves, "y:a:a y:a:b!"}, nil, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			table := new(Table)
+			for i, script := range c.clients {
+				user{table, string(rune('A' + i)), []string{"a", "b"}, c.write, false}.play(t, script)
 			}
-			if diff := cmp.Diff(c.after, h.comparisonRound, cmp.AllowUnexported(round{}), cmpopts.EquateEmpty()); diff != "" {
-				t.Errorf("the round (-want +got):\n%s", diff)
+			if c.then != nil {
+				c.then(table)
+			}
+			if mark, ok := table.FailingAt("a"); ok != c.want || ok && mark.Kind.String() != "get pods" {
+				t.Errorf("%s: the mark is %+v", name, mark)
 			}
 		})
 	}

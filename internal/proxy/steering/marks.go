@@ -15,34 +15,24 @@ const movesToMark = 3
 
 // Failing describes a kind of request that one server fails, and another serves.
 type Failing struct {
-	Kind    string
-	Code    int
-	Message string
-	Until   time.Time // when the mark expires
-}
-
-type failingMark struct {
-	kind  Kind
-	err   ServerError
-	until time.Time
+	Kind Kind
+	ServerError
+	Until time.Time // when the mark expires
 }
 
 // move records that a client has left an upstream.
 type move struct {
-	client, upstream string
-	kind             Kind
-	at               time.Time
+	Request
+	upstream string
+	at       time.Time
 }
 
 // FailingAt returns the mark of an upstream, if it has one.
 func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 	t.mu.Lock()
-	mark := t.marks[upstream]
-	t.mu.Unlock()
-	if !time.Now().Before(mark.until) {
-		return f, false
-	}
-	return Failing{mark.kind.String(), mark.err.Code, mark.err.Message, mark.until}, true
+	defer t.mu.Unlock()
+	f = t.marks[upstream]
+	return f, time.Now().Before(f.Until)
 }
 
 // EndFailing removes the mark of an upstream that was repaired.
@@ -53,39 +43,39 @@ func (t *Table) EndFailing(upstream string) {
 }
 
 // weighEvidence may mark a server after a client's rescue or move. t.mu is held.
-func (t *Table) weighEvidence(client string, e *kindEntry, moved bool, now time.Time) {
-	upstream, rescued := e.failed[0], e.rescues >= rescuesToMove
-	if !moved && !rescued || t.failedElsewhere(e.kind, upstream, now) {
+func (t *Table) weighEvidence(r Request, upstream string, f failure, do Actions, now time.Time) {
+	rescued := do.Rescued && f.rescues >= rescuesToConfirm
+	if !do.Move && !rescued || t.failedElsewhere(r.Kind, upstream, now) {
 		return
 	}
-	if moved && t.addMove(move{client, upstream, e.kind, now}, e.lastErrorAt) >= movesToMark || rescued {
-		t.mark(upstream, e.kind, e.lastError, now)
+	if do.Move && t.addMove(move{r.clone(), upstream, now}, f.at) >= movesToMark || rescued {
+		t.mark(upstream, r, f.err, now)
 	}
 }
 
 // BreakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
 // before one of them has had enough rescues of one kind, so all rescues from that server count.
-func (t *Table) BreakerOpened(upstream string, kind Kind, e ServerError, now time.Time) {
+func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	rescues := 0
+	rescues, now := 0, time.Now()
 	for _, c := range t.clients.Range {
-		for _, seen := range *c.(*clientHistory).kinds.Load() {
-			if !seen.expired(now) && slices.Contains(seen.failed, upstream) {
-				rescues += seen.rescues
+		for _, seen := range *c.(*client).kinds.Load() {
+			if f := seen.failures[upstream]; now.Sub(f.at) < errorMemory {
+				rescues += f.rescues
 			}
 		}
 	}
-	if rescues >= rescuesToMove && !t.failedElsewhere(kind, upstream, now) {
-		t.mark(upstream, kind.clone(), e, now)
+	if rescues >= rescuesToConfirm && !t.failedElsewhere(r.Kind, upstream, now) {
+		t.mark(upstream, r, e, now)
 	}
 }
 
 // failedElsewhere reports whether another server has recently failed a kind, for any client.
 func (t *Table) failedElsewhere(kind Kind, upstream string, now time.Time) bool {
 	for _, c := range t.clients.Range {
-		if seen := c.(*clientHistory).find(kind, now); seen != nil {
-			for id, at := range seen.errorTimes {
+		if seen := c.(*client).find(kind, now); seen != nil {
+			for id, at := range seen.errorAt {
 				if id != upstream && now.Sub(at) < errorMemory {
 					return true
 				}
@@ -96,22 +86,23 @@ func (t *Table) failedElsewhere(kind Kind, upstream string, now time.Time) bool 
 }
 
 // mark replaces an upstream's mark. t.mu is held.
-func (t *Table) mark(upstream string, kind Kind, e ServerError, now time.Time) {
+func (t *Table) mark(upstream string, r Request, e ServerError, now time.Time) {
 	if t.marks == nil {
-		t.marks = map[string]failingMark{}
+		t.marks = map[string]Failing{}
 	}
-	maps.DeleteFunc(t.marks, func(_ string, m failingMark) bool { return !now.Before(m.until) })
-	t.marks[upstream] = failingMark{kind, e, now.Add(errorMemory)}
+	maps.DeleteFunc(t.marks, func(_ string, m Failing) bool { return !now.Before(m.Until) })
+	t.marks[upstream] = Failing{r.clone().Kind, e, now.Add(errorMemory)}
 }
 
-// addMove records a move, and returns how many clients have recently left its upstream for its kind. It ignores
-// a move whose error came before such a move, because one outage of all servers could explain both. t.mu is held.
+// addMove records a move, and returns how many clients have recently left its upstream for its kind and scope.
+// It ignores a move whose error came before such a move, because one outage of all servers could explain both.
+// t.mu is held.
 func (t *Table) addMove(m move, errorAt time.Time) (clients int) {
 	t.moves = slices.DeleteFunc(t.moves, func(old move) bool {
-		return old.client == m.client || m.at.Sub(old.at) >= errorMemory
+		return old.Client == m.Client || m.at.Sub(old.at) >= errorMemory
 	})
 	for _, old := range t.moves {
-		if old.upstream == m.upstream && old.kind == m.kind {
+		if old.upstream == m.upstream && old.Kind == m.Kind && old.Scope == m.Scope {
 			if !errorAt.After(old.at) {
 				return 0
 			}
@@ -124,6 +115,6 @@ func (t *Table) addMove(m move, errorAt time.Time) (clients int) {
 
 // withdrawMarks drops the evidence against other servers for a kind that an upstream has just failed. t.mu is held.
 func (t *Table) withdrawMarks(kind Kind, upstream string) {
-	maps.DeleteFunc(t.marks, func(id string, m failingMark) bool { return m.kind == kind && id != upstream })
-	t.moves = slices.DeleteFunc(t.moves, func(m move) bool { return m.kind == kind && m.upstream != upstream })
+	maps.DeleteFunc(t.marks, func(id string, m Failing) bool { return m.Kind == kind && id != upstream })
+	t.moves = slices.DeleteFunc(t.moves, func(m move) bool { return m.Kind == kind && m.upstream != upstream })
 }

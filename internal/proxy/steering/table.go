@@ -1,187 +1,153 @@
 package steering
 
 import (
-	"path"
+	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 const (
-	// maxKinds is how many kinds of failed requests are remembered for one client.
-	maxKinds = 32
-	// maxComparedClients is how many clients with such requests are remembered for one cluster.
-	maxComparedClients = 4096
+	// maxKinds is how many kinds of failed requests are remembered for one client. The least recently used goes.
+	maxKinds = 64
+	// maxClients is how many clients with such requests are remembered. Further ones are not compared.
+	maxClients = 4096
+	// moveInterval is the least time between two moves of a client.
+	moveInterval = time.Minute
 )
 
-// Kind is a class of requests that a server probably fails alike. It has either a path or the other
-// fields. Each pod's logs and sessions are kinds of their own, because they depend on its node.
-type Kind struct {
-	Verb, Group, Version, Resource, Subresource, Namespace string
-	Path                                                   string
-}
-
-// clone returns a kind that shares no memory with its request's headers.
-func (k Kind) clone() Kind {
-	for _, s := range []*string{&k.Verb, &k.Group, &k.Version, &k.Resource, &k.Subresource, &k.Namespace, &k.Path} {
-		*s = strings.Clone(*s)
-	}
-	return k
-}
-
-// String returns the path, or a form such as "patch deployments.apps/scale in namespace web".
-func (k Kind) String() string {
-	if k.Path != "" {
-		return message.OneLine(k.Path)
-	}
-	text := k.Verb + " " + path.Join(strings.TrimSuffix(k.Resource+"."+k.Group, "."), k.Subresource)
-	if k.Namespace != "" {
-		text += " in namespace " + k.Namespace
-	}
-	return message.OneLine(text)
-}
-
-// Table owns what a cluster remembers of errors and their comparison. The zero value is ready to
-// use, and safe for concurrent use. Only changes take the lock.
+// Table owns what a cluster remembers of errors and their comparison. The zero value is ready to use, and safe
+// for concurrent use.
 type Table struct {
-	clients sync.Map // *clientHistory by [Account.Key]
+	clients sync.Map // *client by [Request.Client]
 
-	mu       sync.Mutex // serialises the changes of clients, and guards the rest
+	mu       sync.Mutex // serialises the changes of clients, and guards each history and the rest
 	size     int        // of clients
 	prunedAt time.Time
-	moves    []move                 // the evidence for a mark
-	marks    map[string]failingMark // by upstream
+	moves    []move             // the evidence for a mark
+	marks    map[string]Failing // by upstream
 }
 
-type clientHistory struct {
-	kinds   atomic.Pointer[[]*kindEntry] // never nil; the least recently changed first
-	movedAt time.Time                    // guarded by Table.mu
+type client struct {
+	kinds   atomic.Pointer[[]*entry] // never nil; the least recently used first
+	movedAt time.Time                // guarded by Table.mu
 }
 
-// kindEntry does not change once it is in the table.
-type kindEntry struct {
-	kind Kind
-	kindHistory
+// entry is a kind's history, with a summary that does not change.
+type entry struct {
+	kind   Kind
+	failed []string
+	expiry time.Time
+	*history
 }
 
-func (e *kindEntry) expired(now time.Time) bool { return now.Sub(e.lastErrorAt) >= errorMemory }
-
-// evictable reports whether a new kind may take the entry's place in a full table. That lets a client go on
-// reading the logs of further pods, but not compare any number of paths that fail everywhere.
-func (e *kindEntry) evictable(now time.Time) bool {
-	return len(e.errorTimes) == 1 && !e.moved && (e.rescues > 0 || now.Sub(e.lastErrorAt) >= comparisonPause)
-}
-
-// Advice lists the upstreams that have failed a client's kind of request.
-type Advice struct {
-	Failed  []string // all of them
-	Steered []string // those from which requests are steered away
-	Rescued []string // those at which a read will probably need a rescue
-}
-
-// Lookup returns the advice for a request. It neither locks nor allocates.
-func (t *Table) Lookup(client string, kind Kind) (a Advice) {
-	found, ok := t.clients.Load(client)
-	if !ok {
-		return a
-	}
-	c, now := found.(*clientHistory), time.Now()
-	known := c.find(kind, now)
-	if known != nil {
-		if a.Failed = known.failed; known.steer {
-			a.Steered = known.failed
-		}
-	}
-	newLog := known == nil && strings.HasSuffix(kind.Path, "/log")
+func (c *client) find(kind Kind, now time.Time) *entry {
 	for _, e := range *c.kinds.Load() {
-		if e.rescues > 0 && !e.expired(now) && (e == known || newLog && strings.HasSuffix(e.kind.Path, "/log")) {
-			a.Rescued = e.failed
-		}
-	}
-	return a
-}
-
-func (c *clientHistory) find(kind Kind, now time.Time) *kindEntry {
-	for _, e := range *c.kinds.Load() {
-		if e.kind == kind && !e.expired(now) {
+		if e.kind == kind && now.Before(e.expiry) {
 			return e
 		}
 	}
 	return nil
 }
 
-// Apply runs [decideComparison] on the history of a client's kind, and stores the result. If there is no room
-// for a new kind, nothing follows the event.
-func (t *Table) Apply(key string, kind Kind, in Input) Actions {
+// Failed returns the upstreams that have failed the request's kind for its client. It neither locks nor allocates.
+func (t *Table) Failed(r Request) []string {
+	if c, ok := t.clients.Load(r.Client); ok {
+		if e := c.(*client).find(r.Kind, time.Now()); e != nil {
+			return e.failed
+		}
+	}
+	return nil
+}
+
+// Steer reports whether a request should avoid one of those upstreams.
+func (t *Table) Steer(r Request, choice Choice) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if in.Event == EventError {
-		t.withdrawMarks(kind, in.Upstream)
+	c, h, now := t.history(r)
+	defer c.store(r, h, now)
+	return h.steer(r.Scope, choice, now)
+}
+
+// AddError records a server error, and reports whether the request is worth sending to another server.
+func (t *Table) AddError(r Request, a Attempt) (compare bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c, h, now := t.history(r)
+	defer c.store(r, h, now)
+	t.withdrawMarks(r.Kind, a.Upstream)
+	h.addError(r.clone().Scope, a, now)
+	return c != nil && !h.paused(r.Scope)
+}
+
+// End records the result of a request that has had an error, was steered, or went to an upstream in [Table.Failed].
+func (t *Table) End(r Request, result Result) (do Actions) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c, h, now := t.history(r)
+	defer c.store(r, h, now)
+	if do = h.end(r.Scope, result, c.mayMove(now)); do.Move {
+		c.movedAt = now
 	}
-	c := t.client(key, in.Now)
-	if c == nil {
-		return Actions{}
+	if result.Succeeded && t.marks[result.Upstream].Kind == r.Kind {
+		delete(t.marks, result.Upstream)
 	}
-	old := c.find(kind, in.Now)
-	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(e *kindEntry) bool {
-		return e == old || e.expired(in.Now)
-	})
-	evictable := func(e *kindEntry) bool { return e.evictable(in.Now) }
-	if i := slices.IndexFunc(kinds, evictable); len(kinds) == maxKinds && i >= 0 {
-		kinds = slices.Delete(kinds, i, i+1)
-	}
-	if old == nil {
-		if in.Event != EventError || len(kinds) == maxKinds {
-			return Actions{}
-		}
-		old = &kindEntry{kind: kind.clone()}
-	}
-	in.mayMove = c.mayMove(in.Now)
-	do, history := decideComparison(in, old.kindHistory)
-	entry := &kindEntry{old.kind, history}
-	c.kinds.Store(new(append(kinds, entry)))
-	if do.Move {
-		c.movedAt = in.Now
-	}
-	if do.Move || do.Rescued {
-		t.weighEvidence(key, entry, do.Move, in.Now)
-	}
-	do.Failed, do.Err = history.failed, history.lastError
+	t.weighEvidence(r, result.First, h.failures[result.First], do, now)
 	return do
 }
 
-func (c *clientHistory) mayMove(now time.Time) bool { return now.Sub(c.movedAt) >= moveInterval }
+// history returns the history of a request's client and kind. c is nil if the table is full. t.mu is held.
+func (t *Table) history(r Request) (c *client, h *history, now time.Time) {
+	now = time.Now()
+	if c = t.client(r.Client, now); c != nil {
+		if e := c.find(r.Kind, now); e != nil {
+			e.expire(now)
+			return c, e.history, now
+		}
+	}
+	return c, &history{map[string]failure{}, map[string]time.Time{}, map[Scope]time.Time{}}, now
+}
 
-// AllowMove reports whether a client may move now for another reason than an event, and counts that move.
-func (t *Table) AllowMove(key string, now time.Time) bool {
+// store publishes a history after its use. t.mu is held.
+func (c *client) store(r Request, h *history, now time.Time) {
+	if c == nil {
+		return
+	}
+	e := &entry{r.clone().Kind, slices.Sorted(maps.Keys(h.failures)), now.Add(errorMemory), h}
+	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(old *entry) bool { return old.kind == r.Kind })
+	c.kinds.Store(new(append(kinds[max(0, len(kinds)+1-maxKinds):], e)))
+}
+
+func (c *client) mayMove(now time.Time) bool { return c != nil && now.Sub(c.movedAt) >= moveInterval }
+
+// AllowMove reports whether a client may move now for another reason than a server error, and counts that move.
+func (t *Table) AllowMove(name string) bool {
+	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := t.client(key, now)
-	if c == nil || !c.mayMove(now) {
+	c := t.client(name, now)
+	if !c.mayMove(now) {
 		return false
 	}
 	c.movedAt = now
 	return true
 }
 
-// client returns a client's history, which may be new. It returns nil if the table is full. t.mu is held.
-func (t *Table) client(key string, now time.Time) *clientHistory {
+// client returns a client, which may be new. It returns nil if the table is full. t.mu is held.
+func (t *Table) client(name string, now time.Time) *client {
 	if now.Sub(t.prunedAt) >= moveInterval {
 		t.prune(now)
 	}
-	if c, ok := t.clients.Load(key); ok {
-		return c.(*clientHistory)
+	if c, ok := t.clients.Load(name); ok {
+		return c.(*client)
 	}
-	if t.size == maxComparedClients {
+	if t.size == maxClients {
 		return nil
 	}
-	c := new(clientHistory)
-	c.kinds.Store(new([]*kindEntry))
-	t.clients.Store(key, c)
+	c := new(client)
+	c.kinds.Store(new([]*entry))
+	t.clients.Store(name, c)
 	t.size++
 	return c
 }
@@ -189,10 +155,10 @@ func (t *Table) client(key string, now time.Time) *clientHistory {
 // prune forgets the clients that have neither a recent error nor a recent move. t.mu is held.
 func (t *Table) prune(now time.Time) {
 	t.prunedAt = now
-	for key, value := range t.clients.Range {
-		c := value.(*clientHistory)
-		if c.mayMove(now) && !slices.ContainsFunc(*c.kinds.Load(), func(e *kindEntry) bool { return !e.expired(now) }) {
-			t.clients.Delete(key)
+	for name, value := range t.clients.Range {
+		c := value.(*client)
+		if c.mayMove(now) && !slices.ContainsFunc(*c.kinds.Load(), func(e *entry) bool { return now.Before(e.expiry) }) {
+			t.clients.Delete(name)
 			t.size--
 		}
 	}

@@ -3,32 +3,38 @@ package steering
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestTheNumberOfComparedClientsIsBounded(t *testing.T) {
-	var table Table
-	now := time.Now()
-	compared := func(client int) bool {
-		do := table.Apply(strconv.Itoa(client), Kind{}, Input{Upstream: "a", Now: now, Resendable: true})
-		return do.Resend
-	}
-	for client := range maxComparedClients + 1 {
-		if got := compared(client); got != (client < maxComparedClients) {
-			t.Fatalf("client %d is compared: %t", client, got)
+func TestTheNumberOfClientsIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var table Table
+		for n := range maxClients + 1 {
+			r := Request{Client: strconv.Itoa(n)}
+			if want := n < maxClients; table.AddError(r, Attempt{Upstream: "a"}) != want || table.AllowMove(r.Client) != want {
+				t.Fatalf("client %d is compared, or may move: %t", n, !want)
+			}
+			table.End(r, Result{FailedAt: []string{"a"}, First: "a"})
 		}
-	}
-	if now = now.Add(errorMemory); !compared(-1) || table.size != 1 {
-		t.Errorf("%d clients are left after their errors have expired, want only the new one", table.size)
-	}
+		if time.Sleep(errorMemory); !table.AddError(Request{}, Attempt{Upstream: "a"}) || table.size != 1 {
+			t.Errorf("%d clients are left after their errors have expired, want only the new one", table.size)
+		}
+	})
 }
 
-func TestALookupTakesNoLock(t *testing.T) {
+func TestANewKindEvictsOnlyItsClientsOldest(t *testing.T) {
 	var table Table
-	table.Apply("ann", Kind{}, Input{Upstream: "a", Now: time.Now()})
-	table.mu.Lock()
+	kind := func(client string, n int) Request { return Request{Client: client, Kind: Kind{Path: strconv.Itoa(n)}} }
+	table.AddError(kind("bob", 0), Attempt{Upstream: "a"})
+	for n := range maxKinds + 1 {
+		table.AddError(kind("ann", n), Attempt{Upstream: "a"})
+	}
+	table.mu.Lock() // a lookup does not need it
 	defer table.mu.Unlock()
-	if got := table.Lookup("ann", Kind{}); len(got.Failed) != 1 {
-		t.Errorf("got %+v", got)
+	for r, want := range map[Request]int{kind("ann", 0): 0, kind("ann", 1): 1, kind("ann", maxKinds): 1, kind("bob", 0): 1} {
+		if got := table.Failed(r); len(got) != want {
+			t.Errorf("%+v has failed at %q", r, got)
+		}
 	}
 }

@@ -25,7 +25,7 @@ type (
 const alive = admin.PeerAlive
 
 func cluster(failing bool, servers ...server) status {
-	return status{Clusters: []admin.ClusterStatus{{Name: "prod", Ready: true, Failing: failing, Upstreams: servers}}}
+	return status{Clusters: []admin.ClusterStatus{{Name: "prod", APIVersion: "1.34", Ready: true, Failing: failing, Upstreams: servers}}}
 }
 
 func peer(p host) status {
@@ -63,6 +63,8 @@ func All(now time.Time) []Case {
 		{"notice", "warning upstreams", "breaker is open", cluster(false, server{State: "READY", Breaker: "open"})},
 		{"notice", "warning upstreams", "open because <b>", cluster(false, server{State: "READY", Breaker: "open", BreakerCause: "<b>"})},
 		{"warning", "warning upstreams", "prod is not used until", cluster(false, ready, server{State: "SUSPECT", Reason: verify.ErrAwaitingPrimary.Error()})},
+		{"notice", "warning upstreams", "keeps all writes", cluster(false,
+			server{ID: "new", State: "READY", APIVersion: "1.34", Failing: &admin.FailingStatus{Code: 500}}, server{State: "READY", APIVersion: "1.33"})},
 		{"notice", "warning upstreams", "prod is drained", cluster(false, server{State: "READY", Draining: true})},
 
 		{"notice", "warning credentials", "over plain HTTP", plain},

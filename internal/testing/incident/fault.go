@@ -3,14 +3,14 @@
 package incident
 
 import (
+	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
 // Extent says which requests a fault affects.
@@ -38,7 +38,7 @@ var Common = []Fault{
 	{"refused", Connections, false, nil},
 	{"frozen", Everything, false, Delay(time.Hour)},
 	{"unready", Everything, false, Status(500, 0)},
-	{"401", Everything, false, instead(fakeapi.Unauthorized().ServeHTTP)},
+	{"401", Everything, false, Status(401, 0)},
 	{"500", API, false, Status(500, 0)},
 	{"503", API, false, Status(503, 0)},
 	{"429", API, true, Status(429, 1)},
@@ -50,10 +50,10 @@ var Common = []Fault{
 
 // Rare are further faults.
 var Rare = []Fault{
-	{"gateway-502", API, false, instead(fakeapi.Text(502, "<html>Bad Gateway</html>").ServeHTTP)},
-	{"server-timeout", API, false, instead(fakeapi.Timeout504().ServeHTTP)},
+	{"gateway-502", API, false, instead(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "Bad Gateway", 502) })},
+	{"server-timeout", API, false, instead(status(504, 0, "Timeout: request did not complete within the allotted timeout"))},
 	{"503-retry-after", API, false, Status(503, 3)},
-	{"priority-and-fairness", API, true, instead(fakeapi.APF().ServeHTTP)},
+	{"priority-and-fairness", API, true, instead(throttleFlow)},
 	{"late-500", API, true, func(h http.Handler) http.Handler { return Delay(3 * time.Second)(Status(500, 0)(h)) }},
 	{"truncated", API, false, instead(truncate)},
 }
@@ -64,12 +64,36 @@ func instead(h http.HandlerFunc) func(http.Handler) http.Handler {
 
 // Status is a [Fault.Wrap] that returns an error, with Retry-After unless that is 0.
 func Status(code, retryAfter int) func(http.Handler) http.Handler {
-	return instead(fakeapi.Status(code, "", "injected fault", retryAfter).ServeHTTP)
+	return instead(status(code, retryAfter, "injected fault"))
+}
+
+func status(code, retryAfter int, message string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		if w.Header().Set("Content-Type", "application/json"); retryAfter > 0 {
+			w.Header().Set("Retry-After", strconv.Itoa(retryAfter))
+		}
+		w.WriteHeader(code)
+		fmt.Fprintf(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","code":%d,"reason":%q,"message":%q}`,
+			code, strings.ReplaceAll(http.StatusText(code), " ", ""), message)
+	}
+}
+
+func throttleFlow(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("X-Kubernetes-Pf-Flowschema-Uid", "global-default")
+	status(429, 1, "Too many requests, please try again later.")(w, r)
 }
 
 // Delay is a [Fault.Wrap] that responds late.
 func Delay(d time.Duration) func(http.Handler) http.Handler {
-	return func(working http.Handler) http.Handler { return fakeapi.Delay(d, working) }
+	return func(working http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			select {
+			case <-time.After(d):
+				working.ServeHTTP(w, r)
+			case <-r.Context().Done():
+			}
+		})
+	}
 }
 
 func truncate(w http.ResponseWriter, _ *http.Request) {

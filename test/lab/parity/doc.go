@@ -24,4 +24,6 @@
 //
 // TestFailingServer needs the same. One of its three API servers is ready, but lacks an encryption key
 // and cannot reach a webhook or the kubelet. It counts the commands that fail through HAProxy and kuberelay.
+//
+// TestIncidents does so with mock servers, of which one breaks in each of the ways in package incident.
 package parity

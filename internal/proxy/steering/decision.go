@@ -36,7 +36,7 @@ type failure struct {
 	rescues   int
 	steers    bool
 	confirmed bool
-	retryAt   time.Time     // when the steering ends or has its next trial; zero until it has steered a request
+	retryAt   time.Time     // when the steering ends or has its next trial; zero until another server has been compared
 	backoff   time.Duration // replaces retryAfter once a write has been a trial
 }
 
@@ -147,7 +147,7 @@ func (h *history) end(s Scope, r Result, mayMove bool) (do Actions) {
 			// The other server may be the worse one. But a 404 may be right, as for each new object of an apply.
 			f.steers = f.confirmed
 		}
-		if f.retryAt.IsZero() && (r.Succeeded || !failed) {
+		if f.retryAt.IsZero() && (r.Succeeded || r.FailedAt == nil) {
 			f.retryAt = f.at.Add(max(retryAfter, f.backoff))
 		}
 		if id == r.First { // other policies than sticky bind no client, so their move is only reported

@@ -91,7 +91,7 @@ race) ## The long form of make race.
 	provide rsync || echo "the test that needs it is skipped"
 	CGO_ENABLED=1 hack/test.sh -race "$@" .
 	;;
-breaker) ## Servers break in every way, on the simulated clock (10 min).
+breaker) ## Servers break in every way, on the simulated clock (15 min).
 	GOGC=400 go test -count=1 -timeout=1h -run='^TestIncidents$' "$@" ./test/sim -args -all-incidents
 	;;
 prometheus) ## The alert rules and the dashboard on a real Prometheus.

@@ -48,7 +48,7 @@ var mutants = []mutant{
 	},
 	{
 		"writes stay at the one server that fails them",
-		"internal/proxy/steering/decision.go", "\t\tf.steers = true\n", "\t\tf.steers = !planted(@)\n",
+		"internal/proxy/steering/decision.go", "f.setSteering(true)", "f.setSteering(!planted(@))",
 		"partial failure",
 	},
 

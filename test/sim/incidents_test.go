@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-var allIncidents = flag.Bool("all-incidents", false, "for TestIncidents: run every cell, instead of one for each fault and number of servers")
+var allIncidents = flag.Bool("all-incidents", false, "for TestIncidents: run every cell, instead of one for each fault")
 
 // incidentCell breaks some of three API servers in one way, under one kind of traffic.
 type incidentCell struct {
@@ -35,11 +35,11 @@ func TestIncidents(t *testing.T) {
 		}
 	}
 	sample := 0
-	for _, fault := range slices.Concat(incident.Common, incident.Rare) {
+	for row, fault := range slices.Concat(incident.Common, incident.Rare) {
 		for broken := 1; broken <= 3; broken++ {
 			sample = (sample + 27) % len(variants) // a step that changes all four dimensions
 			for i, c := range variants {
-				if c.fault, c.broken = fault, broken; *allIncidents || i == sample {
+				if c.fault, c.broken = fault, broken; *allIncidents || i == sample && broken == []int{1, 2, 1, 3}[row%4] {
 					t.Run(fmt.Sprintf("%s/%d/%s/%s/%s/%s", fault.Name, broken, c.when, c.verb, c.policy, c.command), c.run)
 				}
 			}

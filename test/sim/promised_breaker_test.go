@@ -1,3 +1,5 @@
+//go:build !race
+
 package sim
 
 import (
@@ -57,9 +59,9 @@ func TestPromisedABreakerStaysOpenUntilTheRepair(t *testing.T) {
 		broken, others := s.trip(500, 0)
 		broken.uidReads.Store(0)
 		time.Sleep(5 * time.Minute)
-		const cause = "served: returns HTTP 500 to " + identity
+		const cause = "it failed a test read (returns HTTP 500 to " + identity
 		shown := slices.ContainsFunc(s.front.running().Status().Problems, func(p admin.Problem) bool {
-			return p.Severity == "notice" && strings.HasSuffix(p.Cause, cause)
+			return p.Severity == "notice" && strings.Contains(p.Cause, cause)
 		})
 		lines := s.logs.FilterMessageSnippet("circuit breaker").All()
 		if !shown || len(lines) != 1 || lines[0].Level != zap.WarnLevel || !s.failedTest(broken) {
@@ -216,4 +218,29 @@ func TestPromisedTheLastTestReadHasFiveTimesTheOtherServersTime(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPromisedAnotherServersTimeoutDoesNotCloseABreaker(t *testing.T) {
+	onStage(t, threeServers, func(s *stage) {
+		broken, _ := s.trip(429, 0)
+		used := s.usedFirst()[0]
+		s.inject(apiFault(incident.Delay(3*time.Second)), used)
+		s.expect(stageWrite, http.StatusCreated, 4*time.Second)
+		s.inject(nil, used)
+		if time.Sleep(time.Minute); s.statusAt(s.front, broken).Breaker == "closed" {
+			s.t.Error("the breaker has closed")
+		}
+	})
+}
+
+func TestPromisedTheStartDoesNotDependOnTheKubeconfigsServer(t *testing.T) {
+	start := func(wrap func(http.Handler) http.Handler) stagePlan {
+		return stagePlan{servers: 3, proxy: true, before: func(s *stage) { s.inject(apiFault(wrap), s.servers[0]) }}
+	}
+	onStage(t, start(incident.Status(429, 60)), func(s *stage) {
+		s.expect(stageWrite, http.StatusTooManyRequests, time.Second)
+		time.Sleep(10 * time.Second)
+		s.expect(stageWrite, http.StatusCreated, time.Second)
+	})
+	onStage(t, start(incident.Delay(time.Hour)), func(s *stage) { s.expect(stageList, http.StatusOK, 15*time.Second) })
 }

@@ -97,7 +97,7 @@ func (t *serverTests) onProbe(m *member, passed bool) {
 	if begin {
 		m.test.running, m.test.began = true, time.Now()
 	}
-	if begin || !possible {
+	if begin || !passed || breaker != balancer.BreakerClosed { // otherwise it stays due, as until a second server is verified
 		m.test.due, m.test.peer = false, ""
 	}
 	t.mu.Unlock()
@@ -119,7 +119,7 @@ func (t *serverTests) others(m *member) (others []*member) {
 	for _, s := range c.pool.Status() {
 		other := c.member(s.ID)
 		ready := other != nil && !other.onStandby() && c.group.State(s.ID) == health.Ready && s.Breaker == balancer.BreakerClosed
-		if ready && !c.hosts.upstreams.Is(s.ID) && !c.sameServer(m.upstream.ID, s.ID) && c.sameVersion(m, other) {
+		if ready && !s.Draining && !c.hosts.upstreams.Is(s.ID) && !c.sameServer(m.upstream.ID, s.ID) && c.sameVersion(m, other) {
 			others = append(others, other)
 		}
 	}
@@ -161,7 +161,7 @@ func (t *serverTests) fail(m, other *member, r testRead, peer string) {
 	t.mu.Lock()
 	m.test.failed = true
 	t.mu.Unlock()
-	cause := fmt.Sprintf("it failed a test read that %s served: %s", other.upstream.ID, r.failure)
+	cause := fmt.Sprintf("it failed a test read (%s) that %s served", r.failure, other.upstream.ID)
 	if peer != "" {
 		cause += "; tested after a report from peer " + peer
 	}
@@ -176,17 +176,19 @@ func (t *serverTests) pass(m *member, r testRead) {
 	m.test.failed = m.test.failed && !repaired
 	t.mu.Unlock()
 	if repaired { // under the sticky policy, no client comes back to find that out
-		forward.Comparisons(t.cluster.route).EndFailing(m.upstream.ID)
+		forward.Comparisons(t.cluster.route).Repaired(m.upstream.ID)
 	}
 	t.cluster.pool.HalfOpenResult(m.upstream.ID, true)
 }
 
-// counts reports whether a read has failed, and not for an overload that another server shares.
+// counts reports whether a read has failed, and not for an overload that another server shares. That does
+// not excuse a server whose breaker a test has already opened, because keeping it open moves no load.
 func (t *serverTests) counts(m *member, r testRead) bool {
+	closed := t.breaker(m) == balancer.BreakerClosed
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, other := range t.cluster.members.all() {
-		if r.overloaded() && other.key != m.key && time.Since(other.test.overloadedAt) < overloadMemory {
+		if r.overloaded() && (closed || !m.test.failed) && other.key != m.key && time.Since(other.test.overloadedAt) < overloadMemory {
 			return false
 		}
 	}

@@ -63,7 +63,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
 	} else if t.From == health.Down { // it starts afresh, as its breaker does
-		forward.Comparisons(c.route).EndFailing(t.ID)
+		forward.Comparisons(c.route).Repaired(t.ID)
 	}
 	if !m.retained || t.To != health.Ready {
 		c.probeRetained()
@@ -103,6 +103,9 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 		}
 		if t.To == health.Down {
 			m.upstream.Dismiss()
+		}
+		if t.Cause == health.Unproved && c.hasOtherReady(t.ID) { // it may hang on everything but its probes
+			c.moveWaiting(t.ID)
 		}
 	}
 }

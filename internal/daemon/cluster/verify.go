@@ -87,6 +87,10 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	if effects.TestServers {
 		c.log.Warn("the servers do not respond as Kubernetes does; using the named ones as test servers, without verification")
 	}
+	if effects.NoTestServers {
+		c.log.Warn("a server has responded as Kubernetes does; test servers are no longer used, until kuberelay restarts",
+			zap.String("upstream", m.upstream.ID))
+	}
 	if effects.SaveUID {
 		c.cache.saveUID(m.identity.origin, effects.UID)
 	}

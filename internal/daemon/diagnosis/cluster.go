@@ -56,7 +56,7 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	}
 	if u.State == "READY" && !u.Draining && (facts != nil || c.Failing) && onlyOlderBeside(c, u) {
 		facts = append(facts, "keeps all writes, because the other servers run an older version")
-		remedy = "if they fail there, drain it; the older version drops fields that it does not know"
+		remedy = "if they fail only there, drain it; the older version drops fields that it does not know"
 	}
 	if facts == nil && u.Draining {
 		remedy, facts = "after its maintenance, undrain it", []string{"is drained"}

@@ -145,17 +145,21 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	case failure.Throttled, c.before.exempt(), c.before.state == Verified && !failure.Withheld:
 		delay = max(delay, readRetryInterval)
 	}
+	if c.before.Primary && !r.tracker.identified() && !r.readsFail && len(r.tracker.records) > 1 && c.response.kind == noResponse {
+		delay = min(delay, readRetryInterval) // the other addresses wait for its second failure
+	}
 	r.nextRead, r.codeAtRead = now.Add(delay), c.probe.Code
 }
 
 // Effects is what the caller must do after a check.
 type Effects struct {
-	UID         string // the cluster's UID
-	PreviousUID string // if it is not empty, warn that the cluster had this UID until now
-	SaveUID     bool   // save the UID for the next process
-	CloseIdle   bool   // close the address's idle connections; a host's stay open when a reload changes its cluster
-	ProbeOthers bool   // probe the other addresses, whose checks may have another result now
-	TestServers bool   // warn that test servers are used without verification from now on
+	UID           string // the cluster's UID
+	PreviousUID   string // if it is not empty, warn that the cluster had this UID until now
+	SaveUID       bool   // save the UID for the next process
+	CloseIdle     bool   // close the address's idle connections; a host's stay open when a reload changes its cluster
+	ProbeOthers   bool   // probe the other addresses, whose checks may have another result now
+	TestServers   bool   // warn that test servers are used without verification from now on
+	NoTestServers bool   // warn that this address has ended that
 }
 
 // Finish applies the check to the address and the cluster. An error says why the address must not get
@@ -190,6 +194,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers, t.testServers.inUse = true, true
 	}
+	e.NoTestServers = t.testServers.inUse && allowedTestServers && t.testServers.ruledOut
 	if t.uid != "" && t.uid != oldUID {
 		e.PreviousUID = oldUID
 	}

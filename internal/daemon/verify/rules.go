@@ -71,7 +71,7 @@ func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error)
 		return true, nil
 	case a.exempt():
 		return false, nil
-	case !t.identified() && !a.primariesFail && !a.Primary:
+	case !t.identified() && !a.primariesFail && !a.Primary && !t.allowsTestServers():
 		return false, ErrAwaitingPrimary
 	case resp.kind == hasUID:
 		resp.err = errors.New("the kubeconfig's server has not returned a cluster UID to compare this server's with")

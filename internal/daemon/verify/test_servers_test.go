@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/health"
@@ -27,9 +28,16 @@ func TestTestServersAreUsedWhileTheFirstInTheListFails(t *testing.T) {
 	} {
 		_, err := f.probe(1, passes, testServer)
 		want(t, "the error of a test server", err, nil)
-		_, err = f.advance(readRetryInterval).after(0, passes, prodUID).probe(1, passes, testServer)
+		effects, _ := f.advance(readRetryInterval).probe(0, passes, prodUID)
+		want(t, "a warning at the end", effects.NoTestServers, true)
+		_, err = f.probe(1, passes, testServer)
 		want(t, "it is used after the first has responded as an API server", err == nil, false)
 	}
+}
+
+func TestAFailingServerDoesNotWaitForATestServersUID(t *testing.T) {
+	_, err := track(Address{Primary: true, ByName: true, NamedAgain: true}, configured).after(0, passes, testServer).probe(1, passes, status500)
+	want(t, "the error is its own", errors.Is(err, health.ErrIdentityUnknown), true)
 }
 
 // An HTTP/1.0 server closes each connection, which ends a verification.

@@ -14,6 +14,8 @@ const (
 	refusesCredential
 	// It has recently failed this kind of request for this client.
 	failedKind
+	// The same, in this request's namespace or for its pod.
+	failedScope
 	// It has responded to this request with a server error. Only this outlasts one run of the retry loop.
 	failedRequest
 )
@@ -24,7 +26,7 @@ const (
 	byBalancer = wasTried
 	byFallback = wasTried | wasFallback
 	// A steered request, a rescue and a hedge are optional, and so avoid every server that may fail.
-	byComparison = wasTried | refusesCredential | failedKind | failedRequest
+	byComparison = wasTried | refusesCredential | failedKind | failedScope | failedRequest
 	// A 401 is certain, so a server that has only failed the request's kind is better.
 	afterRefusal = wasTried | refusesCredential
 )

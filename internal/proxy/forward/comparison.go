@@ -68,7 +68,17 @@ func (r *Request) steeringRequest() steering.Request {
 // beginComparison finds the upstreams that the request should avoid.
 func (x *exchange) beginComparison() {
 	x.retry.avoid.add(refusesCredential, x.Cluster.serversRefusing(x.Sender.Credentials())...)
-	x.retry.avoid.add(failedKind, x.Cluster.comparisons.Failed(x.steeringRequest())...)
+	x.avoidFailures()
+}
+
+func (x *exchange) avoidFailures() {
+	r, avoid := x.steeringRequest(), &x.retry.avoid
+	avoid.forget(failedKind | failedScope)
+	for _, f := range x.Cluster.comparisons.Failed(r) {
+		if avoid.add(failedKind, f.Upstream); f.Scope == r.Scope {
+			avoid.add(failedScope, f.Upstream)
+		}
+	}
 }
 
 // steer replaces the balancer's choice if the request should avoid that upstream, and another is available.
@@ -116,13 +126,21 @@ func (c *Cluster) pickAlternative(id string, r balancer.Request) choice {
 	return choice{}
 }
 
-// pickAlternative chooses a server that has failed neither the request nor its kind.
-func (s *retryState) pickAlternative(id string) choice {
-	r := s.balancerRequest(byComparison)
-	c := s.Cluster.pickAlternative(id, r)
-	if r.AnyVersion = s.goesToKubelet(); !c.ok && r.AnyVersion {
-		c = s.Cluster.pickAlternative(id, r)
-		s.otherVersion = s.otherVersion || c.ok
+// pickAlternative chooses a server that has failed neither the request nor its kind. For an upstream that has
+// failed in the request's own scope, one that has only failed in others will do too.
+func (s *retryState) pickAlternative(id string) (c choice) {
+	for _, anyVersion := range []bool{false, true} {
+		for _, avoid := range []avoidReason{byComparison, byComparison &^ failedKind} {
+			if anyVersion && !s.goesToKubelet() || !s.avoid.has(id, avoid) {
+				continue
+			}
+			r := s.balancerRequest(avoid)
+			r.AnyVersion = anyVersion
+			if c = s.Cluster.pickAlternative(id, r); c.ok {
+				s.otherVersion = s.otherVersion || anyVersion
+				return c
+			}
+		}
 	}
 	return c
 }
@@ -153,12 +171,13 @@ func (x *exchange) noteError(e steering.ServerError) {
 		resendable = at.latency <= rescueTimeout && at.outcome != outcomeColdCache && x.Body.empty()
 	}
 	others := balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim, AnyVersion: x.goesToKubelet()}
-	compare := x.Cluster.comparisons.AddError(x.steeringRequest(), steering.Attempt{
-		Upstream: at.ID(), Err: e, Others: x.Cluster.alternatives(at.ID(), others), FailedAt: s.avoid.ids(failedRequest),
-	})
+	failure := steering.Failure{Upstream: at.ID(), Err: e}
+	if !x.isRead() && !failedAdmission(e) {
+		failure.Object = x.Path
+	}
+	compare := x.Cluster.comparisons.AddError(x.steeringRequest(), failure, x.Cluster.alternatives(at.ID(), others))
 	s.resend = compare && resendable && firstValue(at.resp.Header, "Retry-After") == ""
-	s.avoid.forget(failedKind)
-	s.avoid.add(failedKind, x.Cluster.comparisons.Failed(x.steeringRequest())...)
+	x.avoidFailures()
 }
 
 // succeeded reports whether the attempt has a response that is not an error.
@@ -203,7 +222,7 @@ func (x *exchange) noteResult(succeeded, refused bool) {
 		return // the fast path: nothing would change
 	}
 	r := steering.Result{
-		Upstream: x.at.ID(), Succeeded: succeeded, Refused: refused, FailedAt: s.avoid.ids(failedRequest),
+		Upstream: x.at.ID(), Path: x.Path, Succeeded: succeeded, Refused: refused, FailedAt: s.avoid.ids(failedRequest),
 		SteeredFrom: s.steeredFrom, Sticky: x.sticky(), OtherVersion: s.otherVersion,
 	}
 	if s.compared {

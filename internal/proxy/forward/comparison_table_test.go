@@ -24,7 +24,7 @@ func TestARequestWithoutErrorsDoesNotAllocate(t *testing.T) {
 		Result: Result{Upstream: "b"}, Path: path, Target: target.Parse(http.MethodGet, path, ""),
 	}
 	table := &r.Cluster.comparisons
-	table.AddError(r.steeringRequest(), steering.Attempt{Upstream: "a"})
+	table.AddError(r.steeringRequest(), steering.Failure{Upstream: "a"}, nil)
 	x := &exchange{Request: r, at: attempt{outcome: outcomeOK, resp: &http.Response{StatusCode: http.StatusOK}}}
 	if n := testing.AllocsPerRun(100, func() {
 		x.beginComparison()

@@ -70,6 +70,39 @@ func TestADeadNodeOrOneNamespacesWebhookBlamesNoServer(t *testing.T) {
 	}
 }
 
+func TestOneNamespacesWebhookLeavesTheSteeringOfOthersOn(t *testing.T) {
+	for _, servers := range []string{"ab", "abc"} {
+		for policy, most := range map[balancer.Policy]int{balancer.PolicySticky: 1, balancer.PolicyRoundRobin: 4} { // with three trials
+			compare(t, servers, func(t *testing.T, c *compared) {
+				c.configure(func(c *balancer.Config) { c.Policy = policy })
+				c.fail(servers, ifDead(noWebhook, works))
+				c.fail("a", noWebhook)
+				failed := 0
+				for range 300 {
+					failed += strings.Count(c.send("ann", createMap), "500")
+					c.send("ann", createIn("dead"))
+					<-time.After(time.Second)
+				}
+				if failed == 0 || failed > most {
+					t.Errorf("%s, %s: %d of 300 writes failed", servers, policy, failed)
+				}
+			})
+		}
+	}
+}
+
+func TestAnObjectThatFailsEverywhereMarksNoServer(t *testing.T) {
+	compare(t, "ab", func(t *testing.T, c *compared) {
+		c.fail("ab", ifDead(internalError("failed to create typed patch object"), works))
+		for _, client := range []string{"ann", "bob", "carol"} {
+			c.want(client, "PATCH "+inWeb+"/pods/dead", "a500")
+			c.want(client, "PATCH "+inWeb+"/pods/web", "b200")
+			<-time.After(time.Second)
+		}
+		c.wantNamed("", "")
+	})
+}
+
 func TestDeadPodsLeaveTheSteeringOfWritesOn(t *testing.T) {
 	compare(t, "abc", func(t *testing.T, c *compared) {
 		c.Hooks.BudgetExhausted = func() { t.Error("KuberelayRetryBudgetExhausted could fire") }

@@ -16,33 +16,54 @@ const (
 	errorMemory = 10 * time.Minute
 	// rescuesToConfirm is how many rescued reads in a row confirm that a server is worse.
 	rescuesToConfirm = 5
+	// maxFailures is how many failures of one kind are remembered. The oldest goes.
+	maxFailures = 16
 	// maxPausedScopes is how many scopes are paused one by one. A further one pauses their whole kind.
 	maxPausedScopes = 8
 )
 
 // history is what one client has seen of one kind of request.
 type history struct {
-	failures map[string]failure   // by upstream, until it succeeds or all servers have failed
-	errorAt  map[string]time.Time // each upstream's latest error, also after that
+	failures []Failure            // the oldest first
+	verdicts map[string]verdict   // of the upstreams in failures
+	errorAt  map[string]time.Time // each upstream's latest error, also if its failures are gone
 	pausedAt map[Scope]time.Time  // when all servers have failed a scope
 }
 
-// failure is one upstream's series of errors.
-type failure struct {
-	err   ServerError // the latest
-	scope Scope
-	at    time.Time
+// Failure is an upstream's latest error in one scope.
+type Failure struct {
+	Upstream string
+	Scope    Scope
+	Err      ServerError
+	Object   string // the path of a write whose own content may be the cause
 
+	at time.Time
+	// An error that was not rescued steers its kind for retryAfter. So that a client with few requests does not
+	// fail each time, it also steers the next one of its kind, and the next one in its scope, however late.
+	steers, steersNext, steersNextInScope bool
+}
+
+func (f *Failure) setSteering(on bool) { f.steers, f.steersNext, f.steersNextInScope = on, on, on }
+
+// verdict is what the comparisons have shown about an upstream, since its last success.
+type verdict struct {
 	rescues   int
-	steers    bool
-	confirmed bool
-	retryAt   time.Time     // when the steering ends or has its next trial; zero until another server has been compared
+	confirmed bool          // all requests of the kind are steered, except for trials
+	trialAt   time.Time     // when the next one is due
 	backoff   time.Duration // replaces retryAfter once a write has been a trial
+}
+
+// forget drops some failures, and the verdicts that rest on them.
+func (h *history) forget(which func(Failure) bool) {
+	h.failures = slices.DeleteFunc(h.failures, which)
+	maps.DeleteFunc(h.verdicts, func(id string, _ verdict) bool {
+		return !slices.ContainsFunc(h.failures, func(f Failure) bool { return f.Upstream == id })
+	})
 }
 
 // expire forgets what is too old to matter.
 func (h *history) expire(now time.Time) {
-	maps.DeleteFunc(h.failures, func(_ string, f failure) bool { return now.Sub(f.at) >= errorMemory+f.backoff })
+	h.forget(func(f Failure) bool { return now.Sub(f.at) >= errorMemory+h.verdicts[f.Upstream].backoff })
 	maps.DeleteFunc(h.errorAt, func(_ string, at time.Time) bool { return now.Sub(at) >= errorMemory })
 	maps.DeleteFunc(h.pausedAt, func(_ Scope, at time.Time) bool { return now.Sub(at) >= retryAfter })
 }
@@ -52,33 +73,28 @@ func (h *history) paused(s Scope) bool {
 	return !h.pausedAt[s].IsZero() || len(h.pausedAt) > maxPausedScopes
 }
 
-// Attempt is an attempt that has got a server error.
-type Attempt struct {
-	Upstream string
-	Err      ServerError
-	Others   []string // the servers that could take the upstream's place
-	FailedAt []string // the upstreams that have failed this very request
-}
-
-// addError records an error, or pauses its scope if all servers have now failed that.
-func (h *history) addError(s Scope, a Attempt, now time.Time) {
-	if h.errorAt[a.Upstream] = now; h.paused(s) {
+// add records a failure, or pauses its scope if the other servers have just failed that too.
+func (h *history) add(f Failure, others []string) {
+	if h.errorAt[f.Upstream] = f.at; h.paused(f.Scope) {
 		return
 	}
-	f := h.failures[a.Upstream]
-	f.err, f.scope, f.at, f.retryAt = a.Err, s, now, time.Time{}
-	h.failures[a.Upstream] = f
-	mayWork := slices.DeleteFunc(slices.Clone(a.Others), func(id string) bool {
-		return slices.Contains(a.FailedAt, id) || h.failures[id].scope == s && now.Sub(h.failures[id].at) < retryAfter
-	})
-	switch {
-	case len(mayWork) == 0 && len(a.Others) > 0:
-		clear(h.failures)
-		h.pausedAt[s] = now
-	case !slices.ContainsFunc(mayWork, func(id string) bool { return h.failures[id].at.IsZero() }):
-		for _, id := range mayWork { // no other server is left, and these errors are old, or in another scope
-			delete(h.failures, id)
-		}
+	kept := slices.DeleteFunc(h.failures, func(old Failure) bool { return old.Upstream == f.Upstream && old.Scope == f.Scope })
+	h.failures = append(kept[max(0, len(kept)+1-maxFailures):], f)
+	v := h.verdicts[f.Upstream]
+	v.trialAt = f.at.Add(max(retryAfter, v.backoff))
+	h.verdicts[f.Upstream] = v
+
+	mayWork := func(id string) bool {
+		return !slices.ContainsFunc(h.failures, func(old Failure) bool { return old.Upstream == id && old.Scope == f.Scope })
+	}
+	if len(others) == 0 || slices.ContainsFunc(others, mayWork) {
+		return
+	}
+	// An old error says little, because its server may have been repaired.
+	h.forget(func(old Failure) bool { return old.Scope == f.Scope && f.at.Sub(old.at) >= retryAfter })
+	if !slices.ContainsFunc(others, mayWork) {
+		h.forget(func(old Failure) bool { return old.Scope == f.Scope })
+		h.pausedAt[f.Scope] = f.at
 	}
 }
 
@@ -91,23 +107,26 @@ type Choice struct {
 
 // steer reports whether a request avoids the chosen upstream. Otherwise it may be that upstream's trial.
 func (h *history) steer(s Scope, c Choice, now time.Time) bool {
-	f, failed := h.failures[c.Upstream]
-	switch {
-	case !failed || h.paused(s):
-		return false
-	case f.rescues > 0 && !c.CanRescue, f.steers && (f.retryAt.IsZero() || now.Before(f.retryAt)):
-		return true
-	case f.confirmed && c.Write:
-		f.backoff = backoff.Next(f.backoff, 2*retryAfter, errorMemory)
+	steers := func(f Failure) bool {
+		return f.Upstream == c.Upstream && (f.steers && now.Sub(f.at) < retryAfter || f.steersNext || f.steersNextInScope && f.Scope == s)
 	}
-	f.steers, f.retryAt = f.confirmed, now.Add(retryAfter)
-	h.failures[c.Upstream] = f
+	switch v := h.verdicts[c.Upstream]; {
+	case h.paused(s):
+	case slices.ContainsFunc(h.failures, steers), v.confirmed && now.Before(v.trialAt), v.rescues > 0 && !c.CanRescue:
+		return true
+	case v.confirmed:
+		if v.trialAt = now.Add(retryAfter); c.Write {
+			v.backoff = backoff.Next(v.backoff, 2*retryAfter, errorMemory)
+		}
+		h.verdicts[c.Upstream] = v
+	}
 	return false
 }
 
 // Result is how a request has ended.
 type Result struct {
 	Upstream     string // of its last attempt
+	Path         string
 	Succeeded    bool
 	Refused      bool     // it has got a 4xx, or another error that is the client's own
 	FailedAt     []string // the upstreams that have returned a server error
@@ -119,45 +138,60 @@ type Result struct {
 
 // Actions are what follows a [Result].
 type Actions struct {
-	Rescued bool        // count a rescue against [Result.First]
-	Move    bool        // move the client from there to the server that has succeeded
-	Err     ServerError // the error of that first server
+	Failure      // of [Result.First]
+	Rescued bool // count a rescue against that upstream
+	Move    bool // move the client from there to the server that has succeeded
 }
 
 // end applies a request's result. mayMove is false if the client has just moved.
 func (h *history) end(s Scope, r Result, mayMove bool) (do Actions) {
-	if r.Succeeded {
-		delete(h.failures, r.Upstream)
+	if r.Succeeded { // another scope may still fail there, so a failure that was never compared stays
+		delete(h.verdicts, r.Upstream)
+		h.forget(func(f Failure) bool { return f.Upstream == r.Upstream && (f.Scope == s || !f.steersNextInScope) })
 	}
-	for id, f := range h.failures {
-		steered, failed := id == r.SteeredFrom, slices.Contains(r.FailedAt, id)
-		if h.paused(s) || !steered && !failed {
-			continue
-		}
-		confirms := false
+	for i := range h.failures {
+		f := &h.failures[i]
+		steered, failed := f.Upstream == r.SteeredFrom, slices.Contains(r.FailedAt, f.Upstream)
 		switch {
-		case steered && r.Succeeded:
-			confirms = f.scope == s
-		case r.Succeeded:
-			f.rescues++
-			confirms, do.Rescued = f.rescues >= rescuesToConfirm, do.Rescued || id == r.First
-		case failed:
-			f.steers = true
-		case !r.Refused && r.FailedAt == nil:
-			// The other server may be the worse one. But a 404 may be right, as for each new object of an apply.
-			f.steers = f.confirmed
+		case steered && (r.Succeeded || r.Refused): // a 404 may be right, as for each new object of an apply
+			f.steersNext, f.steersNextInScope = false, f.steersNextInScope && f.Scope != s
+		case steered && r.FailedAt == nil: // after a 429 or a timeout, the other server may be the worse one
+			f.setSteering(false)
+		case failed && !r.Succeeded && f.Scope == s:
+			f.setSteering(true)
 		}
-		if f.retryAt.IsZero() && (r.Succeeded || r.FailedAt == nil) {
-			f.retryAt = f.at.Add(max(retryAfter, f.backoff))
+		if r.Succeeded && f.Scope == s && (steered || failed) {
+			if move := h.confirm(f.Upstream, r); f.Upstream == r.First {
+				do = Actions{*f, !steered, move && mayMove}
+			}
 		}
-		if id == r.First { // other policies than sticky bind no client, so their move is only reported
-			do.Move, do.Err = confirms && mayMove && !r.OtherVersion && (r.Sticky || !f.confirmed), f.err
-		}
-		if confirms {
-			stays := id != r.First || !do.Move || !r.Sticky
-			f.steers, f.confirmed = stays, stays
-		}
-		h.failures[id] = f
+	}
+	if do.Move && r.Sticky {
+		h.endSteering(r.First)
 	}
 	return do
+}
+
+// confirm records that another server has served what an upstream has failed, and reports whether the client
+// should move. Other policies than sticky bind no client, so their move is only reported, and only once.
+func (h *history) confirm(upstream string, r Result) (move bool) {
+	v, steered := h.verdicts[upstream], upstream == r.SteeredFrom
+	if !steered {
+		v.rescues++
+	}
+	if steered || v.rescues >= rescuesToConfirm {
+		move, v.confirmed = !r.OtherVersion && (r.Sticky || !v.confirmed), true
+	}
+	h.verdicts[upstream] = v
+	return move
+}
+
+// endSteering keeps an upstream's failures, so that hedges and rescues still avoid it.
+func (h *history) endSteering(upstream string) {
+	h.verdicts[upstream] = verdict{rescues: h.verdicts[upstream].rescues}
+	for i, f := range h.failures {
+		if f.Upstream == upstream {
+			h.failures[i].setSteering(false)
+		}
+	}
 }

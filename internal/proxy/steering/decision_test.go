@@ -23,9 +23,18 @@ func (u user) send(namespace, failing string) (asked string) {
 	without := func(ids ...string) []string {
 		return slices.DeleteFunc(slices.Clone(u.servers), func(id string) bool { return slices.Contains(ids, id) })
 	}
+	other := func() string { // one without failures, or else without one in the scope
+		var inKind, inScope []string
+		for _, f := range u.Failed(r) {
+			if inKind = append(inKind, f.Upstream); f.Scope == r.Scope {
+				inScope = append(inScope, f.Upstream)
+			}
+		}
+		return append(without(inKind...), without(inScope...)...)[0]
+	}
 	result := Result{Upstream: "a", First: "a", Sticky: u.sticky}
 	if u.Steer(r, Choice{Upstream: "a", Write: u.write, CanRescue: true}) {
-		result.Upstream, result.SteeredFrom = without(u.Failed(r)...)[0], "a"
+		result.Upstream, result.SteeredFrom = other(), "a"
 	}
 	for {
 		asked += result.Upstream
@@ -34,10 +43,10 @@ func (u user) send(namespace, failing string) (asked string) {
 			break
 		}
 		result.FailedAt = append(result.FailedAt, result.Upstream)
-		if !u.AddError(r, Attempt{Upstream: result.Upstream, Others: without(result.Upstream), FailedAt: result.FailedAt}) || u.write {
+		if !u.AddError(r, Failure{Upstream: result.Upstream}, without(result.Upstream)) || u.write {
 			break
 		}
-		result.Upstream = without(u.Failed(r)...)[0]
+		result.Upstream = other()
 	}
 	if u.End(r, result).Move {
 		asked += "!"
@@ -66,7 +75,8 @@ func TestDecisions(t *testing.T) {
 		"the next request is steered, however late":  {"sticky write", "x:a:a 9m x:a:b!"},
 		"unless the error is forgotten":              {"sticky write", "x:a:a 10m x:a:a"},
 		"other namespaces are steered for 30 s":      {"sticky write", "x:a:a y:a:b 29s z:a:b 1s z:a:a y:a:b 30s y::a y::a"},
-		"so are requests after a 404":                {"sticky write", "x:a:a x:404:b 29s x:404:b 1s x:404:a x:404:a"},
+		"the error's own waits for its comparison":   {"sticky write", "x:a:a y::b 40s y::a x:a:b!"},
+		"a 404 keeps the steering for 30 s":          {"sticky write", "x:a:a x:404:b 29s x:404:b 1s x:404:a x:404:a"},
 		"another failure ends the steering":          {"sticky write", "x:a:a x:429:b x::a"},
 		"unless steering has already helped":         {"write", "x:a:a x:a:b! x:429:b x::b"},
 		"a client that has just moved is steered":    {"sticky write", "x:a:a x:a:b! x:a:a x:a:b 29s x:a:b 1s x::a x::a"},
@@ -78,7 +88,7 @@ func TestDecisions(t *testing.T) {
 		"also by writes":                             {"three write", "x:ab:a x:ab:b x:ab:c!"},
 		"errors at all servers pause the namespace":  {"", "x:ab:ab 29s x:ab:a y:a:ab 1s x:ab:ab"},
 		"nothing in it is steered meanwhile":         {"write", "x:ab:a x:ab:b y:a:a x:ab:a y:a:b!"},
-		"nine of them pause the kind":                {"", ninePaused + "x:a:a 30s x:a:ab"},
+		"nine of them pause the kind":                {"", ninePaused + "y:a:a 30s y:a:ab"},
 		"a server whose error is old is tried again": {"three write", "x:a:a x:ab:b 30s x:c:c x:a:a x:a:b!"},
 		"so is one that failed another namespace":    {"", fourRescues + "x:a:ab! y:b:ba"},
 		"a write's trials back off to 10 minutes": {"write", "x:a:a x:a:b! 29s x:a:b 1s x:a:a 59s x:a:b 1s x:a:a 119s x:a:b 1s " +
@@ -110,7 +120,7 @@ func TestWhatBeginsAndEndsAMark(t *testing.T) {
 		"five rescues":                  {false, []string{marked}, nil, true},
 		"then a successful trial":       {false, []string{marked + "30s x::a"}, nil, false},
 		"then an error elsewhere":       {false, []string{marked, "y:ab:ab"}, nil, false},
-		"then a repair":                 {false, []string{marked}, func(t *Table) { t.EndFailing("a") }, false},
+		"then a repair":                 {false, []string{marked}, func(t *Table) { t.Repaired("a") }, false},
 		"after an error elsewhere":      {false, []string{"y:ab:ab", marked}, nil, false},
 		"five rescues of two clients":   {false, []string{fourRescues, "x:a:ab"}, nil, false},
 		"the same with an opening":      {false, []string{fourRescues, "x:a:ab"}, opens, true},

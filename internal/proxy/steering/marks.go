@@ -35,21 +35,14 @@ func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 	return f, time.Now().Before(f.Until)
 }
 
-// EndFailing removes the mark of an upstream that was repaired.
-func (t *Table) EndFailing(upstream string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.marks, upstream)
-}
-
-// weighEvidence may mark a server after a client's rescue or move. t.mu is held.
-func (t *Table) weighEvidence(r Request, upstream string, f failure, do Actions, now time.Time) {
-	rescued := do.Rescued && f.rescues >= rescuesToConfirm
-	if !do.Move && !rescued || t.failedElsewhere(r.Kind, upstream, now) {
+// weighEvidence may mark a server after a rescue or a move, by a request for a path. t.mu is held.
+func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) {
+	rescued, moved := do.Rescued && rescues >= rescuesToConfirm, do.Move && (do.Object == "" || do.Object == path)
+	if !moved && !rescued || t.failedElsewhere(r.Kind, do.Upstream, now) {
 		return
 	}
-	if do.Move && t.addMove(move{r.clone(), upstream, now}, f.at) >= movesToMark || rescued {
-		t.mark(upstream, r, f.err, now)
+	if moved && t.addMove(move{r.clone(), do.Upstream, now}, do.at) >= movesToMark || rescued {
+		t.mark(do.Upstream, r, do.Err, now)
 	}
 }
 
@@ -61,8 +54,8 @@ func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) {
 	rescues, now := 0, time.Now()
 	for _, c := range t.clients.Range {
 		for _, seen := range *c.(*client).kinds.Load() {
-			if f := seen.failures[upstream]; now.Sub(f.at) < errorMemory {
-				rescues += f.rescues
+			if now.Sub(seen.errorAt[upstream]) < errorMemory {
+				rescues += seen.verdicts[upstream].rescues
 			}
 		}
 	}

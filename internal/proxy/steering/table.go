@@ -1,8 +1,8 @@
 package steering
 
 import (
-	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,10 +34,10 @@ type client struct {
 	movedAt time.Time                // guarded by Table.mu
 }
 
-// entry is a kind's history, with a summary that does not change.
+// entry is a kind's history, with a copy of its failures that needs no lock.
 type entry struct {
 	kind   Kind
-	failed []string
+	failed []Failure
 	expiry time.Time
 	*history
 }
@@ -51,8 +51,8 @@ func (c *client) find(kind Kind, now time.Time) *entry {
 	return nil
 }
 
-// Failed returns the upstreams that have failed the request's kind for its client. It neither locks nor allocates.
-func (t *Table) Failed(r Request) []string {
+// Failed returns the client's failures of the request's kind. It neither locks nor allocates.
+func (t *Table) Failed(r Request) []Failure {
 	if c, ok := t.clients.Load(r.Client); ok {
 		if e := c.(*client).find(r.Kind, time.Now()); e != nil {
 			return e.failed
@@ -61,7 +61,7 @@ func (t *Table) Failed(r Request) []string {
 	return nil
 }
 
-// Steer reports whether a request should avoid one of those upstreams.
+// Steer reports whether a request should avoid an upstream with such a failure.
 func (t *Table) Steer(r Request, choice Choice) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,14 +70,16 @@ func (t *Table) Steer(r Request, choice Choice) bool {
 	return h.steer(r.Scope, choice, now)
 }
 
-// AddError records a server error, and reports whether the request is worth sending to another server.
-func (t *Table) AddError(r Request, a Attempt) (compare bool) {
+// AddError records a server error, and reports whether the request is worth sending to one of the others,
+// which are the servers that could take the upstream's place.
+func (t *Table) AddError(r Request, f Failure, others []string) (compare bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, h, now := t.history(r)
 	defer c.store(r, h, now)
-	t.withdrawMarks(r.Kind, a.Upstream)
-	h.addError(r.clone().Scope, a, now)
+	t.withdrawMarks(r.Kind, f.Upstream)
+	f.Scope, f.Object, f.at = r.clone().Scope, strings.Clone(f.Object), now
+	h.add(f, others)
 	return c != nil && !h.paused(r.Scope)
 }
 
@@ -93,8 +95,20 @@ func (t *Table) End(r Request, result Result) (do Actions) {
 	if result.Succeeded && t.marks[result.Upstream].Kind == r.Kind {
 		delete(t.marks, result.Upstream)
 	}
-	t.weighEvidence(r, result.First, h.failures[result.First], do, now)
+	t.weighEvidence(r, result.Path, do, h.verdicts[do.Upstream].rescues, now)
 	return do
+}
+
+// Repaired ends the mark of an upstream, and the steering of all clients away from it.
+func (t *Table) Repaired(upstream string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.marks, upstream)
+	for _, c := range t.clients.Range {
+		for _, e := range *c.(*client).kinds.Load() {
+			e.forget(func(f Failure) bool { return f.Upstream == upstream })
+		}
+	}
 }
 
 // history returns the history of a request's client and kind. c is nil if the table is full. t.mu is held.
@@ -106,7 +120,7 @@ func (t *Table) history(r Request) (c *client, h *history, now time.Time) {
 			return c, e.history, now
 		}
 	}
-	return c, &history{map[string]failure{}, map[string]time.Time{}, map[Scope]time.Time{}}, now
+	return c, &history{nil, map[string]verdict{}, map[string]time.Time{}, map[Scope]time.Time{}}, now
 }
 
 // store publishes a history after its use. t.mu is held.
@@ -114,7 +128,7 @@ func (c *client) store(r Request, h *history, now time.Time) {
 	if c == nil {
 		return
 	}
-	e := &entry{r.clone().Kind, slices.Sorted(maps.Keys(h.failures)), now.Add(errorMemory), h}
+	e := &entry{r.clone().Kind, slices.Clone(h.failures), now.Add(errorMemory), h}
 	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(old *entry) bool { return old.kind == r.Kind })
 	c.kinds.Store(new(append(kinds[max(0, len(kinds)+1-maxKinds):], e)))
 }

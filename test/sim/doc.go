@@ -40,7 +40,7 @@
 // The checks of one view and of slow servers hold only while all servers are READY. So every third
 // seed is a calm world: no connection breaks by itself, and no server fails in the first 10 s. The
 // checks of one view and of long lists also pause while a server takes up to 2 s for every request,
-// because such a server may be SUSPECT for a moment.
+// because such a server may be SUSPECT for a moment. A client may also leave a server that throttles.
 //
 // # The oracle
 //

@@ -11,7 +11,7 @@ import (
 )
 
 // Rule: under the policy sticky, what has worked for a client goes on working while its server
-// is READY.
+// is READY, and does not fail the test of its circuit breaker.
 
 const (
 	// lag is how much later than the others a lagging server learns of a new right.
@@ -34,7 +34,7 @@ func (c *customer) rollOut(till time.Time) {
 		since := c.now()
 		for end := time.Now().Add(lag); time.Now().Before(end); c.think(400 * time.Millisecond) {
 			answers := useRight(connections, right)
-			if worked != nil && c.steady() && c.prompt(since) {
+			if worked != nil && c.steady() && c.prompt(since) && !c.throttled(worked.header.Get(serverHeader), since) {
 				c.judgeOneView(right, worked, answers)
 			}
 			// Only a write surely shows what the client's own server knows: a server that is
@@ -44,6 +44,14 @@ func (c *customer) rollOut(till time.Time) {
 			}
 		}
 	}
+}
+
+// throttled reports whether a server has had a fault of its own since a time, in which it throttles all requests.
+func (w *world) throttled(server string, since time.Duration) bool {
+	return slices.ContainsFunc(w.Events, func(e event) bool {
+		begin := warmUp + time.Duration(e.At)
+		return e.What == "the server throttles" && w.servers[e.Who].name == server && begin <= w.now() && since <= begin+time.Duration(e.For)
+	})
 }
 
 // useRight reads on every second connection and writes on the others, all at once.

@@ -78,8 +78,8 @@ func (h *history) add(f Failure, others []string) {
 	if h.errorAt[f.Upstream] = f.at; h.paused(f.Scope) {
 		return
 	}
-	kept := slices.DeleteFunc(h.failures, func(old Failure) bool { return old.Upstream == f.Upstream && old.Scope == f.Scope })
-	h.failures = append(kept[max(0, len(kept)+1-maxFailures):], f)
+	h.failures = slices.DeleteFunc(h.failures, func(old Failure) bool { return old.Upstream == f.Upstream && old.Scope == f.Scope })
+	h.failures = append(h.failures[max(0, len(h.failures)+1-maxFailures):], f)
 	v := h.verdicts[f.Upstream]
 	v.trialAt = f.at.Add(max(retryAfter, v.backoff))
 	h.verdicts[f.Upstream] = v

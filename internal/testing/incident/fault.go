@@ -50,7 +50,7 @@ var Common = []Fault{
 
 // Rare are further faults.
 var Rare = []Fault{
-	{"gateway-502", API, false, instead(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "Bad Gateway", 502) })},
+	{"gateway-502", API, false, instead(badGateway)},
 	{"server-timeout", API, false, instead(status(504, 0, "Timeout: request did not complete within the allotted timeout"))},
 	{"503-retry-after", API, false, Status(503, 3)},
 	{"priority-and-fairness", API, true, instead(throttleFlow)},
@@ -94,6 +94,10 @@ func Delay(d time.Duration) func(http.Handler) http.Handler {
 			}
 		})
 	}
+}
+
+func badGateway(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "Bad Gateway", http.StatusBadGateway)
 }
 
 func truncate(w http.ResponseWriter, _ *http.Request) {

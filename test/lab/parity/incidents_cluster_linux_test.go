@@ -122,7 +122,7 @@ func (c *mockCluster) startProxy(policy string) (url string) {
 		"--servers=https://"+c.servers[1].address+",https://"+c.servers[2].address)
 }
 
-// observingForm is HAProxy at its best here. It reads the responses, retries failed reads at another server,
+// observingForm is HAProxy with passive health checks. It reads the responses, retries failed reads at another server,
 // and takes a server out for ten checks after three errors.
 const observingForm = `listen api
  bind %s

@@ -33,7 +33,8 @@ func (c *Cluster) dialPassthrough(ctx context.Context, id string) (net.Conn, *pa
 		evidence := silence.Source(func() silence.Evidence { return c.group.Evidence(id) })
 		conn, err = evidence.Dial(ctx, silence.QuickDial, m.dial)
 	}
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) && !passthrough.Looped(ctx) && !errors.Is(err, errAwaitsVerification) {
+	if err != nil && !errors.Is(err, errAwaitsVerification) &&
+		!errors.Is(ctx.Err(), context.Canceled) && !passthrough.Looped(ctx) {
 		c.group.ObserveError(id, err)
 	}
 	return conn, m.activity, err

@@ -187,8 +187,9 @@ func (t *serverTests) counts(m *member, r testRead) bool {
 	closed := t.breaker(m) == balancer.BreakerClosed
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	excusable := r.overloaded() && (closed || !m.test.failed)
 	for _, other := range t.cluster.members.all() {
-		if r.overloaded() && (closed || !m.test.failed) && other.key != m.key && time.Since(other.test.overloadedAt) < overloadMemory {
+		if excusable && other.key != m.key && time.Since(other.test.overloadedAt) < overloadMemory {
 			return false
 		}
 	}

@@ -145,7 +145,8 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	case failure.Throttled, c.before.exempt(), c.before.state == Verified && !failure.Withheld:
 		delay = max(delay, readRetryInterval)
 	}
-	if c.before.Primary && !r.tracker.identified() && !r.readsFail && len(r.tracker.records) > 1 && c.response.kind == noResponse {
+	awaited := c.before.Primary && !r.tracker.identified() && !r.readsFail && len(r.tracker.records) > 1
+	if awaited && c.response.kind == noResponse {
 		delay = min(delay, readRetryInterval) // the other addresses wait for its second failure
 	}
 	r.nextRead, r.codeAtRead = now.Add(delay), c.probe.Code

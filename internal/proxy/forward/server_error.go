@@ -111,4 +111,5 @@ func execError(frames []byte) *steering.ServerError {
 // if the pod lacks the container or the command.
 //
 // Source: k8s.io/client-go, transport/spdy/spdy.go; k8s.io/kubernetes, pkg/kubelet/server/server.go.
-var kubeletFailure = regexp.MustCompile(`^Internal error occurred: (error sending request|unable to upgrade connection: (Unauthorized|Forbidden))`)
+var kubeletFailure = regexp.MustCompile(
+	`^Internal error occurred: (error sending request|unable to upgrade connection: (Unauthorized|Forbidden))`)

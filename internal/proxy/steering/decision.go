@@ -24,6 +24,7 @@ const (
 
 // history is what one client has seen of one kind of request.
 type history struct {
+	kind     Kind                 // does not change
 	failures []Failure            // the oldest first
 	verdicts map[string]verdict   // of the upstreams in failures
 	errorAt  map[string]time.Time // each upstream's latest error, also if its failures are gone
@@ -78,7 +79,9 @@ func (h *history) add(f Failure, others []string) {
 	if h.errorAt[f.Upstream] = f.at; h.paused(f.Scope) {
 		return
 	}
-	h.failures = slices.DeleteFunc(h.failures, func(old Failure) bool { return old.Upstream == f.Upstream && old.Scope == f.Scope })
+	h.failures = slices.DeleteFunc(h.failures, func(old Failure) bool {
+		return old.Upstream == f.Upstream && old.Scope == f.Scope
+	})
 	h.failures = append(h.failures[max(0, len(h.failures)+1-maxFailures):], f)
 	v := h.verdicts[f.Upstream]
 	v.trialAt = f.at.Add(max(retryAfter, v.backoff))
@@ -108,7 +111,8 @@ type Choice struct {
 // steer reports whether a request avoids the chosen upstream. Otherwise it may be that upstream's trial.
 func (h *history) steer(s Scope, c Choice, now time.Time) bool {
 	steers := func(f Failure) bool {
-		return f.Upstream == c.Upstream && (f.steers && now.Sub(f.at) < retryAfter || f.steersNext || f.steersNextInScope && f.Scope == s)
+		return f.Upstream == c.Upstream &&
+			(f.steers && now.Sub(f.at) < retryAfter || f.steersNext || f.steersNextInScope && f.Scope == s)
 	}
 	switch v := h.verdicts[c.Upstream]; {
 	case h.paused(s):

@@ -41,7 +41,7 @@ func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, n
 	if !moved && !rescued || t.failedElsewhere(r.Kind, do.Upstream, now) {
 		return
 	}
-	if moved && t.addMove(move{r.clone(), do.Upstream, now}, do.at) >= movesToMark || rescued {
+	if moved && t.addMove(move{Request{r.Client, r.Kind.clone(), do.Scope}, do.Upstream, now}, do.at) >= movesToMark || rescued {
 		t.mark(do.Upstream, r, do.Err, now)
 	}
 }
@@ -84,7 +84,7 @@ func (t *Table) mark(upstream string, r Request, e ServerError, now time.Time) {
 		t.marks = map[string]Failing{}
 	}
 	maps.DeleteFunc(t.marks, func(_ string, m Failing) bool { return !now.Before(m.Until) })
-	t.marks[upstream] = Failing{r.clone().Kind, e, now.Add(errorMemory)}
+	t.marks[upstream] = Failing{r.Kind.clone(), e, now.Add(errorMemory)}
 }
 
 // addMove records a move, and returns how many clients have recently left its upstream for its kind and scope.

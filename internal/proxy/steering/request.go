@@ -32,11 +32,12 @@ func (k Kind) String() string {
 	return message.OneLine(cmp.Or(k.Path, k.Verb+" "+path.Join(strings.TrimSuffix(k.Resource+"."+k.Group, "."), k.Subresource)))
 }
 
-// clone returns a request that shares no memory with the client's headers.
-func (r Request) clone() Request {
-	k := &r.Kind
-	for _, s := range []*string{&k.Verb, &k.Group, &k.Version, &k.Resource, &k.Subresource, &k.Path, &r.Scope.Namespace, &r.Scope.Pod} {
+// clone returns a kind that shares no memory with its request's headers.
+func (k Kind) clone() Kind {
+	for _, s := range []*string{&k.Verb, &k.Group, &k.Version, &k.Resource, &k.Subresource, &k.Path} {
 		*s = strings.Clone(*s)
 	}
-	return r
+	return k
 }
+
+func (s Scope) clone() Scope { return Scope{strings.Clone(s.Namespace), strings.Clone(s.Pod)} }

@@ -36,7 +36,6 @@ type client struct {
 
 // entry is a kind's history, with a copy of its failures that needs no lock.
 type entry struct {
-	kind   Kind
 	failed []Failure
 	expiry time.Time
 	*history
@@ -66,7 +65,7 @@ func (t *Table) Steer(r Request, choice Choice) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, h, now := t.history(r)
-	defer c.store(r, h, now)
+	defer c.store(h, now)
 	return h.steer(r.Scope, choice, now)
 }
 
@@ -76,9 +75,9 @@ func (t *Table) AddError(r Request, f Failure, others []string) (compare bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, h, now := t.history(r)
-	defer c.store(r, h, now)
+	defer c.store(h, now)
 	t.withdrawMarks(r.Kind, f.Upstream)
-	f.Scope, f.Object, f.at = r.clone().Scope, strings.Clone(f.Object), now
+	f.Scope, f.Object, f.at = r.Scope.clone(), strings.Clone(f.Object), now
 	h.add(f, others)
 	return c != nil && !h.paused(r.Scope)
 }
@@ -88,7 +87,7 @@ func (t *Table) End(r Request, result Result) (do Actions) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, h, now := t.history(r)
-	defer c.store(r, h, now)
+	defer c.store(h, now)
 	if do = h.end(r.Scope, result, c.mayMove(now)); do.Move {
 		c.movedAt = now
 	}
@@ -120,16 +119,16 @@ func (t *Table) history(r Request) (c *client, h *history, now time.Time) {
 			return c, e.history, now
 		}
 	}
-	return c, &history{nil, map[string]verdict{}, map[string]time.Time{}, map[Scope]time.Time{}}, now
+	return c, &history{r.Kind.clone(), nil, map[string]verdict{}, map[string]time.Time{}, map[Scope]time.Time{}}, now
 }
 
 // store publishes a history after its use. t.mu is held.
-func (c *client) store(r Request, h *history, now time.Time) {
+func (c *client) store(h *history, now time.Time) {
 	if c == nil {
 		return
 	}
-	e := &entry{r.clone().Kind, slices.Clone(h.failures), now.Add(errorMemory), h}
-	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(old *entry) bool { return old.kind == r.Kind })
+	e := &entry{slices.Clone(h.failures), now.Add(errorMemory), h}
+	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(old *entry) bool { return old.kind == h.kind })
 	c.kinds.Store(new(append(kinds[max(0, len(kinds)+1-maxKinds):], e)))
 }
 

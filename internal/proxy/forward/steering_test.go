@@ -103,6 +103,26 @@ func TestAnObjectThatFailsEverywhereMarksNoServer(t *testing.T) {
 	})
 }
 
+func TestAnObjectThatFailsEverywhereMovesItsClientOnceIn10Minutes(t *testing.T) {
+	for _, every := range []int{5, 40, 120} {
+		compare(t, "abc", func(t *testing.T, c *compared) {
+			c.fail("abc", ifDead(internalError("failed to create typed patch object"), works))
+			for second := range 1200 {
+				if second%every == 0 {
+					c.send("ann", "PATCH "+inWeb+"/pods/dead")
+				}
+				if got := c.send("ann", "PATCH "+inWeb+"/pods/web"); !strings.HasSuffix(got, "200") {
+					t.Fatal(got)
+				}
+				<-time.After(time.Second)
+			}
+			if n := len(c.moves); n == 0 || n > 2 {
+				t.Errorf("with an error every %d s, the client has moved %d times", every, n)
+			}
+		})
+	}
+}
+
 func TestDeadPodsLeaveTheSteeringOfWritesOn(t *testing.T) {
 	compare(t, "abc", func(t *testing.T, c *compared) {
 		c.Hooks.BudgetExhausted = func() { t.Error("KuberelayRetryBudgetExhausted could fire") }
@@ -192,6 +212,10 @@ func TestAHedgeAvoidsAServerThatHasFailedItsKind(t *testing.T) {
 		c.fail("b", fakeapi.Delay(time.Second, works))
 		c.want("ann", getSecret, "b200")
 		c.want("ann", "GET "+inWeb+"/pods/a", "ba200")
+		c.fail("a", nil)
+		forward.Comparisons(c.Cluster).Repaired(upstreamID('a'))
+		<-time.After(time.Minute) // for the hedge budget
+		c.want("ann", getSecret, "ba200")
 	})
 }
 

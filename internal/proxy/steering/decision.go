@@ -29,6 +29,7 @@ type history struct {
 	verdicts map[string]verdict   // of the upstreams in failures
 	errorAt  map[string]time.Time // each upstream's latest error, also if its failures are gone
 	pausedAt map[Scope]time.Time  // when all servers have failed a scope
+	movedAt  time.Time            // when the client last moved for this kind
 }
 
 // Failure is an upstream's latest error in one scope.
@@ -45,6 +46,14 @@ type Failure struct {
 }
 
 func (f *Failure) setSteering(on bool) { f.steers, f.steersNext, f.steersNextInScope = on, on, on }
+
+// refutedBy reports whether another server's success for a path shows that the request was not the cause.
+func (f *Failure) refutedBy(path string) bool { return f.Object == "" || f.Object == path }
+
+// steersIn reports whether the failure steers a request in a scope.
+func (f *Failure) steersIn(s Scope, now time.Time) bool {
+	return f.steers && now.Sub(f.at) < retryAfter || f.steersNext || f.steersNextInScope && f.Scope == s
+}
 
 // verdict is what the comparisons have shown about an upstream, since its last success.
 type verdict struct {
@@ -110,10 +119,7 @@ type Choice struct {
 
 // steer reports whether a request avoids the chosen upstream. Otherwise it may be that upstream's trial.
 func (h *history) steer(s Scope, c Choice, now time.Time) bool {
-	steers := func(f Failure) bool {
-		return f.Upstream == c.Upstream &&
-			(f.steers && now.Sub(f.at) < retryAfter || f.steersNext || f.steersNextInScope && f.Scope == s)
-	}
+	steers := func(f Failure) bool { return f.Upstream == c.Upstream && f.steersIn(s, now) }
 	switch v := h.verdicts[c.Upstream]; {
 	case h.paused(s):
 	case slices.ContainsFunc(h.failures, steers), v.confirmed && now.Before(v.trialAt), v.rescues > 0 && !c.CanRescue:
@@ -148,7 +154,7 @@ type Actions struct {
 }
 
 // end applies a request's result. mayMove is false if the client has just moved.
-func (h *history) end(s Scope, r Result, mayMove bool) (do Actions) {
+func (h *history) end(s Scope, r Result, mayMove bool, now time.Time) (do Actions) {
 	if r.Succeeded { // another scope may still fail there, so a failure that was never compared stays
 		delete(h.verdicts, r.Upstream)
 		h.forget(func(f Failure) bool { return f.Upstream == r.Upstream && (f.Scope == s || !f.steersNextInScope) })
@@ -166,11 +172,14 @@ func (h *history) end(s Scope, r Result, mayMove bool) (do Actions) {
 		}
 		if r.Succeeded && f.Scope == s && (steered || failed) {
 			if move := h.confirm(f.Upstream, r); f.Upstream == r.First {
-				do = Actions{*f, !steered, move && mayMove}
+				// Another object's success may mean nothing. One that fails everywhere would move its client each minute.
+				doubtful := !f.refutedBy(r.Path) && now.Sub(h.movedAt) < errorMemory
+				do = Actions{*f, !steered, move && mayMove && !doubtful}
 			}
 		}
 	}
 	if do.Move && r.Sticky {
+		h.movedAt = now
 		h.endSteering(r.First)
 	}
 	return do

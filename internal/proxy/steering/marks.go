@@ -37,7 +37,7 @@ func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 
 // weighEvidence may mark a server after a rescue or a move, by a request for a path. t.mu is held.
 func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) {
-	rescued, moved := do.Rescued && rescues >= rescuesToConfirm, do.Move && (do.Object == "" || do.Object == path)
+	rescued, moved := do.Rescued && rescues >= rescuesToConfirm, do.Move && do.refutedBy(path)
 	if !moved && !rescued || t.failedElsewhere(r.Kind, do.Upstream, now) {
 		return
 	}

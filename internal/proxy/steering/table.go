@@ -37,6 +37,7 @@ type client struct {
 // entry is a kind's history, with a copy of its failures that needs no lock.
 type entry struct {
 	failed []Failure
+	judged bool // it has a verdict that rests on a comparison
 	expiry time.Time
 	*history
 }
@@ -52,16 +53,33 @@ func (c *client) find(kind Kind, now time.Time) *entry {
 
 // Failed returns the client's failures of the request's kind. It neither locks nor allocates.
 func (t *Table) Failed(r Request) []Failure {
-	if c, ok := t.clients.Load(r.Client); ok {
-		if e := c.(*client).find(r.Kind, time.Now()); e != nil {
-			return e.failed
-		}
+	if e := t.find(r); e != nil {
+		return e.failed
 	}
 	return nil
 }
 
+func (t *Table) find(r Request) *entry {
+	if c, ok := t.clients.Load(r.Client); ok {
+		return c.(*client).find(r.Kind, time.Now())
+	}
+	return nil
+}
+
+// onlyOtherScopesWait reports whether an upstream's failures do nothing but wait for the next request in their
+// own scopes. That can last for minutes, in which the client's other requests should take no lock.
+func (t *Table) onlyOtherScopesWait(r Request, upstream string) bool {
+	e := t.find(r)
+	return e != nil && !e.judged && !slices.ContainsFunc(e.failed, func(f Failure) bool {
+		return f.Upstream == upstream && (!f.steersNextInScope || f.steersIn(r.Scope, time.Now()))
+	})
+}
+
 // Steer reports whether a request should avoid an upstream with such a failure.
 func (t *Table) Steer(r Request, choice Choice) bool {
+	if t.onlyOtherScopesWait(r, choice.Upstream) {
+		return false
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, h, now := t.history(r)
@@ -84,11 +102,14 @@ func (t *Table) AddError(r Request, f Failure, others []string) (compare bool) {
 
 // End records the result of a request that has had an error, was steered, or went to an upstream in [Table.Failed].
 func (t *Table) End(r Request, result Result) (do Actions) {
+	if result.First == "" && result.FailedAt == nil && t.onlyOtherScopesWait(r, result.Upstream) {
+		return do
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c, h, now := t.history(r)
 	defer c.store(h, now)
-	if do = h.end(r.Scope, result, c.mayMove(now)); do.Move {
+	if do = h.end(r.Scope, result, c.mayMove(now), now); do.Move {
 		c.movedAt = now
 	}
 	if result.Succeeded && t.marks[result.Upstream].Kind == r.Kind {
@@ -103,9 +124,14 @@ func (t *Table) Repaired(upstream string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.marks, upstream)
+	there, now := func(f Failure) bool { return f.Upstream == upstream }, time.Now()
 	for _, c := range t.clients.Range {
 		for _, e := range *c.(*client).kinds.Load() {
-			e.forget(func(f Failure) bool { return f.Upstream == upstream })
+			if slices.ContainsFunc(e.failed, there) {
+				e.expire(now)
+				e.forget(there)
+				c.(*client).store(e.history, now)
+			}
 		}
 	}
 }
@@ -119,7 +145,9 @@ func (t *Table) history(r Request) (c *client, h *history, now time.Time) {
 			return c, e.history, now
 		}
 	}
-	return c, &history{r.Kind.clone(), nil, map[string]verdict{}, map[string]time.Time{}, map[Scope]time.Time{}}, now
+	return c, &history{
+		kind: r.Kind.clone(), verdicts: map[string]verdict{}, errorAt: map[string]time.Time{}, pausedAt: map[Scope]time.Time{},
+	}, now
 }
 
 // store publishes a history after its use. t.mu is held.
@@ -127,7 +155,10 @@ func (c *client) store(h *history, now time.Time) {
 	if c == nil {
 		return
 	}
-	e := &entry{slices.Clone(h.failures), now.Add(errorMemory), h}
+	e := &entry{failed: slices.Clone(h.failures), expiry: now.Add(errorMemory), history: h}
+	for _, v := range h.verdicts {
+		e.judged = e.judged || v.confirmed || v.rescues > 0
+	}
 	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(old *entry) bool { return old.kind == h.kind })
 	c.kinds.Store(new(append(kinds[max(0, len(kinds)+1-maxKinds):], e)))
 }

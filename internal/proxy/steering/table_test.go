@@ -38,3 +38,24 @@ func TestANewKindEvictsOnlyItsClientsOldest(t *testing.T) {
 		}
 	}
 }
+
+func TestAnErrorInAnotherNamespaceCostsNoLockOrAllocation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := user{new(Table), "ann", []string{"a", "b"}, true, true}
+		u.play(t, "x:a:a y::b 30s")
+		r := Request{u.name, Kind{Verb: "get", Resource: "pods"}, Scope{Namespace: "y"}}
+		request := func() {
+			if len(u.Failed(r)) == 0 || u.Steer(r, Choice{Upstream: "a", Write: true, CanRescue: true}) {
+				t.Error("the error is forgotten, or still steers")
+			}
+			u.End(r, Result{Upstream: "a", Succeeded: true})
+		}
+		if n := testing.AllocsPerRun(100, request); n != 0 {
+			t.Fatalf("%v allocations", n)
+		}
+		u.mu.Lock()
+		request()
+		u.mu.Unlock()
+		u.play(t, "x:a:b!")
+	})
+}

@@ -113,7 +113,10 @@ func TestAPeersBreakerFollows(t *testing.T) {
 			broken.inject(&fault)
 			client.Run(t.Context(), 5*time.Second)()
 			opened := first.awaitOpening(t, broken, "")
-			t.Log("the second breaker opened after", second.awaitOpening(t, broken, "peer first").Sub(opened).Round(time.Millisecond))
+			after := second.awaitOpening(t, broken, "peer first").Sub(opened).Round(time.Millisecond)
+			if t.Log("the second breaker opened after", after); after > 5*time.Second {
+				t.Error("that is over 5 s")
+			}
 		})
 	}
 }

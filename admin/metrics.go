@@ -49,6 +49,7 @@ type Metrics struct {
 	breakerChanges   *prometheus.CounterVec
 	upstreamFailing  *prometheus.GaugeVec
 	clientMoves      *prometheus.CounterVec
+	upstreamClients  *prometheus.GaugeVec
 	upstreamInfo     *prometheus.GaugeVec
 	upstreams        upstreamSet
 
@@ -117,6 +118,9 @@ func NewMetrics(b Build) *Metrics {
 		upstreamFailing: gauge("upstream_failing",
 			"1 for 10 minutes after an API server has repeatedly failed requests that another one served.",
 			"cluster", "upstream"),
+		upstreamClients: gauge("upstream_clients",
+			"Clients that the sticky policy keeps at an API server. Each counts for five minutes after its last request.",
+			"cluster", "upstream"),
 		clientMoves: counter("client_moves_total",
 			"Clients that left an API server because another one served a request that it had failed.",
 			"cluster", "upstream"),
@@ -153,7 +157,7 @@ func NewMetrics(b Build) *Metrics {
 	m.registry.MustRegister(
 		m.requests, m.outcomes, m.limited, m.requestDuration, m.inFlight, streams,
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
-		m.breakerChanges, m.upstreamFailing, m.clientMoves,
+		m.breakerChanges, m.upstreamFailing, m.clientMoves, m.upstreamClients,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused,
 		m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),

@@ -54,6 +54,8 @@ type UpstreamMetrics struct {
 	info     info
 	failing  prometheus.Gauge
 	moves    prometheus.Counter
+	clients  prometheus.Gauge
+	attempts atomic.Uint64 // the sum of requests
 
 	breakerChanges map[string]prometheus.Counter // by the new state; immutable
 }
@@ -137,6 +139,22 @@ func (u *UpstreamMetrics) Request(outcome string) {
 		c = u.requests[OutcomeOther]
 	}
 	c.Inc()
+	u.attempts.Add(1)
+}
+
+// Requests returns how many attempts [UpstreamMetrics.Request] has counted.
+func (u *UpstreamMetrics) Requests() uint64 {
+	if u == nil {
+		return 0
+	}
+	return u.attempts.Load()
+}
+
+// Clients sets the number of the upstream's clients.
+func (u *UpstreamMetrics) Clients(n int) {
+	if u != nil {
+		u.clients.Set(float64(n))
+	}
 }
 
 // FirstByte records an attempt's time to first byte.
@@ -207,6 +225,7 @@ func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
 		info:     info{vec: m.upstreamInfo, labels: [4]string{cluster, upstream}},
 		failing:  m.upstreamFailing.WithLabelValues(cluster, upstream),
 		moves:    m.clientMoves.WithLabelValues(cluster, upstream),
+		clients:  m.upstreamClients.WithLabelValues(cluster, upstream),
 
 		breakerChanges: make(map[string]prometheus.Counter, len(breakerStates)),
 	}
@@ -230,6 +249,7 @@ func (m *Metrics) deleteUpstream(key upstreamKey) {
 	m.breakerChanges.DeletePartialMatch(match)
 	m.upstreamFailing.DeletePartialMatch(match)
 	m.clientMoves.DeletePartialMatch(match)
+	m.upstreamClients.DeletePartialMatch(match)
 }
 
 // info is an upstream's one series of kuberelay_upstream_info.

@@ -265,6 +265,8 @@ func TestStatusDocument(t *testing.T) {
           "breaker": "closed",
           "inFlight": 3,
           "streams": 2,
+          "clients": 0,
+          "requests": 0,
           "weight": 1,
           "latency": []
         }

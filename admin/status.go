@@ -130,6 +130,8 @@ type UpstreamStatus struct {
 	Draining    bool      `json:"draining,omitempty"` // an operator has drained it
 	InFlight    int64     `json:"inFlight"`           // requests in flight, excluding streams
 	Streams     int64     `json:"streams"`            // watches, log follows, upgrades
+	Clients     int       `json:"clients"`            // those that the sticky policy keeps there; each counts for five minutes after its last request
+	Requests    uint64    `json:"requests"`           // clients' requests that were sent there since the start, including streams and retries
 	Weight      float64   `json:"weight"`             // 1 for a full share of new requests, less during slow start
 	LastProbe   time.Time `json:"lastProbe,omitzero"`
 	LastError   string    `json:"lastError,omitempty"`  // why the last failed probe failed

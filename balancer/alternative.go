@@ -55,12 +55,3 @@ func (s *snapshot[T]) readyLike(id string) []*entry[T] {
 	}
 	return nil
 }
-
-// Rebind moves the sticky binding of a [Request.Key] from one member to another. It returns false, and
-// changes nothing, unless the key is bound to from.
-func (p *Pool[T]) Rebind(key, from, to string) bool {
-	entries, identity, now := p.current.Load().entries, p.bindings.hash(key), p.clock.now()
-	old, next := find(entries, from), find(entries, to)
-	return old != nil && next != nil && p.bindings.get(identity, now) == old.tag &&
-		p.bindings.bind(identity, old.tag, next.tag, now) == next.tag
-}

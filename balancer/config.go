@@ -12,8 +12,8 @@ type Policy string
 
 // The policies.
 const (
-	// PolicySticky keeps an identity on one upstream, chosen by the power of
-	// two choices, until that upstream fails or is drained.
+	// PolicySticky keeps each client on one upstream, and evens out the
+	// number of clients.
 	PolicySticky Policy = "sticky"
 	// PolicyLeastRequest chooses the less loaded of two random upstreams for
 	// each request.

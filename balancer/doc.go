@@ -9,9 +9,9 @@
 // # Selection
 //
 // A pool ranks its members by health [Class] and breaker state, and applies the [Policy] to the
-// best-ranked ones. The default policy, sticky, keeps each client on one upstream regardless of
-// load. API servers' caches lag by different amounts, so a client that switched servers could see
-// older state after newer state.
+// best-ranked ones. The default policy, sticky, balances clients instead of requests. API servers'
+// caches lag by different amounts, so a client that alternated could see older state after newer state.
+// A new client goes to the member with the fewest, and clients that do not write move to even them out.
 //
 // During a control plane upgrade, a pool uses one [Version] at a time. A request goes to an older
 // version in only two cases:
@@ -30,6 +30,6 @@
 //
 // # Performance
 //
-// Picking a member and reporting a success do not allocate, and take a lock only to look up a sticky
-// binding or a pause. Their cost does not depend on the number of requests in flight.
+// Picking a member and reporting a success do not allocate, and take a lock only for a sticky
+// binding or a pause. Their cost depends neither on the number of requests in flight nor on that of clients.
 package balancer

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,7 @@ type MemberStatus struct {
 	Breaker  BreakerState
 	InFlight int64 // short requests
 	Streams  int64
+	Clients  int     // bound to it by the sticky policy; 0 under other policies
 	Weight   float64 // 1, or less during slow start
 }
 
@@ -33,10 +35,17 @@ type member struct {
 	inFlight atomic.Int64
 	streams  atomic.Int64
 
+	// These times use the pool's clock.
+	readySince   atomic.Int64 // when it entered the best tier, or notReady
+	avoidedUntil atomic.Int64 // see [Pool.Rebind]
+
 	pauseMu      sync.Mutex               // guards the deadlines below, which use the pool's clock
 	pausedUntil  time.Duration            // see [Pool.Pause]
 	clientPauses map[*Claim]time.Duration // see [Pool.PauseFor]
 }
+
+// notReady is later than any time.
+const notReady = math.MaxInt64
 
 // count returns the in-flight counter for streams or for short requests.
 func (m *member) count(stream bool) *atomic.Int64 {

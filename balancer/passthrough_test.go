@@ -49,15 +49,3 @@ func TestConnectionsSpreadAfterARollingRestart(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyConnectionsAreBoundToAnIdleServerInSlowStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newTestPool(PolicySticky, Ready, Ready)
-		p.SetClass("a", Down)
-		p.SetClass("a", Ready)
-		advance(20 * time.Second)
-		for client := range 100 {
-			equal(t, "an exec session's server", picked(t, p, Request{Key: strconv.Itoa(client), Kind: Upgrade}), "b")
-		}
-	})
-}

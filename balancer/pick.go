@@ -11,6 +11,10 @@ type Attempt[T any] struct {
 	entry  *entry[T]
 	began  generation // the breaker's generation when the attempt began
 	stream bool
+
+	// For a write under the sticky policy, which keeps its client where it is until Done.
+	pool   *Pool[T]
+	writer uint64
 }
 
 // ID is the upstream's ID.
@@ -25,7 +29,12 @@ func (a Attempt[T]) Value() T { return a.entry.value }
 func (a Attempt[T]) Report(o Outcome) { a.entry.breaker.report(a.began, o) }
 
 // Done ends the attempt: it is no longer in flight.
-func (a Attempt[T]) Done() { a.entry.count(a.stream).Add(-1) }
+func (a Attempt[T]) Done() {
+	a.entry.count(a.stream).Add(-1)
+	if a.pool != nil {
+		a.pool.bindings.countWrites(a.writer, -1, a.pool.clock.now())
+	}
+}
 
 // Pick chooses one of the best upstreams that the request has not been sent to yet, and counts the
 // request as in flight there. It returns false if there is no such upstream.
@@ -44,15 +53,26 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 	if e.version != s.version && e.version.compare(s.version) > 0 {
 		p.RaiseVersion(e.version)
 	}
-	return e.attempt(r.Kind), true
+	return p.begin(e, &r, now), true
+}
+
+// begin starts an attempt at e. Under the sticky policy, it also counts a write as its client's.
+func (p *Pool[T]) begin(e *entry[T], r *Request, now time.Duration) Attempt[T] {
+	a := e.attempt(r.Kind)
+	if r.Kind == Write && p.config.Load().Policy == PolicySticky {
+		a.pool, a.writer = p, p.bindings.hash(r.Key)
+		p.bindings.countWrites(a.writer, 1, now)
+	}
+	return a
 }
 
 // PickMember chooses a given member instead of Pick's choice. It returns false
 // unless that member is among the best upstreams that the request has not been sent to yet.
 func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 	var buf [8]*entry[T]
-	if e := find(p.current.Load().candidates(buf[:0], &r, p.clock.now()), id); e != nil {
-		return e.attempt(r.Kind), true
+	now := p.clock.now()
+	if e := find(p.current.Load().candidates(buf[:0], &r, now), id); e != nil {
+		return p.begin(e, &r, now), true
 	}
 	return Attempt[T]{}, false
 }
@@ -126,9 +146,6 @@ func (p *Pool[T]) choose(c []*entry[T], r *Request, now time.Duration) *entry[T]
 		}
 		return p.draw(c, policy == PolicyRoundRobin, now)
 	case PolicyLeastRequest:
-		if r.Passthrough && !slices.ContainsFunc(c, func(e *entry[T]) bool { return e.streams.Load() > 0 }) {
-			return p.draw(c, false, now) // without any load, the lower weight would always lose
-		}
 		return p.lessLoaded(c, r.Kind.Stream(), now)
 	case PolicySticky:
 		if r.Own && r.Kind.Stream() && len(r.Tried) > 0 {

@@ -43,7 +43,7 @@ func TestLeastRequestEvensOutLoad(t *testing.T) {
 }
 
 func TestSlowStartShares(t *testing.T) {
-	for _, policy := range []Policy{PolicyRandom, PolicyRoundRobin} {
+	for _, policy := range []Policy{PolicyRandom, PolicyRoundRobin, PolicyLeastRequest} {
 		t.Run(string(policy), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newTestPool(policy, Ready, Ready, Ready)

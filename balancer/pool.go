@@ -15,6 +15,9 @@ type Options struct {
 	// from the goroutine of [Pool.Run]. So it may block and take any lock, and the pool's methods
 	// may be called with any lock held. OnBreaker may be nil.
 	OnBreaker func(id string, from, to BreakerState)
+	// OnRebalance is called by [Pool.Pick] when the sticky policy has moved a client to even out the
+	// load. It must not block. May be nil.
+	OnRebalance func(key, from, to string)
 	// StillWaiting is called four times a second by each [Pool.Wait] that is
 	// still waiting. It must not block. May be nil.
 	StillWaiting func()
@@ -139,6 +142,7 @@ func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 
 func (p *Pool[T]) newMember(id string) *member {
 	m := &member{id: id}
+	m.readySince.Store(notReady)
 	m.breaker = newBreaker(p.config.Load().Breaker, p.clock, p.options.Random, func(from, to BreakerState) {
 		if p.rerank(m) && p.options.OnBreaker != nil {
 			p.changes.add(breakerChange{m, from, to})
@@ -219,6 +223,13 @@ func (p *Pool[T]) publish(entries []*entry[T]) {
 	for _, g := range s.groups {
 		s.eligible += len(g.entries)
 	}
+	for _, e := range entries {
+		if rank, ok := e.tier(); ok && rank == tierReady {
+			e.readySince.CompareAndSwap(notReady, int64(p.clock.now()))
+		} else {
+			e.readySince.Store(notReady)
+		}
+	}
 	close(p.current.Swap(s).replaced)
 }
 
@@ -266,11 +277,15 @@ func (p *Pool[T]) Status() []MemberStatus {
 	entries := p.current.Load().entries
 	status := make([]MemberStatus, 0, len(entries))
 	for _, e := range entries {
-		status = append(status, MemberStatus{
+		s := MemberStatus{
 			ID: e.id, Draining: e.draining, Breaker: e.breaker.state(),
 			InFlight: e.inFlight.Load(), Streams: e.streams.Load(),
 			Weight: e.weight(now),
-		})
+		}
+		if p.config.Load().Policy == PolicySticky {
+			s.Clients = p.bindings.clientsOf(e.tag, now)
+		}
+		status = append(status, s)
 	}
 	return status
 }

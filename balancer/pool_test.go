@@ -114,7 +114,7 @@ func TestSetKeepsTheStateOfExistingMembers(t *testing.T) {
 	})
 	equal(t, "status", p.Status(), []MemberStatus{
 		{ID: "c", Weight: 1},
-		{ID: "a", Draining: true, Breaker: BreakerOpen, InFlight: 1, Streams: 1, Weight: 1},
+		{ID: "a", Draining: true, Breaker: BreakerOpen, InFlight: 1, Streams: 1, Clients: 1, Weight: 1},
 	})
 	equal(t, "classes", []Class{classOf(p, "c"), classOf(p, "a")}, []Class{Suspect, Degraded})
 	for id, want := range map[string]BreakerState{"a": BreakerOpen, "c": BreakerClosed} {
@@ -136,8 +136,8 @@ func TestSetKeepsTheStateOfExistingMembers(t *testing.T) {
 		a.Done()
 	}
 	equal(t, "status at the end", p.Status(), []MemberStatus{
-		{ID: "a", Draining: true, Breaker: BreakerOpen, Weight: 1},
-		{ID: "b", Weight: 1},
+		{ID: "a", Draining: true, Breaker: BreakerOpen, Clients: 1, Weight: 1},
+		{ID: "b", Clients: 1, Weight: 1},
 	})
 }
 

@@ -69,6 +69,10 @@ type Request struct {
 	// a request avoids paused members (see [Pool.Pause]), and never changes a sticky binding that
 	// exists.
 	Own bool
+	// Auxiliary is true if kuberelay needs the response itself, as for a token or an access review. Unlike
+	// with Own, a client may be waiting for it. Such a request neither counts as a client, nor moves one
+	// to even out the load.
+	Auxiliary bool
 	// Passthrough is true for a client's whole TCP connection, which may stay at its member for months.
 	// Such connections are spread over the members even if each pool has only one of them.
 	Passthrough bool
@@ -77,4 +81,14 @@ type Request struct {
 	// Claim is the client's share of the retry budget, or nil. It also identifies the client to
 	// [Pool.PauseFor].
 	Claim *Claim
+}
+
+// fromClient reports whether the request makes its key count as a client of its member.
+func (r *Request) fromClient() bool { return !r.Own && !r.Auxiliary && !r.Passthrough }
+
+func (r *Request) writes() bool { return r.Kind == Write || r.Kind == Upgrade }
+
+// mayRebalance reports whether the request is the first attempt of a client's read or watch.
+func (r *Request) mayRebalance() bool {
+	return r.fromClient() && !r.writes() && len(r.Tried) == 0 && !r.Held
 }

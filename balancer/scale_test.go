@@ -7,6 +7,7 @@ package balancer
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -131,5 +132,44 @@ func TestIdleIdentitiesAreForgotten(t *testing.T) {
 			equal(t, "the one that stays", ask(p, Request{Key: "stays"}), stays)
 		}
 		equal(t, "identities in the end", p.bindings.len(), 1)
+	})
+}
+
+// TestCountsStayRightAsClientsComeAndGo compares the counts with a record of each client's last request.
+func TestCountsStayRightAsClientsComeAndGo(t *testing.T) {
+	withCrowd(t, 100_000, func(c *crowd) {
+		random, used := rand.New(rand.NewPCG(1, 2)), map[string]time.Time{}
+		for next := 0; next < len(c.keys); next += 1000 {
+			id := string(rune('a' + random.IntN(3)))
+			c.SetClass(id, Class(random.IntN(2))*Down)
+			for i := range 2000 {
+				key := c.keys[next+i/2]
+				if i%2 == 1 { // an earlier client returns, in time or too late
+					key = c.keys[max(0, next-random.IntN(10_000))]
+				}
+				if at := ask(c.Pool, Request{Key: key, Kind: Kind(random.IntN(5))}); at != "" {
+					c.at[key], used[key] = at, time.Now()
+				}
+				if i%500 == 0 && c.Rebind(key, "a", "b") {
+					c.at[key], used[key] = "b", time.Now()
+				}
+			}
+			c.SetClass(string(rune('a'+random.IntN(3))), Ready)
+			advance(time.Duration(random.IntN(120)) * time.Second)
+			want := make([]int, 3)
+			for key, at := range used {
+				if time.Since(at) > bindingIdle {
+					delete(used, key)
+				} else {
+					want[c.at[key][0]-'a']++
+				}
+			}
+			equal(t, fmt.Sprint("clients after ", next), c.counts(), want)
+		}
+		advance(24 * time.Hour)
+		equal(t, "clients in the end", c.counts(), []int{0, 0, 0})
+		if left := len(c.bindings.clients) + len(c.bindings.byLastUse); left > 0 || len(c.moves) == 0 {
+			t.Errorf("%d counts are left after %d moves", left, len(c.moves))
+		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 const (
 	bindingIdle = 5 * time.Minute // must be whole seconds
-	maxBindings = 400_000         // about 10 MiB
+	maxBindings = 400_000
 )
 
 // bindings is the sticky policy's table from client identity to member. Entries expire after
@@ -19,23 +19,38 @@ const (
 type bindings struct {
 	seed maphash.Seed
 
-	mu sync.Mutex // guards the rest
+	mu  sync.Mutex // guards the rest; see [bindings.lock]
+	now uint32     // in seconds, as are the other times
 	// recent holds the identities used since rotatedAt, and older those of the period before. Rotating
 	// the maps drops expired entries without a scan under the lock.
 	recent, older map[uint64]binding
-	rotatedAt     uint32 // in seconds
+	rotatedAt     uint32
+	// clients counts each member's unexpired bindings of clients. byLastUse has the same counts for each
+	// second, so that they too expire without a scan.
+	clients   map[tag]int
+	byLastUse map[lastUse]int
+	writes    map[uint64]int // those in flight, by identity
 }
 
 type binding struct {
+	lastUse
+	staysUntil uint32 // until then, it does not move to even out the load
+	isClient   bool   // a client's request has used it, and not only kuberelay's or a passthrough connection
+}
+
+type lastUse struct {
 	member tag
-	used   uint32 // in seconds
+	used   uint32
 }
 
 // A tag is a hash of a member's ID. Zero means no member.
 type tag uint32
 
 func newBindings() bindings {
-	return bindings{seed: maphash.MakeSeed(), recent: map[uint64]binding{}}
+	return bindings{
+		seed: maphash.MakeSeed(), recent: map[uint64]binding{},
+		clients: map[tag]int{}, byLastUse: map[lastUse]int{}, writes: map[uint64]int{},
+	}
 }
 
 // hash returns an identity's hash. A collision is harmless: both identities
@@ -49,48 +64,98 @@ func (b *bindings) tag(id string) tag {
 // seconds converts a time to the unit in which bindings store it.
 func seconds(now time.Duration) uint32 { return uint32(now / time.Second) }
 
-// idle reports whether more than five minutes have passed since a time. That time may be slightly
-// ahead of now, if another goroutine has recorded it.
-func idle(since, now uint32) bool { return now > since+seconds(bindingIdle) }
+// idle reports whether more than five minutes have passed since a time.
+func (b *bindings) idle(since uint32) bool { return b.now > since+seconds(bindingIdle) }
 
-// get returns the member that the identity is bound to, and counts as a use of the binding. It
-// returns 0 if there is no binding, or if the binding was not used for five minutes.
-func (b *bindings) get(hash uint64, now time.Duration) tag {
+// lock takes b.mu, and drops what has expired by now.
+func (b *bindings) lock(now time.Duration) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.getLocked(hash, seconds(now))
+	for b.now < seconds(now) && len(b.clients) > 0 { // at most for the seconds of bindingIdle
+		for member := range b.clients {
+			expired := lastUse{member, b.now - seconds(bindingIdle)} // in the first minutes, there are none
+			b.count(expired, -b.byLastUse[expired])
+		}
+		b.now++
+	}
+	b.now = max(b.now, seconds(now)) // another goroutine may have read the clock later
+	if b.idle(b.rotatedAt) {
+		b.recent, b.older, b.rotatedAt = map[uint64]binding{}, b.recent, b.now
+	}
 }
 
-// bind is a compare-and-swap: it binds the identity to member, unless it is now bound to a member
-// other than previous. It returns the resulting binding, or 0 if the table is full.
-func (b *bindings) bind(hash uint64, previous, member tag, now time.Duration) tag {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch current := b.getLocked(hash, seconds(now)); {
-	case current != 0 && current != previous:
-		return current
-	case current == 0 && len(b.recent)+len(b.older) >= maxBindings:
-		return 0
-	}
-	b.recent[hash] = binding{member, seconds(now)}
-	return member
+func (b *bindings) count(u lastUse, n int) {
+	add(b.clients, u.member, n)
+	add(b.byLastUse, u, n)
 }
 
-// getLocked is get for a caller that holds the lock. It moves an unexpired binding to recent.
-func (b *bindings) getLocked(hash uint64, now uint32) tag {
-	if idle(b.rotatedAt, now) {
-		b.recent, b.older, b.rotatedAt = map[uint64]binding{}, b.recent, now
+// add changes a count, and deletes it at zero.
+func add[K comparable](counts map[K]int, key K, n int) {
+	if counts[key] += n; counts[key] == 0 {
+		delete(counts, key)
 	}
-	bound, recent := b.recent[hash]
+}
+
+// get returns an identity's binding, or the zero value if it has none that was used within five minutes.
+// The caller holds the lock.
+func (b *bindings) get(identity uint64) binding {
+	bound, recent := b.recent[identity]
 	if !recent {
-		bound = b.older[hash]
-		delete(b.older, hash)
+		bound = b.older[identity]
 	}
-	if bound.member == 0 || idle(bound.used, now) {
-		return 0
+	if b.idle(bound.used) {
+		return binding{}
 	}
-	if !recent || now > bound.used {
-		b.recent[hash] = binding{bound.member, now}
+	return bound
+}
+
+// put replaces old, which get has returned, and counts as a use. It returns false if the identity is new,
+// and the table is full. The caller holds the lock.
+func (b *bindings) put(identity uint64, old, next binding) bool {
+	if next.used = b.now; next == old {
+		return true
 	}
-	return bound.member
+	if old.member == 0 && len(b.recent)+len(b.older) >= maxBindings {
+		return false
+	}
+	if old.isClient {
+		b.count(old.lastUse, -1)
+	}
+	if next.isClient {
+		b.count(next.lastUse, 1)
+	}
+	b.recent[identity] = next
+	delete(b.older, identity)
+	return true
+}
+
+// staying returns a binding that does not move to even out the load for at least d. The caller holds the lock.
+func (b *bindings) staying(bound binding, d time.Duration) binding {
+	bound.staysUntil = max(bound.staysUntil, b.now+1+seconds(d))
+	return bound
+}
+
+// usedBy returns a binding as a request leaves it. An upgrade counts as a write that ends at once, because its
+// stream may stay open for hours. The caller holds the lock.
+func (b *bindings) usedBy(bound binding, r *Request) binding {
+	if bound.isClient = bound.isClient || r.fromClient(); r.writes() {
+		return b.staying(bound, stayAfterWrite)
+	}
+	return bound
+}
+
+// countWrites adds n to an identity's writes in flight, and keeps it at its member for stayAfterWrite.
+func (b *bindings) countWrites(identity uint64, n int, now time.Duration) {
+	b.lock(now)
+	defer b.mu.Unlock()
+	add(b.writes, identity, n)
+	if bound := b.get(identity); bound.member != 0 {
+		b.put(identity, bound, b.staying(bound, stayAfterWrite))
+	}
+}
+
+// clientsOf returns how many clients are bound to a member.
+func (b *bindings) clientsOf(member tag, now time.Duration) int {
+	b.lock(now)
+	defer b.mu.Unlock()
+	return b.clients[member]
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
-	"time"
 )
 
 // ask is picked for a great many requests: t.Helper takes longer than a pick.
@@ -19,22 +18,6 @@ func ask(p *Pool[string], r Request) string {
 
 // len is how many identities take memory.
 func (b *bindings) len() int { return len(b.recent) + len(b.older) }
-
-func TestTheFirstOfTwoRequestsBinds(t *testing.T) {
-	b := newBindings()
-	k, other := b.hash("k"), b.hash("K")
-	equal(t, "first", b.bind(k, 0, 1, 0), tag(1))
-	equal(t, "second, which had found none", b.bind(k, 0, 2, 0), tag(1))
-	equal(t, "one that had found it", b.bind(k, 1, 2, 0), tag(2))
-	equal(t, "one that was late", b.bind(k, 1, 3, 0), tag(2))
-	equal(t, "get", b.get(k, 0), tag(2))
-	equal(t, "get of another identity", b.get(other, 0), tag(0))
-	late := bindingIdle + time.Second
-	equal(t, "long after", b.get(k, late), tag(0))
-	equal(t, "and still", b.get(k, late), tag(0))
-	equal(t, "first of a new time", b.bind(k, 0, 3, late), tag(3))
-	equal(t, "get", b.get(k, late+1), tag(3))
-}
 
 // Many identities, each in its turn: nanoseconds a pick, and bytes that one
 // takes.

@@ -148,19 +148,15 @@ func TestKeysSpread(t *testing.T) {
 	near(t, "idle members", counts, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.05)
 }
 
-func TestKeysSpreadUnderLoad(t *testing.T) {
+func TestNewKeysAvoidACongestedMember(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
-	// Requests that stay on their member: a new key has to go where there
-	// are fewer.
-	first := hold(t, p, 1000, Request{Key: "heavy", Kind: CachedRead})
-	for _, key := range keys(2000) {
-		mustPick(t, p, Request{Key: key, Kind: CachedRead})
+	congested := hold(t, p, congestionMargin+1, Request{Key: "heavy", Kind: CachedRead})
+	for _, key := range keys(30) {
+		picked(t, p, Request{Key: key})
 	}
-	for _, m := range p.Status() {
-		if m.InFlight < 990 || m.InFlight > 1010 {
-			t.Errorf("%s has %d in flight of 3000 (%s has 1000 of one key)", m.ID, m.InFlight, first.ID())
-		}
-	}
+	equal(t, "clients of the congested member", status(t, p, congested.ID()).Clients, 1)
+	congested.Done()
+	equal(t, "the next client's member", picked(t, p, Request{Key: "next"}), congested.ID())
 }
 
 // The number of a server's streams depends on how long it has been up. If keys
@@ -195,7 +191,7 @@ func TestNoThunderingHerdWhenAMemberFails(t *testing.T) {
 	}
 	near(t, "keys of the lost member", moved, map[string]float64{"a": 1. / 3, "b": 0, "c": 1. / 3, "d": 1. / 3}, 0.08)
 
-	// And none when it comes back: what is bound stays.
+	// And none when it comes back: what is bound stays at first.
 	p.SetClass("b", Ready)
 	for key := range before {
 		if id := picked(t, p, Request{Key: key}); id == "b" {
@@ -216,22 +212,13 @@ func TestPoolsDiffer(t *testing.T) {
 	near(t, "pools", counts, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.13)
 }
 
-func TestLoadNeverRebindsAClient(t *testing.T) {
+func TestItsOwnLoadNeverRebindsAClient(t *testing.T) {
 	p := newTestPool(PolicySticky, Ready, Ready, Ready)
 	bound := picked(t, p, Request{Key: "k"})
 	for _, kind := range []Kind{CachedRead, QuorumRead, Write, Watch, Upgrade} {
 		hold(t, p, 100, Request{Key: "k", Kind: kind})
 	}
-	equal(t, "the client's member", status(t, p, bound), MemberStatus{ID: bound, InFlight: 300, Streams: 200, Weight: 1})
-}
-
-func TestNewKeysAvoidAMemberInSlowStart(t *testing.T) {
-	p := newTestPool(PolicySticky, Ready, Ready)
-	p.SetClass("a", Down)
-	p.SetClass("a", Ready)
-	for _, key := range keys(100) {
-		equal(t, "a new key", picked(t, p, Request{Key: key}), "b")
-	}
+	equal(t, "the client's member", status(t, p, bound), MemberStatus{ID: bound, InFlight: 300, Streams: 200, Clients: 1, Weight: 1})
 }
 
 // TestAClientsStreamsSpreadWhenTheirUpstreamIsLost: the next one must not get them all.

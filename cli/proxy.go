@@ -29,8 +29,9 @@ Requests use the credential in your kubeconfig, so anyone who can reach the
 proxy has your permissions.
 
 The proxy uses the API server in the kubeconfig, the servers in --servers, and
-the endpoints of the Service default/kubernetes. When one server fails, requests
-go to the others.
+the endpoints of the Service default/kubernetes. It prefers the kubeconfig's,
+unless --servers names that one too. When a server fails, requests go to the
+others. To spread them over all servers, use --policy=least-request.
 
 The kubeconfig and its token and certificate files are reloaded when they
 change, but the proxy keeps the context and cluster that it started with. To
@@ -156,7 +157,8 @@ func addServerFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {
 			"cluster. If false, keep the initial context and cluster.")
 	fs.StringVar(&f.Policy, "policy", f.Policy,
 		"Load balancing policy. One of ("+strings.Join(config.Policies(), "|")+
-			"). sticky stays with one server while it is healthy.")
+			"). sticky stays with one server while it is healthy, because the others' caches may lag. "+
+			"The other policies spread the requests.")
 }
 
 func addUpstreamFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {

@@ -11,10 +11,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
+
+// sticky is the only policy that keeps clients at a server.
+const sticky = string(balancer.PolicySticky)
 
 // statusTable renders a status as text: a summary, then a table for each kind of object.
 // With wide, it includes the advertised URLs, and the peers' addresses, load and observations.
@@ -34,11 +38,16 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	}
 	writeRecording(&b, s.Recording)
 	writeProblems(&b, diagnosis.Problems(s, now), wide)
-	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tLATENCY\tVERSION\tREASON",
+	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tCLIENTS\tREQUESTS\tLATENCY\tVERSION\tREASON",
 		upstreamRows(s, now))
 	for _, c := range s.Clusters {
 		if c.Failover != "" {
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
+		}
+		if c.Policy == sticky && len(c.Upstreams) > 1 {
+			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky spreads clients, and keeps each on one server.\n", message.OneLine(c.Name))
+		} else if c.Policy != "" && len(c.Upstreams) > 1 {
+			fmt.Fprintf(&b, "Load balancing in %s: the policy %s spreads requests.\n", message.OneLine(c.Name), message.OneLine(c.Policy))
 		}
 		if c.MixedVersions() {
 			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n",
@@ -121,7 +130,7 @@ func summarized(rows [][]any, what string, all bool) [][]any {
 func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, c := range s.Clusters {
 		if len(c.Upstreams) == 0 {
-			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", "", c.Reason})
+			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", "", "", "", c.Reason})
 		}
 		for _, u := range c.Upstreams {
 			state, reason := u.State, u.Reason
@@ -140,9 +149,13 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			if u.Unlisted {
 				state += ",UNLISTED"
 			}
+			var clients any = ""
+			if c.Policy == sticky {
+				clients = u.Clients
+			}
 			rows = append(rows, []any{
 				c.Name, u.ID, state, age(u.Since, now), u.Breaker,
-				u.InFlight, u.Streams, latency(u.Latency), u.Runs(), reason,
+				u.InFlight, u.Streams, clients, u.Requests, latency(u.Latency), u.Runs(), reason,
 			})
 		}
 	}

@@ -25,8 +25,8 @@ func full() admin.Status {
 	return admin.Status{
 		Version: "v1.2.3", UptimeSeconds: 3 * 3600,
 		Clusters: []admin.ClusterStatus{
-			{Name: "prod", Ready: true, Upstreams: []admin.UpstreamStatus{
-				{ID: "10.0.0.11:6443", State: "READY", Since: ago(3 * time.Hour), Breaker: "closed", InFlight: 3, Streams: 2, Latency: []float64{900, 12.4, 0}},
+			{Name: "prod", Ready: true, Policy: "sticky", Upstreams: []admin.UpstreamStatus{
+				{ID: "10.0.0.11:6443", State: "READY", Since: ago(3 * time.Hour), Breaker: "closed", InFlight: 3, Streams: 2, Clients: 4, Requests: 600, Latency: []float64{900, 12.4, 0}},
 				{ID: "10.0.0.12:6443", State: "DOWN", Since: ago(5 * time.Second), Breaker: "open", Reason: "connection\nrefused\x1b[31m", Draining: true},
 			}},
 			{Name: "dev", Ready: true},
@@ -77,10 +77,11 @@ NOTICE: peer bastion-2 responds over TCP only
 NOTICE: peer bastion-3 is dead
   → is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?
 
-CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   LATENCY   VERSION   REASON
-prod      10.0.0.11:6443   READY           3h      closed    3           2         12ms      -         -
-prod      10.0.0.12:6443   DOWN,DRAINING   5s      open      0           0         -         -         connection refused [31m
-dev       -                -               -       -         -           -         -         -         -
+CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS   CLIENTS   REQUESTS   LATENCY   VERSION   REASON
+prod      10.0.0.11:6443   READY           3h      closed    3           2         4         600        12ms      -         -
+prod      10.0.0.12:6443   DOWN,DRAINING   5s      open      0           0         0         0          -         -         connection refused [31m
+dev       -                -               -       -         -           -         -         -          -         -         -
+Load balancing in prod: the policy sticky spreads clients, and keeps each on one server.
 
 LISTENER   ADDRESS          MODE     CLUSTER   TLS   IDENTIFY
 team       127.0.0.1:8443   shared   prod      yes   bearer,oidc

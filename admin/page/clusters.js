@@ -76,17 +76,18 @@ function cluster(c, routesOf, alone, now) {
     d.heading.id = `h-cluster-${made++}`;
     d.section.setAttribute('aria-labelledby', d.heading.id);
     d.table = new Table(`API servers of cluster ${c.name}`, ['API server', 'State', 'Breaker', { head: 'In flight', cls: right },
-      { head: 'Streams', cls: right }, 'First byte', 'Hosts reach it', 'Last error']);
+      { head: 'Streams', cls: right }, { head: 'Clients', cls: right }, { head: 'Requests', cls: right }, 'First byte', 'Hosts reach it', 'Last error']);
     d.section.append(d.heading, d.why, d.table.table);
     drawn.set(c.name, d);
   }
-  fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy),
+  fill(d.heading, 'Cluster ', { text: c.name }, ' ', c.ready ? label('good', '✓', 'served') : label('bad', '✗', 'not served'), small(c.policy && `policy: ${c.policy}`),
     c.upstreams.some(u => u.apiVersion && u.apiVersion !== c.apiVersion) ? label('warn', '≠', `versions differ: ${c.apiVersion} is preferred`) : '');
   fill(d.why, c.ready ? small(c.failover ?? '') : c.reason ?? '');
   d.why.hidden = c.ready && !c.failover;
   d.table.table.classList.toggle('alone', alone);
   d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
-    words.number(u.inFlight), words.number(u.streams), latency(u.latency), reached(routesOf(c, u)), lastError(u, now)]));
+    words.number(u.inFlight), words.number(u.streams), c.policy === 'sticky' ? words.number(u.clients) : '–', words.number(u.requests),
+    latency(u.latency), reached(routesOf(c, u)), lastError(u, now)]));
   return d.section;
 }
 

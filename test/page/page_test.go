@@ -96,7 +96,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	if got, want := p.text("#verdict"), "✗ Degraded 3 errors, listed below."; got != want {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
-	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ unreachable" {
+	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(9)"); got != "bastion-1, bastion-2: ✗ unreachable" {
 		t.Errorf("the live hosts reach it %q", got)
 	}
 	p.quiet(r.base)

@@ -135,7 +135,7 @@ func TestThePageShowsAFailingServerAndAPeersBreaker(t *testing.T) {
 	for selector, want := range map[string]string{
 		"#warnings": "returned 500 for get secrets in namespace <b>web</b>, which another server served",
 		"#clusters tbody tr:nth-child(1) td:nth-child(2)": "failing",
-		"#clusters tbody tr:nth-child(1) td:nth-child(7)": "direct, breaker open",
+		"#clusters tbody tr:nth-child(1) td:nth-child(9)": "direct, breaker open",
 	} {
 		if got := p.text(selector); !strings.Contains(got, want) {
 			t.Errorf("%s shows %q, want %q", selector, got, want)

@@ -21,10 +21,10 @@ kind: Configuration
 clusters:
 - name: demo
   kubeconfig: {path: DIR/kubeconfig}
-  balancer: {policy: round-robin}
 credentials:
 - {name: alice, tokenFile: DIR/alice.token}
 - {name: bob, tokenFile: DIR/bob.token}
+- {name: carol, tokenFile: DIR/carol.token}
 policies:
 - name: view
   rules:
@@ -37,6 +37,9 @@ clients:
 - name: bob
   match: [{tokenSHA256: BOB}]
   grants: [{cluster: demo, credential: bob, policy: view}]
+- name: carol
+  match: [{tokenSHA256: CAROL}]
+  grants: [{cluster: demo, credential: carol, policy: view}]
 listeners:
 - {name: api, address: "LISTEN", cluster: demo, mode: shared, identify: [bearer]}
 gossip:
@@ -100,7 +103,7 @@ func startHosts(t testing.TB, c *cluster, out io.Writer) *installation {
 	gossip := []string{free(t, anyPort), free(t, anyPort)}
 	for i, name := range []string{"host-1", "host-2"} {
 		listen, address := free(t, anyPort), free(t, anyPort)
-		text := strings.NewReplacer("DIR", dir, "HOST", name, "ALICE", hash("alice"), "BOB", hash("bob"),
+		text := strings.NewReplacer("DIR", dir, "HOST", name, "ALICE", hash("alice"), "BOB", hash("bob"), "CAROL", hash("carol"),
 			"LISTEN", listen, "ADMIN", address, "GOSSIP", gossip[i], "PEER", gossip[1-i]).Replace(configuration)
 		if in.write(t, name+".yaml", text); i == 0 {
 			fmt.Fprintf(out, "\nNext, two hosts of kuberelay serve. Their files differ only in names and ports:\n\n# %s\n%s\n",

@@ -88,18 +88,34 @@ func (d demonstration) arrivals(during func()) (at [3][]fakeapi.Request) {
 	return at
 }
 
-func (d demonstration) balance() (string, bool) {
-	at := d.arrivals(func() {
+// serverOf sends reads of a client, and returns the server that got most of them. A slow read may also go to another.
+func (d demonstration) serverOf(client string) (server, got int) {
+	for i, requests := range d.arrivals(func() {
 		for range reads {
-			d.read("alice", 0)
+			d.read(client, 0)
 		}
-	})
-	a, b, c := len(at[0]), len(at[1]), len(at[2])
-	return fmt.Sprintf("of %d reads, the API servers got %d, %d and %d", reads, a, b, c), min(a, b, c) >= reads/6
+	}) {
+		if len(requests) > got {
+			server, got = i, len(requests)
+		}
+	}
+	return server, got
+}
+
+func (d demonstration) balance() (string, bool) {
+	var at [3]int
+	stayed := true
+	for i, client := range []string{"alice", "bob", "carol"} {
+		server, got := d.serverOf(client)
+		at[i], stayed = server+1, stayed && got == reads
+	}
+	return fmt.Sprintf("sticky, the default: alice's %d reads went to API server %d, bob's to %d, and carol's to %d", reads, at[0], at[1], at[2]),
+		stayed && at[0] != at[1] && at[1] != at[2] && at[2] != at[0]
 }
 
 func (d demonstration) openBreaker() (string, bool) {
-	broken, failed, breaker := d.servers[1], 0, ""
+	server, _ := d.serverOf("alice")
+	broken, failed, breaker := d.servers[server], 0, ""
 	broken.Handle("GET "+onePod, fakeapi.Status(http.StatusInternalServerError, "InternalError", "cannot decode the object", 0))
 	defer servePod(broken)
 	at := d.arrivals(func() {
@@ -112,8 +128,8 @@ func (d demonstration) openBreaker() (string, bool) {
 			}
 		}
 	})
-	return fmt.Sprintf("API server 2 returned 500 to %d reads, and its breaker is %s; %d of %d reads failed",
-		len(at[1]), breaker, failed, reads), breaker == "open" && failed == 0
+	return fmt.Sprintf("API server %d returned 500 to %d of alice's reads, and its breaker is %s; %d of %d reads failed",
+		server+1, len(at[server]), breaker, failed, reads), breaker == "open" && failed == 0
 }
 
 func (d demonstration) inject() (string, bool) {

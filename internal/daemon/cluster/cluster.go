@@ -140,6 +140,7 @@ type Cluster struct {
 	everReady atomic.Bool // some server has been READY since the start
 	outage    outage
 	failover  failoverLog
+	explained atomic.Bool // see [Cluster.explainSticky]
 	started   atomicValue[time.Time]
 	progress  broadcast // sent after each probe, change of state and discovery
 
@@ -181,7 +182,7 @@ func New(o Options) (*Cluster, error) {
 		followsKubeconfig: o.followsKubeconfig(),
 	}
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
-		OnBreaker: c.onBreaker,
+		OnBreaker: c.onBreaker, OnRebalance: c.onRebalance,
 		// A waiting request should not have to wait for the probe backoff of a DOWN server.
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,

@@ -22,13 +22,16 @@ func (c *Cluster) logFailover() {
 	if !c.failover.due.Load() {
 		return
 	}
-	line, _ := c.describeFailover((*member).worksNow)
+	line, available := c.describeFailover((*member).worksNow)
 	if line == "" {
 		return
 	}
 	c.failover.due.Store(false)
 	if last := c.failover.logged.Swap(&line); last == nil || *last != line {
 		c.log.Info(line)
+	}
+	if available {
+		c.explainSticky()
 	}
 }
 

@@ -170,9 +170,12 @@ func (r *memberSet) fillPool(order []string) {
 	c := r.cluster
 	c.metrics.SetUpstreams(c.name, order)
 	members := make([]balancer.Member[*upstream.Upstream], 0, len(order))
-	// Prefer the primary for a single user, who may reach discovered addresses only over a VPN.
-	// Configured servers and hosts are load-balanced instead.
-	balanced := func(id string) bool { return r.all()[id].configured() || r.all()[id].advertised }
+	// Prefer the primary for a single user, whose other addresses may be farther away or need a VPN. A user
+	// opts out by naming the primary among them. Hosts are always load-balanced.
+	balanced := func(id string) bool {
+		m := r.all()[id]
+		return m.primary() && m.namedAgain || m.advertised || m.configured() && c.hosts.serverIsHost.Load()
+	}
 	preferPrimary := c.personal && !slices.ContainsFunc(order, balanced)
 	for _, s := range c.group.Snapshot() {
 		m := r.all()[s.ID]

@@ -27,12 +27,13 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 	}
 	for _, m := range c.pool.Status() {
 		st, _ := c.group.Status(m.ID)
+		metrics := c.metrics.Upstream(c.name, m.ID)
 		u := admin.UpstreamStatus{
 			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
 			Reason: st.Reason, Breaker: m.Breaker.String(), Failing: c.failing(m.ID),
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,
-			Latency: c.metrics.Upstream(c.name, m.ID).Latency(),
+			Latency: metrics.Latency(), Clients: m.Clients, Requests: metrics.Requests(),
 		}
 		if m.Breaker != balancer.BreakerClosed {
 			u.BreakerCause = c.pool.BreakerCause(m.ID)

@@ -247,6 +247,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	c.recordForFailover(m, r)
 	c.progress.send()
 	c.reportFailing(id)
+	c.reportClients()
 	if r.Kind != health.Pass && r.Kind != health.Timeout {
 		m.restarts.Add(1)
 	}

@@ -130,7 +130,7 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 }
 
 func (q Call) balancerRequest(tried []string) balancer.Request {
-	r := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Tried: tried, Own: q.background, Claim: q.Claim}
+	r := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Tried: tried, Own: q.background, Auxiliary: true, Claim: q.Claim}
 	if q.Stream != nil {
 		r.Kind, r.Own = balancer.Watch, true
 	}

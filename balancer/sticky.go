@@ -1,0 +1,214 @@
+package balancer
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// The sticky policy binds each client to the member with the fewest clients. After a restart or a drain, it
+// evens out the counts by moving clients at their next read. The new member's caches may lag, and it may not
+// reach its webhooks yet, so these limits apply.
+const (
+	// A client's member must have at least minExcess more clients than the other, and over minExcessRatio
+	// times as many.
+	minExcess      = 3
+	minExcessRatio = 1.25
+
+	stayAfterWrite = 30 * time.Second // from the end of the write
+	stayAfterMove  = time.Minute
+	// readyBeforeMoves is how long a member must have been in the best tier before clients move to it.
+	readyBeforeMoves = 30 * time.Second
+	// avoidAfterRebind is for how long no client moves to a member that one has left after errors. A member
+	// that fails one kind of request loses clients, and so would always have the fewest.
+	avoidAfterRebind = 10 * time.Minute
+
+	// congestionMargin keeps small numbers of requests from counting as congestion: see [uncongested].
+	congestionMargin = 4
+)
+
+// sticky returns the member that the request's key is bound to. If that is not a candidate, it
+// chooses another and rebinds the key, except for a request with [Request.Own]. If the table of
+// bindings is full, it falls back to hashing.
+func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T] {
+	identity := p.bindings.hash(r.Key)
+	from, to := p.follow(c, r, identity, now)
+	switch {
+	case to == nil:
+		return p.place(c, r, identity, now)
+	case to != from && p.options.OnRebalance != nil:
+		p.options.OnRebalance(r.Key, from.id, to.id)
+	}
+	return to
+}
+
+// follow uses an identity's binding, and returns its member before and after a move that evens out the
+// load. Both are nil unless the identity is bound to a candidate.
+func (p *Pool[T]) follow(c []*entry[T], r *Request, identity uint64, now time.Duration) (from, to *entry[T]) {
+	b := &p.bindings
+	b.lock(now)
+	defer b.mu.Unlock()
+	old := b.get(identity)
+	if from = findByTag(c, old.member); from == nil {
+		return nil, nil
+	}
+	to, next := from, b.usedBy(old, r)
+	// Only a client's first request of each second compares the members.
+	if old.used != b.now && r.mayRebalance() && !from.preferred && b.now >= old.staysUntil && b.writes[identity] == 0 {
+		if emptier := emptierMember(b, c, from, now); emptier != nil {
+			to, next = emptier, b.staying(next, stayAfterMove)
+		}
+	}
+	next.member = to.tag
+	b.put(identity, old, next)
+	return from, to
+}
+
+// emptierMember returns the candidate to which a client of from should move, or nil. The caller holds b's lock.
+func emptierMember[T any](b *bindings, c []*entry[T], from *entry[T], now time.Duration) *entry[T] {
+	var buf [8]*entry[T]
+	open := slices.DeleteFunc(uncongested(buf[:0], preferred(c)), func(e *entry[T]) bool {
+		return now-readyBeforeMoves < time.Duration(e.readySince.Load()) || e.avoided(now)
+	})
+	to := fewestClients(b, open, 0, now)
+	if to == nil {
+		return nil
+	}
+	here, there := float64(b.clients[from.tag]), float64(b.clients[to.tag])/to.weight(now)
+	if here < there+minExcess || here <= there*minExcessRatio {
+		return nil
+	}
+	return to
+}
+
+// place chooses a member for an identity that is not bound to a candidate.
+func (p *Pool[T]) place(c []*entry[T], r *Request, identity uint64, now time.Duration) *entry[T] {
+	var buf [8]*entry[T]
+	open := preferred(c)
+	if !r.Passthrough {
+		open = uncongested(buf[:0], open)
+	}
+	chosen := p.draw(open, false, now)
+
+	b := &p.bindings
+	b.lock(now)
+	defer b.mu.Unlock()
+	old := b.get(identity)
+	if bound := findByTag(c, old.member); bound != nil {
+		chosen = bound // another request has just bound it
+	} else if fewest := fewestClients(b, open, slices.Index(open, chosen), now); !r.Passthrough && !fewest.avoided(now) {
+		chosen = fewest
+	}
+	next := b.usedBy(old, r)
+	if keep := r.Own && (old.member != 0 || len(r.Tried) > 0); !keep {
+		next.member = chosen.tag
+	}
+	if next.member != 0 && !b.put(identity, old, next) {
+		return chooseByHash(c, identity)
+	}
+	return chosen
+}
+
+// fewestClients returns the candidate that would have the fewest clients, relative to its weight, if it got
+// one more. Among equals, it takes the next from c[first] on. The caller holds b's lock.
+func fewestClients[T any](b *bindings, c []*entry[T], first int, now time.Duration) (best *entry[T]) {
+	least := math.Inf(1)
+	for i := range c {
+		e := c[(first+i)%len(c)]
+		if load := float64(b.clients[e.tag]+1) / e.weight(now); load < least {
+			best, least = e, load
+		}
+	}
+	return best
+}
+
+// uncongested appends to buf the candidates that do not have far more short requests in flight than another.
+// Streams do not count, because their number only shows how long a server has been up.
+func uncongested[T any](buf, c []*entry[T]) []*entry[T] {
+	idlest, least := c[0], int64(math.MaxInt64)
+	for _, e := range c {
+		if n := e.inFlight.Load(); n < least {
+			idlest, least = e, n
+		}
+	}
+	for _, e := range c {
+		if e == idlest || e.inFlight.Load() <= 2*least+congestionMargin {
+			buf = append(buf, e)
+		}
+	}
+	return buf
+}
+
+// avoided reports whether a client has recently left the member after errors: see avoidAfterRebind.
+func (m *member) avoided(now time.Duration) bool { return now < time.Duration(m.avoidedUntil.Load()) }
+
+// Rebind moves the sticky binding of a [Request.Key] from a member that has failed its requests to another.
+// It returns false, and changes nothing, unless the key is bound to from. For the next 10 minutes, no client
+// moves to from to even out the load.
+func (p *Pool[T]) Rebind(key, from, to string) bool {
+	b, now := &p.bindings, p.clock.now()
+	entries, identity := p.current.Load().entries, b.hash(key)
+	failing, working := find(entries, from), find(entries, to)
+	b.lock(now)
+	defer b.mu.Unlock()
+	old := b.get(identity)
+	if failing == nil || working == nil || old.member != failing.tag {
+		return false
+	}
+	failing.avoidedUntil.Store(int64(now + avoidAfterRebind))
+	next := b.staying(old, stayAfterMove)
+	next.member = working.tag
+	return b.put(identity, old, next)
+}
+
+// preferred returns the preferred candidates, or all if there are none.
+func preferred[T any](c []*entry[T]) (matches []*entry[T]) {
+	for _, e := range c {
+		if e.preferred {
+			matches = append(matches, e)
+		}
+	}
+	if matches == nil {
+		return c
+	}
+	return matches
+}
+
+// ReturnToPreferred drops the sticky bindings to members that are not preferred. It does nothing if no
+// member is preferred.
+func (p *Pool[T]) ReturnToPreferred() {
+	all := p.current.Load().entries
+	keep := preferred(all)
+	for _, e := range all {
+		if !slices.Contains(keep, e) {
+			// A new tag invalidates all bindings to the member.
+			p.updateEntry(e.id, func(e *entry[T], _ []*entry[T]) { e.tag = max(e.tag+1, 1) })
+		}
+	}
+}
+
+// chooseByHash chooses by rendezvous hashing (Thaler and Ravishankar, 1998), for an identity that does
+// not fit in the table of bindings. Removing a candidate moves only that candidate's identities. Load
+// is ignored, so that the choice is the same for every request.
+func chooseByHash[T any](c []*entry[T], identity uint64) *entry[T] {
+	best, highest := c[0], uint64(0)
+	for _, e := range c {
+		h := identity ^ uint64(e.tag)<<32 ^ uint64(e.tag)
+		h = (h ^ h>>33) * 0xff51afd7ed558ccd
+		h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
+		h ^= h >> 33
+		if h > highest {
+			best, highest = e, h
+		}
+	}
+	return best
+}
+
+func findByTag[T any](c []*entry[T], t tag) *entry[T] {
+	for _, e := range c {
+		if e.tag == t {
+			return e
+		}
+	}
+	return nil
+}

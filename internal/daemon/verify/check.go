@@ -84,7 +84,7 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	case p.Kind == health.Credential, p.Code != 0 && p.CredentialErr != nil:
 		c.response = response{noCredential: true, err: errors.New("the probe has no credential that the server accepts")}
 	case !r.needsUID(p, c.before, now):
-		c.response.err = errors.New("it has not shown the UID of its kube-system namespace yet")
+		c.response.err = errors.New(cmp.Or(r.readFailure, "it has not shown the UID of its kube-system namespace yet"))
 	default:
 		c.askedAt = now
 		return true, c.before.state != Verified && !c.before.sole
@@ -138,6 +138,9 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	r, delay := c.record, failure.RetryAfter
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
+	if r.readFailure = ""; uid == "" && c.response.kind == noResponse {
+		r.readFailure = failure.Error()
+	}
 	switch mayBeStarting := r.codeAtRead != c.probe.Code; {
 	case uid != "", mayBeStarting && !failure.Throttled:
 	case failure.Unfamiliar && c.before.exempt() && !r.tracker.testServers.inUse:

@@ -38,6 +38,7 @@ type Record struct {
 	failing       bool  // the latest regular probe has failed
 
 	readsFailSince time.Time // when the current series of failed UID requests began
+	readFailure    string    // why the latest UID request has failed; it also explains the probes until the next one
 	readsFail      bool      // that series has lasted for primaryGrace
 
 	nextRead     time.Time  // probes do not request the UID before this time

@@ -31,3 +31,13 @@ func TestOthersStandInForAPrimaryThatKeepsFailingTheUIDRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestAProbeBetweenTwoUIDRequestsKeepsTheirFailure(t *testing.T) {
+	f := track(server, configured, configured)
+	f.after(0, passes, prodUID)
+	_, first := f.probe(1, passes, status429)
+	_, second := f.probe(1, passes, prodUID) // too soon for another request
+	if first == nil || second == nil || second.Error() != first.Error() {
+		t.Errorf("the reason was %v, and is now %v", first, second)
+	}
+}

@@ -276,6 +276,8 @@ func (p *Pool[T]) Status() []MemberStatus {
 	now := p.clock.now()
 	entries := p.current.Load().entries
 	status := make([]MemberStatus, 0, len(entries))
+	p.bindings.lock(now)
+	defer p.bindings.mu.Unlock()
 	for _, e := range entries {
 		s := MemberStatus{
 			ID: e.id, Draining: e.draining, Breaker: e.breaker.state(),
@@ -283,7 +285,7 @@ func (p *Pool[T]) Status() []MemberStatus {
 			Weight: e.weight(now),
 		}
 		if p.config.Load().Policy == PolicySticky {
-			s.Clients = p.bindings.clientsOf(e.tag, now)
+			s.Clients, _ = p.bindings.clientsOf(e.tag)
 		}
 		status = append(status, s)
 	}

@@ -168,7 +168,7 @@ func TestCountsStayRightAsClientsComeAndGo(t *testing.T) {
 		}
 		advance(24 * time.Hour)
 		equal(t, "clients in the end", c.counts(), []int{0, 0, 0})
-		if left := len(c.bindings.clients) + len(c.bindings.byLastUse); left > 0 || len(c.moves) == 0 {
+		if left := len(c.bindings.clients) + len(c.bindings.byLastRequest); left > 0 || len(c.moves) == 0 {
 			t.Errorf("%d counts are left after %d moves", left, len(c.moves))
 		}
 	})

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -52,33 +53,41 @@ func (p *Pool[T]) follow(c []*entry[T], r *Request, identity uint64, now time.Du
 	if from = findByTag(c, old.member); from == nil {
 		return nil, nil
 	}
-	to, next := from, b.usedBy(old, r)
+	used := b.usedBy(old, r)
+	b.put(identity, old, used)
 	// Only a client's first request of each second compares the members.
-	if old.used != b.now && r.mayRebalance() && !from.preferred && b.now >= old.staysUntil && b.writes[identity] == 0 {
-		if emptier := emptierMember(b, c, from, now); emptier != nil {
-			to, next = emptier, b.staying(next, stayAfterMove)
-		}
+	if old.lastRequest == b.now || !r.mayRebalance() || b.now < old.staysUntil || b.writes[identity] > 0 {
+		return from, from
 	}
-	next.member = to.tag
-	b.put(identity, old, next)
+	if to = moveTarget(b, c, from, now); to != from {
+		moved := b.staying(used, stayAfterMove)
+		moved.member = to.tag
+		b.put(identity, used, moved)
+	}
 	return from, to
 }
 
-// emptierMember returns the candidate to which a client of from should move, or nil. The caller holds b's lock.
-func emptierMember[T any](b *bindings, c []*entry[T], from *entry[T], now time.Duration) *entry[T] {
+// moveTarget returns the candidate to which a client of from should move, or from. The caller holds b's lock.
+func moveTarget[T any](b *bindings, c []*entry[T], from *entry[T], now time.Duration) *entry[T] {
+	if slices.ContainsFunc(c, func(e *entry[T]) bool { return e.preferred }) {
+		return from
+	}
 	var buf [8]*entry[T]
-	open := slices.DeleteFunc(uncongested(buf[:0], preferred(c)), func(e *entry[T]) bool {
-		return now-readyBeforeMoves < time.Duration(e.readySince.Load()) || e.avoided(now)
+	all, lasting := b.clientsOf(from.tag)
+	// A client that has gone still counts, but cannot move. So the lasting clients must be uneven too, or
+	// they would all move to make up for many short-lived ones.
+	targets := slices.DeleteFunc(uncongested(buf[:0], c, now), func(e *entry[T]) bool {
+		allThere, lastingThere := b.clientsOf(e.tag)
+		return now-readyBeforeMoves < time.Duration(e.readySince.Load()) || e.avoided(now) ||
+			!exceeds(all, allThere, e.weight(now)) || !exceeds(lasting, lastingThere, e.weight(now))
 	})
-	to := fewestClients(b, open, 0, now)
-	if to == nil {
-		return nil
-	}
-	here, there := float64(b.clients[from.tag]), float64(b.clients[to.tag])/to.weight(now)
-	if here < there+minExcess || here <= there*minExcessRatio {
-		return nil
-	}
-	return to
+	return cmp.Or(fewestClients(b, targets, 0, now), from)
+}
+
+// exceeds reports whether one member has too many clients, compared with another of some weight.
+func exceeds(clients, others int, weight float64) bool {
+	here, there := float64(clients), float64(others)/weight
+	return here >= there+minExcess && here > there*minExcessRatio
 }
 
 // place chooses a member for an identity that is not bound to a candidate.
@@ -86,7 +95,7 @@ func (p *Pool[T]) place(c []*entry[T], r *Request, identity uint64, now time.Dur
 	var buf [8]*entry[T]
 	open := preferred(c)
 	if !r.Passthrough {
-		open = uncongested(buf[:0], open)
+		open = uncongested(buf[:0], open, now)
 	}
 	chosen := p.draw(open, false, now)
 
@@ -115,7 +124,8 @@ func fewestClients[T any](b *bindings, c []*entry[T], first int, now time.Durati
 	least := math.Inf(1)
 	for i := range c {
 		e := c[(first+i)%len(c)]
-		if load := float64(b.clients[e.tag]+1) / e.weight(now); load < least {
+		clients, _ := b.clientsOf(e.tag)
+		if load := float64(clients+1) / e.weight(now); load < least {
 			best, least = e, load
 		}
 	}
@@ -123,16 +133,18 @@ func fewestClients[T any](b *bindings, c []*entry[T], first int, now time.Durati
 }
 
 // uncongested appends to buf the candidates that do not have far more short requests in flight than another.
-// Streams do not count, because their number only shows how long a server has been up.
-func uncongested[T any](buf, c []*entry[T]) []*entry[T] {
-	idlest, least := c[0], int64(math.MaxInt64)
+// Streams do not count, because their number only shows how long a server has been up. A member that is idle
+// because of slow start or errors makes no other look congested.
+func uncongested[T any](buf, c []*entry[T], now time.Duration) []*entry[T] {
+	var idlest *entry[T]
+	var least int64
 	for _, e := range c {
-		if n := e.inFlight.Load(); n < least {
+		if n := e.inFlight.Load(); (idlest == nil || n < least) && e.weight(now) == 1 && !e.avoided(now) {
 			idlest, least = e, n
 		}
 	}
 	for _, e := range c {
-		if e == idlest || e.inFlight.Load() <= 2*least+congestionMargin {
+		if idlest == nil || e == idlest || e.inFlight.Load() <= 2*least+congestionMargin {
 			buf = append(buf, e)
 		}
 	}

@@ -281,6 +281,11 @@ func TestClientsOfAPreferredMemberStay(t *testing.T) {
 		c.Set(members)
 		c.read(2 * time.Minute)
 		equal(t, "clients", c.counts(), []int{0, 30, 0})
+		c.SetClass("b", Suspect)
+		c.read(time.Second)
+		c.SetClass("b", Ready)
+		c.read(2 * time.Minute)
+		equal(t, "clients after a failover", c.counts(), []int{15, 0, 15})
 	})
 }
 
@@ -296,9 +301,55 @@ func TestOwnRequestsAndConnectionsAreNoClients(t *testing.T) {
 func TestAClientCountsForFiveMinutes(t *testing.T) {
 	withCrowd(t, 3, func(c *crowd) {
 		c.read(time.Second)
-		advance(5 * time.Minute)
+		c.send(5*time.Minute, Request{Own: true}) // as an idle proxy does
 		equal(t, "clients in time", c.counts(), []int{1, 1, 1})
 		advance(time.Second)
 		equal(t, "clients after that", c.counts(), []int{0, 0, 0})
 	})
+}
+
+func TestOwnRequestsKeepNoClientFromMoving(t *testing.T) {
+	withCrowd(t, 30, func(c *crowd) {
+		c.gather()
+		for _, key := range c.keys {
+			ask(c.Pool, Request{Key: key, Auxiliary: true})
+			ask(c.Pool, Request{Key: key})
+		}
+		c.wantEven()
+	})
+}
+
+func TestShortLivedClientsDoNotGatherTheOthers(t *testing.T) {
+	withCrowd(t, 30, func(c *crowd) {
+		c.Drain("c", true)
+		for second := range 1200 {
+			ask(c.Pool, Request{Key: fmt.Sprint("job ", second)})
+			if c.read(time.Second); second == 600 {
+				c.Drain("c", false)
+			}
+		}
+		readers := map[string]int{}
+		for _, at := range c.at {
+			readers[at]++
+		}
+		near(t, "lasting clients", readers, map[string]float64{"a": 1. / 3, "b": 1. / 3, "c": 1. / 3}, 0.07)
+	})
+}
+
+func TestAnIdleMemberThatIsNotWellMakesNoOtherCongested(t *testing.T) {
+	for name, fault := range map[string]func(c *crowd){
+		"slow start": func(c *crowd) { c.SetClass("c", Down); c.SetClass("c", Ready) },
+		"errors":     func(c *crowd) { ask(c.Pool, Request{Key: "k", Tried: []string{"a", "b"}}); c.Rebind("k", "c", "a") },
+	} {
+		withCrowd(t, 300, func(c *crowd) {
+			fault(c)
+			for range 20 {
+				c.Force("a", "", CachedRead)
+				c.Force("b", "", CachedRead)
+			}
+			if c.read(time.Second); c.counts()[2] > 150 {
+				t.Errorf("with %s at c, the members have %v clients", name, c.counts())
+			}
+		})
+	}
 }

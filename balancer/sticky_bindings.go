@@ -9,6 +9,10 @@ import (
 const (
 	bindingIdle = 5 * time.Minute // must be whole seconds
 	maxBindings = 400_000
+	// epoch is the time in bindings at which the pool starts. A zero time has therefore always expired.
+	epoch = bindingIdle + time.Second
+	// lastingAfter is how long after its first request a client has to send another to count as lasting.
+	lastingAfter = 30 * time.Second
 )
 
 // bindings is the sticky policy's table from client identity to member. Entries expire after
@@ -20,27 +24,39 @@ type bindings struct {
 	seed maphash.Seed
 
 	mu  sync.Mutex // guards the rest; see [bindings.lock]
-	now uint32     // in seconds, as are the other times
+	now uint32     // in seconds from epoch, as are the other times
 	// recent holds the identities used since rotatedAt, and older those of the period before. Rotating
 	// the maps drops expired entries without a scan under the lock.
 	recent, older map[uint64]binding
 	rotatedAt     uint32
-	// clients counts each member's unexpired bindings of clients. byLastUse has the same counts for each
-	// second, so that they too expire without a scan.
-	clients   map[tag]int
-	byLastUse map[lastUse]int
-	writes    map[uint64]int // those in flight, by identity
+	// clients counts the bindings that a client has used within bindingIdle. byLastRequest has the same counts
+	// for each second, so that they too expire without a scan.
+	clients       map[clientGroup]int
+	byLastRequest map[lastRequest]int
+	writes        map[uint64]int // those in flight, by identity
 }
 
 type binding struct {
-	lastUse
-	staysUntil uint32 // until then, it does not move to even out the load
-	isClient   bool   // a client's request has used it, and not only kuberelay's or a passthrough connection
-}
-
-type lastUse struct {
 	member tag
 	used   uint32
+	// The times of the client's own requests, without kuberelay's and without passthrough connections.
+	firstRequest, lastRequest uint32
+	staysUntil                uint32 // until then, it does not move to even out the load
+}
+
+// clientGroup is a member's lasting clients, or its other ones.
+type clientGroup struct {
+	member  tag
+	lasting bool
+}
+
+type lastRequest struct {
+	clientGroup
+	at uint32
+}
+
+func (b binding) counted() lastRequest {
+	return lastRequest{clientGroup{b.member, b.lastRequest >= b.firstRequest+seconds(lastingAfter)}, b.lastRequest}
 }
 
 // A tag is a hash of a member's ID. Zero means no member.
@@ -49,7 +65,7 @@ type tag uint32
 func newBindings() bindings {
 	return bindings{
 		seed: maphash.MakeSeed(), recent: map[uint64]binding{},
-		clients: map[tag]int{}, byLastUse: map[lastUse]int{}, writes: map[uint64]int{},
+		clients: map[clientGroup]int{}, byLastRequest: map[lastRequest]int{}, writes: map[uint64]int{},
 	}
 }
 
@@ -70,22 +86,24 @@ func (b *bindings) idle(since uint32) bool { return b.now > since+seconds(bindin
 // lock takes b.mu, and drops what has expired by now.
 func (b *bindings) lock(now time.Duration) {
 	b.mu.Lock()
-	for b.now < seconds(now) && len(b.clients) > 0 { // at most for the seconds of bindingIdle
-		for member := range b.clients {
-			expired := lastUse{member, b.now - seconds(bindingIdle)} // in the first minutes, there are none
-			b.count(expired, -b.byLastUse[expired])
+	target := seconds(epoch + now)
+	for ; b.now < target && len(b.clients) > 0; b.now++ { // at most for the seconds of bindingIdle
+		for group := range b.clients {
+			expired := lastRequest{group, b.now - seconds(bindingIdle)}
+			b.count(expired, -b.byLastRequest[expired])
 		}
-		b.now++
 	}
-	b.now = max(b.now, seconds(now)) // another goroutine may have read the clock later
+	b.now = max(b.now, target) // another goroutine may have read the clock later
 	if b.idle(b.rotatedAt) {
 		b.recent, b.older, b.rotatedAt = map[uint64]binding{}, b.recent, b.now
 	}
 }
 
-func (b *bindings) count(u lastUse, n int) {
-	add(b.clients, u.member, n)
-	add(b.byLastUse, u, n)
+func (b *bindings) count(r lastRequest, n int) {
+	if !b.idle(r.at) {
+		add(b.clients, r.clientGroup, n)
+		add(b.byLastRequest, r, n)
+	}
 }
 
 // add changes a count, and deletes it at zero.
@@ -111,18 +129,14 @@ func (b *bindings) get(identity uint64) binding {
 // put replaces old, which get has returned, and counts as a use. It returns false if the identity is new,
 // and the table is full. The caller holds the lock.
 func (b *bindings) put(identity uint64, old, next binding) bool {
-	if next.used = b.now; next == old {
+	if next.used = b.now; next == old { // as for most requests
 		return true
 	}
 	if old.member == 0 && len(b.recent)+len(b.older) >= maxBindings {
 		return false
 	}
-	if old.isClient {
-		b.count(old.lastUse, -1)
-	}
-	if next.isClient {
-		b.count(next.lastUse, 1)
-	}
+	b.count(old.counted(), -1)
+	b.count(next.counted(), 1)
 	b.recent[identity] = next
 	delete(b.older, identity)
 	return true
@@ -137,7 +151,13 @@ func (b *bindings) staying(bound binding, d time.Duration) binding {
 // usedBy returns a binding as a request leaves it. An upgrade counts as a write that ends at once, because its
 // stream may stay open for hours. The caller holds the lock.
 func (b *bindings) usedBy(bound binding, r *Request) binding {
-	if bound.isClient = bound.isClient || r.fromClient(); r.writes() {
+	if r.fromClient() {
+		if b.idle(bound.lastRequest) {
+			bound.firstRequest = b.now
+		}
+		bound.lastRequest = b.now
+	}
+	if r.writes() {
 		return b.staying(bound, stayAfterWrite)
 	}
 	return bound
@@ -153,9 +173,8 @@ func (b *bindings) countWrites(identity uint64, n int, now time.Duration) {
 	}
 }
 
-// clientsOf returns how many clients are bound to a member.
-func (b *bindings) clientsOf(member tag, now time.Duration) int {
-	b.lock(now)
-	defer b.mu.Unlock()
-	return b.clients[member]
+// clientsOf returns how many clients a member has, and how many of them are lasting. The caller holds the lock.
+func (b *bindings) clientsOf(member tag) (all, lasting int) {
+	lasting = b.clients[clientGroup{member, true}]
+	return lasting + b.clients[clientGroup{member, false}], lasting
 }

@@ -45,7 +45,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
 		}
 		if c.Policy == sticky && len(c.Upstreams) > 1 {
-			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky spreads clients, and keeps each on one server.\n", message.OneLine(c.Name))
+			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky keeps each client on one server; least-request would spread its requests.\n", message.OneLine(c.Name))
 		} else if c.Policy != "" && len(c.Upstreams) > 1 {
 			fmt.Fprintf(&b, "Load balancing in %s: the policy %s spreads requests.\n", message.OneLine(c.Name), message.OneLine(c.Policy))
 		}

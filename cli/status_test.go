@@ -81,7 +81,7 @@ CLUSTER   UPSTREAM         STATE           SINCE   BREAKER   IN-FLIGHT   STREAMS
 prod      10.0.0.11:6443   READY           3h      closed    3           2         4         600        12ms      -         -
 prod      10.0.0.12:6443   DOWN,DRAINING   5s      open      0           0         0         0          -         -         connection refused [31m
 dev       -                -               -       -         -           -         -         -          -         -         -
-Load balancing in prod: the policy sticky spreads clients, and keeps each on one server.
+Load balancing in prod: the policy sticky keeps each client on one server; least-request would spread its requests.
 
 LISTENER   ADDRESS          MODE     CLUSTER   TLS   IDENTIFY
 team       127.0.0.1:8443   shared   prod      yes   bearer,oidc

@@ -215,10 +215,8 @@ func (f *hostDiscovery) forget(id string) {
 func (f *hostDiscovery) run(ctx context.Context) {
 	c, serverIsHost := f.cluster, false
 	for sleep(ctx, f.wake, nil) {
-		if !c.discovery.enabled() {
-			continue
-		}
-		if changed := f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
+		discovers := c.discovery.enabled() // even without it, hosts end the preference for the primary
+		if changed := discovers && f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
 			serverIsHost = f.serverIsHost.Load()
 			previous := c.IDs()
 			if err := c.members.update(); err != nil {
@@ -226,7 +224,7 @@ func (f *hostDiscovery) run(ctx context.Context) {
 			}
 			f.retireRemoved(previous)
 		}
-		if serverIsHost {
+		if serverIsHost && discovers {
 			c.discovery.setResult(endpoints.Hosts)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -179,6 +181,22 @@ func TestARemovedHostIsNoUpstreamEvenIfItIsTheKubeconfigsServer(t *testing.T) {
 		known[0].URL.String() != all[1].URL {
 		t.Errorf("commands use %+v, want the other host", known)
 	}
+}
+
+func TestAProxyPrefersNoneOfTheHostsThatItsUserHasNamed(t *testing.T) {
+	all, clients := servers(t, 2), 0
+	for _, s := range all {
+		serveReport(s, hosts.Report{Cluster: "prod", UID: "u"}, all...)
+	}
+	c := run(t, all, func(o *Options) { o.Personal, o.Config.Discovery.Mode = true, config.DiscoverNone })
+	c.await("a client at the second host", func() bool {
+		clients++
+		a, ok := c.pool.Pick(balancer.Request{Key: strconv.Itoa(clients)})
+		if ok {
+			defer a.Done()
+		}
+		return ok && "https://"+a.ID() == all[1].URL && c.group.State(c.IDs()[0]) == health.Ready
+	})
 }
 
 // Few clients may list APIServices. That 403 must not hide that the host will have the list later.

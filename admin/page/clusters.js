@@ -75,8 +75,8 @@ function cluster(c, routesOf, alone, now) {
     d = { section: document.createElement('section'), heading: document.createElement('h2'), why: document.createElement('p') };
     d.heading.id = `h-cluster-${made++}`;
     d.section.setAttribute('aria-labelledby', d.heading.id);
-    d.table = new Table(`API servers of cluster ${c.name}`, ['API server', 'State', 'Breaker', { head: 'In flight', cls: right },
-      { head: 'Streams', cls: right }, { head: 'Clients', cls: right }, { head: 'Requests', cls: right }, 'First byte', 'Hosts reach it', 'Last error']);
+    d.table = new Table(`API servers of cluster ${c.name}`, ['API server', 'State', 'Breaker', { head: 'Clients', cls: right },
+      { head: 'Requests', cls: right }, 'First byte', 'Hosts reach it', 'Last error']);
     d.section.append(d.heading, d.why, d.table.table);
     drawn.set(c.name, d);
   }
@@ -86,7 +86,8 @@ function cluster(c, routesOf, alone, now) {
   d.why.hidden = c.ready && !c.failover;
   d.table.table.classList.toggle('alone', alone);
   d.table.show(c.upstreams.map(u => [u.id, server(u), health(u, now), label(words.breakers[u.breaker] ?? 'warn odd', '', u.breaker),
-    words.number(u.inFlight), words.number(u.streams), c.policy === 'sticky' ? words.number(u.clients) : '–', words.number(u.requests),
+    [c.policy === 'sticky' ? words.number(u.clients) : '–', small(words.plural(u.streams, 'stream'))],
+    [words.number(u.requests), small(`${words.number(u.inFlight)} in flight`)],
     latency(u.latency), reached(routesOf(c, u)), lastError(u, now)]));
   return d.section;
 }

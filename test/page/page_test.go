@@ -96,7 +96,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 	if got, want := p.text("#verdict"), "✗ Degraded 3 errors, listed below."; got != want {
 		t.Errorf("the verdict is %q, want %q", got, want)
 	}
-	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(9)"); got != "bastion-1, bastion-2: ✗ unreachable" {
+	if got := p.text("#clusters section:last-child tbody tr:nth-child(2) td:nth-child(7)"); got != "bastion-1, bastion-2: ✗ unreachable" {
 		t.Errorf("the live hosts reach it %q", got)
 	}
 	p.quiet(r.base)
@@ -334,7 +334,7 @@ func TestThePageWorksWithAScreenReader(t *testing.T) {
 					t.Errorf("%d × %s, want %d", count[role], role, want)
 				}
 			}
-			for _, want := range []string{"table: API servers of cluster prod", "columnheader: State", "heading: Cluster prod served sticky", "region: Hosts"} {
+			for _, want := range []string{"table: API servers of cluster prod", "columnheader: State", "heading: Cluster prod served policy: sticky", "region: Hosts"} {
 				if !names[want] && (!v.phone || !strings.HasPrefix(want, "columnheader")) {
 					t.Errorf("there is no %q in %q", want, slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(n string) bool { return !strings.HasPrefix(n, want[:7]) }))
 				}

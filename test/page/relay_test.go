@@ -78,7 +78,7 @@ func busy() admin.Status {
 		Version: "v0.3.0", Node: "bastion-1", StartedAt: ago(77 * time.Hour), UptimeSeconds: 77 * 3600,
 		Clusters: []admin.ClusterStatus{
 			{Name: "prod", Ready: true, Policy: "sticky", Upstreams: []admin.UpstreamStatus{
-				{ID: "10.0.0.11:6443", URL: "https://10.0.0.11:6443", Source: "kubeconfig", State: "READY", Since: ago(77 * time.Hour), Breaker: "closed", InFlight: 3, Streams: 48, Weight: 1, Latency: wave(4, 59)},
+				{ID: "10.0.0.11:6443", URL: "https://10.0.0.11:6443", Source: "kubeconfig", State: "READY", Since: ago(77 * time.Hour), Breaker: "closed", InFlight: 3, Streams: 48, Clients: 14, Requests: 1_204_711, Weight: 1, Latency: wave(4, 59)},
 				{ID: "10.0.0.12:6443", URL: "https://10.0.0.12:6443", Source: "discovered", State: "DOWN", Since: ago(42 * time.Second), Reason: "connect: connection refused, 3 of 3 probes failed", Breaker: "open",
 					Weight: 1, LastError: "Get \"https://10.0.0.12:6443/readyz\": dial tcp 10.0.0.12:6443: connect: connection refused", Latency: slow},
 				{ID: "10.0.0.13:6443", URL: "https://10.0.0.13:6443", Source: "discovered", State: "READY", Since: ago(20 * time.Second), Breaker: "closed", Draining: true, Streams: 2, Weight: .4, Latency: []float64{4, 5, 4, 6, 5}},

@@ -21,6 +21,7 @@ func service() admin.Status {
 	servers[1] = busy().Clusters[0].Upstreams[1]
 	servers[1].LastError, servers[1].Reason, servers[1].Latency = "", "connect: connection refused", append(slices.Clone(servers[0].Latency[8:]), make([]float64, 8)...)
 	servers[2].Since, servers[2].InFlight, servers[2].Latency = s.StartedAt, 1, servers[0].Latency[3:]
+	servers[1].Requests, servers[2].Clients, servers[2].Requests = 1_168_230, 13, 1_190_482
 	for i := range 3 {
 		p := busy().Peers[0]
 		p.Name, p.Address, p.Self = fmt.Sprint("bastion-", i+1), fmt.Sprintf("10.1.0.%d:7946", i+1), i == 0
@@ -135,13 +136,23 @@ func TestThePageShowsAFailingServerAndAPeersBreaker(t *testing.T) {
 	for selector, want := range map[string]string{
 		"#warnings": "returned 500 for get secrets in namespace <b>web</b>, which another server served",
 		"#clusters tbody tr:nth-child(1) td:nth-child(2)": "failing",
-		"#clusters tbody tr:nth-child(1) td:nth-child(9)": "direct, breaker open",
+		"#clusters tbody tr:nth-child(1) td:nth-child(7)": "direct, breaker open",
 	} {
 		if got := p.text(selector); !strings.Contains(got, want) {
 			t.Errorf("%s shows %q, want %q", selector, got, want)
 		}
 	}
 	p.screenshot("failing")
+}
+
+func TestThePageShowsHowLoadIsBalanced(t *testing.T) {
+	p := chromium.open(t, startRelay(t, service()).base, desk)
+	p.await(shown)
+	p.shows(map[string]string{
+		"#clusters h2 small":                              "policy: sticky",
+		"#clusters tbody tr:nth-child(1) td:nth-child(4)": "14 48 streams",
+		"#clusters tbody tr:nth-child(1) td:nth-child(5)": "1 204 711 3 in flight",
+	})
 }
 
 func TestThePageOpensWithGraphs(t *testing.T) {

@@ -26,4 +26,6 @@
 // and cannot reach a webhook or the kubelet. It counts the commands that fail through HAProxy and kuberelay.
 //
 // TestIncidents does so with mock servers, of which one breaks in each of the ways in package incident.
+//
+// TestRollingRestart restarts three API servers in turn, and counts each one's clients a minute later.
 package parity

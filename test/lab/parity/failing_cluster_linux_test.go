@@ -123,6 +123,12 @@ func (c *cluster) startKuberelay(t *testing.T, flags ...string) steadyClient {
 	dir, address, admin := directory(t), freeAddress(t), freeAddress(t).String()
 	args := []string{"proxy", "--kubeconfig=" + c.Kubeconfig(), fmt.Sprint("--port=", address.Port), "--admin-address=" + admin}
 	c.start(t, dir, "kuberelay", exec.Command(c.kuberelay, append(args, flags...)...))
+	c.awaitAllServers(t, dir, admin)
+	return c.clientOf("http://" + address.String())
+}
+
+// awaitAllServers waits until a kuberelay uses all servers. It also prints the log in dir if the test fails.
+func (c *cluster) awaitAllServers(t *testing.T, dir, admin string) {
 	t.Cleanup(func() {
 		if t.Failed() {
 			log, _ := os.ReadFile(filepath.Join(dir, "kuberelay.log"))
@@ -136,7 +142,6 @@ func (c *cluster) startKuberelay(t *testing.T, flags ...string) steadyClient {
 		}
 		return err
 	})
-	return c.clientOf("http://" + address.String())
 }
 
 func freeAddress(t *testing.T) *net.TCPAddr {

@@ -98,8 +98,8 @@ type Intent struct {
 	Kind IntentKind `json:"kind"`
 	// Target is the [UpstreamID], the [ClientID], the [GrantID] or the [HostID] that it is about.
 	Target string `json:"target"`
-	// Name is the target's name, at most 320 bytes. It is set if no configuration lists the target,
-	// as for one person of a client, because other nodes could not tell the target from its ID.
+	// Name is the target's name, at most 320 bytes. A node whose configuration lacks the target
+	// could not tell it from its ID. Drains have none, nor have clients' revocations up to v0.8.0.
 	Name string `json:"name,omitempty"`
 	// On is false if the decision was withdrawn (undrain, revoke --lift).
 	On bool `json:"on"`

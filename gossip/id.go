@@ -50,9 +50,7 @@ func canonicalURL(server string) string {
 	return scheme + "://" + host + "|" + port + strings.TrimRight(u.EscapedPath(), "/")
 }
 
-// ClientID identifies a client to all nodes without revealing its name: the first
-// 16 hexadecimal digits of a SHA-256. A node recognises the clients of its own
-// configuration.
+// ClientID identifies a client to all nodes: the first 16 hexadecimal digits of a SHA-256 of its name.
 func ClientID(name string) string { return nameID("client", name) }
 
 // GrantID identifies a requestable grant to all nodes. Each combination of client, cluster and policy has its own

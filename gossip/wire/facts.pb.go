@@ -934,9 +934,8 @@ type Verdict struct {
 	UntilMs uint64 `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
 	Reason  string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	AtMs    uint64 `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	// name is the target's, if other nodes cannot know it from their configuration:
-	// that of a person or of evidence, that of whoever requests a grant, and that of a
-	// removed node.
+	// name is the target's: a revoked client, person or client credential, the requester
+	// of a grant, or a removed node. Releases up to v0.8.0 omit a revoked client's.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	// request identifies what was requested, of a GRANT as the next two.
 	Request string `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`

@@ -45,7 +45,7 @@ func (s *State) queueUnsent() {
 	for _, r := range s.Revoked {
 		i := gossip.Intent{
 			Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
-			Name: unlisted(r.Client), On: true, Until: r.Until, Reason: r.Reason,
+			Name: r.Client, On: true, Until: r.Until, Reason: r.Reason,
 		}
 		if _, known := latest[subjectOf(i)]; !known {
 			s.queue(i)

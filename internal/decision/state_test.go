@@ -135,7 +135,7 @@ func TestUnsentDecisionsAreSaved(t *testing.T) {
 	}
 	want := []gossip.Intent{
 		{Kind: gossip.Drain, Target: firstKey, Counter: 7},
-		{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), On: true, Reason: "stolen"},
+		{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), Name: "alice", On: true, Reason: "stolen"},
 	}
 	if diff := cmp.Diff(want, openStore(t, path).state.Pending); diff != "" {
 		t.Errorf("pending after a restart (-want +got):\n%s", diff)
@@ -151,7 +151,7 @@ func TestDecisionsFromBeforeGossipAreQueued(t *testing.T) {
 	s.follow(known(), time.Now())
 	s.queueUnsent()
 	want := []gossip.Intent{
-		{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), On: true},
+		{Kind: gossip.Revoke, Target: gossip.ClientID("alice"), Name: "alice", On: true},
 		{Kind: gossip.Drain, Target: secondKey, On: true},
 	}
 	if diff := cmp.Diff(want, s.Pending); diff != "" {

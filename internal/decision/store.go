@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -69,26 +68,17 @@ func (s *Store) Revoke(client string, until time.Time, reason string) error {
 		next.Revoked = append(next.Revoked, Revocation{client, time.Now().UTC(), until, reason})
 		next.queue(gossip.Intent{
 			Kind: gossip.Revoke, Target: gossip.ClientID(client),
-			Name: unlisted(client), On: true, Until: until, Reason: reason,
+			Name: client, On: true, Until: until, Reason: reason,
 		})
 		next.endGrants(client)
 	})
-}
-
-// unlisted returns the name only if it denotes a person (CLIENT/PERSON) or a credential (KIND:…). No host's
-// configuration lists such names.
-func unlisted(client string) string {
-	if strings.ContainsAny(client, "/:") {
-		return client
-	}
-	return ""
 }
 
 // Unrevoke restores a client's permissions.
 func (s *Store) Unrevoke(client string) error {
 	return s.change(false, func(next *State) {
 		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
-		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: unlisted(client)})
+		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: client})
 	})
 }
 

@@ -73,9 +73,15 @@ func (d *decisions) Follow() {
 }
 
 func (d *decisions) settle(pending []gossip.Intent) {
-	decided := d.gossip.Export()
+	decided, k := d.gossip.Export(), &d.configured().Known
+	if named := d.store.Snapshot().NameRevocations(decided, k, time.Now()); len(named) > 0 {
+		if err := d.gossip.Import(named); err != nil {
+			d.log.Warn("cannot send the names of some revoked clients to peers", zap.Error(err))
+		}
+		decided = d.gossip.Export()
+	}
 	d.settled(decided)
-	d.store.Settle(decided, pending, &d.configured().Known)
+	d.store.Settle(decided, pending, k)
 	if len(d.store.Snapshot().Pending) > len(pending) { // a peer's revocation has ended grants
 		d.signal()
 	}

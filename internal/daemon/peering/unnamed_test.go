@@ -1,0 +1,70 @@
+package peering
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/decision"
+)
+
+// saved returns what gives a host the state of an earlier release, which knew some clients.
+func saved(decided []gossip.Intent, clients ...string) func(*decision.Store) error {
+	k := &decision.Known{Clients: map[string]string{}}
+	for _, name := range clients {
+		k.Clients[gossip.ClientID(name)] = name
+	}
+	return func(s *decision.Store) error {
+		s.Settle(decided, nil, k)
+		return nil
+	}
+}
+
+func unnamed(client string, on bool, counter uint64) gossip.Intent {
+	return gossip.Intent{
+		Kind: gossip.Revoke, Target: gossip.ClientID(client), On: on, Counter: counter,
+		By: "old", At: time.Now().Add(-time.Hour).Truncate(time.Millisecond).UTC(), Reason: "has left",
+	}
+}
+
+func (h *host) decisionAbout(client string) (i gossip.Intent) {
+	all := h.store.Snapshot().Mesh
+	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return i.Target == gossip.ClientID(client) }); at >= 0 {
+		i = all[at]
+	}
+	return i
+}
+
+func TestRevocationsOfAnEarlierReleaseGetTheirNames(t *testing.T) {
+	n := newNetwork(t)
+	configured, removed, unknown := unnamed("alice", true, 1), unnamed("bob", true, 2), unnamed("carol", true, 3)
+	stale, lift := unnamed("dave", true, 4), unnamed("dave", false, 5)
+	b := n.host("b", saved([]gossip.Intent{removed, unknown, lift}))
+	a := n.host("a", saved([]gossip.Intent{configured, removed, unknown, stale}, "bob", "dave"))
+
+	configured.Name, removed.Name = "alice", "bob"
+	for _, h := range []*host{a, b} {
+		h.await("the names and the lift", func() bool {
+			return h.decisionAbout("alice").Name != "" && h.decisionAbout("bob").Name != "" && !h.decisionAbout("dave").On
+		})
+		for client, want := range map[string]gossip.Intent{"alice": configured, "bob": removed, "carol": unknown, "dave": lift} {
+			if diff := cmp.Diff(want, h.decisionAbout(client)); diff != "" {
+				t.Errorf("%s on %s (-want +got):\n%s", client, h.Name(), diff)
+			}
+		}
+		if diff := cmp.Diff(map[string]time.Time{"alice": {}, "bob": {}}, h.store.Revocations()); diff != "" {
+			t.Errorf("revoked on %s (-want +got):\n%s", h.Name(), diff)
+		}
+	}
+}
+
+func TestAClientIsRevokedOnAHostThatDoesNotListIt(t *testing.T) {
+	n := newNetwork(t)
+	a := n.host("a", func(s *decision.Store) error { return s.Revoke("bob", time.Time{}, "") })
+	b := n.host("b")
+	a.decide(func() error { return a.store.Revoke("carol", time.Time{}, "") })
+	b.await("both revocations", func() bool { return len(b.store.Revocations()) == 2 })
+}

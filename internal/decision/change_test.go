@@ -1,6 +1,7 @@
 package decision
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -82,6 +83,50 @@ func TestWhatIsSentToThePeers(t *testing.T) {
 			got := ToSend([]gossip.Intent{c.pending}, []gossip.Intent{c.peers}, now)
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("to send (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestARevocationThatWaitedShortensOnlyWhatItsHostHadSeen(t *testing.T) {
+	now := time.Now().Truncate(time.Millisecond).UTC()
+	hour, day, never := now.Add(time.Hour), now.Add(24*time.Hour), time.Time{}
+	decided := func(on bool, until time.Time, counter uint64, at time.Duration) gossip.Intent {
+		return gossip.Intent{
+			Kind: gossip.Revoke, Target: gossip.ClientID("alice"), Name: "alice",
+			On: on, Until: until, Reason: "theirs", By: "b", Counter: counter, At: now.Add(at),
+		}
+	}
+	revoked, lifted := decided(true, never, 10, -time.Minute), decided(false, never, 11, -time.Second)
+	for name, c := range map[string]struct {
+		seen       []gossip.Intent
+		own        time.Time
+		peers      gossip.Intent
+		sent       time.Duration // after now, by this host's clock
+		want       time.Time
+		wantReason string // "": nothing is sent
+	}{
+		"one without an end stays":         {nil, hour, revoked, 0, never, "theirs"},
+		"a longer one stays":               {nil, hour, decided(true, day, 10, 0), 0, day, "theirs"},
+		"a shorter one is extended":        {nil, day, decided(true, hour, 10, 0), 0, day, "own"},
+		"a lift is outranked":              {nil, hour, lifted, 0, hour, "own"},
+		"one that was seen is shortened":   {[]gossip.Intent{revoked}, hour, revoked, 0, hour, "own"},
+		"one that was repeated stays":      {[]gossip.Intent{revoked}, hour, decided(true, never, 12, 0), 0, never, "theirs"},
+		"this host's clock is slow":        {nil, hour, decided(true, never, 10, 48*time.Hour), 0, never, "theirs"},
+		"a slow peer has reused a counter": {[]gossip.Intent{lifted}, hour, decided(true, never, 11, -48*time.Hour), 0, never, "theirs"},
+		"the same, and it has expired":     {[]gossip.Intent{lifted}, hour, decided(true, never, 11, -48*time.Hour), 2 * time.Hour, never, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "state.json")
+			s := openStore(t, path)
+			s.Settle(c.seen, nil, known())
+			must(t, s.Revoke("alice", c.own, "own"))
+			got := ToSend(openStore(t, path).Snapshot().Pending, []gossip.Intent{c.peers}, now.Add(c.sent))
+			if c.wantReason == "" && len(got) == 0 {
+				return
+			}
+			if len(got) != 1 || !got[0].On || !got[0].Until.Equal(c.want) || got[0].Reason != c.wantReason {
+				t.Errorf("sent: %+v, want a revocation until %v with the reason %q", got, c.want, c.wantReason)
 			}
 		})
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 )
 
-// queue stores a decision until it is sent to the peers. The decision takes the counter of the decision
-// that it replaces. A new access request takes the next counter, and keeps it through all its steps. A
-// decision that is withdrawn before any peer knew of it is never sent.
+// queue stores a decision until it is sent to the peers. The decision takes the counter and time of the
+// decision that it replaces. A new access request takes the next counter, and keeps it through all its steps.
+// A decision that is withdrawn before any peer knew of it is never sent.
 func (s *State) queue(i gossip.Intent) {
 	last := s.latest()[subjectOf(i)]
 	if i.Kind != gossip.Grant && !i.On && !last.On {
@@ -19,7 +19,7 @@ func (s *State) queue(i gossip.Intent) {
 	theirs, known := s.atPeers(subjectOf(i))
 	switch {
 	case i.Kind != gossip.Grant:
-		i.Counter = theirs.Counter
+		i.Counter, i.At = theirs.Counter, theirs.At
 	case i.On && i.Request != last.Request:
 		i.Counter = last.Counter + 1
 	default:
@@ -59,19 +59,36 @@ func (s *State) queueUnsent() {
 	}
 }
 
-// ToSend returns the pending decisions that must be sent, given the peers' decisions. A decision that
-// restores permissions loses to a peer's concurrent decision. Grants are always sent, because gossip orders
-// the steps of a request.
+// ToSend returns the pending decisions that must be sent, given the peers' decisions. A pending decision never
+// ends or shortens one that this host had not seen. Grants are always sent, because gossip orders the steps of
+// a request.
 func ToSend(pending, peers []gossip.Intent, now time.Time) (send []gossip.Intent) {
 	theirs := State{Mesh: peers}.latest()
 	for _, p := range pending {
-		if p.Expired(now) {
-			p = gossip.Intent{Kind: p.Kind, Target: p.Target, Counter: p.Counter}
-		}
-		if other := theirs[subjectOf(p)]; p.Kind != gossip.Grant && !p.On && other.Counter > p.Counter && holds(other, now) {
+		other := theirs[subjectOf(p)]
+		unseen := p.Kind != gossip.Grant && holds(other, now) && !replaces(p, other)
+		switch {
+		case unseen && !holds(p, now):
 			continue
+		case p.Expired(now):
+			p = gossip.Intent{Kind: p.Kind, Target: p.Target, Counter: p.Counter}
+		case unseen && Shortens(p.Until, other.Until):
+			// It is still sent, so that it outlasts a lift of only the other one.
+			p.Until, p.Reason = other.Until, other.Reason
 		}
 		send = append(send, p)
 	}
 	return send
+}
+
+// replaces reports whether this host knew a peer's decision when it made the pending one. The counter alone
+// cannot tell, because a host with a slow clock may use the same counter again. Pending decisions from
+// v0.8.0 and earlier have no time.
+func replaces(pending, other gossip.Intent) bool {
+	return other.Counter <= pending.Counter && (pending.At.IsZero() || pending.At.Equal(other.At))
+}
+
+// Shortens reports whether a revocation's new end is before its old one. The zero time means no end.
+func Shortens(until, old time.Time) bool {
+	return !until.IsZero() && (old.IsZero() || old.After(until))
 }

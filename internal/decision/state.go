@@ -30,7 +30,7 @@ type State struct {
 	// Mesh holds all decisions that the peers know, in gossip's form.
 	Mesh []gossip.Intent `json:"mesh,omitempty"`
 	// Pending are this host's decisions that have not been sent to the peers yet, because gossip is off or
-	// no peer has been reachable. Each has the Counter of the decision that it replaces.
+	// no peer has been reachable. Each has the Counter and At of the decision that it replaces.
 	Pending []gossip.Intent `json:"pending,omitempty"`
 	// Over are the IDs of grants that have expired by this host's clock, but that the granting host has not
 	// ended yet.

@@ -30,7 +30,8 @@ It survives reloads, and survives restarts if a stateFile is configured.
 
 CLIENT can be any of these:
 
-  A client      Revokes the client, whichever credential it presents.
+  A client      Revokes the client, whichever credential it presents. It may
+                have been removed since kuberelay started.
   A person      The user name in the cluster, or CLIENT/PERSON. Revokes the
                 person in every client, even if their groups change.
   An auth ID    A token, certificate, uid or OIDC subject, as shown in the audit

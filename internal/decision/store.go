@@ -202,11 +202,18 @@ func (s *Store) Revocations() map[string]time.Time {
 
 // IsRevoked reports whether a name is revoked, here or on another host.
 func (s *Store) IsRevoked(client string) bool {
+	_, revoked := s.RevokedUntil(client)
+	return revoked
+}
+
+// RevokedUntil is like [Store.IsRevoked], and also returns the end of the revocation.
+func (s *Store) RevokedUntil(client string) (until time.Time, revoked bool) {
 	state, now := s.Snapshot(), time.Now()
 	if i, known := state.latest()[subject{gossip.Revoke, gossip.ClientID(client)}]; known {
-		return holds(i, now)
+		return i.Until, holds(i, now)
 	}
-	return slices.ContainsFunc(state.Revoked, func(r Revocation) bool { return r.Client == client && !r.expired(now) })
+	r, found := byClient(state.Revoked)[client]
+	return r.Until, found && !r.expired(now)
 }
 
 // Log logs the active drains and revocations, as a reminder at startup.

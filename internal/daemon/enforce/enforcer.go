@@ -9,6 +9,7 @@ package enforce
 import (
 	"context"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -63,6 +64,7 @@ type Enforcer struct {
 	applied  decision.State  // guarded by deciding: the decisions that are in effect
 	clients  []config.Client // guarded by deciding: the clients in the current configuration
 	clusters atomic.Pointer[[]*cluster.Cluster]
+	named    sync.Map // its keys are the names of all clients since the process started
 	effects  effects
 }
 

@@ -1,7 +1,6 @@
 package enforce
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -21,6 +20,9 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*
 	a.Granted = e.Grants.Refresh()
 	renamed := e.revokeRenamed(e.clients, cfg.Clients)
 	e.clients = cfg.Clients
+	for name := range a.Clients {
+		e.named.Store(name, nil)
+	}
 	e.publish(&a)
 	if renamed {
 		e.Apply()
@@ -32,6 +34,12 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*
 	}
 }
 
+// WasClient reports whether any configuration of this process has had a client of that name.
+func (e *Enforcer) WasClient(name string) bool {
+	_, was := e.named.Load(name)
+	return was
+}
+
 // UpdatePeers tells gossip which clusters, upstreams and clients there are now, and applies what
 // the peers have decided about them earlier.
 func (e *Enforcer) UpdatePeers() {
@@ -40,8 +48,11 @@ func (e *Enforcer) UpdatePeers() {
 	}
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
-	a := e.o.Access.Load()
-	e.Peers.Know(*e.clusters.Load(), slices.AppendSeq(a.Directory.PersonalNames(), maps.Keys(a.Clients)))
+	names := e.o.Access.Load().Directory.PersonalNames()
+	for name := range e.named.Range {
+		names = append(names, name.(string))
+	}
+	e.Peers.Know(*e.clusters.Load(), names)
 	e.Peers.LogUnsent(e.Commit())
 	e.Peers.ObserveAll()
 }

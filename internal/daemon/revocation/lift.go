@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // Lift ends a revocation on behalf of the embedding program.
@@ -21,13 +22,10 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 		if err := may(); err != nil {
 			return err
 		}
-		// A revoked name can be lifted even if this host's configuration does not have it.
-		revoked := s.o.Store.IsRevoked(client)
-		if !revoked {
-			if err := s.revocable(client); err != nil {
-				return err
-			}
+		if err := s.revocable(client); err != nil {
+			return err
 		}
+		revoked := s.o.Store.IsRevoked(client)
 		if err := s.o.Store.Unrevoke(client); err != nil {
 			return err
 		}
@@ -54,8 +52,8 @@ func permitted() error { return nil }
 // shortens reports whether the client already has a revocation that ends later than until. The zero time
 // means no end.
 func (s *Service) shortens(client string, until time.Time) bool {
-	before, revoked := s.o.Access.Load().Revoked[client]
-	return revoked && !until.IsZero() && (before.IsZero() || before.After(until))
+	before, revoked := s.o.Store.RevokedUntil(client)
+	return revoked && decision.Shortens(until, before)
 }
 
 // permit prepares to lift or shorten a revocation. It records the operation with o.Record, and returns a

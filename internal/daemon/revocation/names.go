@@ -22,8 +22,26 @@ func (s *Service) nameOf(typed string) string {
 	return identify.CleanName(directory.Scrub(directory.NameOfToken(typed)))
 }
 
-// revocable returns an error unless the name is a client's, or is a well-formed name of a person or credential.
-func (s *Service) revocable(name string) (err error) {
+// revocable returns an error unless a name can be revoked and lifted.
+func (s *Service) revocable(name string) error {
+	err := s.configured(name)
+	if err == nil || s.remembered(name) {
+		return nil
+	}
+	if _, unlisted := errors.AsType[*admin.NotFoundError](err); unlisted && s.enforcer.Peers.Enabled() {
+		return fmt.Errorf("%w. If it was removed, run the command on a host that still lists it", err)
+	}
+	return err
+}
+
+// remembered reports whether a name is revoked, or has been a client's since this process started. Other hosts
+// may still serve such a client.
+func (s *Service) remembered(name string) bool {
+	return s.enforcer.WasClient(name) || s.o.Store.IsRevoked(name)
+}
+
+// configured returns an error unless the name is a client's, or is a well-formed name of a person or credential.
+func (s *Service) configured(name string) (err error) {
 	a := s.o.Access.Load()
 	switch client, person, one := strings.Cut(name, "/"); {
 	case strings.Contains(name, secret.Redacted):

@@ -94,7 +94,7 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	may := func() error {
 		return &admin.InvalidError{Err: fmt.Errorf("%s has just been revoked for longer: repeat the command to shorten that", done.Client)}
 	}
-	if o.Lift && !s.o.Store.IsRevoked(done.Client) { // a mistyped name may be a secret, and is not recorded
+	if o.Lift { // a mistyped name may be a secret, and is not recorded
 		if err := s.revocable(done.Client); err != nil {
 			return done, err
 		}

@@ -12,8 +12,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -158,4 +160,54 @@ func TestARevokedOperatorIsRefused(t *testing.T) {
 	_, err := s.Revoke("guest", time.Time{}, "")
 	wantError(t, err, "")
 	wantError(t, s.RefuseRevoked(t.Context(), guest, "look"), "are revoked as guest, and cannot look")
+}
+
+func TestARemovedClientCanBeRevoked(t *testing.T) {
+	order := func(s *Service, o admin.RevokeOrder) admin.Revoked {
+		t.Helper()
+		o.Record = permitted
+		done, err := s.Order(t.Context(), o)
+		wantError(t, err, "")
+		return done
+	}
+	hadAnn := func(s *Service) *Service {
+		current := *s.o.Access.Load()
+		earlier := current
+		earlier.Clients = map[string]*proxy.Client{"ann": {Name: "ann"}}
+		s.enforcer.Adopt(new(config.Configuration), earlier, nil)
+		s.enforcer.Adopt(new(config.Configuration), current, nil)
+		return s
+	}
+	t.Run("since the process started", func(t *testing.T) {
+		s := hadAnn(newService(t))
+		if done := order(s, admin.RevokeOrder{Client: "ann"}); done.Client != "ann" || !s.refuses("ann") {
+			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked)
+		}
+		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); s.refuses("ann") {
+			t.Error("the revocation was not lifted")
+		}
+		for _, other := range []string{"Ann", "ann/ben"} {
+			_, err := s.Revoke(other, time.Time{}, "")
+			wantError(t, err, "there is no client")
+		}
+	})
+	t.Run("with the client that has its user now", func(t *testing.T) {
+		s := hadAnn(newService(t, config.Client{
+			Name: "laptop", Match: []identify.Match{{UID: new(uint32(61000))}},
+			Grants: []config.Grant{{Impersonate: auth.Impersonation{User: "ann"}}},
+		}))
+		if done := order(s, admin.RevokeOrder{Client: "ann"}); !s.refuses("ann") || !s.refuses("laptop") {
+			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked)
+		}
+	})
+	t.Run("again, if only a hash of its name is known", func(t *testing.T) {
+		s := newService(t)
+		s.o.Store.Settle([]gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("ann"), On: true, Counter: 1}}, nil, new(decision.Known))
+		unrecorded := func() error { return errors.New("disk full") }
+		_, err := s.Order(t.Context(), admin.RevokeOrder{Client: "ann", Until: time.Now().Add(time.Hour), Record: unrecorded})
+		wantError(t, err, "disk full") // shortening it must be recorded
+		if order(s, admin.RevokeOrder{Client: "ann"}); !s.refuses("ann") {
+			t.Error("the name is not refused")
+		}
+	})
 }

@@ -101,7 +101,7 @@ func (s *Service) PersonName(ctx context.Context, client, person string) (string
 	resolver, clients := s.newNameResolver(ctx), s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
-		if name := c.Name + "/" + person; (client == "" || client == c.Name) && s.revocable(name) == nil {
+		if name := c.Name + "/" + person; (client == "" || client == c.Name) && s.configured(name) == nil {
 			if printed := resolver.person(name)[0]; printed != name {
 				return strings.TrimPrefix(printed, c.Name+"/"), nil
 			}

@@ -16,7 +16,7 @@ import (
 // one. A Kubernetes user name expands to clients and CLIENT/PERSON names, which hosts of all releases
 // understand. Any other name stands for itself.
 func (s *nameResolver) resolve(name string, lift bool) []string {
-	if s.revocable(name) == nil {
+	if s.configured(name) == nil {
 		names := s.person(name)
 		if lift && s.o.Store.IsRevoked(name) { // it may have been revoked under an unverified spelling
 			others := slices.DeleteFunc(names, func(other string) bool { return other == name || !s.o.Store.IsRevoked(other) })
@@ -38,6 +38,9 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 		if len(names) > 0 {
 			return names
 		}
+	}
+	if s.remembered(name) { // a removed client's name may also be the user name of a current one
+		names = []string{name}
 	}
 	for _, one := range all {
 		if !s.covers(names, one) {

@@ -116,6 +116,15 @@ func (e *expectedPeers) missing() []string {
 	})
 }
 
+// unresolved returns the configured peers whose names have never resolved. It leaves out the names of nodes
+// that are known or removed.
+func (e *expectedPeers) unresolved() []string {
+	return slices.DeleteFunc(slices.Clone(e.search.Failures().Unresolved), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, ":")
+		return name == e.known.name || e.known.peerTable.peers[name] != nil || e.known.removed(name)
+	})
+}
+
 // noteOtherKey records that a message from an address could not be decrypted. Anyone can send such a
 // message, so it counts only for a known peer that is not alive. noteOtherKey locks mu itself.
 func (s *meshState) noteOtherKey(from netip.Addr) {

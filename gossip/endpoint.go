@@ -16,7 +16,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip/join"
 	"github.com/kuberelay/kuberelay/gossip/transport"
-	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -101,10 +100,9 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	return c
 }
 
-// retryOpen retries with exponential backoff after open has failed with err. It returns true once the node
-// listens, and false if ctx ends first.
+// retryOpen retries after open has failed with err. It returns true once the node listens, and false if ctx
+// ends first. It does not back off, because the host learns of no revocation meanwhile.
 func (e *endpoint) retryOpen(ctx context.Context, c Config, err error) bool {
-	pause, limit := e.options.Profile.RejoinInterval/10, 6*e.options.Profile.RejoinInterval
 	var logged string
 	every := &rate.Sometimes{}
 	for err != nil {
@@ -114,8 +112,7 @@ func (e *endpoint) retryOpen(ctx context.Context, c Config, err error) bool {
 			logged, every = text, &rate.Sometimes{Interval: troubleLogEvery}
 		}
 		every.Do(func() { e.options.Log.Error("gossip cannot start; retrying, everything else works", zap.Error(err)) })
-		wait(ctx, pause)
-		pause = backoff.Exponential(pause, limit, 1)
+		wait(ctx, e.options.Profile.RejoinInterval/10)
 		if ctx.Err() != nil {
 			return false
 		}

@@ -90,6 +90,19 @@ func TestAddressInUseIsTriedAgain(t *testing.T) {
 	})
 }
 
+func TestAnAddressThatComesUpLateIsBoundAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		other := start(t)
+		n := troubled(t, "address already in use", at(other.Addr().String()))
+		interval := n.endpoint.options.Profile.RejoinInterval
+		pass(2 * interval)
+		if err := other.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		within(t, interval/5, "the next attempt", func() bool { return n.Trouble() == "" })
+	})
+}
+
 func TestAddressThatIsMissingAtFirstIsWaitedFor(t *testing.T) {
 	t.Run("a name that cannot be resolved yet", simulated(func(t *testing.T) {
 		peer := start(t)

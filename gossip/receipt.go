@@ -87,9 +87,9 @@ func (m *Mesh) Confirm(i Intent, r Receipt) {
 
 // Receipts waits until all live peers have confirmed this node's latest decision about a target, or
 // until ctx ends. got has their receipts. silent lists the peers that have sent none: first known
-// peers by name, and then the addresses of configured peers that cannot be joined. Each list is
-// sorted. A peer whose version has no receipts counts as silent. A removed peer is in neither
-// result.
+// peers by name, then the addresses of configured peers that cannot be joined, both sorted, and then
+// configured names that have never resolved. A peer whose version has no receipts counts as silent. A
+// removed peer is in neither result.
 func (m *Mesh) Receipts(ctx context.Context, kind IntentKind, target string) (got []Receipt, silent []string) {
 	about := replica.TargetOf(encodeIntent(Intent{Kind: kind, Target: target}))
 	for {
@@ -130,5 +130,5 @@ func (ds *decisions) collected(
 			silent = append(silent, p.Name)
 		}
 	}
-	return got, append(silent, missing...), more
+	return got, slices.Concat(silent, missing, peers.unresolved()), more
 }

@@ -2,7 +2,10 @@ package gossip
 
 import (
 	"context"
+	"errors"
+	"net/netip"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -43,6 +46,28 @@ func TestReceiptsNameWhoHasNotAnswered(t *testing.T) {
 		}
 		if got, silent = a.Receipts(t.Context(), Drain, upstreamA); len(got) != 0 || len(silent) != 4 {
 			t.Errorf("of a decision that was not sent: %+v, silent are %q", got, silent)
+		}
+	})
+}
+
+func TestAPeerWhoseNameHasNeverResolvedIsSilent(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		b, resolver := start(t, named("b")), &failing{}
+		resolver.hosts = map[string][]netip.Addr{"b.example.org": {b.ip}}
+		a := start(t, named("a"), func(c *Config, o *Options) {
+			c.Peers = []string{"a", "b", "b.example.org:" + strconv.Itoa(int(b.Addr().Port())), "removed", "typo.example.org:7946"}
+			o.Resolver = resolver
+		})
+		within(t, 10*time.Second, "the mesh", func() bool { return whole([]*node{a, b}) })
+		resolver.fail(errors.New("server misbehaving"))
+		within(t, 10*time.Minute, "the outage of DNS", func() bool { return len(a.expected.search.Failures().Lookups) == 5 })
+		removal, err := a.Intend(Removal("removed", "", nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Confirm(removal, Receipt{})
+		if got, silent := a.Receipts(t.Context(), Remove, removal.Target); len(got) != 1 || !slices.Equal(silent, []string{"typo.example.org:7946"}) {
+			t.Errorf("receipts: %+v, silent are %q", got, silent)
 		}
 	})
 }

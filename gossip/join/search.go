@@ -111,6 +111,8 @@ type Failures struct {
 	Joins map[string]error
 	// Lookups are the seeds that cannot be looked up.
 	Lookups []string
+	// Unresolved are the seeds for which no lookup has worked yet.
+	Unresolved []string
 }
 
 // Failures says why peers are not found. The caller must not change the result.
@@ -182,8 +184,12 @@ func (r *rounds) report() {
 	maps.DeleteFunc(r.errs, func(address string, _ error) bool { return !r.sought[address] })
 	failed := Failures{Joins: maps.Clone(r.errs)}
 	for _, seed := range *r.seeds.Load() {
-		if n := r.names[seed.text]; n != nil && n.failed {
+		n := r.names[seed.text]
+		if n != nil && n.failed {
 			failed.Lookups = append(failed.Lookups, seed.String())
+		}
+		if n != nil && !n.resolved {
+			failed.Unresolved = append(failed.Unresolved, seed.String())
 		}
 	}
 	r.failed.Store(&failed)
@@ -205,11 +211,12 @@ func (r *rounds) found(a success, peers Peers) bool {
 
 // name is the lookup state of a seed that is not an IP address.
 type name struct {
-	busy   bool
-	at     time.Time // when the last look-up began
-	found  []netip.AddrPort
-	failed bool
-	log    rate.Sometimes
+	busy     bool
+	at       time.Time // when the last look-up began
+	found    []netip.AddrPort
+	failed   bool
+	resolved bool // some lookup has succeeded, at least in part
+	log      rate.Sometimes
 }
 
 type lookup struct {
@@ -275,6 +282,7 @@ func (r *rounds) lookedUp(ctx context.Context, l lookup) {
 	l.found = slices.Compact(l.found)
 	n.busy, n.failed = false, l.err != nil
 	n.found = l.found[:min(len(l.found), maxAddresses)]
+	n.resolved = n.resolved || !n.failed || len(n.found) > 0
 	if n.failed {
 		r.Meter.CountLookupError()
 		n.log.Do(func() {

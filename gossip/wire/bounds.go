@@ -10,11 +10,11 @@ import (
 )
 
 // Bounds on what a message may hold. A packet of memberlist has 1400 bytes, of which memberlist
-// uses 45 and the mesh's label some more. A message that is longer than the rest could never be
-// sent.
+// uses 34, and the mesh's label 2 more than its length. A message that is longer than the rest
+// could never be sent.
 const (
 	MaxLabel   = 32
-	MaxMessage = 1366 - 2 - MaxLabel // bytes of a message with a node's full state
+	MaxMessage = 1366 - 2 - MaxLabel // bytes of a message that fits into one packet
 	MaxState   = 2 << 20             // bytes of a message with all that a node knows
 	MaxName    = 128
 	MaxReason  = 256

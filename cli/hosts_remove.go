@@ -24,8 +24,8 @@ func newHostsRemove(s streams) *cobra.Command {
 		Use:   "remove HOST [--undo]",
 		Short: "Remove a host from the installation",
 		Long: `Remove a host from the installation. HOST is a name from "kuberelay hosts list",
-or the host's address. You can run the command on any running host. The output
-shows which hosts applied the removal.
+or the address of a host that is down. You can run the command on any running
+host. The output shows which hosts applied the removal.
 
 The other hosts no longer wait for the host, reconnect to it or relay through
 it. Every "kuberelay proxy" learns of the removal at its next health check. It

@@ -66,6 +66,11 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 		return i, false, &admin.NotFoundError{Kind: "host", Name: host, Have: namesOf(all)}
 	case len(found) == 0:
 		return i, false, nil
+	case on && alive[found[0].Name] && net.ParseIP(host) != nil && !hasName(found[0], host):
+		// The address may be that host's name from before it was renamed.
+		return i, false, &admin.InvalidError{Err: fmt.Errorf(
+			"no host is named %s, so nothing was removed. It is the address of the running host %s: to remove that host, give its name",
+			host, found[0].Name)}
 	case on && found[0].Name == d.name && len(all) == 1:
 		return i, false, &admin.InvalidError{Err: fmt.Errorf("%s is the only host of the installation: stop it instead", d.name)}
 	}
@@ -118,7 +123,7 @@ func withHost(address, host string) string {
 // matching returns the removal whose host is named text. If there is none, it returns the removals in which
 // text matches an address or URL, either whole or as its host part.
 func matching(all []gossip.Intent, text string) []gossip.Intent {
-	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return strings.EqualFold(i.Name, text) }); at >= 0 {
+	if at := slices.IndexFunc(all, func(i gossip.Intent) bool { return hasName(i, text) }); at >= 0 {
 		return all[at : at+1]
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(i gossip.Intent) bool {
@@ -130,6 +135,12 @@ func matching(all []gossip.Intent, text string) []gossip.Intent {
 			return address == text || strings.EqualFold(host, text)
 		})
 	})
+}
+
+// hasName reports whether text is the name of a removal's host. In gossip, a host that is named by an IPv6
+// address has dashes for colons.
+func hasName(i gossip.Intent, text string) bool {
+	return strings.EqualFold(i.Name, text) || strings.EqualFold(i.Name, strings.ReplaceAll(text, ":", "-"))
 }
 
 func namesOf(all []gossip.Intent) (names []string) {

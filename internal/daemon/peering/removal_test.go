@@ -81,3 +81,20 @@ func TestAHostThatHasNeverJoinedIsRemovedByItsName(t *testing.T) {
 	b := n.host("b") // somebody has installed its bundle after all
 	b.await("its own removal", func() bool { return b.IsRemoved() })
 }
+
+func TestAnAddressDoesNotRemoveARunningHostOfAnotherName(t *testing.T) {
+	n := newNetwork(t)
+	a, b, c := n.host("a"), n.host("b"), n.host("2001-db8--3")
+	a.SetServices(map[string]string{"people": "https://192.0.2.1"})
+	b.SetServices(map[string]string{"people": "https://192.0.2.2"})
+	c.SetServices(map[string]string{"people": "https://[2001:db8::3]"})
+	a.await("the peers' URLs", func() bool { return len(a.Serving("people", "").Hosts) == 2 })
+	for address, name := range map[string]string{"192.0.2.1": "a", "192.0.2.2": "b"} {
+		if _, err := a.remove(address, true); !strings.Contains(fmt.Sprint(err), "the running host "+name) || len(a.removed()) > 0 {
+			t.Errorf("%s: %v; removed: %+v", address, err, a.removed())
+		}
+	}
+	if done, err := a.remove("2001:db8::3", true); err != nil || done.Name != c.Name() {
+		t.Errorf("a host that is named by its address: %+v, %v", done, err)
+	}
+}

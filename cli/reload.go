@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -54,7 +55,7 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 				}
 				_, err = fmt.Fprintln(s.out, text)
 				status, _ := client.Status(ctx) // the reload has succeeded in any case
-				for _, warning := range append(absentUsers(status.Config), configdiff.BetweenHosts(status, time.Now())...) {
+				for _, warning := range append(absentUsers(status.Config), driftWarnings(status, time.Now())...) {
 					fmt.Fprintln(s.err, "warning: "+message.OneLine(warning))
 				}
 				return err
@@ -64,6 +65,20 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 	cmd.Flags().BoolVar(&force, "force", false, "If true, use new gossip keys even if a peer lacks them.")
 	c.addFlags(cmd.Flags())
 	return cmd
+}
+
+// driftWarnings names each live peer whose configuration differs from this host's, and then says what to do.
+func driftWarnings(s admin.Status, now time.Time) (warnings []string) {
+	remedy := ""
+	for _, p := range s.Peers {
+		if text := configdiff.FromPeer(s, p, now); text != "" {
+			warnings, remedy = append(warnings, text), diagnosis.DriftRemedy(s, p)
+		}
+	}
+	if remedy != "" {
+		warnings = append(warnings, "to end the drift, "+remedy)
+	}
+	return warnings
 }
 
 const rolesHint = "A new client may need new roles in the cluster: kuberelay rbac prints them."

@@ -53,7 +53,10 @@ func TestReloadWarnsOfPeersThatDiffer(t *testing.T) {
 		Config: &admin.ConfigStatus{Hash: "1"},
 		Peers:  []admin.PeerStatus{{Name: "b", State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: []string{"clients"}}},
 	}, nil).execute(t, "reload")
-	if want := "warning: b has a different configuration in clients\n"; r.code != 0 || r.stderr != want {
+	const want = "warning: b has a different configuration in clients\n" +
+		"warning: to end the drift, copy the right configuration file and the files that it names to all hosts: " +
+		"clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order\n"
+	if r.code != 0 || r.stderr != want {
 		t.Errorf("%+v, want %q", r, want)
 	}
 }

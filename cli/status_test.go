@@ -71,7 +71,7 @@ WARNING: API server 10.0.0.12:6443 of cluster prod is DOWN: connection refused [
 WARNING: credential eks: exec plugin: exit code 1
   → for details, see kuberelay's log
 WARNING: peer bastion-2 has a different configuration; it does not say in which section
-  → copy the right configuration file to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order
+  → copy the right configuration file and the files that it names to all hosts: clusters, credentials, policies, issuers, clients and shareLimits must be equal, with their file paths and order
 NOTICE: peer bastion-2 responds over TCP only
   → allow UDP to and from
 NOTICE: peer bastion-3 is dead

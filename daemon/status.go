@@ -99,6 +99,9 @@ func (r *statusReporter) report() admin.Status {
 	if r.options.ConfigFile != "" {
 		s.Config = r.reloads().status(r.options.ConfigFile, g.hash)
 		s.Config.NeedRestart, s.Config.ChangedAt = g.waiting, g.changedAt
+		if h := g.config.Host; h != nil {
+			s.Config.HostFile = h.Path
+		}
 	}
 	for i, c := range g.clusters {
 		status, _ := clusters[i]()

@@ -44,16 +44,6 @@ func WithAuthority(sections map[string]string, c *config.Configuration) map[stri
 	return sections
 }
 
-// BetweenHosts returns a sentence for each live peer whose configuration differs from this host's.
-func BetweenHosts(s admin.Status, now time.Time) (sentences []string) {
-	for _, p := range s.Peers {
-		if text := FromPeer(s, p, now); text != "" {
-			sentences = append(sentences, text)
-		}
-	}
-	return sentences
-}
-
 // FromPeer says in which sections a live peer's configuration differs from this host's, and which
 // of the two changed last. It returns "" if there is no difference.
 func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
@@ -82,8 +72,11 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 	case own.After(at):
 		host, at = s.Node+" (this host)", own
 	}
-	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago: copy the right configuration file to the other host"
+	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago"
 }
+
+// OtherCAs reports whether a peer trusts other CAs than this host.
+func OtherCAs(p admin.PeerStatus) bool { return slices.Contains(p.ConfigDiffersIn, caSection) }
 
 // OtherClusters returns the cluster names that refer to different clusters on a peer and on this host.
 func OtherClusters(p admin.PeerStatus) (names []string) {

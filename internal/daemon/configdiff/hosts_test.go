@@ -1,7 +1,6 @@
 package configdiff
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -24,11 +23,11 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 		},
 		"the peer changed last": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-time.Minute)},
-			"b has a different configuration in clients, policies; b changed last, 60s ago: copy the right configuration file to the other host",
+			"b has a different configuration in clients, policies; b changed last, 60s ago",
 		},
 		"this host changed last": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "2", ConfigDiffersIn: sections, ConfigChangedAt: now.Add(-2 * time.Hour)},
-			"b has a different configuration in clients, policies; a (this host) changed last, 60m ago: copy the right configuration file to the other host",
+			"b has a different configuration in clients, policies; a (this host) changed last, 60m ago",
 		},
 		"another cluster under one name": {
 			admin.PeerStatus{State: admin.PeerAlive, ConfigHash: "1", ConfigDiffersIn: []string{"cluster prod"}},
@@ -41,7 +40,7 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 	} {
 		c.peer.Name = "b"
 		s := admin.Status{Node: "a", Config: &admin.ConfigStatus{Hash: "1", ChangedAt: now.Add(-time.Hour)}, Peers: []admin.PeerStatus{c.peer}}
-		if got := strings.Join(BetweenHosts(s, now), "\n"); got != c.want {
+		if got := FromPeer(s, c.peer, now); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

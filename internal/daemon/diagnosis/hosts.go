@@ -86,12 +86,25 @@ func (r *report) peer(s admin.Status, p admin.PeerStatus, gone bool) {
 	switch difference := configdiff.FromPeer(s, p, r.now); {
 	case difference == "":
 	case len(configdiff.OtherClusters(p)) > 0:
-		r.fail(Warning, "same-cluster", "on the host that has the right cluster, run kuberelay hosts add --replace HOST > BUNDLE; "+
-			"on the other, run kuberelay renew --with-config BUNDLE", "peer %s", difference)
+		r.fail(Warning, "same-cluster", DriftRemedy(s, p), "peer %s", difference)
 	default:
-		r.add(Warning, "same-configuration", "copy the right "+ConfigFile+" to all hosts: clusters, credentials, policies, "+
-			"issuers, clients and shareLimits must be equal, with their file paths and order", "peer %s", difference)
+		r.add(Warning, "same-configuration", DriftRemedy(s, p), "peer %s", difference)
 	}
+}
+
+// DriftRemedy says how to give this host and a peer the same configuration. Copying only the configuration
+// file is not enough: a host does not start without the files that it names.
+func DriftRemedy(s admin.Status, p admin.PeerStatus) string {
+	if s.Config == nil || s.Config.HostFile == "" {
+		return "copy the right " + ConfigFile + " and the files that it names to all hosts: clusters, credentials, policies, " +
+			"issuers, clients and shareLimits must be equal, with their file paths and order"
+	}
+	remedy := "make the configuration right on the host that has the CA key, and run kuberelay hosts add --replace HOST > BUNDLE there; " +
+		"on HOST, run kuberelay renew --with-config BUNDLE, which overwrites the changes made on that host"
+	if configdiff.OtherCAs(p) {
+		remedy += "; if you have replaced the CA, pass --new-authority instead of --with-config"
+	}
+	return remedy
 }
 
 // OfMembers returns the problems that a table of hosts does not show.
@@ -105,14 +118,14 @@ func OfMembers(peers []admin.PeerStatus) []Problem {
 
 // member adds the problems with a host's membership, name, clock and keys.
 func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
-	removal, conflict := r.add, r.fail
+	removal, severity, conflict := r.add, Notice, r.fail
 	if r.of = "peer " + p.Name; p.Self {
-		r.of, removal = "gossip", r.fail
+		r.of, removal, severity = "gossip", r.fail, Warning // a removed host is not ready
 	} else if gone {
 		conflict = r.add
 	}
 	if p.State == admin.PeerRemoved {
-		removal(Notice, "gossip", "stop it, or take it back: run kuberelay hosts remove --undo "+message.ShellWord(p.Name),
+		removal(severity, "gossip", "stop it, or take it back: run kuberelay hosts remove --undo "+message.ShellWord(p.Name),
 			"host %s was removed from the installation, but still runs", p.Name)
 	}
 	if p.NameConflict != "" {

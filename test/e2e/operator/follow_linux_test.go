@@ -77,8 +77,6 @@ var notFollowedHere = map[string]string{
 	"is incomplete":      "it says what is affected",
 	"kuberelay requests": "it only shows more",
 
-	"has the right cluster":  "it needs a second cluster; test/lab/docs runs the command after a cluster's rebuild",
-	"renew --with-config":    "it is the second half of that advice",
 	"--impersonation=legacy": "it needs API servers with a feature gate turned off",
 }
 

@@ -54,8 +54,9 @@ var peerFaults = []fault{
 	}},
 	{"the hosts' configurations differ", func(_ *testing.T, first, second *host) {
 		first.edit("config.yaml", "/readyz, ", "/readyz, /healthz, ")
-		second.advice("same-configuration", "copy the right "+second.path("config.yaml"))
-		second.run("cp " + first.path("config.yaml") + " $DIR")
+		commands := second.advice("same-configuration", "overwrites the changes made on that host").commands()
+		first.run(strings.Replace(commands[0], "HOST", "$CONFIG "+second.address, 1))
+		second.run(commands[1])
 	}},
 }
 

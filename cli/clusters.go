@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -125,15 +124,16 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 		return err
 	}
 	steps := []string{applyRoles(o.ClusterRole, r.Result), "Remove the administrator's kubeconfig from this machine."}
+	others := otherHostsOf(ctx, r.Configuration, r.Config)
 	r.Configuration = socketunit.Resolve(ctx, r.Configuration)
 	var text string
 	if o.Replace {
-		text = replacedCluster(o, r, steps)
+		text = replacedCluster(o, r, append(steps, others.steps...))
 	} else {
-		text = addedCluster(o, r, steps)
+		text = addedCluster(o, r, steps, others)
 	}
 	text += aboutProxies(setup.EgressProxies(r.Configuration)) + aboutToken(r.Result)
-	if err := writeOutcome(s, r.Warnings, text); err != nil {
+	if err := writeOutcome(s, append(r.Warnings, others.warnings...), text); err != nil {
 		return err
 	}
 	return reloadIfRunning(ctx, s, r.Config)
@@ -141,7 +141,6 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 
 // replacedCluster says what was replaced, and lists the given steps followed by its own.
 func replacedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) string {
-	steps = append(steps, updatePeers(r.Host, r.Config)...)
 	if r.Former != nil {
 		steps = append(steps,
 			"If the earlier cluster still exists, revoke the earlier token there: "+deleteAccount("EARLIER", r.Former))
@@ -151,7 +150,7 @@ func replacedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []strin
 }
 
 // addedCluster says what was added, and lists the given steps followed by its own.
-func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) string {
+func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string, others otherHosts) string {
 	granted := ", with grants for " + message.List(r.Granted)
 	if len(r.Granted) == 0 {
 		granted = ""
@@ -167,23 +166,11 @@ func addedCluster(o setup.ClusterOptions, r setup.AddedCluster, steps []string) 
 		steps = append(steps,
 			"Open the cluster's TCP ports to those who use the first cluster's: "+strings.Join(ports, ", ")+".")
 	}
-	steps = append(steps, updatePeers(r.Host, r.Config)...)
+	steps = append(steps, others.steps...)
 	if command := loginCommand(r.Configuration); command != "" {
 		steps = append(steps, "People get the new context with: "+command)
 	}
 	return fmt.Sprintf("Added the cluster %s to %s%s. Next:\n%s", o.Name, r.Config, granted, numbered(steps))
-}
-
-// updatePeers returns the commands that copy this host's configuration to the other hosts. h may be nil.
-func updatePeers(h *config.Host, file string) (commands []string) {
-	if h != nil {
-		for _, p := range h.Peers {
-			commands = append(commands,
-				fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -",
-					p.Name, configFlag(file)))
-		}
-	}
-	return commands
 }
 
 // numbered returns a numbered list, with a line for each step.

@@ -47,7 +47,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 			if err != nil {
 				return err
 			}
-			if err := writeOutcome(s, r.Warnings, removedCluster(o.Name, r)); err != nil {
+			others := otherHostsOf(ctx, r.Configuration, r.Config)
+			if err := writeOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others)); err != nil {
 				return err
 			}
 			return reloadIfRunning(ctx, s, r.Config)
@@ -59,7 +60,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 }
 
 // removedCluster says what was removed, and what is left to do.
-func removedCluster(name string, r setup.RemovedCluster) string {
+func removedCluster(name string, r setup.RemovedCluster, others otherHosts) string {
 	text := fmt.Sprintf("Removed the cluster %s from %s", name, r.Config)
 	if len(r.Deleted) > 0 {
 		text += ", and deleted " + strings.Join(r.Deleted, " and ")
@@ -74,7 +75,7 @@ func removedCluster(name string, r setup.RemovedCluster) string {
 		roles += "; if there is one, delete only the names that end in " + suffix
 	}
 	roles += "." + indent + "kubectl --kubeconfig=ADMIN delete clusterroles,clusterrolebindings,roles,rolebindings -A -l " + labels.FormatLabels(rbac.ManagedBy)
-	return text + ". Next:\n" + numbered(append(updatePeers(r.Configuration.Host, r.Config), revoke, roles))
+	return text + ". Next:\n" + numbered(append(others.steps, revoke, roles))
 }
 
 // deleteAccount returns the command that revokes all tokens of a service account. It has a placeholder

@@ -181,7 +181,10 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 	return nil
 }
 
-func isReservedUser(name string) bool { return name == "root" || strings.HasPrefix(name, "system:") }
+func isReservedUser(name string) bool {
+	u, err := user.Lookup(name) // a client cannot match root's and nobody's IDs by a name
+	return name == "root" || strings.HasPrefix(name, "system:") || err == nil && (u.Uid == "0" || u.Uid == "65534")
+}
 
 // splitAccount splits the value of --service-account.
 func splitAccount(account string) (namespace, name string, err error) {

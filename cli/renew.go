@@ -32,8 +32,8 @@ On other hosts, pass a BUNDLE from "kuberelay hosts add --replace", as a file or
 as - for standard input. The command installs the bundle's certificates,
 credentials and cluster CAs, and any missing files. With --with-config, it also
 installs the configuration and every file that it refers to, deletes the files
-of removed clusters and users, and saves the previous configuration as
-config.yaml.before.
+of removed clusters and users, and lists the clients that it adds and removes.
+That overwrites this host's changes, which are saved in config.yaml.before.
 
 If the CA key is compromised, rotate the CA with --new-authority: first on one
 host, then on each other host with a new bundle. Every user then needs a new

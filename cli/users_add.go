@@ -108,8 +108,9 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool
 	if err != nil {
 		return err
 	}
-	r.Warnings = append(r.Warnings, revokedNameWarnings(ctx, r)...)
-	if err := writeOutcome(s, r.Warnings, addedUser(o, r)); err != nil {
+	others := otherHostsOf(ctx, r.Configuration, r.Config)
+	r.Warnings = slices.Concat(r.Warnings, revokedNameWarnings(ctx, r), others.warnings)
+	if err := writeOutcome(s, r.Warnings, addedUser(o, r, others)); err != nil {
 		return err
 	}
 	return reloadIfRunning(ctx, s, r.Config)
@@ -148,7 +149,7 @@ func printUserRoles(ctx context.Context, s streams, r *setup.AddedUser, clusterR
 }
 
 // addedUser says what was added, and what to do next.
-func addedUser(o setup.UserOptions, r *setup.AddedUser) string {
+func addedUser(o setup.UserOptions, r *setup.AddedUser, others otherHosts) string {
 	text := fmt.Sprintf("Added %s to the cluster %s, with the policy %s.\n", r.Name, r.Cluster, r.Policy)
 	if o.Replace {
 		text = fmt.Sprintf("Replaced the credential of %s for the cluster %s. The policy is %s.\n",
@@ -160,7 +161,7 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser) string {
 	} else {
 		steps = append(steps, applyRoles(o.ClusterRole, setup.Result{BoundUsers: []string{r.Name}}))
 	}
-	steps = append(steps, updatePeers(r.Configuration.Host, r.Config)...)
+	steps = append(steps, others.steps...)
 	if r.ClientKubeconfig != "" && !o.Replace {
 		steps = append(steps,
 			fmt.Sprintf("As %s: kubectl --kubeconfig=%s --context=%s get pods", r.Name, r.ClientKubeconfig, r.Cluster))

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -27,7 +29,7 @@ lists the user's certificates and approver entries, which would pass to the next
 user of that name.
 
 Other hosts serve the user until you update them. To lock a user out of all
-hosts at once, run "kuberelay revoke" first.`,
+hosts at once, run "kuberelay revoke" before or after this command.`,
 		Example: `COMMAND carol
 
 # Then update each additional host
@@ -50,8 +52,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 			if err != nil {
 				return err
 			}
-			certificates := remainingCertificates(ctx, &r)
-			if err := writeOutcome(s, r.Warnings, removedUser(r)+certificates); err != nil {
+			certificates, others := remainingCertificates(ctx, &r), otherHostsOf(ctx, r.Configuration, r.Config)
+			if err := writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates); err != nil {
 				return err
 			}
 			return reloadIfRunning(ctx, s, r.Config)
@@ -63,12 +65,17 @@ kuberelay hosts add --replace bastion-2.example.org |
 }
 
 // removedUser says what was removed, and what is left to do.
-func removedUser(r setup.RemovedUser) string {
+func removedUser(ctx context.Context, r setup.RemovedUser, others otherHosts) string {
 	text := fmt.Sprintf("Removed %s from %s", r.Grants[0].Name, r.Config)
 	if len(r.Deleted) > 0 {
 		text += ", and deleted " + strings.Join(r.Deleted, " and ")
 	}
-	steps := updatePeers(r.Configuration.Host, r.Config)
+	text += ".\n"
+	if others.exist && !revokedForGood(ctx, r) {
+		text += fmt.Sprintf("The other hosts still serve %s until they are updated. If the user is leaving, lock them out of all hosts now:\n"+
+			"  kuberelay revoke %s%s\n", r.Grants[0].Name, message.ShellWord(r.Client), configFlag(message.ShellWord(r.Config)))
+	}
+	steps := others.steps
 	for _, u := range r.Grants {
 		for _, step := range cleanUpGrant(r, u) {
 			if !slices.Contains(steps, step) {
@@ -76,7 +83,15 @@ func removedUser(r setup.RemovedUser) string {
 			}
 		}
 	}
-	return text + ".\n" + nextSteps(steps)
+	return text + nextSteps(steps)
+}
+
+// revokedForGood reports whether the running process has a revocation of the user's client that does not end.
+func revokedForGood(ctx context.Context, r setup.RemovedUser) bool {
+	status, _ := statusOf(ctx, r.Configuration.Admin.ControlSocket)
+	return slices.ContainsFunc(status.Clients, func(c admin.ClientStatus) bool {
+		return c.Name == r.Client && c.Revoked && c.RevokedUntil.IsZero()
+	})
 }
 
 // cleanUpGrant returns the steps that remove what is left of a grant in its cluster.

@@ -55,7 +55,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
-	a, err := loadCA(o.Config, cfg)
+	a, err := o.loadCA(cfg)
 	if err != nil {
 		return r, err
 	}
@@ -113,14 +113,14 @@ func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {
 }
 
 // loadCA loads the CA from the configuration file's directory. It fails if this host cannot add hosts.
-func loadCA(path string, cfg *config.Configuration) (*authority.Authority, error) {
-	a, err := authority.Load(filepath.Dir(path))
+func (o *AddOptions) loadCA(cfg *config.Configuration) (*authority.Authority, error) {
+	a, err := authority.Load(filepath.Dir(o.Config))
 	switch {
-	case errors.Is(err, authority.ErrNoKey) && len(cfg.Host.Peers) > 0:
+	case errors.Is(err, authority.ErrNoKey) && len(cfg.Host.Peers) > 0 && !o.removed(cfg.Host.Peers[0]):
 		err = fmt.Errorf("%w: run this command on %s, or wherever kuberelay init was run; if that host is lost, restore the key from your backup",
 			err, cfg.Host.Peers[0].Name)
 	case errors.Is(err, authority.ErrNoKey):
-		err = fmt.Errorf("%w: restore it from your backup", err)
+		err = fmt.Errorf("%w: restore it from your backup, or run this command on the host that has it", err)
 	case err == nil && len(cfg.Host.Directories) > 0:
 		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: add hosts on one that has its files there",
 			cfg.Host.Directories[0].From)

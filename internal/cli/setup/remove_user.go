@@ -17,6 +17,8 @@ type RemovedUser struct {
 	// Config is the absolute path of the configuration file, and Configuration its parsed content.
 	Config        string
 	Configuration *config.Configuration
+	// Client is the name that the user's client had.
+	Client string
 	// Grants are the grants that the user had.
 	Grants []User
 	// CommonNames are the user's name, and those by which the client matched certificates.
@@ -39,7 +41,7 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 		return r, fmt.Errorf("there is no user %q: kuberelay users list shows the users; "+
 			"to remove another kind of client, edit %s", name, e.path)
 	}
-	r.Config, r.Grants = e.path, grantsOf(e.old, &e.old.Clients[client])
+	r.Config, r.Client, r.Grants = e.path, e.old.Clients[client].Name, grantsOf(e.old, &e.old.Clients[client])
 	r.CommonNames = []string{r.Grants[0].Name}
 	for _, m := range e.old.Clients[client].Match {
 		if name := issued.CommonName(m); name != "" {

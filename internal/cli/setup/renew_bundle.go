@@ -180,4 +180,25 @@ func (r *renewal) takeConfiguration(text []byte) {
 		r.files = append(r.files, replacement{r.Config, text})
 		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)
 	}
+	if added := clientsOnlyIn(r.cfg, r.old); added != "" {
+		r.Changes = append(r.Changes, "clients added: "+added)
+	}
+	if removed := clientsOnlyIn(r.old, r.cfg); removed != "" {
+		r.Changes = append(r.Changes, "clients removed: "+removed)
+	}
+}
+
+// clientsOnlyIn lists all clients of one configuration that the other lacks.
+func clientsOnlyIn(one, other *config.Configuration) string {
+	shared := make(map[string]bool, len(other.Clients))
+	for i := range other.Clients {
+		shared[other.Clients[i].Name] = true
+	}
+	var names []string
+	for i := range one.Clients {
+		if name := one.Clients[i].Name; !shared[name] {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
 }

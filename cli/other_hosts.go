@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// otherHosts is what a command that has changed users or clusters says about the installation's other hosts.
+type otherHosts struct {
+	exist    bool
+	steps    []string // the commands that update them
+	warnings []string
+}
+
+// otherHostsOf returns the advice for the configuration in a file. It names no removed host, because a bundle
+// would undo the removal and send that host the current secrets.
+func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (o otherHosts) {
+	if cfg.Host == nil {
+		return otherHosts{exist: cfg.Gossip.Enabled()}
+	}
+	status, err := statusOf(ctx, cfg.Admin.ControlSocket)
+	if err != nil {
+		status.RemovedHosts = savedRemovals(cfg.StateFile)
+	}
+	peers := slices.DeleteFunc(slices.Clone(cfg.Host.Peers), func(p config.HostPeer) bool {
+		node := (&config.Host{Name: p.Name}).Node()
+		return slices.ContainsFunc(status.RemovedHosts, func(r admin.RemovedHost) bool { return r.Name == node })
+	})
+	// The host file of a joined host lacks the hosts that were added after it.
+	o.exist = len(peers) > 0 ||
+		slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State != admin.PeerRemoved })
+	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); o.exist && errors.Is(err, fs.ErrNotExist) {
+		first := "the host that has the key"
+		if len(peers) > 0 && peers[0] == cfg.Host.Peers[0] {
+			first = "the first host, " + peers[0].Name + ", or wherever the key is now"
+		}
+		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and the next update overwrites it. " +
+			"Make the change on " + first}
+		return o
+	}
+	for _, p := range peers {
+		o.steps = append(o.steps, fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -",
+			p.Name, configFlag(message.ShellWord(file))))
+	}
+	return o
+}
+
+// savedRemovals returns the removed hosts in a state file, for when no process can be asked.
+func savedRemovals(stateFile string) (removed []admin.RemovedHost) {
+	state, _ := decision.ReadState(stateFile) // kuberelay check reports a file that cannot be read
+	for _, i := range state.Mesh {
+		if i.Kind == gossip.Remove && i.On {
+			removed = append(removed, admin.RemovedHost{Name: i.Name})
+		}
+	}
+	return removed
+}

@@ -17,6 +17,7 @@
 //   - In others, all servers refuse more reads than the retry budget allows to repeat (flood).
 //   - In others again, hosts with a relay ask a busy server for long lists (busy).
 //   - In some worlds, ready servers fail one tenant's requests: at one server, at all, or at random (partial).
+//   - A test of its own mixes revocations with removed users, new hosts, restarts and partitions (offboarding).
 //   - Planted faults in the product's code show that the checkers can fail (mutants).
 //
 // # Findings

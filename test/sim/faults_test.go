@@ -101,6 +101,16 @@ var mutants = []mutant{
 		"request without a right",
 	},
 	{
+		"offboarding: gossip carries only a hash of a client's name",
+		"gossip/encoding.go", "\ttarget, _ := hex.DecodeString(i.Target)\n", "\ttarget, _ := hex.DecodeString(i.Target)\n\tif planted(@) && i.Kind == Revoke {\n\t\ti.Name = \"\"\n\t}\n",
+		"hosts disagree",
+	},
+	{
+		"offboarding: a revocation that has waited replaces a longer one",
+		"internal/decision/pending.go", "case unseen && Shortens(", "case !planted(@) && unseen && Shortens(",
+		"a revocation is shortened",
+	},
+	{
 		"a request takes over the header of the one before",
 		"internal/proxy/forward/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.scheme, x.out.injected, x.out.request.Header = before.scheme, before.injected, before.request.Header\n\t}\n",
 		"the answer of another request",

@@ -107,6 +107,10 @@ func (m mutant) hunt(t *testing.T, program string) {
 	if m.found == byOracle {
 		command = exec.CommandContext(t.Context(), program, "-test.run=^TestOracleOfSharing$", "-plans=100")
 	}
+	offboarding := strings.HasPrefix(m.name, "offboarding: ")
+	if offboarding {
+		command = exec.CommandContext(t.Context(), program, "-test.run=^TestOffboarding$", "-test.failfast", "-offboardings=100")
+	}
 	command.Env = append(os.Environ(), plantedEnv+"="+m.name, "GOMAXPROCS=1", "GOGC=400")
 	output, _ := command.CombinedOutput()                                           // fails, as it should
 	if n := strings.Count(string(output), byOracle); m.found == byOracle && n > 1 { // one may have another cause
@@ -114,7 +118,7 @@ func (m mutant) hunt(t *testing.T, program string) {
 		return
 	}
 	for line := range strings.Lines(string(output)) {
-		if kind := found.FindStringSubmatch(line); kind != nil && kind[1] == m.found {
+		if kind := found.FindStringSubmatch(line); kind != nil && kind[1] == m.found || offboarding && strings.Contains(line, m.found+": ") {
 			fmt.Fprintf(os.Stderr, "found in %v: %s: %.200s\n", time.Since(begin).Round(time.Second), m.name, strings.TrimSpace(line))
 			return
 		}

@@ -73,15 +73,12 @@ func upgradeFrom(t *testing.T, version string) {
 	// The release has sent only a hash of bob's name. The upgraded host adds the name, which hosts of both
 	// releases need once they have neither his client nor their state.
 	for _, h := range hosts {
-		h.edit("config.yaml", `name: "bob"`, `name: "robert"`)
-		h.edit("config.yaml", `commonName: "bob"`, `commonName: "robert"`)
-		h.edit("config.yaml", "uid: 61242", "uid: 61243")
-		h.run("kuberelay reload $CONFIG")
+		h.run(`sed -i 's/"bob"/"robert"/g; s/uid: 61242/uid: 61243/' $DIR/config.yaml; kuberelay reload $CONFIG`)
 	}
 	for _, h := range []*host{old, joined} {
 		h.stop()
 		h.run("rm $DIR/state/state.json")
 		h.start()
-		h.awaitOutput("kuberelay status $CONFIG -o json | tr -d ' \\n' | grep -o '{\"name\":\"bob\"[^}]*}'", `"revoked":true`)
+		h.awaitOutput("tr -d ' ' < $DIR/state/state.json", `"client":"bob"`) // the status of v0.3.0 omits removed clients
 	}
 }

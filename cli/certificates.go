@@ -177,7 +177,7 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string
 	case len(all) > 0:
 		text = "\nThese certificates work again. If one was stolen, revoke it for good with kuberelay revoke NAME.\n" + certificatesTable(all)
 	case recorded > 0:
-		text = "\nNo certificate on record works again.\n"
+		text = "\nThis makes no certificate on record valid again on this host.\n"
 	case err == nil:
 		text = "\nAny certificate of this client works again, unless it is revoked by its own name. " + unrecordedHint(file) + "\n"
 	}

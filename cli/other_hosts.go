@@ -43,11 +43,12 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 		slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State != admin.PeerRemoved })
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); o.exist && errors.Is(err, fs.ErrNotExist) {
 		first := "the host that has the key"
-		if len(peers) > 0 && peers[0] == cfg.Host.Peers[0] {
+		if len(peers) > 0 && len(status.RemovedHosts) == 0 { // otherwise the first one may be gone
 			first = "the first host, " + peers[0].Name + ", or wherever the key is now"
 		}
 		o.warnings = []string{"this host lacks the CA key, so the change reaches no other host, and the next update overwrites it. " +
 			"Make the change on " + first}
+		o.steps = []string{"First make the same change on the host that has the CA key."}
 		return o
 	}
 	for _, p := range peers {

@@ -55,7 +55,7 @@ func TestAChangeOnAJoinedHostWarns(t *testing.T) {
 	update := func() { second.expect(0, "Renewed", "renew --with-config "+first.bundleFor(second)) }
 	update()
 	warning := "warning: .*next update overwrites it. .*first host, " + first.address
-	wantNone(t, second.expect(0, warning+"(?s).*kuberelay revoke alice", "users remove alice"), "hosts add")
+	wantNone(t, second.expect(0, warning+"(?s).*on one of those.*kuberelay revoke alice.*1. First make the same change", "users remove alice"), "hosts add")
 	wantNone(t, second.expect(0, warning, "clusters remove staging"), "hosts add")
 
 	// The commands that add need the first host's directory, so that host plays a joined one.

@@ -71,9 +71,8 @@ func removedUser(ctx context.Context, r setup.RemovedUser, others otherHosts) st
 		text += ", and deleted " + strings.Join(r.Deleted, " and ")
 	}
 	text += ".\n"
-	if others.exist && !revokedForGood(ctx, r) {
-		text += fmt.Sprintf("The other hosts still serve %s until they are updated. If the user is leaving, lock them out of all hosts now:\n"+
-			"  kuberelay revoke %s%s\n", r.Grants[0].Name, message.ShellWord(r.Client), configFlag(message.ShellWord(r.Config)))
+	if others.exist {
+		text += revokeAdvice(ctx, r)
 	}
 	steps := others.steps
 	for _, u := range r.Grants {
@@ -86,12 +85,20 @@ func removedUser(ctx context.Context, r setup.RemovedUser, others otherHosts) st
 	return text + nextSteps(steps)
 }
 
-// revokedForGood reports whether the running process has a revocation of the user's client that does not end.
-func revokedForGood(ctx context.Context, r setup.RemovedUser) bool {
-	status, _ := statusOf(ctx, r.Configuration.Admin.ControlSocket)
-	return slices.ContainsFunc(status.Clients, func(c admin.ClientStatus) bool {
+// revokeAdvice says how to lock the user out of the other hosts, unless their client is revoked without an end.
+func revokeAdvice(ctx context.Context, r setup.RemovedUser) string {
+	status, err := statusOf(ctx, r.Configuration.Admin.ControlSocket)
+	if slices.ContainsFunc(status.Clients, func(c admin.ClientStatus) bool {
 		return c.Name == r.Client && c.Revoked && c.RevokedUntil.IsZero()
-	})
+	}) {
+		return ""
+	}
+	where := ""
+	if err != nil { // after its start, this host will not know the name
+		where = ", on one of those, because kuberelay does not respond here"
+	}
+	return fmt.Sprintf("The other hosts still serve %s until they are updated. If the user is leaving, lock them out of all hosts now%s:\n"+
+		"  kuberelay revoke %s%s\n", r.Grants[0].Name, where, message.ShellWord(r.Client), configFlag(message.ShellWord(r.Config)))
 }
 
 // cleanUpGrant returns the steps that remove what is left of a grant in its cluster.

@@ -81,6 +81,18 @@ func ToSend(pending, peers []gossip.Intent, now time.Time) (send []gossip.Intent
 	return send
 }
 
+// Shortened returns those of a host's revocations that another host has replaced with a shorter one.
+func Shortened(sent, peers []gossip.Intent, host string, now time.Time) (again []gossip.Intent) {
+	theirs := State{Mesh: peers}.latest()
+	for _, i := range sent {
+		other := theirs[subjectOf(i)]
+		if i.Kind == gossip.Revoke && holds(i, now) && other.On && other.By != host && Shortens(other.Until, i.Until) {
+			again = append(again, i)
+		}
+	}
+	return again
+}
+
 // replaces reports whether this host knew a peer's decision when it made the pending one. The counter alone
 // cannot tell, because a host with a slow clock may use the same counter again. Pending decisions from
 // v0.8.0 and earlier have no time.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -36,7 +37,15 @@ type decisions struct {
 	applied     chan confirmation  // receipts that wait for the state file
 	joined      atomic.Bool        // the decisions of some peer are known
 	unsent      atomic.Int64       // the number of unsent decisions that was last logged
+
+	// The decisions that had waited for the first peer, and when they were sent. The caller of Exchange guards them.
+	waited []gossip.Intent
+	sentAt time.Time
 }
+
+// concurrentFor is for how long after sending the decisions that had waited a host assumes that its peers have
+// not seen them. A peer that has waited too sends its own at the same moment.
+const concurrentFor = 5 * time.Second
 
 // Exchange sends this host's pending decisions to the peers, and merges the peers' decisions into the
 // [decision.Store]. The caller holds the lock on decisions, and then applies the store's changes. If some
@@ -46,13 +55,13 @@ func (d *decisions) Exchange() error {
 		return nil
 	}
 	pending := d.store.Snapshot().Pending
-	if len(pending) == 0 || !d.joined.Load() { // nothing is sent before the peers' decisions are known
+	if !d.joined.Load() { // nothing is sent before the peers' decisions are known
 		d.settle(pending)
 		return nil
 	}
 	var unsent []gossip.Intent
 	var problems []error
-	for _, i := range decision.ToSend(pending, d.gossip.Export(), time.Now()) {
+	for _, i := range d.toSend(pending, time.Now()) {
 		if _, err := d.gossip.Intend(i); err != nil {
 			unsent, problems = append(unsent, i), append(problems, err)
 		}
@@ -63,6 +72,30 @@ func (d *decisions) Exchange() error {
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrNotSent, problems[0])
+}
+
+// toSend returns the decisions to send now, in order. Those that had waited are sent again if a peer's concurrent
+// revocation has shortened them.
+func (d *decisions) toSend(pending []gossip.Intent, now time.Time) []gossip.Intent {
+	first := d.sentAt.IsZero()
+	if first {
+		d.sentAt = now
+	} else if now.Sub(d.sentAt) > concurrentFor {
+		d.waited = nil
+	}
+	if len(pending)+len(d.waited) == 0 {
+		return nil
+	}
+	peers := d.gossip.Export()
+	send := decision.ToSend(pending, peers, now)
+	if first {
+		d.waited = send
+		return send
+	}
+	d.waited = slices.DeleteFunc(d.waited, func(old gossip.Intent) bool { // an operator has changed it since
+		return slices.ContainsFunc(pending, func(i gossip.Intent) bool { return i.Target == old.Target })
+	})
+	return append(send, decision.Shortened(d.waited, peers, d.name, now)...)
 }
 
 // Follow merges the peers' decisions as [Mesh.Exchange] does, but sends nothing.

@@ -66,7 +66,7 @@ func (d *directory) removalOf(host string, on bool, added []Added) (i gossip.Int
 		return i, false, &admin.NotFoundError{Kind: "host", Name: host, Have: namesOf(all)}
 	case len(found) == 0:
 		return i, false, nil
-	case on && alive[found[0].Name] && net.ParseIP(host) != nil && !hasName(found[0], host):
+	case on && alive[found[0].Name] && net.ParseIP(hostPart(host)) != nil && !hasName(found[0], hostPart(host)):
 		// The address may be that host's name from before it was renamed.
 		return i, false, &admin.InvalidError{Err: fmt.Errorf(
 			"no host is named %s, so nothing was removed. It is the address of the running host %s: to remove that host, give its name",
@@ -128,13 +128,20 @@ func matching(all []gossip.Intent, text string) []gossip.Intent {
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(i gossip.Intent) bool {
 		return !slices.ContainsFunc(strings.Fields(i.Addresses), func(address string) bool {
-			host, _, _ := net.SplitHostPort(address)
-			if u, err := url.Parse(address); err == nil && u.Host != "" {
-				host = u.Hostname()
-			}
-			return address == text || strings.EqualFold(host, text)
+			return address == text || strings.EqualFold(hostPart(address), text)
 		})
 	})
+}
+
+// hostPart returns the host of a URL or of HOST:PORT, and any other text as it is.
+func hostPart(address string) string {
+	if u, err := url.Parse(address); err == nil && u.Host != "" {
+		return u.Hostname()
+	}
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		return host
+	}
+	return address
 }
 
 // hasName reports whether text is the name of a removal's host. In gossip, a host that is named by an IPv6

@@ -89,7 +89,7 @@ func TestAnAddressDoesNotRemoveARunningHostOfAnotherName(t *testing.T) {
 	b.SetServices(map[string]string{"people": "https://192.0.2.2"})
 	c.SetServices(map[string]string{"people": "https://[2001:db8::3]"})
 	a.await("the peers' URLs", func() bool { return len(a.Serving("people", "").Hosts) == 2 })
-	for address, name := range map[string]string{"192.0.2.1": "a", "192.0.2.2": "b"} {
+	for address, name := range map[string]string{"192.0.2.1": "a", "192.0.2.2": "b", "https://192.0.2.2": "b"} {
 		if _, err := a.remove(address, true); !strings.Contains(fmt.Sprint(err), "the running host "+name) || len(a.removed()) > 0 {
 			t.Errorf("%s: %v; removed: %+v", address, err, a.removed())
 		}

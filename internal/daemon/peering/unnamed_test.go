@@ -1,6 +1,7 @@
 package peering
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -67,4 +68,20 @@ func TestAClientIsRevokedOnAHostThatDoesNotListIt(t *testing.T) {
 	b := n.host("b")
 	a.decide(func() error { return a.store.Revoke("carol", time.Time{}, "") })
 	b.await("both revocations", func() bool { return len(b.store.Revocations()) == 2 })
+}
+
+// Each host sends its revocation when it meets the other, mostly before the other's has arrived.
+func TestTheLaterEndStaysIfBothHostsHaveWaited(t *testing.T) {
+	for round := range 40 {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			n, ends := newNetwork(t), []time.Time{{}, time.Now().Add(time.Hour)}
+			a := n.host("a", func(s *decision.Store) error { return s.Revoke("alice", ends[round%2], "") })
+			b := n.host("b", func(s *decision.Store) error { return s.Revoke("alice", ends[1-round%2], "") })
+			a.await("both hosts to agree on the revocation without an end", func() bool {
+				i := a.decisionAbout("alice")
+				return len(a.store.Snapshot().Pending)+len(b.store.Snapshot().Pending) == 0 &&
+					i == b.decisionAbout("alice") && i.On && i.Until.IsZero()
+			})
+		})
+	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
@@ -198,6 +199,21 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 		}))
 		if done := order(s, admin.RevokeOrder{Client: "ann"}); !s.refuses("ann") || !s.refuses("laptop") {
 			t.Errorf("%+v; revoked: %v", done, s.o.Access.Load().Revoked)
+		}
+		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); len(s.o.Access.Load().Revoked) > 0 {
+			t.Errorf("revoked after the lift: %v", s.o.Access.Load().Revoked)
+		}
+	})
+	t.Run("with the person in a group, for the hosts that still have the client", func(t *testing.T) {
+		s := hadAnn(newService(t, config.Client{
+			Name: "team", People: &identify.People{}, Match: []identify.Match{{Certificate: &identify.CertificateMatch{Organization: "team"}}},
+			Grants: []config.Grant{{Impersonate: auth.Impersonation{User: header.PersonMark}}},
+		}))
+		if order(s, admin.RevokeOrder{Client: "ann"}); !s.o.Store.IsRevoked("ann") || !s.o.Store.IsRevoked("team/ann") {
+			t.Errorf("revoked: %v", s.o.Access.Load().Revoked)
+		}
+		if order(s, admin.RevokeOrder{Client: "ann", Lift: true}); len(s.o.Access.Load().Revoked) > 0 {
+			t.Errorf("revoked after the lift: %v", s.o.Access.Load().Revoked)
 		}
 	})
 	t.Run("again, if only a hash of its name is known", func(t *testing.T) {

@@ -19,12 +19,11 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 	if s.configured(name) == nil {
 		names := s.person(name)
 		if lift && s.o.Store.IsRevoked(name) { // it may have been revoked under an unverified spelling
-			others := slices.DeleteFunc(names, func(other string) bool { return other == name || !s.o.Store.IsRevoked(other) })
-			return append([]string{name}, others...)
+			return withFirst(name, slices.DeleteFunc(names, func(other string) bool { return !s.o.Store.IsRevoked(other) }))
 		}
 		return names
 	}
-	if lift && s.o.Store.IsRevoked(name) || strings.Contains(name, secret.Redacted) {
+	if strings.Contains(name, secret.Redacted) {
 		return []string{name}
 	}
 	a, all := s.o.Access.Load(), s.candidatesFor(name, lift)
@@ -35,22 +34,28 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 				names = append(names, revoked)
 			}
 		}
+		if s.o.Store.IsRevoked(name) {
+			return withFirst(name, names)
+		}
 		if len(names) > 0 {
 			return names
 		}
-	}
-	if s.remembered(name) { // a removed client's name may also be the user name of a current one
-		names = []string{name}
 	}
 	for _, one := range all {
 		if !s.covers(names, one) {
 			names = append(names, one)
 		}
 	}
-	if len(names) == 0 {
-		return []string{name} // Service.order reports why the name is invalid
+	// A removed client's name may also be a user name. It does not cover that person on a host that still has
+	// the client. For any other name without candidates, Service.order reports why it is invalid.
+	if s.remembered(name) || len(names) == 0 {
+		return withFirst(name, names)
 	}
 	return names
+}
+
+func withFirst(name string, names []string) []string {
+	return append([]string{name}, slices.DeleteFunc(names, func(other string) bool { return other == name })...)
 }
 
 // covers reports whether any of the revoked names applies to a client or person.

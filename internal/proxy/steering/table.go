@@ -155,10 +155,14 @@ func (c *client) store(h *history, now time.Time) {
 	if c == nil {
 		return
 	}
-	e := &entry{failed: slices.Clone(h.failures), expiry: now.Add(errorMemory), history: h}
+	judged, expiry := false, now.Add(errorMemory)
 	for _, v := range h.verdicts {
-		e.judged = e.judged || v.confirmed || v.rescues > 0
+		judged = judged || v.confirmed || v.rescues > 0
 	}
+	if e := c.find(h.kind, now); e != nil && e.judged == judged && expiry.Sub(e.expiry) < time.Second && slices.Equal(e.failed, h.failures) {
+		return // nothing has changed since it was stored a moment ago
+	}
+	e := &entry{slices.Clone(h.failures), judged, expiry, h}
 	kinds := slices.DeleteFunc(slices.Clone(*c.kinds.Load()), func(old *entry) bool { return old.kind == h.kind })
 	c.kinds.Store(new(append(kinds[max(0, len(kinds)+1-maxKinds):], e)))
 }

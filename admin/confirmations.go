@@ -12,7 +12,7 @@ type Hosts struct {
 // HostEffect is the effect of a decision on one host.
 type HostEffect struct {
 	Host    string `json:"host"`
-	Unknown bool   `json:"unknown,omitempty"` // its configuration does not have the client or the upstream
+	Unknown bool   `json:"unknown,omitempty"` // the decision has no effect there, because it does not know the client or the upstream
 	Ended   int    `json:"ended"`             // requests and streams that were ended, or moved to another upstream
 	Open    int    `json:"open,omitempty"`    // requests and streams that stay at a drained upstream until they end
 	Used    bool   `json:"used,omitempty"`    // the client has called lately, or the drained upstream still gets requests

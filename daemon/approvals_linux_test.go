@@ -120,7 +120,7 @@ func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
 	h := newHosts(t, 1)
 	a := h.changing("a", h.requestable("a"), "alice")
 	b := h.start("b", "alice")
-	h.start("c", "bob")
+	h.start("c", "bob") // it does not list alice, and applies her revocation by its name
 	h.eventually("a sees both", a.Relay, sees(2))
 	operator, server := h.operator("a"), a.State(0).ID
 	var got []string
@@ -157,8 +157,8 @@ func TestOperatorsLearnWhatEachHostHasDone(t *testing.T) {
 		return !late && len(undrain.Hosts.Applied) == 3
 	})
 	want := []string{
-		"[{a false 0 0 false false false } {b false 1 0 true false false } {c true 0 0 false false false }]",
-		"[{a false 0 0 false false false } {b false 0 0 true false false } {c true 0 0 false false false }]",
+		"[{a false 0 0 false false false } {b false 1 0 true false false } {c false 0 0 false false false }]",
+		"[{a false 0 0 false false false } {b false 0 0 true false false } {c false 0 0 false false false }]",
 		"[{a false 0 0 true false false } {b false 1 0 true false false } {c false 0 0 true false false }]",
 	}
 	if !slices.Equal(got[:3], want) {

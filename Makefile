@@ -11,9 +11,7 @@ ARGS    ?=
 # How long each fuzz target runs under make fuzz.
 FUZZTIME ?= 10s
 
-# Only hack/build.sh and the bench build with cmd/kuberelay/default.pgo. With the profile,
-# tests and checks would compile every dependency a second time.
-export GOFLAGS := -buildvcs=false -pgo=off $(GOFLAGS)
+export GOFLAGS := -buildvcs=false $(GOFLAGS)
 
 # Under each heading, a target with a ## comment gets a line, and the others share one.
 .PHONY: help
@@ -158,8 +156,8 @@ soak:
 
 .PHONY: pgo
 pgo:
-	@go run ./test/bench -profile=cmd/kuberelay/default.pgo -duration=7s $(ARGS)
-	@echo "wrote cmd/kuberelay/default.pgo: the next build compiles everything again"
+	@go run ./test/bench -profile=cmd/kuberelay/release.pgo -duration=7s $(ARGS)
+	@echo "wrote cmd/kuberelay/release.pgo: the next build compiles everything again"
 
 .PHONY: clean
 clean:

@@ -52,7 +52,7 @@ done
 echo "building kuberelay and the tests (minutes the first time)"
 if [ -z "${KUBERELAY_E2E_BINARY:-}" ]; then
 	export KUBERELAY_E2E_BINARY=$work/kuberelay
-	go build -pgo=off -ldflags=-w -o "$KUBERELAY_E2E_BINARY" ./cmd/kuberelay
+	go build -ldflags=-w -o "$KUBERELAY_E2E_BINARY" ./cmd/kuberelay
 fi
 go build -o "$work/testcount" ./internal/cmd/testcount
 go -C test/oldclient build -o /dev/null . # not later, beside API servers that need the cores

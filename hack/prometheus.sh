@@ -37,7 +37,7 @@ fi
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
 echo "building kuberelay (a first build compiles client-go: 1 to 3 minutes)"
-go build -pgo=off -ldflags=-w -o "$built/kuberelay" ./cmd/kuberelay
+go build -ldflags=-w -o "$built/kuberelay" ./cmd/kuberelay
 if [ "${1-}" = incidents ]; then
 	go -C test/lab build -ldflags=-w -o "$built/incidents" ./cmd/incidents
 	"$built/incidents" -kuberelay "$built/kuberelay" "${@:2}"

@@ -26,7 +26,7 @@ done
 export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 
 # make lint runs go vet. The bash of macOS takes an empty array for an unset one.
-gotest() { go test -json -vet=off -pgo=off -timeout=30m "$@" ${flags[@]+"${flags[@]}"}; }
+gotest() { go test -json -vet=off -timeout=30m "$@" ${flags[@]+"${flags[@]}"}; }
 
 # go test starts packages in the order of its arguments. These take longest, and start
 # first so that the run does not end with one package waiting alone.

@@ -3,7 +3,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source hack/tools.sh
-export GOFLAGS="-pgo=off ${GOFLAGS:-}" # with the profile, every dependency would be compiled once more
 
 if ! have wine wine wine64 || ! have x86_64-w64-mingw32-ld binutils-mingw-w64-x86-64; then
 	missing "the Windows build cannot be run without Wine (Debian: apt-get install wine wine64 binutils-mingw-w64-x86-64)"

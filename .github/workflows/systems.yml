@@ -47,7 +47,7 @@ jobs:
       with:
         go-version: ${{ matrix.go }}
         check-latest: true
-    - run: go build -pgo=off -o bin/kuberelay.exe ./cmd/kuberelay
+    - run: go build -o bin/kuberelay.exe ./cmd/kuberelay
     - run: go test -count=1 -v ./test/windows
       env:
         KUBERELAY_WINDOWS_BINARY: ${{ github.workspace }}\bin\kuberelay.exe

@@ -73,9 +73,9 @@ func exists(file string) bool {
 }
 
 func goBuild(ctx context.Context, dir, output, pkg string) error {
-	profile := "auto" // default.pgo, if there is one
-	if old := filepath.Join(dir, pkg, "release.pgo"); exists(old) {
-		profile = old // its name up to v0.2.0
+	profile := "auto" // v0.3.0 to v0.8.0 have a default.pgo
+	if release := filepath.Join(pkg, "release.pgo"); exists(filepath.Join(dir, release)) {
+		profile = release
 	}
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-pgo="+profile, "-o", output, pkg)
 	cmd.Dir = dir

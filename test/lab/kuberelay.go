@@ -11,13 +11,13 @@ import (
 )
 
 // BuildKuberelay compiles this source tree's kuberelay to the absolute path output, with additional go build
-// flags. It omits the PGO profile, to reuse cached packages, and DWARF, which is much of the linker's work.
+// flags. It omits DWARF, which is much of the linker's work.
 func BuildKuberelay(ctx context.Context, output string, flags ...string) error {
 	source, err := sourceDir()
 	if err != nil {
 		return err
 	}
-	args := append([]string{"build", "-pgo=off", "-ldflags=-w", "-o", output}, flags...)
+	args := append([]string{"build", "-ldflags=-w", "-o", output}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, "./cmd/kuberelay")...)
 	cmd.Dir = filepath.Join(source, "..", "..")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -78,7 +78,7 @@ const program = "github.com/kuberelay/kuberelay/cmd/kuberelay"
 // build builds the program, with the race detector where there is the C compiler that
 // it needs.
 func build(ctx context.Context, output string) error {
-	args := []string{"build", "-pgo=off", "-ldflags=-w", "-o", output, program}
+	args := []string{"build", "-ldflags=-w", "-o", output, program}
 	cmd := exec.CommandContext(ctx, "go", "env", "CC")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1")
 	compiler, err := cmd.Output()

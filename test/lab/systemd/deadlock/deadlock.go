@@ -54,7 +54,7 @@ func Build(ctx context.Context, root, dir string, args ...string) error {
 	if err := os.WriteFile(dir+"/overlay.json", overlay, 0o600); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", append([]string{"build", "-pgo=off", "-overlay=" + dir + "/overlay.json"}, args...)...)
+	cmd := exec.CommandContext(ctx, "go", append([]string{"build", "-overlay=" + dir + "/overlay.json"}, args...)...)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("the planted deadlocks do not compile: %w\n%s", err, out)

@@ -31,7 +31,7 @@ func newLogin(t *testing.T) *login {
 	t.Cleanup(func() { must(t, os.RemoveAll(l.root)) })
 	must(t, os.Chmod(l.root, 0o755))
 	l.home, l.bin = filepath.Join(l.root, "home"), filepath.Join(l.root, odd)
-	if out, err := exec.Command("go", "-C", "../../../..", "build", "-pgo=off", "-o", filepath.Join(l.bin, "kuberelay"), "./cmd/kuberelay").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "-C", "../../../..", "build", "-o", filepath.Join(l.bin, "kuberelay"), "./cmd/kuberelay").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
 	l.cluster, err = lab.Start(t.Context(), lab.Options{Servers: 1, Nodes: 1})

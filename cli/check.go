@@ -97,7 +97,7 @@ func check(s streams, file string, fileOnly bool) error {
 		load = readShared
 	}
 	cfg, err := load(file)
-	if found, ok := errors.AsType[config.Problems](err); ok {
+	if found, ok := errors.AsType[strictyaml.Problems](err); ok {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
 		}

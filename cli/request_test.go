@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // requesting is a daemon with bob, whose kubeconfig it returns: he can request everything.
@@ -101,7 +101,7 @@ func TestARequestAndItsApproval(t *testing.T) {
 }
 
 func TestWhyARequestNoLongerWaits(t *testing.T) {
-	for want, now := range map[string]proxy.GrantState{
+	for want, now := range map[string]admission.GrantState{
 		"request a was replaced by request b": {Request: "b"},
 		"request a was refused":               {Denied: "a"},
 		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},

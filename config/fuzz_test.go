@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Any file is either refused, with a line for each problem, or means the same
@@ -22,7 +24,7 @@ func FuzzConfiguration(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		first, err := Parse(data, "c.yaml")
 		if err != nil {
-			problems, ok := errors.AsType[Problems](err)
+			problems, ok := errors.AsType[strictyaml.Problems](err)
 			if !ok {
 				t.Fatalf("error %v, want Problems", err)
 			}

@@ -78,8 +78,3 @@ func textHashes(text []byte) map[string]string {
 	}
 	return all
 }
-
-// SectionHashes calls the method of the same name.
-//
-// Deprecated: Use [Configuration.SectionHashes].
-func SectionHashes(c *Configuration) map[string]string { return c.SectionHashes() }

@@ -102,19 +102,19 @@ func readHost(hostFile, configPath string, withFiles bool) (*Host, error) {
 	}
 	data, err := strictyaml.ReadFile(h.Path)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, Problems{{File: configPath, Path: "hostFile", Err: fileperm.DeniedPublic(h.Path, err)}}
+		return nil, strictyaml.Problems{{File: configPath, Path: "hostFile", Err: fileperm.DeniedPublic(h.Path, err)}}
 	}
 	if err != nil {
-		return nil, Problems{{File: configPath, Path: "hostFile",
+		return nil, strictyaml.Problems{{File: configPath, Path: "hostFile",
 			Err: fmt.Errorf("%w: kuberelay init --host and kuberelay join write it; keep it beside a copy of the configuration, or check the copy with kuberelay check --file-only", err)}}
 	}
 	if withFiles {
 		if data, err = read(h.Path); err != nil {
-			return nil, Problems{{File: h.Path, Err: err}}
+			return nil, strictyaml.Problems{{File: h.Path, Err: err}}
 		}
 	}
 	document, err := strictyaml.Decode(data, h)
-	found, _ := errors.AsType[Problems](err)
+	found, _ := errors.AsType[strictyaml.Problems](err)
 	if err == nil {
 		found = h.validate()
 		for _, p := range found {
@@ -132,7 +132,7 @@ var plainPath = regexp.MustCompile(`^(/[-\w.@+=~]+)+$`)
 
 // validate checks the host file. Its values are substituted into the configuration's text, so they
 // must not contain YAML syntax.
-func (h *Host) validate() Problems {
+func (h *Host) validate() strictyaml.Problems {
 	var p problems
 	check := func(field, name, address string) {
 		if ip, err := netip.ParseAddr(name); (err != nil || ip.Zone() != "") && wire.CheckName(name) != nil {
@@ -156,7 +156,7 @@ func (h *Host) validate() Problems {
 					shorten(d.From), shorten(d.To)))
 		}
 	}
-	return Problems(p)
+	return strictyaml.Problems(p)
 }
 
 // complete adds the host's node name and peers to a gossip section. h may be nil.

@@ -60,7 +60,7 @@ func Load(path string) (*Configuration, error) { return loadWith(path) }
 func loadWith(path string, more ...func(*Configuration, *problems)) (*Configuration, error) {
 	data, err := read(path)
 	if err != nil {
-		return nil, Problems{{File: path, Err: err}}
+		return nil, strictyaml.Problems{{File: path, Err: err}}
 	}
 	return parse(data, path, readHost, true, more...)
 }
@@ -135,13 +135,13 @@ func parse(
 			host.sections = textHashes(data)
 		}
 	}
-	var found Problems
+	var found strictyaml.Problems
 	if err != nil && !errors.As(err, &found) {
 		return nil, err
 	}
 	if document.Has("") { // the file is valid YAML
 		if other := file.checkVersion(document); other != nil {
-			found = Problems{other}
+			found = strictyaml.Problems{other}
 		} else {
 			found = append(found, file.check(document, found, withFiles, more)...)
 		}
@@ -160,8 +160,8 @@ func parse(
 // check completes the configuration and returns the problems with its values,
 // except those that follow from problems found before.
 func (f *File) check(
-	document *strictyaml.Document, before Problems, withFiles bool, more []func(*Configuration, *problems),
-) Problems {
+	document *strictyaml.Document, before strictyaml.Problems, withFiles bool, more []func(*Configuration, *problems),
+) strictyaml.Problems {
 	var p problems
 	if f.Kind != Kind {
 		p.add("kind", fmt.Errorf("%q: want %s", f.Kind, Kind))
@@ -200,7 +200,7 @@ func (f *File) checkVersion(document *strictyaml.Document) *strictyaml.Problem {
 
 // without drops the problems that follow from the decoding errors in before: problems with a field
 // that could not be decoded, or with its parents or children.
-func (p problems) without(before Problems) Problems {
+func (p problems) without(before strictyaml.Problems) strictyaml.Problems {
 	undecoded, ancestors := make(map[string]bool), make(map[string]bool)
 	for _, b := range before {
 		undecoded[b.Path] = true
@@ -222,7 +222,7 @@ func (p problems) without(before Problems) Problems {
 		}
 		return false
 	}
-	return slices.DeleteFunc(Problems(p), func(problem *strictyaml.Problem) bool { return follows(problem.Path) })
+	return slices.DeleteFunc(strictyaml.Problems(p), func(problem *strictyaml.Problem) bool { return follows(problem.Path) })
 }
 
 // parent returns the path of the enclosing field, "" at the top.

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -240,7 +241,7 @@ func TestUnreadableFile(t *testing.T) {
 		directory:           directory + ": cannot be read: is a directory",
 	} {
 		_, err := Load(path)
-		var problems Problems
+		var problems strictyaml.Problems
 		if text(err) != want || !errors.As(err, &problems) {
 			t.Errorf("Load() = %v, want the problem %s", err, want)
 		}

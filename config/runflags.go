@@ -169,7 +169,7 @@ func readRules(path string) ([]policy.Rule, error) {
 	var read policy.Config
 	document, err := strictyaml.Decode(data, &read)
 	var found problems
-	if !errors.As(err, (*Problems)(&found)) {
+	if !errors.As(err, (*strictyaml.Problems)(&found)) {
 		read.Name = cmp.Or(read.Name, RunName)
 		(&Configuration{Policies: []policy.Config{read}}).validatePolicies(&found)
 		for _, problem := range found {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 func TestWhatKeepsServeFromStarting(t *testing.T) {
@@ -31,7 +33,7 @@ func TestWhatKeepsServeFromStarting(t *testing.T) {
 		got = append(got, problem.Path)
 	}
 	if want := "stateFile recording.directory admin.controlSocket listeners[2].address listeners[3].address"; strings.Join(got, " ") != want {
-		t.Errorf("problems:\n%v\nwant those of %s", Problems(p), want)
+		t.Errorf("problems:\n%v\nwant those of %s", strictyaml.Problems(p), want)
 	}
 }
 

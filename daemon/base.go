@@ -11,10 +11,10 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // base is the state that all components of a daemon share. It refers to no component.
@@ -28,7 +28,7 @@ type base struct {
 	events  admin.Events
 	pulse   stall.Monitor // watches everything that could get stuck
 
-	registry proxy.Registry             // the requests in flight
+	registry admission.Registry         // the requests in flight
 	current  atomic.Pointer[generation] // only the reloader stores it
 }
 

@@ -20,24 +20,24 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/signingkey"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // clients handles authentication and authorization on shared listeners. It holds the state that outlives a
-// reload, and builds each generation's [proxy.Access] from that state.
+// reload, and builds each generation's [admission.Access] from that state.
 type clients struct {
 	*base
-	access atomic.Pointer[proxy.Access] // the current access rules; only the enforcer stores them
+	access atomic.Pointer[admission.Access] // the current access rules; only the enforcer stores them
 
 	now      func() time.Time // the clock for verifying client credentials
 	minter   *identify.Minter
 	issuers  *identify.Issuers
 	users    *identify.Users
-	counts   proxy.Counts
+	counts   admission.Counts
 	refusals credcheck.Monitor // tracks which of the grants' credentials the clusters refuse
 	shells   *recording.Recorder
 }

@@ -10,11 +10,10 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // newAccess compiles the policies, clients and grants of a generation's configuration.
-func (cs *clients) newAccess(g *generation) (a proxy.Access, err error) {
+func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 	policies := make(map[string]*policy.Policy, len(g.config.Policies))
 	for _, c := range g.config.Policies {
 		compiled, err := policy.Compile(c)
@@ -23,8 +22,8 @@ func (cs *clients) newAccess(g *generation) (a proxy.Access, err error) {
 		}
 		policies[c.Name] = compiled
 	}
-	a = proxy.Access{
-		Clients:   make(map[string]*proxy.Client, len(g.config.Clients)),
+	a = admission.Access{
+		Clients:   make(map[string]*admission.Client, len(g.config.Clients)),
 		Listeners: make(map[string]identify.Accepted),
 		Audit:     g.audit,
 		Shells:    cs.shells,
@@ -54,10 +53,10 @@ func (cs *clients) newAccess(g *generation) (a proxy.Access, err error) {
 	return a, nil
 }
 
-func (cs *clients) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*proxy.Client, error) {
+func (cs *clients) newClient(g *generation, c *config.Client, policies map[string]*policy.Policy) (*admission.Client, error) {
 	count := cs.counts.Of(c.Name, c.Limits)
-	client := &proxy.Client{
-		Name: c.Name, Grants: make(map[string]*proxy.Grant, len(c.Grants)),
+	client := &admission.Client{
+		Name: c.Name, Grants: make(map[string]*admission.Grant, len(c.Grants)),
 		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus, Allowed: header.Allowed(c.AllowImpersonation),
 	}
 	for i := range c.Grants {
@@ -65,23 +64,23 @@ func (cs *clients) newClient(g *generation, c *config.Client, policies map[strin
 		if err != nil {
 			return nil, err
 		}
-		grant := &proxy.Grant{Terms: terms}
+		grant := &admission.Grant{Terms: terms}
 		if c.Grants[i].OnRequest == nil {
 			client.Grants[terms.Cluster.Name] = grant
 			continue
 		}
 		if client.OnRequest == nil {
-			client.OnRequest = make(map[string][]*proxy.Grant)
+			client.OnRequest = make(map[string][]*admission.Grant)
 		}
 		client.OnRequest[terms.Cluster.Name] = append(client.OnRequest[terms.Cluster.Name], grant)
 	}
 	if c.People != nil {
-		client.People = proxy.NewPeople(client, &cs.counts, c.Limits)
+		client.People = admission.NewPeople(client, &cs.counts, c.Limits)
 	}
 	return client, nil
 }
 
-func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t proxy.Terms, err error) {
+func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t admission.Terms, err error) {
 	cluster, credential, rules := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
 	switch {
 	case cluster == nil:
@@ -91,7 +90,7 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 	case rules == nil:
 		return t, fmt.Errorf("there is no policy %q", c.Policy)
 	}
-	t = proxy.Terms{
+	t = admission.Terms{
 		Cluster: cluster.Route(), Policy: c.ListNamespaces.Apply(rules),
 		PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice,
 	}
@@ -103,7 +102,7 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 		t.Credential, t.Caller = c.Credential, credential.config.Caller
 	}
 	if c.Impersonate.ForPeople() {
-		t.People = &proxy.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
+		t.People = &admission.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}
 		return t, nil
 	}
 	if t.As, err = c.Impersonate.As(); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // generation has the parts that were built from one configuration. It is immutable once it is in
@@ -28,7 +28,7 @@ type generation struct {
 	credentials map[string]*credential
 	listeners   []*frontend.Listener
 	audit       *audit.Log
-	access      proxy.Access // as built, without the decisions that the enforcer adds
+	access      admission.Access // as built, without the decisions that the enforcer adds
 
 	fresh   fresh             // the new parts
 	updates []update          // for the listeners that were kept

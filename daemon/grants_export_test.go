@@ -9,7 +9,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // ApproveAs approves a request as an operator whom the system does not have: tests run as one
@@ -29,8 +29,8 @@ func (d *Daemon) ApproveBy(request string, by admin.Operator) error {
 func (d *Daemon) Unsent() []gossip.Intent { return d.decisions.store.Snapshot().Pending }
 
 // RequestAs requests a client's only grant at a cluster.
-func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (proxy.GrantState, error) {
-	return d.decisions.grants.RequestGrant(ctx, client, cluster, proxy.GrantRequest{Reason: "x"})
+func (d *Daemon) RequestAs(ctx context.Context, client, cluster string) (admission.GrantState, error) {
+	return d.decisions.grants.RequestGrant(ctx, client, cluster, admission.GrantRequest{Reason: "x"})
 }
 
 // Order revokes or lifts as the processes of users do.

@@ -17,9 +17,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/quota"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // host is this daemon as one host of an installation: it gossips with the peers, relays for them, and
@@ -81,7 +81,7 @@ var (
 // start opens the relay and joins the peers. It also starts the loop that ends obsolete streams, which
 // their clients have reopened here or on a peer. With shareLimits, the clients' usage counts are shared
 // with the peers.
-func (h *host) start(ctx context.Context, counts *proxy.Counts) error {
+func (h *host) start(ctx context.Context, counts *admission.Counts) error {
 	h.startRelay()
 	h.enforcer.UpdatePeers()
 	h.advertise()

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -83,11 +84,11 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 var mintedFor = "10m"
 
 // sharedOptions returns the admission settings of a listener that identifies its clients.
-func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener) *proxy.SharedOptions {
-	s := &proxy.SharedOptions{
+func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener) *admission.SharedOptions {
+	s := &admission.SharedOptions{
 		Access:  &f.clients.access,
 		Cluster: c.Cluster,
-		Hosts:   proxy.DefaultHosts(c.Address),
+		Hosts:   admission.DefaultHosts(c.Address),
 		Peer:    frontend.PeerOf,
 
 		GraphicalClients: c.GraphicalClients,
@@ -99,7 +100,7 @@ func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener
 		s.Stale = at.Stale
 	}
 	if len(c.Hosts) > 0 {
-		s.Hosts = proxy.CleanHosts(c.Hosts)
+		s.Hosts = admission.CleanHosts(c.Hosts)
 	}
 	f.addHosts(s, c)
 	if slices.Contains(c.Identify, identify.UID) { // only connections to a Unix socket have a uid
@@ -132,10 +133,10 @@ func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, 
 }
 
 // addHosts lets a shared listener tell its clients about this host and the others, and how people log in.
-func (f *listenerFactory) addHosts(s *proxy.SharedOptions, c config.Listener) {
+func (f *listenerFactory) addHosts(s *admission.SharedOptions, c config.Listener) {
 	own := ""
 	if u, err := hosts.ParseURL(c.AdvertiseURL); err == nil {
-		own, s.Hosts = u.String(), append(s.Hosts, proxy.CleanHosts([]string{u.Hostname()})...)
+		own, s.Hosts = u.String(), append(s.Hosts, admission.CleanHosts([]string{u.Hostname()})...)
 	}
 	if name := hosts.SharedHost(c.SharedName); name != "" {
 		s.Hosts = append(s.Hosts, name)

@@ -11,8 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/daemon/traffic"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // statusReporter collects the status of the other parts, for the status document and the metrics.
@@ -202,11 +202,11 @@ func (r *statusReporter) connections() map[string]admin.Connections {
 	return all
 }
 
-func clientsOf(a *proxy.Access) []admin.ClientStatus {
+func clientsOf(a *admission.Access) []admin.ClientStatus {
 	now := time.Now()
 	clients := make([]admin.ClientStatus, 0, len(a.Clients))
 	listed := make(map[string]bool, len(a.Clients))
-	add := func(c *proxy.Client) {
+	add := func(c *admission.Client) {
 		listed[c.Name] = true
 		u := c.Limiter.Usage()
 		s := admin.ClientStatus{
@@ -234,7 +234,7 @@ func clientsOf(a *proxy.Access) []admin.ClientStatus {
 	return clients
 }
 
-func inFlight(r *proxy.Registry) admin.InFlightStatus {
+func inFlight(r *admission.Registry) admin.InFlightStatus {
 	counts := r.Counts()
 	return admin.InFlightStatus{
 		Requests: int64(counts[""]), Watches: int64(counts["watch"]),

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -113,7 +113,7 @@ func within(ctx context.Context, limit time.Duration, f func(context.Context)) {
 }
 
 // awaitIdle waits until no request is in flight.
-func awaitIdle(ctx context.Context, r *proxy.Registry) error {
+func awaitIdle(ctx context.Context, r *admission.Registry) error {
 	var n int
 	if poll(ctx, 10*time.Millisecond, func() bool { n = r.Len(); return n == 0 }) {
 		return nil

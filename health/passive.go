@@ -21,7 +21,7 @@ const (
 // Refused, Unreachable, Unresolved, Reset and Timeout trigger a probe, and together count as one
 // failure until that probe ends. ShuttingDown marks the target DEGRADED immediately, and Certificate
 // marks it MISCONFIGURED. Pass is equivalent to [Group.ObservePass]. Other kinds only trigger a probe.
-func (g *Group) Observe(id string, o Observation) { g.observe(id, o, "") }
+func (g *Group) Observe(id string, o ResultKind) { g.observe(id, o, "") }
 
 // ObserveError classifies a request's error and reports it like [Group.Observe], with a reason that
 // describes the error. A nil error is a Pass.
@@ -46,7 +46,7 @@ func (g *Group) ObserveAlive(id string, now int64) {
 	}
 }
 
-func (g *Group) observe(id string, o Observation, reason string) {
+func (g *Group) observe(id string, o ResultKind, reason string) {
 	w := g.targetSet.Load().byID[id]
 	switch {
 	case w == nil || o >= resultKinds:
@@ -164,7 +164,7 @@ func (w *worker) processInbox() bool {
 // acceptObservation reports whether an observation counts as a sample, and makes the next probe
 // reconnect after a connection error. At most one failure counts towards DOWN between two probes,
 // because a single network error can fail many concurrent requests.
-func (w *worker) acceptObservation(kind Observation, now time.Time) bool {
+func (w *worker) acceptObservation(kind ResultKind, now time.Time) bool {
 	switch kind {
 	case ShuttingDown:
 		return true

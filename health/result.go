@@ -73,10 +73,6 @@ func (k ResultKind) isTimeout() bool { return k == Timeout || k == ConnectTimeou
 // isUnanswered reports whether k is a timeout, or a packet that has not reached the server.
 func (k ResultKind) isUnanswered() bool { return k.isTimeout() || k == Unreachable }
 
-// Observation is the outcome of a client request: Pass, Refused, Unreachable, Reset, Timeout,
-// ShuttingDown or Certificate.
-type Observation = ResultKind
-
 // Result is the outcome of one probe.
 type Result struct {
 	Kind ResultKind

@@ -21,7 +21,7 @@ func becomes(when string, server behaviour) event {
 }
 
 // observes reports a passive observation of a target.
-func observes(when string, o Observation) event {
+func observes(when string, o ResultKind) event {
 	at, id := parseWhen(when)
 	return event{at, func(b *harness) { b.group.Observe(id, o) }}
 }

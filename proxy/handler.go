@@ -25,9 +25,9 @@ type Options struct {
 	Listener string
 	// Cluster is the cluster to which a single listener forwards. It is required for a single
 	// listener.
-	Cluster *Cluster
+	Cluster *forward.Cluster
 	// Registry gets the listener's requests; all listeners share one. Required.
-	Registry *Registry
+	Registry *admission.Registry
 	// Owner identifies the listener's address across reloads: see
 	// [flight.Anonymous]. It is compared with ==.
 	Owner any
@@ -52,7 +52,7 @@ type Options struct {
 	AppendServerPath bool
 	// Shared makes the listener a shared one. Cluster, Filter, APIPrefix, Static and
 	// AppendServerPath are then ignored.
-	Shared *SharedOptions
+	Shared *admission.SharedOptions
 	// KeepAlive is the TCP keep-alive period of upgraded connections. Zero keeps the default, and a
 	// negative value disables keep-alives.
 	KeepAlive time.Duration

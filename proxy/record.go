@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/target"
 )
@@ -29,9 +30,9 @@ type Record struct {
 	UserAgent         string
 	Err               error // why kuberelay responded itself, or why the response was cut short
 
-	Caller      *Caller            // nil on a single listener
+	Caller      *admission.Caller  // nil on a single listener
 	CloseReason flight.CloseReason // who ended the request early; empty if nobody did
-	Refused     Refused            // why the request was not sent although it was admitted
+	Refused     forward.Refused    // why the request was not sent although it was admitted
 }
 
 // Recorder records requests. Its methods are called on the requests'
@@ -42,13 +43,13 @@ type Recorder interface {
 	Begin(cluster, kind string)
 	End(kind string, r *Record)
 	// Denied records a request that admission refused.
-	Denied(r *http.Request, d Denial)
+	Denied(r *http.Request, d admission.Denial)
 }
 
 // observer passes a listener's requests to its [Recorder] and its [Tracing].
 type observer struct{ *Options }
 
-func (o observer) Denied(r *http.Request, d Denial) { o.Recorder.Denied(r, d) }
+func (o observer) Denied(r *http.Request, d admission.Denial) { o.Recorder.Denied(r, d) }
 
 func (o observer) Begin(r *admission.Request) {
 	o.Recorder.Begin(r.Cluster.Name, r.StreamKind())

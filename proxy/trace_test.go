@@ -28,7 +28,7 @@ func traced(method, path string) *admission.Request {
 	r.URL.Path = path
 	return &admission.Request{Request: forward.Request{
 		HTTP: r, Start: time.Now(), AuditID: "00000000-0000-0000-0000-000000000000",
-		Cluster: &Cluster{Name: "test", Groups: apigroups.New()}, Target: target.Parse(method, path, ""),
+		Cluster: &forward.Cluster{Name: "test", Groups: apigroups.New()}, Target: target.Parse(method, path, ""),
 	}}
 }
 
@@ -174,6 +174,6 @@ func TestAPropagatorReadsAndWritesTheFieldsOfARequest(t *testing.T) {
 // discard is a Recorder that keeps nothing.
 type discard struct{}
 
-func (discard) Begin(string, string)         {}
-func (discard) End(string, *Record)          {}
-func (discard) Denied(*http.Request, Denial) {}
+func (discard) Begin(string, string)                   {}
+func (discard) End(string, *Record)                    {}
+func (discard) Denied(*http.Request, admission.Denial) {}

@@ -7,13 +7,13 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Cluster is the view of a cluster that passthrough connections use.
 type Cluster struct {
-	Route *proxy.Cluster
+	Route *forward.Cluster
 	// Members returns the members of the cluster's pool.
 	Members func() []Member
 	// Dial opens a TCP connection to a member by its route, and tells the health checks of a failure.

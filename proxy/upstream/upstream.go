@@ -50,9 +50,6 @@ type Options struct {
 	Evidence silence.Source
 }
 
-// Silence tracks whether an overdue read waits for a slow server or on a dead connection.
-type Silence = silence.Reads
-
 // Upstream is one API server and the connections to it. It keeps separate connections for the
 // cluster's own credential, for credentials without a client certificate, and for each client
 // certificate.
@@ -68,7 +65,7 @@ type Upstream struct {
 	// Path is the path of URL, escaped and without a trailing slash.
 	Path string
 	// Silence says whether a late read is worth a new connection.
-	Silence Silence
+	Silence silence.Reads
 
 	failed  atomic.Pointer[string] // the client whose request failed last
 	patient atomic.Bool

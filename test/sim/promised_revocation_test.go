@@ -9,7 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // SECURITY.md: "Failover does not bypass a revocation." The hosts are partitioned, so the other one
@@ -90,7 +90,7 @@ func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
 
 // postGrants makes or ends the client's access request at a host.
 func (s *stage) postGrants(host *relay, body string) {
-	r, _ := http.NewRequest(http.MethodPost, host.url()+proxy.GrantsPath, strings.NewReader(body))
+	r, _ := http.NewRequest(http.MethodPost, host.url()+admission.GrantsPath, strings.NewReader(body))
 	r.Header.Set("Authorization", "Bearer "+tokenOf(clientName(0)))
 	r.Close = true
 	resp, err := s.http.Do(r)

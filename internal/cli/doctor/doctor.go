@@ -104,7 +104,7 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 		return f.list, cfg
 	}
 	const do = "correct it, then run kuberelay check"
-	if problems, ok := errors.AsType[config.Problems](err); ok {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		for _, p := range problems {
 			f.fail("configuration", do, "%v", p)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // edit returns the text of a configuration with the cluster, its credential, listener and grants.
@@ -30,7 +31,7 @@ func (r *AddedCluster) edit(
 		return nil, err
 	}
 	r.Configuration, err = config.Parse(text, r.Config)
-	if problems, ok := errors.AsType[config.Problems](err); ok {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		return nil, fmt.Errorf("the cluster %q would make the configuration invalid, so nothing was changed: %s: %w",
 			o.Name, problems[0].Path, problems[0].Err)
 	}

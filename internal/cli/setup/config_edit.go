@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // configEdit is a configuration file while a command changes it. Other commands wait until unlock is called.
@@ -43,7 +44,7 @@ func (e *configEdit) result() (replacement, *config.Configuration, error) {
 		return replacement{}, nil, err
 	}
 	cfg, err := config.Parse(text, e.path)
-	if problems, ok := errors.AsType[config.Problems](err); ok {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		err = e.invalid(fmt.Errorf("%s: %w", problems[0].Path, problems[0].Err))
 	}
 	return replacement{e.path, text}, cfg, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // RemovedCluster says what was removed.
@@ -45,7 +46,7 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 		return r, err
 	}
 	r.Configuration, err = config.Parse(text, r.Config)
-	if problems, ok := errors.AsType[config.Problems](err); ok {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		err = fmt.Errorf("the configuration still needs the cluster %s, so nothing was changed: %s: %w. Change that in %s first",
 			o.Name, problems[0].Path, problems[0].Err, r.Config)
 	}

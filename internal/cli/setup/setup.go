@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // Options say what to set up.
@@ -187,7 +188,7 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 		return nil, nil, err
 	}
 	cfg, err := config.Parse(text, r.Config)
-	if problems, ok := errors.AsType[config.Problems](err); ok {
+	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		if problems[0].Path == "admin.metricsAddress" {
 			return nil, nil, fmt.Errorf("--metrics-address makes an invalid configuration: %w", problems[0])
 		}

@@ -21,7 +21,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -147,7 +146,7 @@ type Cluster struct {
 	unresponsiveLog logthrottle.Throttle // rate-limits logUnresponsive
 	mismatchLog     logthrottle.Throttle // rate-limits onMismatch
 
-	route  *proxy.Cluster
+	route  *forward.Cluster
 	usage  usage
 	status stall.Query[admin.ClusterStatus]
 	tasks  tasks
@@ -260,7 +259,7 @@ func (c *Cluster) ServerURL() string { return c.kubeconfig.Endpoint().URL.String
 
 // Route returns the data path's view of the cluster. The value stays the same for the cluster's
 // whole life.
-func (c *Cluster) Route() *proxy.Cluster { return c.route }
+func (c *Cluster) Route() *forward.Cluster { return c.route }
 
 var (
 	watchingKubeconfig = guard.At("kubeconfig watch")

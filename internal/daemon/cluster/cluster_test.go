@@ -12,8 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 func TestAServerThatFailsAndComesBack(t *testing.T) {
@@ -153,8 +153,8 @@ func TestPassiveHealthChecksChangeTheState(t *testing.T) {
 	id := all[0].Addr
 	c.awaitState(id, "READY")
 	hooks := c.route.Hooks
-	for _, o := range []proxy.Observation{
-		proxy.ObservePass, proxy.ObserveNothing, proxy.ObserveReset, proxy.ObserveTimeout,
+	for _, o := range []forward.Observation{
+		forward.ObservePass, forward.ObserveNothing, forward.ObserveReset, forward.ObserveTimeout,
 	} {
 		hooks.Observe(id, o, nil)
 	}
@@ -167,11 +167,11 @@ func TestPassiveHealthChecksChangeTheState(t *testing.T) {
 		return c.logs.FilterMessage("API server is SUSPECT").Len() > 0
 	})
 	all[0].Down()
-	hooks.Observe(id, proxy.ObserveRefused, errors.New("connection refused"))
+	hooks.Observe(id, forward.ObserveRefused, errors.New("connection refused"))
 	c.awaitState(id, "DOWN")
 	all[0].Up()
 	c.awaitState(id, "READY")
-	hooks.Observe(id, proxy.ObserveShuttingDown, nil)
+	hooks.Observe(id, forward.ObserveShuttingDown, nil)
 	c.awaitState(id, "DEGRADED")
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/hedge"
 	"github.com/kuberelay/kuberelay/proxy/share"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -24,9 +24,9 @@ import (
 const holdWindow = 10 * time.Second
 
 // newRoute makes the data path's view of a cluster.
-func newRoute(c *Cluster) *proxy.Cluster {
+func newRoute(c *Cluster) *forward.Cluster {
 	name := c.name
-	return &proxy.Cluster{
+	return &forward.Cluster{
 		Name:        name,
 		Pool:        c.pool,
 		Credentials: c.kubeconfig,
@@ -43,7 +43,7 @@ func newRoute(c *Cluster) *proxy.Cluster {
 		Mark: hosts.NewMark(),
 
 		ReadyServers: c.readyServers,
-		Hooks: proxy.Hooks{
+		Hooks: forward.Hooks{
 			Observe:    c.observe,
 			Arrive:     c.usage.onRequest,
 			Use:        c.usage.onAttempt,
@@ -67,40 +67,40 @@ func newRoute(c *Cluster) *proxy.Cluster {
 	}
 }
 
-// readyServers implements [proxy.Cluster.ReadyServers].
-func (c *Cluster) readyServers() (ready []proxy.ReadyServer) {
+// readyServers implements [forward.Cluster.ReadyServers].
+func (c *Cluster) readyServers() (ready []forward.ReadyServer) {
 	for _, s := range c.activeServers() {
 		if m := c.member(s.ID); m != nil && s.State == health.Ready {
-			ready = append(ready, proxy.ReadyServer{Upstream: m.upstream, Restarts: int(m.restarts.Load())})
+			ready = append(ready, forward.ReadyServer{Upstream: m.upstream, Restarts: int(m.restarts.Load())})
 		}
 	}
 	return ready
 }
 
 // observe is the passive health check: it reports the outcome of a request to the health group.
-func (c *Cluster) observe(id string, o proxy.Observation, err error) {
+func (c *Cluster) observe(id string, o forward.Observation, err error) {
 	switch o {
-	case proxy.ObservePass:
+	case forward.ObservePass:
 		c.group.ObservePass(id, time.Now().UnixNano())
 		c.outage.end()
-	case proxy.ObserveAlive:
+	case forward.ObserveAlive:
 		c.group.ObserveAlive(id, time.Now().UnixNano())
 		c.outage.end()
-	case proxy.ObserveShuttingDown:
+	case forward.ObserveShuttingDown:
 		c.group.Observe(id, health.ShuttingDown)
-	case proxy.ObserveRefused, proxy.ObserveCertificate:
+	case forward.ObserveRefused, forward.ObserveCertificate:
 		c.group.ObserveError(id, err)
 		c.outage.begin()
-	case proxy.ObserveTimeout:
+	case forward.ObserveTimeout:
 		if !errors.Is(err, errAwaitsVerification) {
 			c.group.Observe(id, health.Timeout)
 		}
-	case proxy.ObserveReset:
+	case forward.ObserveReset:
 		c.group.Observe(id, health.Reset)
-	case proxy.ObserveDoubt:
+	case forward.ObserveDoubt:
 		c.usage.markUsed()
 		c.group.ProbeNow(id)
-	case proxy.ObserveNothing:
+	case forward.ObserveNothing:
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *Cluster) onMismatch(id string) {
 		Text: "returned the response to another request, which was discarded"})
 }
 
-// explainOutage implements [proxy.Hooks.Outlook]. It returns why no server is usable, whether the request
+// explainOutage implements [forward.Hooks.Outlook]. It returns why no server is usable, whether the request
 // should wait for one, and whether the client should retry. Neither helps if all servers are misconfigured,
 // or if the outage has lasted too long.
 func (c *Cluster) explainOutage(now time.Time) (why string, wait, retry bool) {
@@ -162,7 +162,7 @@ func isLongOutage(servers []health.Status, now time.Time) bool {
 // checkAliveTimeout is how long a request waits for a probe that may explain its failure.
 const checkAliveTimeout = 500 * time.Millisecond
 
-// checkAlive implements [proxy.Hooks.Examine]. After a failed request, it waits for a new probe of the
+// checkAlive implements [forward.Hooks.Examine]. After a failed request, it waits for a new probe of the
 // server, and reports whether the process is still running and whether it is starting up.
 func (c *Cluster) checkAlive(ctx context.Context, id string) (alive, starting bool) {
 	m := c.member(id)

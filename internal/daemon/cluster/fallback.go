@@ -23,7 +23,7 @@ import (
 // fallbackProbeAge is the age of a server's last probe at which a fallback triggers a new one.
 const fallbackProbeAge = 2 * time.Second
 
-// fallback implements [proxy.Hooks.LastTry]. It prefers a primary address that has an open connection, then
+// fallback implements [forward.Hooks.LastTry]. It prefers a primary address that has an open connection, then
 // a verified one, and otherwise returns the kubeconfig's server by name. There is no fallback while a route
 // through a peer may work.
 func (c *Cluster) fallback(tried []string) *upstream.Upstream {

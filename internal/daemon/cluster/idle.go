@@ -77,7 +77,7 @@ func (u *usage) setIdle(on bool) {
 	u.gate.Rest(on)
 }
 
-// onRequest implements [proxy.Hooks.Arrive]. It leaves idle mode, but only once there is a credential.
+// onRequest implements [forward.Hooks.Arrive]. It leaves idle mode, but only once there is a credential.
 // Without one, the probes could verify no address, and would back off while the user logs in.
 func (u *usage) onRequest(ctx context.Context) {
 	k := u.cluster.kubeconfig

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 func TestAClusterMovesTheWatchesOfAFrozenServer(t *testing.T) {
@@ -31,7 +31,7 @@ func TestARestartShowsInTheReadyServers(t *testing.T) {
 	c.await("no READY server", func() bool { return len(c.Route().ReadyServers()) == 0 })
 	all[0].Up()
 	c.await("a restart", func() bool {
-		return slices.ContainsFunc(c.Route().ReadyServers(), func(s proxy.ReadyServer) bool { return s.Restarts != before })
+		return slices.ContainsFunc(c.Route().ReadyServers(), func(s forward.ReadyServer) bool { return s.Restarts != before })
 	})
 }
 

@@ -51,7 +51,7 @@ func (u *usage) justWoken() bool {
 	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < time.Second
 }
 
-// onAttempt implements [proxy.Hooks.Use]. The first attempt after idle mode triggers a probe, because the
+// onAttempt implements [forward.Hooks.Use]. The first attempt after idle mode triggers a probe, because the
 // server's state may be hours old. It never waits.
 func (u *usage) onAttempt(_ context.Context, id string, _ bool) (waited bool) {
 	if !u.attempted.Load() {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -82,7 +82,7 @@ func (e *Enforcer) similar(name string) string {
 }
 
 // callers returns the sorted names of the recently active people of all clients.
-func callers(a *proxy.Access) (names []string) {
+func callers(a *admission.Access) (names []string) {
 	for _, c := range a.Clients {
 		if c.People != nil {
 			names = append(names, c.People.Callers()...)

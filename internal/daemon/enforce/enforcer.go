@@ -1,5 +1,5 @@
 // Package enforce puts decisions into effect on this host, whichever host has made them: it drains
-// API servers, publishes who may do what as a [proxy.Access], and ends the requests and streams
+// API servers, publishes who may do what as a [admission.Access], and ends the requests and streams
 // that are no longer allowed.
 //
 // It owns the lock on decisions. Packages grant and revocation check and record their decisions
@@ -23,15 +23,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // Options are the dependencies of an [Enforcer]. All except Pulse are required.
 type Options struct {
 	Store    *decision.Store
-	Access   *atomic.Pointer[proxy.Access] // only the enforcer stores to it
-	Registry *proxy.Registry
+	Access   *atomic.Pointer[admission.Access] // only the enforcer stores to it
+	Registry *admission.Registry
 	Users    *identify.Users
 	Metrics  *admin.Metrics
 	Log      *zap.Logger
@@ -44,7 +44,7 @@ type Grants interface {
 	// Configure sets the configuration that the next Refresh applies.
 	Configure(*config.Configuration)
 	// Refresh recomputes the grants, and returns the active ones.
-	Refresh() map[proxy.GrantName]proxy.Granted
+	Refresh() map[admission.GrantName]admission.Granted
 	// EndRevoked ends the grants that a new revocation concerns.
 	EndRevoked(name string)
 }
@@ -59,7 +59,7 @@ type Enforcer struct {
 
 	o Options
 	// deciding is the lock on decisions. It is held from reading the store until the change is in effect
-	// and sent to the peers, and while a proxy.Access is published. A reload takes its own lock first.
+	// and sent to the peers, and while a admission.Access is published. A reload takes its own lock first.
 	deciding *lock.Mutex
 	applied  decision.State  // guarded by deciding: the decisions that are in effect
 	clients  []config.Client // guarded by deciding: the clients in the current configuration
@@ -149,13 +149,13 @@ func (e *Enforcer) apply() {
 
 // publish adds the current revocations to the access rules, activates them, and ends the requests that they
 // do not allow. It returns the number of requests ended.
-func (e *Enforcer) publish(a *proxy.Access) (ended int) {
+func (e *Enforcer) publish(a *admission.Access) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
 	a.RevokedPeople = a.Directory.RevokedPeople(maps.Keys(a.Revoked))
 	e.o.Access.Store(a)
 	e.o.Metrics.Revoked(len(a.Revoked))
 	now := time.Now()
-	return e.o.Registry.Revoke(func(c *proxy.Caller) error { return a.Review(c, now) })
+	return e.o.Registry.Revoke(func(c *admission.Caller) error { return a.Review(c, now) })
 }
 
 // eventOf is the event about a decision that took effect or ended.

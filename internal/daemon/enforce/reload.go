@@ -5,13 +5,13 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // Adopt activates the access rules and clusters that were built from a configuration. Decisions and users'
 // UIDs may have changed during the build, so Adopt applies them again. It takes the access rules by value,
 // because other goroutines may be reading the original.
-func (e *Enforcer) Adopt(cfg *config.Configuration, a proxy.Access, clusters []*cluster.Cluster) {
+func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters []*cluster.Cluster) {
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	before := e.clusters.Swap(&clusters)

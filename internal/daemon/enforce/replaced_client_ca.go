@@ -3,7 +3,7 @@ package enforce
 import (
 	"crypto/x509"
 
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -12,7 +12,7 @@ var errClientCAReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Messag
 // EndCertificates ends the requests at a listener whose clients' certificates are no longer trusted. Call it after
 // the listener's client CAs have changed.
 func (e *Enforcer) EndCertificates(listener string, trusted func([]*x509.Certificate) bool) {
-	e.o.Registry.Revoke(func(c *proxy.Caller) error {
+	e.o.Registry.Revoke(func(c *admission.Caller) error {
 		if c.Listener != listener {
 			return nil
 		}

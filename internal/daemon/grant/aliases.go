@@ -10,13 +10,13 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // Aliases knows under which other names a client, a person or an approver can be revoked.
 type Aliases struct {
 	config *config.Configuration
-	access *proxy.Access
+	access *admission.Access
 	kept   []decision.Presented
 }
 

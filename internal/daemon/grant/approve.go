@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // Approve adds the approval of a user of the control socket to the request that has the ID.
@@ -46,7 +46,7 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 			if again = !slices.Equal(g.ApprovedBy, approvedBy); again { // somebody has approved meanwhile
 				return nil
 			}
-			t, _ := s.offers().find(g.Name)
+			t, _ := s.offers().find(g.GrantName)
 			if err := s.checkApproval(g, t.Approvals, by, earlier); err != nil {
 				return &admin.InvalidError{Err: err}
 			}
@@ -62,7 +62,7 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 func (s *Service) confirmed(ctx context.Context, status admin.GrantStatus, err error) (admin.GrantStatus, error) {
 	applied := err == nil || errors.Is(err, decision.ErrNotSaved) || errors.Is(err, peering.ErrNotSent)
 	if applied && s.o.Confirmed != nil {
-		name := Name{Client: status.Client, Cluster: status.Cluster, Policy: status.Policy}
+		name := decision.GrantName{Client: status.Client, Cluster: status.Cluster, Policy: status.Policy}
 		status.Hosts = s.o.Confirmed(ctx, name.Target())
 	}
 	return status, err
@@ -105,25 +105,25 @@ func (s *Service) Deny(ctx context.Context, id, reason string) (status admin.Gra
 			return err
 		}
 		status = s.operatorView(*g)
-		s.refusals.add(refusal{id, g.Name, reason})
-		return errors.Join(s.o.Store.EndGrant(g.Name), s.o.Commit())
+		s.refusals.add(refusal{id, g.GrantName, reason})
+		return errors.Join(s.o.Store.EndGrant(g.GrantName), s.o.Commit())
 	})
 	return s.confirmed(ctx, status, err)
 }
 
-// Decide implements [proxy.Approving].
-func (s *Service) Decide(ctx context.Context, by *identify.Identity, a proxy.Approval) (proxy.RequestState, error) {
+// Decide implements [admission.Approving].
+func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission.Approval) (admission.RequestState, error) {
 	// A caller who is not an approver must not learn whether the request exists.
 	unknown := forbidden("there is no such request of which %s is an approver: kuberelay requests lists them", by.Name())
-	if !slices.ContainsFunc(s.Requests(by), func(r proxy.RequestState) bool { return r.Request == a.Request }) {
-		return proxy.RequestState{}, unknown
+	if !slices.ContainsFunc(s.Requests(by), func(r admission.RequestState) bool { return r.Request == a.Request }) {
+		return admission.RequestState{}, unknown
 	}
 	if err := checkReason(a.Reason); err != nil {
-		return proxy.RequestState{}, err
+		return admission.RequestState{}, err
 	}
 	done, err := s.clientQueue.take(ctx, by.Name(), false)
 	if err != nil {
-		return proxy.RequestState{}, err
+		return admission.RequestState{}, err
 	}
 	defer done()
 	var status admin.GrantStatus
@@ -142,7 +142,7 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a proxy.App
 	case errors.As(err, new(*admin.InvalidError)):
 		err = forbidden("%v", err)
 	}
-	return proxy.RequestState(status), err
+	return admission.RequestState(status), err
 }
 
 // byID returns the pending or active grant that has the ID. A request that has lapsed since the

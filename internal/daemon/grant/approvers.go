@@ -64,7 +64,7 @@ type approvers struct {
 
 func (s *Service) approversOf(g *Grant) approvers {
 	client, _, _ := strings.Cut(g.Client, "/")
-	t, _ := s.offers().find(g.Name)
+	t, _ := s.offers().find(g.GrantName)
 	return approvers{client, t.Approvers, s.directory(), s.Aliases()}
 }
 

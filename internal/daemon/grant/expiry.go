@@ -64,11 +64,11 @@ func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Gra
 // does not bring them back. Only the grants that this host has decided end on the peers as well,
 // since this host's clock may be ahead. It reports whether there is anything to send to the peers.
 func (l *ledger) dropExpired(store *decision.Store, host string) (send bool) {
-	var own []Name
+	var own []decision.GrantName
 	var foreign []string
 	for _, g := range l.over {
 		if g.By == "" || g.By == host {
-			own = append(own, g.Name)
+			own = append(own, g.GrantName)
 		} else {
 			foreign = append(foreign, g.ID)
 		}

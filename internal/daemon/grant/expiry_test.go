@@ -24,7 +24,7 @@ func offering(maxFor time.Duration, approvals int) offers {
 
 func asked(client string) Grant {
 	return Grant{
-		ID: "id-" + client[max(0, len(client)-8):], Name: Name{Client: client, Cluster: "prod", Policy: "all"}, State: Pending, Reason: "why",
+		ID: "id-" + client[max(0, len(client)-8):], GrantName: decision.GrantName{Client: client, Cluster: "prod", Policy: "all"}, State: Pending, Reason: "why",
 		Wanted: time.Hour, Until: time.Now().Add(24 * time.Hour),
 	}
 }
@@ -74,7 +74,7 @@ func TestAGrantFromItsRequestToItsEnd(t *testing.T) {
 	if got := list(new(ledger).grants(s.Snapshot(), nil, at(0))); got != "" {
 		t.Errorf("where it is not configured: %q", got)
 	}
-	must(t, s.EndGrant(asked("dev/ann").Name))
+	must(t, s.EndGrant(asked("dev/ann").GrantName))
 	if got := list(new(ledger).grants(s.Snapshot(), configured, at(0))); got != "" {
 		t.Errorf("once it was ended: %q", got)
 	}

@@ -29,14 +29,11 @@ const (
 	Ended State = webhook.Ended
 )
 
-// Name identifies a requestable grant by client, cluster and policy.
-type Name = decision.GrantName
-
 // Grant is one request for temporary access.
 type Grant struct {
 	// ID is the same in all states of a request. The next request has another one.
 	ID string
-	Name
+	decision.GrantName
 	State  State
 	Reason string
 	// Since is when the grant was requested or, once it is active, when it became active.
@@ -109,8 +106,8 @@ func (g Grant) intent() gossip.Intent {
 }
 
 // fromIntent is the inverse of [Grant.intent].
-func fromIntent(i gossip.Intent, name Name) Grant {
-	g := Grant{ID: i.Request, Name: name, State: Active, Reason: i.Reason, Since: i.At, Until: i.Until, By: i.By}
+func fromIntent(i gossip.Intent, name decision.GrantName) Grant {
+	g := Grant{ID: i.Request, GrantName: name, State: Active, Reason: i.Reason, Since: i.At, Until: i.Until, By: i.By}
 	if i.Wanted != 0 {
 		g.State, g.Wanted = Pending, i.Wanted
 	}

@@ -102,7 +102,7 @@ func (s *Service) textOf(g Grant) string {
 		return fmt.Sprintf("has %s until %s, %s: %s", g.Policy, g.Until.UTC().Format(time.RFC3339), by, g.Reason)
 	case Denied:
 		text := fmt.Sprintf("request %s for policy %q is ", g.ID, g.Policy)
-		if terms, found := s.offers().find(g.Name); found && terms.isOutdated(&g) {
+		if terms, found := s.offers().find(g.GrantName); found && terms.isOutdated(&g) {
 			return text + "out of date: it now needs fewer approvals; request it again"
 		}
 		if s.refusals.last(func(r refusal) bool { return r.request == g.ID }).request == "" {

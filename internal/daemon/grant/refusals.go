@@ -3,6 +3,8 @@ package grant
 import (
 	"slices"
 	"sync/atomic"
+
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // maxRefusals is how many refusals a host remembers, so that clients can read the reasons.
@@ -11,7 +13,7 @@ const maxRefusals = 100
 // refusal records that an approver has denied a request, or ended a grant, on this host.
 type refusal struct {
 	request string
-	name    Name
+	name    decision.GrantName
 	reason  string // may be empty
 }
 

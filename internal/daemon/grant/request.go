@@ -14,8 +14,9 @@ import (
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 const (
@@ -29,10 +30,10 @@ const (
 	maxGrants = 1000
 )
 
-// RequestGrant implements [proxy.Granting].
+// RequestGrant implements [admission.Granting].
 func (s *Service) RequestGrant(
-	ctx context.Context, client, cluster string, r proxy.GrantRequest,
-) (state proxy.GrantState, err error) {
+	ctx context.Context, client, cluster string, r admission.GrantRequest,
+) (state admission.GrantState, err error) {
 	if _, _, err := s.plan(client, cluster, r); err != nil { // a bad request does not wait for the lock
 		return state, err
 	}
@@ -47,7 +48,7 @@ func (s *Service) RequestGrant(
 			return err
 		}
 		if r.End {
-			s.o.Store.Withdraw(next.Name)
+			s.o.Store.Withdraw(next.GrantName)
 		} else {
 			s.o.Store.Request(next.intent())
 		}
@@ -62,13 +63,13 @@ func (s *Service) RequestGrant(
 
 // plan checks a request and changes nothing. It returns the grant that the request would make or
 // end.
-func (s *Service) plan(client, cluster string, r proxy.GrantRequest) (Grant, terms, error) {
+func (s *Service) plan(client, cluster string, r admission.GrantRequest) (Grant, terms, error) {
 	t, err := choose(s.offers().to(client), cluster, r.Policy)
 	if err != nil {
 		return Grant{}, t, err
 	}
-	name := Name{Client: client, Cluster: cluster, Policy: t.policy}
-	existing := s.find(func(g Grant) bool { return g.Name == name })
+	name := decision.GrantName{Client: client, Cluster: cluster, Policy: t.policy}
+	existing := s.find(func(g Grant) bool { return g.GrantName == name })
 	switch {
 	case !r.End:
 		next, err := s.next(name, t, existing, r)
@@ -102,7 +103,7 @@ func choose(offered []terms, cluster, policy string) (t terms, err error) {
 }
 
 // next returns the grant that a request makes. It replaces an existing one that is pending.
-func (s *Service) next(name Name, terms terms, existing *Grant, r proxy.GrantRequest) (next Grant, err error) {
+func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r admission.GrantRequest) (next Grant, err error) {
 	wanted := min(defaultDuration, terms.MaxFor)
 	if r.For != "" {
 		switch wanted, err = time.ParseDuration(r.For); {
@@ -129,7 +130,7 @@ func (s *Service) next(name Name, terms terms, existing *Grant, r proxy.GrantReq
 	}
 	now := time.Now()
 	next = Grant{
-		ID: newRequestID(), Name: name, State: Pending, Reason: r.Reason,
+		ID: newRequestID(), GrantName: name, State: Pending, Reason: r.Reason,
 		Wanted: wanted.Truncate(time.Second), Until: now.Add(pendingTimeout),
 	}
 	return next.approve("", terms.Approvals, now), nil
@@ -152,7 +153,7 @@ func newRequestID() string {
 }
 
 func clientError(code int, reason metav1.StatusReason, format string, args ...any) error {
-	return &proxy.GrantError{Code: code, Reason: reason, Message: fmt.Sprintf(format, args...)}
+	return &admission.GrantError{Code: code, Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
 func badRequest(format string, args ...any) error {

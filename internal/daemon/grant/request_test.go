@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 func TestAGrantIsPendingThenActiveThenEnded(t *testing.T) {
@@ -55,7 +55,7 @@ func TestTheWaysInWhichARequestIsDenied(t *testing.T) {
 		}, "not approved in time"},
 		"the client is revoked": {func(h *host, _ string) { h.revoke("dev") }, "withdrawn"},
 		"the client withdraws it": {func(h *host, _ string) {
-			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", proxy.GrantRequest{Policy: "all", End: true})
+			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", admission.GrantRequest{Policy: "all", End: true})
 			must(h.t, err)
 		}, "withdrawn"},
 		"an approver denies it": {func(h *host, id string) {
@@ -91,21 +91,21 @@ func TestRequestsThatAreRefused(t *testing.T) {
 	h.request("dev/ann", "view")
 	for _, c := range []struct {
 		client, cluster string
-		r               proxy.GrantRequest
+		r               admission.GrantRequest
 		code            int
 		want            string
 	}{
-		{"leads/eve", "prod", proxy.GrantRequest{}, 403, "nothing that you could request"},
-		{"dev/ann", "test", proxy.GrantRequest{}, 403, "nothing that you could request"},
-		{"dev/ann", "prod", proxy.GrantRequest{}, 400, "say which grant you request: all, view"},
-		{"dev/ann", "prod", proxy.GrantRequest{Policy: "none"}, 403, `you cannot request "none" at this cluster, only all, view`},
-		{"dev/ann", "prod", proxy.GrantRequest{Policy: "view", Reason: "longer"}, 409, "end it first"},
-		{"bot", "prod", proxy.GrantRequest{Reason: " "}, 400, "a reason is required"},
-		{"bot", "prod", proxy.GrantRequest{Reason: "a\x1bb"}, 400, "printable"},
-		{"bot", "prod", proxy.GrantRequest{Reason: strings.Repeat("a", maxGrantReason+1)}, 400, "at most 256 bytes"},
-		{"bot", "prod", proxy.GrantRequest{Reason: "x", For: "-1h"}, 400, "want a duration of at most 1h"},
-		{"bot", "prod", proxy.GrantRequest{Reason: "x", For: "61m"}, 400, "--for=1h1m: at most 1h"},
-		{"bot", "prod", proxy.GrantRequest{End: true}, 400, "nothing to end"},
+		{"leads/eve", "prod", admission.GrantRequest{}, 403, "nothing that you could request"},
+		{"dev/ann", "test", admission.GrantRequest{}, 403, "nothing that you could request"},
+		{"dev/ann", "prod", admission.GrantRequest{}, 400, "say which grant you request: all, view"},
+		{"dev/ann", "prod", admission.GrantRequest{Policy: "none"}, 403, `you cannot request "none" at this cluster, only all, view`},
+		{"dev/ann", "prod", admission.GrantRequest{Policy: "view", Reason: "longer"}, 409, "end it first"},
+		{"bot", "prod", admission.GrantRequest{Reason: " "}, 400, "a reason is required"},
+		{"bot", "prod", admission.GrantRequest{Reason: "a\x1bb"}, 400, "printable"},
+		{"bot", "prod", admission.GrantRequest{Reason: strings.Repeat("a", maxGrantReason+1)}, 400, "at most 256 bytes"},
+		{"bot", "prod", admission.GrantRequest{Reason: "x", For: "-1h"}, 400, "want a duration of at most 1h"},
+		{"bot", "prod", admission.GrantRequest{Reason: "x", For: "61m"}, 400, "--for=1h1m: at most 1h"},
+		{"bot", "prod", admission.GrantRequest{End: true}, 400, "nothing to end"},
 	} {
 		_, err := h.RequestGrant(t.Context(), c.client, c.cluster, c.r)
 		wantCode(t, err, c.code, c.want)
@@ -114,7 +114,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 		t.Errorf("the refused requests have left %+v", got)
 	}
 	h.current.Store(new(make([]Grant, maxGrants)))
-	_, err := h.RequestGrant(t.Context(), "bot", "prod", proxy.GrantRequest{Reason: "x"})
+	_, err := h.RequestGrant(t.Context(), "bot", "prod", admission.GrantRequest{Reason: "x"})
 	wantCode(t, err, 503, "ask an operator")
 }
 
@@ -129,7 +129,7 @@ func TestARequestThatThePeersDoNotGetIsInEffectHere(t *testing.T) {
 func TestTheRateOfRequestsIsLimitedForEachPerson(t *testing.T) {
 	withHost(t, 1, func(h *host) {
 		ask := func(end bool) error {
-			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", proxy.GrantRequest{Policy: "all", Reason: "x", End: end})
+			_, err := h.RequestGrant(h.t.Context(), "dev/ann", "prod", admission.GrantRequest{Policy: "all", Reason: "x", End: end})
 			return err
 		}
 		for range requestBurst {

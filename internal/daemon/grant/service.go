@@ -12,15 +12,15 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/webhook"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // Options are the dependencies of a [Service]. All except Confirmed and Pulse are required.
 type Options struct {
 	Store  *decision.Store
-	Access *atomic.Pointer[proxy.Access] // the current access rules; the service only reads them
+	Access *atomic.Pointer[admission.Access] // the current access rules; the service only reads them
 	Users  *identify.Users
 
 	// Decide calls do under the lock on decisions, after the peers' decisions have been applied.
@@ -85,16 +85,16 @@ func (s *Service) Configure(cfg *config.Configuration) {
 }
 
 // Refresh recomputes the grants from the store, the configuration and the clock, and announces
-// the changes. It returns the active grants, for [proxy.Access].
-func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
+// the changes. It returns the active grants, for [admission.Access].
+func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
 	before := *s.current.Swap(&next)
 	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
-	holders, active := make([]string, 0, len(next)), make(map[proxy.GrantName]proxy.Granted)
+	holders, active := make([]string, 0, len(next)), make(map[admission.GrantName]admission.Granted)
 	for _, g := range next {
 		holders = append(holders, g.Client)
 		if g.State == Active {
-			active[proxy.GrantName(g.Name)] = proxy.Granted{Request: g.ID, Until: g.Until}
+			active[admission.GrantName(g.GrantName)] = admission.Granted{Request: g.ID, Until: g.Until}
 		}
 	}
 	// The first call only loads the grants from the state file, so there is nothing to announce. The
@@ -118,10 +118,10 @@ func (s *Service) Refresh() map[proxy.GrantName]proxy.Granted {
 func (s *Service) EndRevoked(revoked string) {
 	aliases := s.Aliases()
 	person := s.directory().RevokedPeople(slices.Values([]string{revoked}))
-	var over []Name
+	var over []decision.GrantName
 	for _, g := range s.all() {
 		if revoked != g.Client && (aliases.concerns(revoked, g.Client) || len(person.OfName(g.Client)) > 0) {
-			over = append(over, g.Name)
+			over = append(over, g.GrantName)
 		}
 	}
 	if len(over) > 0 {

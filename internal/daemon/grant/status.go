@@ -3,12 +3,13 @@ package grant
 import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/text/message"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
-// Grants implements [proxy.Granting].
-func (s *Service) Grants(client, cluster string) (states []proxy.GrantState) {
+// Grants implements [admission.Granting].
+func (s *Service) Grants(client, cluster string) (states []admission.GrantState) {
 	for _, t := range s.offers().to(client) {
 		if t.cluster == cluster {
 			states = append(states, s.clientView(client, t))
@@ -18,10 +19,10 @@ func (s *Service) Grants(client, cluster string) (states []proxy.GrantState) {
 }
 
 // clientView returns a requestable grant as its client sees it.
-func (s *Service) clientView(client string, t terms) proxy.GrantState {
-	name := Name{Client: client, Cluster: t.cluster, Policy: t.policy}
-	view := proxy.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}
-	switch g := s.find(func(g Grant) bool { return g.Name == name }); {
+func (s *Service) clientView(client string, t terms) admission.GrantState {
+	name := decision.GrantName{Client: client, Cluster: t.cluster, Policy: t.policy}
+	view := admission.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}
+	switch g := s.find(func(g Grant) bool { return g.GrantName == name }); {
 	case g == nil:
 		last := s.refusals.last(func(r refusal) bool { return r.name == name })
 		view.Denied, view.DeniedReason = last.request, last.reason
@@ -33,12 +34,12 @@ func (s *Service) clientView(client string, t terms) proxy.GrantState {
 	return view
 }
 
-// Requests implements [proxy.Approving].
-func (s *Service) Requests(by *identify.Identity) (list []proxy.RequestState) {
+// Requests implements [admission.Approving].
+func (s *Service) Requests(by *identify.Identity) (list []admission.RequestState) {
 	caller := callerOf(s.directory(), by)
 	for _, g := range s.all() {
 		if _, listed := s.approversOf(&g).entry(caller); listed {
-			list = append(list, proxy.RequestState(s.operatorView(g)))
+			list = append(list, admission.RequestState(s.operatorView(g)))
 		}
 	}
 	return list
@@ -56,7 +57,7 @@ func (s *Service) Status() []admin.GrantStatus {
 
 // operatorView returns a grant as operators and approvers see it.
 func (s *Service) operatorView(g Grant) admin.GrantStatus {
-	t, _ := s.offers().find(g.Name)
+	t, _ := s.offers().find(g.GrantName)
 	view := admin.GrantStatus{
 		Request: g.ID, Client: g.Client, Cluster: g.Cluster, Policy: g.Policy, Reason: g.Reason,
 		Since: g.Since, Until: g.Until, Approvals: t.Approvals, ApprovedBy: g.ApprovedBy,

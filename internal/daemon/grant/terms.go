@@ -6,6 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
 // terms are the configured conditions under which a client may request a grant.
@@ -37,7 +38,7 @@ func (o offers) to(name string) []terms {
 }
 
 // find returns the terms of a grant. They are zero if a reload has removed the grant.
-func (o offers) find(name Name) (t terms, found bool) {
+func (o offers) find(name decision.GrantName) (t terms, found bool) {
 	for _, t := range o.to(name.Client) {
 		if t.cluster == name.Cluster && t.policy == name.Policy {
 			return t, true
@@ -53,7 +54,7 @@ func (o offers) resolve(i gossip.Intent) (g Grant, t terms, ok bool) {
 		return g, t, false // no client has such a name, and targets are hashes of names with NULs between them
 	}
 	for _, t := range o.to(i.Name) {
-		if name := (Name{Client: i.Name, Cluster: t.cluster, Policy: t.policy}); name.Target() == i.Target {
+		if name := (decision.GrantName{Client: i.Name, Cluster: t.cluster, Policy: t.policy}); name.Target() == i.Target {
 			return fromIntent(i, name), t, i.Request != "" && !i.Until.IsZero()
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -49,7 +51,7 @@ func (r *Requests) End(kind string, rec *proxy.Record) {
 	r.metrics.Outcome(rec.Cluster, outcomeOf(rec))
 	code := rec.Code
 	if code == 0 {
-		code = proxy.StatusClientClosed
+		code = admission.StatusClientClosed
 	}
 	client := ""
 	if rec.Caller != nil {
@@ -117,14 +119,14 @@ func (r *Requests) count(rec *proxy.Record) {
 		r.metrics.StreamCut(reason)
 	}
 	switch rec.Refused {
-	case proxy.RefusedNot:
-	case proxy.RefusedCredential:
+	case forward.RefusedNot:
+	case forward.RefusedCredential:
 		r.metrics.Denied(admin.DeniedCredential)
-	case proxy.RefusedPolicy:
+	case forward.RefusedPolicy:
 		r.metrics.Denied(admin.DeniedForbidden)
-	case proxy.RefusedAudit:
+	case forward.RefusedAudit:
 		r.metrics.Denied(admin.DeniedAudit)
-	case proxy.RefusedRecording:
+	case forward.RefusedRecording:
 		r.metrics.Denied(admin.DeniedRecording)
 	}
 }
@@ -138,7 +140,7 @@ func (r *Requests) gauge(cluster, kind string) admin.Gauge {
 }
 
 // Denied implements proxy.Recorder.
-func (r *Requests) Denied(req *http.Request, d proxy.Denial) {
+func (r *Requests) Denied(req *http.Request, d admission.Denial) {
 	r.metrics.Denied(d.Reason)
 	r.metrics.Outcome(d.Cluster, outcomeOfDenial(d))
 	if d.Reason == admin.DeniedLimit && d.Client != "" {
@@ -169,7 +171,7 @@ func (r *Requests) Denied(req *http.Request, d proxy.Denial) {
 
 // Malformed records a request that could not be parsed.
 func (r *Requests) Malformed(client string, code int, why string) {
-	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, proxy.Denial{
+	r.Denied(&http.Request{URL: &url.URL{}, RemoteAddr: client}, admission.Denial{
 		Reason: admin.DeniedMalformed, Code: code, Cause: why,
 	})
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -47,7 +49,7 @@ func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float6
 }
 
 func TestWhatTheEndOfARequestCounts(t *testing.T) {
-	caller := &proxy.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}}
+	caller := &admission.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}}
 	for _, c := range []struct {
 		kind          string
 		record        proxy.Record
@@ -56,9 +58,9 @@ func TestWhatTheEndOfARequestCounts(t *testing.T) {
 		{"", proxy.Record{Code: 200}, "requests_total", "dev"},
 		{"", proxy.Record{}, "requests_total", "499"},
 		{"watch", proxy.Record{CloseReason: flight.CloseGrant}, "streams_cut_total", admin.CutExpired},
-		{"", proxy.Record{Refused: proxy.RefusedCredential}, "denied_total", admin.DeniedCredential},
-		{"", proxy.Record{Refused: proxy.RefusedPolicy}, "denied_total", admin.DeniedForbidden},
-		{"", proxy.Record{Refused: proxy.RefusedAudit}, "denied_total", admin.DeniedAudit},
+		{"", proxy.Record{Refused: forward.RefusedCredential}, "denied_total", admin.DeniedCredential},
+		{"", proxy.Record{Refused: forward.RefusedPolicy}, "denied_total", admin.DeniedForbidden},
+		{"", proxy.Record{Refused: forward.RefusedAudit}, "denied_total", admin.DeniedAudit},
 	} {
 		r, metrics, logs := newRequests(false)
 		c.record.Caller = caller
@@ -75,7 +77,7 @@ func TestTheAccessLogSaysHowAStreamEnded(t *testing.T) {
 	r.Begin("prod", "watch")
 	r.End("watch", &proxy.Record{
 		Cluster: "prod", Code: 200, SharedWatch: "joined", Former: []string{"10.0.0.1:6443"}, CloseReason: flight.CloseRevoked, Err: errors.New("revoked"),
-		Caller: &proxy.Caller{Client: &proxy.Client{Name: "dev/ann"}, Grant: &proxy.Grant{Terms: proxy.Terms{Credential: "broker"}}},
+		Caller: &admission.Caller{Client: &admission.Client{Name: "dev/ann"}, Grant: &admission.Grant{Terms: admission.Terms{Credential: "broker"}}},
 	})
 	line := fmt.Sprint(logs.All()[0].ContextMap())
 	for _, want := range []string{"client:dev/ann", "credential:broker", "shared-watch:joined", "resumed-from:[10.0.0.1:6443]", "close-reason:revoked", "cause:revoked"} {
@@ -89,7 +91,7 @@ func TestEveryRefusalIsCountedAndItsCauseIsLoggedOnce(t *testing.T) {
 	for accessLog, want := range map[bool]int{false: 0, true: 3} {
 		r, metrics, logs := newRequests(accessLog)
 		for range 2 {
-			r.Denied(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), proxy.Denial{Reason: admin.DeniedForbidden, Err: errors.New("no keys")})
+			r.Denied(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil), admission.Denial{Reason: admin.DeniedForbidden, Err: errors.New("no keys")})
 		}
 		r.Malformed("192.0.2.1:1", 400, "bare LF")
 		if denied, malformed := value(t, metrics, "denied_total", admin.DeniedForbidden), value(t, metrics, "denied_total", admin.DeniedMalformed); denied != 2 || malformed != 1 {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -14,9 +16,9 @@ const longWait = 5 * time.Second
 // outcomeOf classifies a request that was admitted.
 func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 	switch code := rec.Code; {
-	case rec.Refused == proxy.RefusedPolicy:
+	case rec.Refused == forward.RefusedPolicy:
 		return admin.RequestRefused
-	case rec.Refused != proxy.RefusedNot:
+	case rec.Refused != forward.RefusedNot:
 		return admin.RequestKuberelayFailed
 	case rec.Target.Subresource == "proxy" && rec.Err == nil: // the status is a pod's or a service's
 		return admin.RequestServed
@@ -31,7 +33,7 @@ func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 }
 
 // outcomeOfDenial classifies a request that was not admitted.
-func outcomeOfDenial(d proxy.Denial) admin.RequestOutcome {
+func outcomeOfDenial(d admission.Denial) admin.RequestOutcome {
 	if d.Code >= http.StatusInternalServerError && d.Reason != admin.DeniedMalformed {
 		return admin.RequestKuberelayFailed
 	}

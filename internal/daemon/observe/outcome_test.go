@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -17,8 +19,8 @@ func TestOutcomesBlameTheRightParty(t *testing.T) {
 	for want, records := range map[admin.RequestOutcome][]proxy.Record{
 		admin.RequestServed:          {{Code: 200}, {Code: 404}, of("proxy", 500), of("eviction", 429)},
 		admin.RequestClusterFailed:   {{Code: 500}, {Code: 429}, {Duration: time.Minute}},
-		admin.RequestKuberelayFailed: {{Code: 403, Refused: proxy.RefusedCredential}, {Code: 503, Refused: proxy.RefusedAudit}},
-		admin.RequestRefused:         {{Code: 403}, {Code: 403, Refused: proxy.RefusedPolicy}, {}},
+		admin.RequestKuberelayFailed: {{Code: 403, Refused: forward.RefusedCredential}, {Code: 503, Refused: forward.RefusedAudit}},
+		admin.RequestRefused:         {{Code: 403}, {Code: 403, Refused: forward.RefusedPolicy}, {}},
 	} {
 		for _, r := range records {
 			if got := outcomeOf(&r); got != want {
@@ -26,7 +28,7 @@ func TestOutcomesBlameTheRightParty(t *testing.T) {
 			}
 		}
 	}
-	if outcomeOfDenial(proxy.Denial{Code: 429}) != admin.RequestRefused || outcomeOfDenial(proxy.Denial{Code: 503}) != admin.RequestKuberelayFailed {
+	if outcomeOfDenial(admission.Denial{Code: 429}) != admin.RequestRefused || outcomeOfDenial(admission.Denial{Code: 503}) != admin.RequestKuberelayFailed {
 		t.Error("a limit is the client's fault, and a 503 is kuberelay's")
 	}
 }

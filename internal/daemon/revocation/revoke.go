@@ -18,13 +18,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/proxy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // Options are the dependencies of a [Service]. All are required.
 type Options struct {
 	Store   *decision.Store
-	Access  *atomic.Pointer[proxy.Access] // the current access rules; the service only reads them
+	Access  *atomic.Pointer[admission.Access] // the current access rules; the service only reads them
 	Aliases func() grant.Aliases
 }
 

@@ -20,16 +20,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // noGrants is a host without grants on request.
 type noGrants struct{}
 
-func (noGrants) Configure(*config.Configuration)            {}
-func (noGrants) EndRevoked(string)                          {}
-func (noGrants) Refresh() map[proxy.GrantName]proxy.Granted { return nil }
+func (noGrants) Configure(*config.Configuration)                    {}
+func (noGrants) EndRevoked(string)                                  {}
+func (noGrants) Refresh() map[admission.GrantName]admission.Granted { return nil }
 
 // guestUID is the user ID of the client guest. The system has that user, who does not run the test:
 // kuberelay's own user may always give rights back.
@@ -54,13 +54,13 @@ func newService(t *testing.T, more ...config.Client) *Service {
 	cfg.Clients = append(cfg.Clients, more...)
 	directory, err := identify.NewDirectory(cfg.Identities(), identify.Options{})
 	wantError(t, err, "")
-	first := &proxy.Access{Directory: directory, Clients: map[string]*proxy.Client{}}
+	first := &admission.Access{Directory: directory, Clients: map[string]*admission.Client{}}
 	for _, c := range cfg.Clients {
-		first.Clients[c.Name] = &proxy.Client{Name: c.Name, Seen: &new(proxy.Counts).Of(c.Name, c.Limits).Seen}
+		first.Clients[c.Name] = &admission.Client{Name: c.Name, Seen: &new(admission.Counts).Of(c.Name, c.Limits).Seen}
 	}
-	access := new(atomic.Pointer[proxy.Access])
+	access := new(atomic.Pointer[admission.Access])
 	e := enforce.New(enforce.Options{
-		Store: store, Access: access, Registry: new(proxy.Registry), Users: identify.NewUsers(),
+		Store: store, Access: access, Registry: new(admission.Registry), Users: identify.NewUsers(),
 		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
 	})
 	e.Grants = noGrants{}
@@ -174,7 +174,7 @@ func TestARemovedClientCanBeRevoked(t *testing.T) {
 	hadAnn := func(s *Service) *Service {
 		current := *s.o.Access.Load()
 		earlier := current
-		earlier.Clients = map[string]*proxy.Client{"ann": {Name: "ann"}}
+		earlier.Clients = map[string]*admission.Client{"ann": {Name: "ann"}}
 		s.enforcer.Adopt(new(config.Configuration), earlier, nil)
 		s.enforcer.Adopt(new(config.Configuration), current, nil)
 		return s

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -24,13 +25,13 @@ func TestARefusalDuringAReloadIsAudited(t *testing.T) {
 		}
 		return l
 	}
-	var now atomic.Pointer[proxy.Access]
+	var now atomic.Pointer[admission.Access]
 	var with withheld
 	before, after := accessFor(t, &with, nil), accessFor(t, &with, nil)
 	before.Audit, after.Audit = open("before"), open("after")
 	defer after.Audit.Close()
 	now.Store(before)
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &noted{}, Shared: &proxy.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
 		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer {
 			now.Store(after)

@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -55,15 +56,15 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 		code    int
 		reason  metav1.StatusReason
 		cause   metav1.CauseType
-		refused proxy.Refused
+		refused forward.Refused
 	}{
-		"a request":                             {leases: 1, path: "/version", code: 503, reason: "ServiceUnavailable", cause: "Credential", refused: proxy.RefusedCredential},
-		"an upgrade":                            {leases: 1, path: "/api/v1/namespaces/x/pods/p/exec", upgrade: true, code: 503, reason: "ServiceUnavailable", cause: "Credential", refused: proxy.RefusedCredential},
+		"a request":                             {leases: 1, path: "/version", code: 503, reason: "ServiceUnavailable", cause: "Credential", refused: forward.RefusedCredential},
+		"an upgrade":                            {leases: 1, path: "/api/v1/namespaces/x/pods/p/exec", upgrade: true, code: 503, reason: "ServiceUnavailable", cause: "Credential", refused: forward.RefusedCredential},
 		"a request whose first answer was lost": {leases: 2, path: "/version", code: 502, reason: "InternalError", cause: "UpstreamLost"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				now      atomic.Pointer[proxy.Access]
+				now      atomic.Pointer[admission.Access]
 				recorder noted
 				with     vanishing
 				noHold   atomic.Int64
@@ -77,8 +78,8 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 			defer log.Close()
 			cluster := testdaemon.ClusterAt(t, readHead) // and breaks off then
 			cluster.Hooks.NoUpstream = func() { noHold.Add(1) }
-			now.Store(accessFor(t, &with, func(a *proxy.Access, g *proxy.Grant) { g.Cluster, a.Audit = cluster, log }))
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &recorder, Shared: &proxy.SharedOptions{
+			now.Store(accessFor(t, &with, func(a *admission.Access, g *admission.Grant) { g.Cluster, a.Audit = cluster, log }))
+			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
 				Access: &now, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 			}})
@@ -155,7 +156,7 @@ func (r *renewed) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 // the client gets no answer.
 func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	t.Parallel()
-	var now atomic.Pointer[proxy.Access]
+	var now atomic.Pointer[admission.Access]
 	var recorder noted
 	var attempts atomic.Int32
 	cluster := testdaemon.ClusterAt(t, func(conn net.Conn) {
@@ -169,8 +170,8 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	cluster.Hooks.Outlook = func() (why string, wait, retry bool) { return "", false, true }
 	cluster.Pool.Configure(hold)
 	with := &renewed{refused: func() { cluster.Pool.Set(nil) }}
-	now.Store(accessFor(t, with, func(_ *proxy.Access, g *proxy.Grant) { g.Cluster = cluster }))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &recorder, Shared: &proxy.SharedOptions{
+	now.Store(accessFor(t, with, func(_ *admission.Access, g *admission.Grant) { g.Cluster = cluster }))
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
 		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -82,7 +83,7 @@ func heap() int64 {
 
 // everybody returns a request of each of n people, and the handler of a listener that knows
 // them as the client dev, with its access rules.
-func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *proxy.Access) {
+func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *admission.Access) {
 	b.Helper()
 	issuer := fakeissuer.Start(b)
 	caFile := filepath.Join(b.TempDir(), "ca.pem")
@@ -99,18 +100,18 @@ func everybody(b *testing.B, n int) ([]*http.Request, *proxy.Handler, *proxy.Acc
 		b.Fatal(err)
 	}
 	cluster := testdaemon.ClusterAt(b, testdaemon.Canned("HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"))
-	var access atomic.Pointer[proxy.Access]
-	access.Store(accessFor(b, cluster.Credentials, func(a *proxy.Access, g *proxy.Grant) {
-		g.Cluster, g.People = cluster, &proxy.PersonAs{
+	var access atomic.Pointer[admission.Access]
+	access.Store(accessFor(b, cluster.Credentials, func(a *admission.Access, g *admission.Grant) {
+		g.Cluster, g.People = cluster, &admission.PersonAs{
 			Template: &header.Template{User: header.User{User: header.PersonMark}, GroupPrefix: "corp:", AllowGroups: []string{"team-*"}}, Claim: "groups",
 		}
 		unlimited := limit.Config{}
-		team := &proxy.Client{Name: "dev", Grants: map[string]*proxy.Grant{"test": g}, Limiter: limit.New(unlimited), Seen: &proxy.Seen{}, Surplus: &proxy.Surplus{}}
-		team.People = proxy.NewPeople(team, &proxy.Counts{}, unlimited)
-		a.Directory, a.Clients = directory, map[string]*proxy.Client{"dev": team}
+		team := &admission.Client{Name: "dev", Grants: map[string]*admission.Grant{"test": g}, Limiter: limit.New(unlimited), Seen: &admission.Seen{}, Surplus: &admission.Surplus{}}
+		team.People = admission.NewPeople(team, &admission.Counts{}, unlimited)
+		a.Directory, a.Clients = directory, map[string]*admission.Client{"dev": team}
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, Shared: &proxy.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, Shared: &admission.SharedOptions{
 		Access: &access, Cluster: "test", Hosts: []string{"example.com"}, Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	requests := make([]*http.Request, n)

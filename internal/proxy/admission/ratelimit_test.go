@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -25,15 +26,15 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 		"a path that is no request": {http.MethodGet, "/api/v1/watch", nil, 400},
 		"impersonation":             {http.MethodGet, "/version", func(r *http.Request) { r.Header.Set("Impersonate-User", "root") }, 403},
 		"no credential":             {http.MethodGet, "/version", nil, 503},
-		"a token":                   {http.MethodPost, proxy.CredentialPath, func(r *http.Request) { r.Header.Del("Authorization") }, 200},
+		"a token":                   {http.MethodPost, admission.CredentialPath, func(r *http.Request) { r.Header.Del("Authorization") }, 200},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				now      atomic.Pointer[proxy.Access]
+				now      atomic.Pointer[admission.Access]
 				recorder noted
 				with     withheld
 			)
-			now.Store(accessFor(t, &with, func(a *proxy.Access, _ *proxy.Grant) {
+			now.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
 				directory, err := identify.NewDirectory([]identify.Client{{Name: "alice", Match: []identify.Match{
 					tokenMatch(gateToken), {UID: &uid},
 				}}}, identify.Options{})
@@ -44,7 +45,7 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 				a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.Bearer, identify.UID})
 				a.Clients["alice"].Limiter = limit.New(limit.Config{RequestsPerSecond: 0.001, Burst: 1})
 			}))
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &recorder, Shared: &proxy.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
 				Access: &now, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Unix: true, UIDKnown: true, UID: uid} },
 				Mint: func(string, uint32) (string, time.Time) { return "minted", time.Now() },

@@ -12,14 +12,15 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // serveAlice passes a GET of alice's to a shared listener with the access.
-func serveAlice(ctx context.Context, o proxy.Options, access *proxy.Access, target string) {
-	o.Listener, o.Registry, o.Shared = "shared", &proxy.Registry{}, &proxy.SharedOptions{
-		Access: new(atomic.Pointer[proxy.Access]), Cluster: "test", Hosts: []string{"localhost"},
+func serveAlice(ctx context.Context, o proxy.Options, access *admission.Access, target string) {
+	o.Listener, o.Registry, o.Shared = "shared", &admission.Registry{}, &admission.SharedOptions{
+		Access: new(atomic.Pointer[admission.Access]), Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}
 	o.Shared.Access.Store(access)
@@ -30,7 +31,7 @@ func serveAlice(ctx context.Context, o proxy.Options, access *proxy.Access, targ
 
 func TestAPanicBeforeAWatchIsSentFreesItsClientsLimit(t *testing.T) {
 	var recorder noted
-	access := accessFor(t, &withheld{}, func(_ *proxy.Access, g *proxy.Grant) {
+	access := accessFor(t, &withheld{}, func(_ *admission.Access, g *admission.Grant) {
 		g.Cluster.Resume = func() bool { panic("a bug") }
 	})
 	defer func() {

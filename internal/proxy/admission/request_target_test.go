@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -20,10 +21,10 @@ import (
 // and say what is wrong with each.
 func TestBothKindsOfListenerRefuseTargetsThatAreNotPaths(t *testing.T) {
 	var recorder noted
-	var now atomic.Pointer[proxy.Access]
+	var now atomic.Pointer[admission.Access]
 	now.Store(accessFor(t, &withheld{}, nil))
-	single := proxy.NewHandler(proxy.Options{Registry: &proxy.Registry{}, Recorder: &recorder, APIPrefix: "/"})
-	shared := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &recorder, Shared: &proxy.SharedOptions{
+	single := proxy.NewHandler(proxy.Options{Registry: &admission.Registry{}, Recorder: &recorder, APIPrefix: "/"})
+	shared := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
 		Access: &now, Cluster: "test", Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	for _, c := range []struct {

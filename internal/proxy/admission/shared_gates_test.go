@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -39,7 +40,7 @@ func (w *withheld) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 // noted is a Recorder that keeps what it hears.
 type noted struct {
 	mu      sync.Mutex
-	denials []proxy.Denial
+	denials []admission.Denial
 	records []proxy.Record
 }
 
@@ -51,7 +52,7 @@ func (n *noted) End(_ string, r *proxy.Record) {
 	n.records = append(n.records, *r)
 }
 
-func (n *noted) Denied(_ *http.Request, d proxy.Denial) {
+func (n *noted) Denied(_ *http.Request, d admission.Denial) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.denials = append(n.denials, d)
@@ -63,7 +64,7 @@ func tokenMatch(token string) identify.Match {
 }
 
 // accessFor is a generation in which the client may do what is edited into it.
-func accessFor(t testing.TB, with proxy.Credentials, edit func(*proxy.Access, *proxy.Grant)) *proxy.Access {
+func accessFor(t testing.TB, with forward.Credentials, edit func(*admission.Access, *admission.Grant)) *admission.Access {
 	t.Helper()
 	directory, err := identify.NewDirectory([]identify.Client{
 		{Name: "alice", Match: []identify.Match{tokenMatch(gateToken)}},
@@ -78,11 +79,11 @@ func accessFor(t testing.TB, with proxy.Credentials, edit func(*proxy.Access, *p
 	if err != nil {
 		t.Fatal(err)
 	}
-	grant := &proxy.Grant{Terms: proxy.Terms{Cluster: &proxy.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}}
-	a := &proxy.Access{
+	grant := &admission.Grant{Terms: admission.Terms{Cluster: &forward.Cluster{Name: "test"}, Credential: "withheld", Credentials: with, Policy: all, PolicyName: "all"}}
+	a := &admission.Access{
 		Directory: directory,
-		Clients: map[string]*proxy.Client{"alice": {
-			Name: "alice", Grants: map[string]*proxy.Grant{"test": grant}, Limiter: limit.New(limit.DefaultConfig()), Seen: &proxy.Seen{}, Surplus: &proxy.Surplus{},
+		Clients: map[string]*admission.Client{"alice": {
+			Name: "alice", Grants: map[string]*admission.Grant{"test": grant}, Limiter: limit.New(limit.DefaultConfig()), Seen: &admission.Seen{}, Surplus: &admission.Surplus{},
 		}},
 		Listeners: map[string]identify.Accepted{"shared": identify.NewAccepted([]identify.Method{identify.Bearer})},
 	}
@@ -105,37 +106,37 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		edit   func(*proxy.Access, *proxy.Grant)
+		edit   func(*admission.Access, *admission.Grant)
 		code   int
 		reason flight.CloseReason
 	}{
-		"a revocation":               {func(a *proxy.Access, _ *proxy.Grant) { a.Revoked = map[string]time.Time{"alice": {}} }, 401, flight.CloseRevoked},
-		"a client that is removed":   {func(a *proxy.Access, _ *proxy.Grant) { clear(a.Clients) }, 401, flight.CloseRemoved},
-		"a grant that is removed":    {func(a *proxy.Access, _ *proxy.Grant) { clear(a.Clients["alice"].Grants) }, 401, flight.CloseRemoved},
-		"a listener that is removed": {func(a *proxy.Access, _ *proxy.Grant) { clear(a.Listeners) }, 401, flight.CloseRemoved},
-		"a method that is removed":   {func(a *proxy.Access, _ *proxy.Grant) { a.Listeners["shared"] = identify.Accepted{} }, 401, flight.CloseRemoved},
-		"a policy that is narrowed":  {func(_ *proxy.Access, g *proxy.Grant) { g.Policy = nothing }, 403, flight.ClosePolicy},
-		"another credential":         {func(_ *proxy.Access, g *proxy.Grant) { g.Credentials = &withheld{} }, 403, flight.CloseCredential},
-		"another user":               {func(_ *proxy.Access, g *proxy.Grant) { g.As = as }, 403, flight.ClosePolicy},
+		"a revocation":               {func(a *admission.Access, _ *admission.Grant) { a.Revoked = map[string]time.Time{"alice": {}} }, 401, flight.CloseRevoked},
+		"a client that is removed":   {func(a *admission.Access, _ *admission.Grant) { clear(a.Clients) }, 401, flight.CloseRemoved},
+		"a grant that is removed":    {func(a *admission.Access, _ *admission.Grant) { clear(a.Clients["alice"].Grants) }, 401, flight.CloseRemoved},
+		"a listener that is removed": {func(a *admission.Access, _ *admission.Grant) { clear(a.Listeners) }, 401, flight.CloseRemoved},
+		"a method that is removed":   {func(a *admission.Access, _ *admission.Grant) { a.Listeners["shared"] = identify.Accepted{} }, 401, flight.CloseRemoved},
+		"a policy that is narrowed":  {func(_ *admission.Access, g *admission.Grant) { g.Policy = nothing }, 403, flight.ClosePolicy},
+		"another credential":         {func(_ *admission.Access, g *admission.Grant) { g.Credentials = &withheld{} }, 403, flight.CloseCredential},
+		"another user":               {func(_ *admission.Access, g *admission.Grant) { g.As = as }, 403, flight.ClosePolicy},
 		"nothing that concerns it":   {nil, 503, ""},
-		"a revocation that has ended": {func(a *proxy.Access, _ *proxy.Grant) {
+		"a revocation that has ended": {func(a *admission.Access, _ *admission.Grant) {
 			a.Revoked = map[string]time.Time{"alice": time.Now().Add(-time.Hour)}
 		}, 503, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				registry proxy.Registry
-				now      atomic.Pointer[proxy.Access]
+				registry admission.Registry
+				now      atomic.Pointer[admission.Access]
 				recorder noted
 				with     withheld
 			)
 			now.Store(accessFor(t, &with, nil))
 			next := accessFor(t, &with, c.edit)
-			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &registry, Recorder: &recorder, Shared: &proxy.SharedOptions{
+			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &registry, Recorder: &recorder, Shared: &admission.SharedOptions{
 				Access: &now, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { // asked after the generation was read
 					now.Store(next)
-					if n := registry.Revoke(func(c *proxy.Caller) error { return next.Review(c, time.Now()) }); n != 0 {
+					if n := registry.Revoke(func(c *admission.Caller) error { return next.Review(c, time.Now()) }); n != 0 {
 						t.Errorf("the change has found %d requests", n)
 					}
 					return &identify.Peer{Loopback: true}
@@ -177,12 +178,12 @@ func requestAt(t *testing.T, h *proxy.Handler, token string) *httptest.ResponseR
 // The handler may still be the one from before a reload. It must not accept evidence
 // that the new generation does not accept at its listener.
 func TestAReloadChangesTheAcceptedEvidenceAtOnce(t *testing.T) {
-	var now atomic.Pointer[proxy.Access]
+	var now atomic.Pointer[admission.Access]
 	var with withheld
-	now.Store(accessFor(t, &with, func(a *proxy.Access, _ *proxy.Grant) {
+	now.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
-	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &proxy.Registry{}, Recorder: &noted{}, Shared: &proxy.SharedOptions{
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
 		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -42,7 +43,7 @@ const forbidden = "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Type: 
 
 func handlerAt(t *testing.T, serve func(net.Conn)) http.Handler {
 	return proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+		Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 		Cluster: testdaemon.ClusterAt(t, serve),
 	})
 }

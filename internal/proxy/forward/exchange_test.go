@@ -7,6 +7,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -16,7 +18,7 @@ import (
 // groups.
 type served struct {
 	proxy.Recorder
-	proxy.Groups
+	forward.Groups
 	open int
 }
 
@@ -28,11 +30,11 @@ func (s *served) Aggregated(string, string) bool             { return false }
 // net/http recovers from a handler's panic. The request must still leave the registry, or a drain
 // would wait forever.
 func TestPanicLeavesNothingBehind(t *testing.T) {
-	var registry proxy.Registry
+	var registry admission.Registry
 	s := &served{}
 	h := proxy.NewHandler(proxy.Options{
 		// no Credentials: a nil dereference
-		Cluster: &proxy.Cluster{Pool: balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(),
+		Cluster: &forward.Cluster{Pool: balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(),
 			balancer.Options{}), Groups: s},
 		Registry: &registry, Recorder: s, APIPrefix: "/",
 	})
@@ -55,8 +57,8 @@ func TestPanicBeforeAnAttemptFreesTheUpstream(t *testing.T) {
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set([]balancer.Member[*upstream.Upstream]{{ID: "a"}}) // no Value: a nil dereference
 	h := proxy.NewHandler(proxy.Options{
-		Cluster:  &proxy.Cluster{Pool: pool, Credentials: testdaemon.Anonymous{}, Groups: apigroups.New()},
-		Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+		Cluster:  &forward.Cluster{Pool: pool, Credentials: testdaemon.Anonymous{}, Groups: apigroups.New()},
+		Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 	})
 	func() {
 		defer func() {

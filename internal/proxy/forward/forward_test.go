@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
@@ -26,7 +27,7 @@ func BenchmarkForward(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			h := proxy.NewHandler(proxy.Options{
-				Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
+				Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/",
 				Cluster: testdaemon.ClusterAt(b,
 					testdaemon.Canned("HTTP/1.1 "+c.response+"\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}")),
 			})

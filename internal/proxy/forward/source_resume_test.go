@@ -12,9 +12,9 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 func TestTheNextAPIServerIsAskedWithTheSameAuditID(t *testing.T) {
@@ -57,15 +57,15 @@ func TestOnlyACustomResourceIsListedAtTheOtherServers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var ready []proxy.ReadyServer
+	var ready []forward.ReadyServer
 	for _, server := range s.Servers {
 		s.History.Serve(server, path)
 		member, _ := s.Cluster.Pool.PickMember(server.Addr, balancer.Request{})
-		ready = append(ready, proxy.ReadyServer{Upstream: member.Value()})
+		ready = append(ready, forward.ReadyServer{Upstream: member.Value()})
 		member.Report(balancer.Neutral)
 		member.Done()
 	}
-	s.Cluster.Groups, s.Cluster.ReadyServers = groups, func() []proxy.ReadyServer { return ready }
+	s.Cluster.Groups, s.Cluster.ReadyServers = groups, func() []forward.ReadyServer { return ready }
 
 	pods, things := s.Watch("&resourceVersion=100"), json.NewDecoder(s.Open(path+"?watch=1&resourceVersion=100"))
 	event := s.History.Happen("ADDED", "a")

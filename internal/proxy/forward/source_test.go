@@ -11,7 +11,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
-	"github.com/kuberelay/kuberelay/proxy"
 )
 
 // Resuming a stream takes a new attempt with another query, while the response to the client stays
@@ -30,7 +29,7 @@ func TestASourceReopensAfterTheResponseHasBegun(t *testing.T) {
 			_, _ = io.WriteString(conn, "HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
 		}
 	})
-	gates := testdaemon.Gates(cluster, &proxy.Registry{}, unobserved{})
+	gates := testdaemon.Gates(cluster, &admission.Registry{}, unobserved{})
 	const path = "/api/v1/namespaces/x/pods/p/log"
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path+"?follow=true", nil)
 	w := httptest.NewRecorder()

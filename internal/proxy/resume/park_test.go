@@ -16,7 +16,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
-	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -51,7 +50,7 @@ type cleanUps struct {
 	admission.Observer
 	gates          *admission.Listener
 	watches        *resume.Listener
-	registry       *proxy.Registry
+	registry       *admission.Registry
 	attempts, ends atomic.Int32
 }
 

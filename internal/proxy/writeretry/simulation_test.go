@@ -21,6 +21,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -132,7 +134,7 @@ func (s *store) apply(method string, body []byte) (code int) {
 }
 
 // write sends a request for the object through a proxy, and returns the status.
-func write(ctx context.Context, c *proxy.Cluster, flag bool, method string) int {
+func write(ctx context.Context, c *forward.Cluster, flag bool, method string) int {
 	path, body := pods+"/a", `{"metadata":{"name":"a","labels":{"by":"client"}}}`
 	switch method {
 	case "POST":
@@ -142,7 +144,7 @@ func write(ctx context.Context, c *proxy.Cluster, flag bool, method string) int 
 	}
 	w := httptest.NewRecorder()
 	proxy.NewHandler(proxy.Options{
-		Listener: "proxy", Registry: &proxy.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
+		Listener: "proxy", Registry: &admission.Registry{}, Recorder: testdaemon.NoRecorder{}, APIPrefix: "/", Cluster: c,
 		RetryWrites: &flag,
 	}).ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body)))
 	return w.Code

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/h1server"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -53,7 +54,7 @@ func Serve(t testing.TB, h http.Handler) Front {
 
 // ClusterAt returns a cluster with one API server. serve is called with each connection to the
 // server, on a goroutine of its own.
-func ClusterAt(tb testing.TB, serve func(net.Conn)) *proxy.Cluster {
+func ClusterAt(tb testing.TB, serve func(net.Conn)) *forward.Cluster {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
@@ -79,7 +80,7 @@ func ClusterAt(tb testing.TB, serve func(net.Conn)) *proxy.Cluster {
 }
 
 // ClusterOf returns a cluster whose API servers speak plain HTTP at the addresses.
-func ClusterOf(tb testing.TB, dial func(ctx context.Context, network, address string) (net.Conn, error), addresses ...string) *proxy.Cluster {
+func ClusterOf(tb testing.TB, dial func(ctx context.Context, network, address string) (net.Conn, error), addresses ...string) *forward.Cluster {
 	var members []balancer.Member[*upstream.Upstream]
 	for _, address := range addresses {
 		u := upstream.New(upstream.Options{Cluster: "test", ID: address, URL: &url.URL{Scheme: "http", Host: address}, Dial: dial})
@@ -89,12 +90,12 @@ func ClusterOf(tb testing.TB, dial func(ctx context.Context, network, address st
 	pool := balancer.NewPool[*upstream.Upstream](balancer.DefaultConfig(), balancer.Options{})
 	pool.Set(members)
 	tb.Cleanup(func() { pool.Set(nil) })
-	return &proxy.Cluster{Name: "test", Pool: pool, Credentials: Anonymous{}, Groups: apigroups.New()}
+	return &forward.Cluster{Name: "test", Pool: pool, Credentials: Anonymous{}, Groups: apigroups.New()}
 }
 
 // Gates returns the gates of a single listener without a filter, for tests that pass admitted
 // requests on themselves.
-func Gates(cluster *proxy.Cluster, registry *proxy.Registry, observer admission.Observer) *admission.Listener {
+func Gates(cluster *forward.Cluster, registry *admission.Registry, observer admission.Observer) *admission.Listener {
 	l := &admission.Listener{Name: "proxy", Registry: registry, Cluster: cluster, APIPrefix: "/", Observer: observer}
 	l.Log = zap.NewNop()
 	l.Current = func() *admission.Listener { return l }
@@ -124,10 +125,10 @@ type Anonymous struct{}
 // EmptyLease is the lease of [Anonymous].
 var EmptyLease auth.Lease
 
-// Lease implements [proxy.Credentials].
+// Lease implements [forward.Credentials].
 func (Anonymous) Lease(context.Context) (*auth.Lease, error) { return &EmptyLease, nil }
 
-// Refused implements [proxy.Credentials].
+// Refused implements [forward.Credentials].
 func (Anonymous) Refused(context.Context, *auth.Lease) (*auth.Lease, error) { return nil, io.EOF }
 
 // NoRecorder is a Recorder that keeps nothing.
@@ -140,7 +141,7 @@ func (NoRecorder) Begin(string, string) {}
 func (NoRecorder) End(string, *proxy.Record) {}
 
 // Denied implements [proxy.Recorder].
-func (NoRecorder) Denied(*http.Request, proxy.Denial) {}
+func (NoRecorder) Denied(*http.Request, admission.Denial) {}
 
 // Discard is a ResponseWriter that throws away what it gets.
 type Discard struct{ Fields http.Header }

@@ -20,6 +20,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -41,8 +43,8 @@ type Streams struct {
 	History  *fakeapi.History
 	Servers  []*fakeapi.Server
 	Replicas []*fakeapi.Replica
-	Registry proxy.Registry
-	Cluster  *proxy.Cluster
+	Registry admission.Registry
+	Cluster  *forward.Cluster
 	Handler  *proxy.Handler
 
 	mu      sync.Mutex
@@ -76,10 +78,10 @@ func NewStreams(t testing.TB, servers int) *Streams {
 	}
 	pool.Set(members)
 	t.Cleanup(func() { pool.Set(nil) })
-	s.Cluster = &proxy.Cluster{
+	s.Cluster = &forward.Cluster{
 		Name: "test", Pool: pool, Credentials: withToken{}, Groups: apigroups.New(),
 		Resume: func() bool { return true },
-		Hooks: proxy.Hooks{Resumed: func(result, reason string, gap time.Duration) {
+		Hooks: forward.Hooks{Resumed: func(result, reason string, gap time.Duration) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.resumes, s.gaps = append(s.resumes, reason+" "+result), append(s.gaps, gap)

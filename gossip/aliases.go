@@ -1,6 +1,6 @@
 package gossip
 
-// This file keeps names that have moved, for programs that use them.
+// This file has the released names for what is declared elsewhere. Only other programs use them.
 
 import (
 	"github.com/kuberelay/kuberelay/gossip/join"

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // mapPage has the map of folders. A row of the map begins with folders, and names
@@ -22,6 +24,10 @@ var (
 	mapRow = regexp.MustCompile("(?m)^\\| (`[^|]+) \\| ([^|]+) \\|$")
 	// plainPath matches a relative path without patterns or placeholders.
 	plainPath = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+$`)
+	// goMention finds a Go file, a test, or a test in a file.
+	goMention = regexp.MustCompile("`(Test\\w+)`(?: in `([\\w./-]+\\.go)`)?|`([\\w./-]+\\.go)`")
+	// testFunc finds the declaration of a test.
+	testFunc = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 )
 
 func TestTheMapIsComplete(t *testing.T) {
@@ -100,6 +106,63 @@ func TestPathsInTheContributorsPagesExist(t *testing.T) {
 	if checked == 0 {
 		t.Error("no path was found in any page")
 	}
+}
+
+func TestTheFilesAndTestsOfTheMapExist(t *testing.T) {
+	files := map[string]string{}
+	err := walk(func(file, text string, _ bool) error {
+		if path.Ext(file) == ".go" {
+			files[file] = text
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := readPage(t, mapPage)
+	if !strings.Contains(page, "`Test") {
+		t.Errorf("%s names no test", mapPage)
+	}
+	for _, mention := range missingGoCode(page, files) {
+		t.Errorf("%s names %s, which does not exist", mapPage, mention)
+	}
+}
+
+func TestMissingGoCodeIsFound(t *testing.T) {
+	files := map[string]string{"a/a.go": "", "a/a_test.go": "func TestA(t *testing.T) {}\n// func TestB("}
+	want := []string{"`b/a.go`", "`a.go`", "`TestB`", "`TestA` in `a/a.go`", "`TestA` in `b/a_test.go`"}
+	page := "`a/a.go`, `TestA`, `TestA` in `a/a_test.go`, " + strings.Join(want, ", ")
+	if diff := cmp.Diff(want, missingGoCode(page, files)); diff != "" {
+		t.Errorf("missing (-want +got):\n%s", diff)
+	}
+}
+
+// missingGoCode returns a page's mentions of Go files and tests that do not exist. files has the text of each
+// Go file by its path below the root, which is also how the page has to name it.
+func missingGoCode(page string, files map[string]string) (missing []string) {
+	declaredIn := map[string][]string{}
+	for file, text := range files {
+		if strings.HasSuffix(file, "_test.go") {
+			for _, m := range testFunc.FindAllStringSubmatch(text, -1) {
+				declaredIn[m[1]] = append(declaredIn[m[1]], file)
+			}
+		}
+	}
+	for _, m := range goMention.FindAllStringSubmatch(page, -1) {
+		var found bool
+		switch test, testFile, file := m[1], m[2], m[3]; {
+		case testFile != "":
+			found = slices.Contains(declaredIn[test], testFile)
+		case test != "":
+			found = len(declaredIn[test]) > 0
+		default:
+			_, found = files[file]
+		}
+		if !found {
+			missing = append(missing, m[0])
+		}
+	}
+	return missing
 }
 
 func codeSpans(text string) []string {

@@ -74,7 +74,8 @@ type Request struct {
 	// to even out the load.
 	Auxiliary bool
 	// Passthrough is true for a client's whole TCP connection, which may stay at its member for months.
-	// Such connections are spread over the members even if each pool has only one of them.
+	// Such connections are spread over the members even if each pool has only one of them: a new one
+	// goes to a random member, with less chance during slow start.
 	Passthrough bool
 	// AnyVersion lets [Pool.Alternatives] and [Pool.PickMember] choose among the Ready members of all versions.
 	AnyVersion bool

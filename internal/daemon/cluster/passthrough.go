@@ -40,7 +40,8 @@ func (c *Cluster) dialPassthrough(ctx context.Context, id string) (net.Conn, *pa
 	return conn, m.activity, err
 }
 
-// passthroughActivity implements [health.Options.Passthrough].
+// passthroughActivity implements [health.Options.Passthrough]. If the kubeconfig's server is a passthrough listener
+// of this process, its probes count as such a connection, so one API server gets 1.5 probes a second.
 func (c *Cluster) passthroughActivity(id string) (open bool, received time.Time) {
 	if m := c.member(id); m != nil {
 		return m.activity.Load()

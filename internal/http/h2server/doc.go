@@ -26,4 +26,9 @@
 //   - A client has 1 s to stop a refused upload, and 10 s to read a refusal.
 //   - Until a client is authenticated, it has one request at a time and 32 in all, 1,000 frames, and
 //     30 s.
+//
+// # Memory
+//
+// An idle watch uses about 5 KiB for a goroutine, and 7 KiB for the stream and write buffer in net/http.
+// A watch over HTTP/1.1 needs neither: see docs/adr/0017.
 package h2server

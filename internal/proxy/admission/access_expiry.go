@@ -63,7 +63,8 @@ func (c *usedCredentials) has(key credentialKey, end time.Time) bool {
 }
 
 // use records a request with a credential, and reports whether its response gets a warning. A zero end
-// means that the credential needs no renewal. start matters only for a new credential.
+// means that the credential needs no renewal. start matters only for a new credential. A token's changed
+// expires field therefore counts from its next request.
 func (c *usedCredentials) use(
 	key credentialKey, start, end time.Time, who *identify.Identity, now time.Time, mayWarn bool,
 ) (warn bool) {

@@ -5,6 +5,9 @@
 // request finds the processor's caches cold. If goroutines yield before they write, those that are
 // ready parse one after the other, and then write one after the other.
 //
+// There is little else to tune: under wrk, perf record -g shows no dominant function, and kernel sockets as
+// the largest part of the CPU time of kuberelay serve.
+//
 // Nothing waits for a batch to fill: a goroutine yields only to those that are already runnable.
 package batch
 

@@ -136,8 +136,8 @@ type IssuerConfig struct {
 	// Name is the name by which matches refer to the issuer.
 	Name string `yaml:"name"`
 
-	// URL is the issuer's https address, as in the iss claim of its tokens. A trailing slash is
-	// optional.
+	// URL is the issuer's https address, as in the iss claim of its tokens, including any
+	// trailing slash.
 	URL string `yaml:"url"`
 
 	// CAFile is the path to the issuer's CA certificates, in PEM format. Default: the system trust

@@ -44,7 +44,6 @@ type conn struct {
 	opened    time.Time
 	handshake chan error  // gets nil with the server's first settings, and the cause of the end
 	echoes    atomic.Bool // see [Conn.Echoes]
-	replaced  atomic.Bool // see [Transport.retire]
 	ended     atomic.Bool // set under mu
 
 	// mu guards the rest, and the connection's streams. It is released with
@@ -59,6 +58,7 @@ type conn struct {
 	nextID        uint32
 	taken         uint32 // bytes of the connection's window that were not given back
 	noNewStreams  bool   // the connection takes no new stream
+	drained       bool   // [conn.drain] has caused that, and not the server
 	gotGoAway     bool
 	retired       bool // the connection ends with its last stream
 
@@ -149,6 +149,7 @@ func (c *conn) closeIdle(retire bool) {
 func (c *conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.drained = c.drained || !c.noNewStreams
 	c.noNewStreams, c.retired = true, true
 }
 

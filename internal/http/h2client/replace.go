@@ -17,16 +17,16 @@ const (
 	slowFailure = 2 * time.Second
 	// replaceInterval is the least time between two replacements.
 	replaceInterval = 10 * time.Second
-	// maxReplaced is how many replaced connections keep all their watches.
-	maxReplaced = 3
-	// maxLingering is the number of replaced connections with streams at which no other is replaced.
-	maxLingering = 8
+	// maxLingering is how many lingering connections keep all their watches. See [Transport.lingering].
+	maxLingering = 3
+	// maxPinned is the number of pinned connections at which no other is replaced.
+	maxPinned = 8
 )
 
 // ReplacementWait is how long requests wait for the new connection, before they use the old one.
 const ReplacementWait = time.Second
 
-// ErrMoved ends a watch that keeps a replaced connection open. See [Request.Movable].
+// ErrMoved ends a watch that keeps a drained connection open. See [Request.Movable].
 var ErrMoved = errors.New("the watch has to continue on a newer connection")
 
 // ReplaceLimit decides which failures replace a connection. The zero value is ready, and safe for concurrent use.
@@ -46,7 +46,10 @@ func (b *Body) replaceIfSlow() {
 	c.mu.Lock()
 	inUse, sent := !c.noNewStreams, b.upload.lastSent
 	c.mu.Unlock()
-	if !inUse || len(t.lingering()) >= maxLingering || !t.replacements.Allow(sent) {
+	if !inUse {
+		return
+	}
+	if _, pinned := t.lingering(); pinned >= maxPinned || !t.replacements.Allow(sent) {
 		return
 	}
 	evidence := t.evidence()
@@ -73,48 +76,51 @@ func (t *Transport) awaitReplacement(ctx context.Context) {
 	}
 }
 
-// retire drains a connection whose replacement is open, and all others, which may lead to the same backend.
-// Watches would keep any number of replaced connections open, so those of the oldest ones are moved.
-func (t *Transport) retire(old, next *conn) {
-	old.replaced.Store(true)
+// retire is called with each new connection. If that is a replacement, retire drains all others, which may lead
+// to the same backend. Watches would keep any number of drained connections open, so those of the oldest ones
+// are moved.
+func (t *Transport) retire(next *conn, replacement bool) {
 	for _, c := range t.connections() {
-		if c != next {
+		if replacement && c != next {
 			Conn{c}.Drain()
 		}
 	}
-	replaced := t.lingering()
-	for _, c := range replaced[:max(0, len(replaced)-maxReplaced)] {
+	conns, _ := t.lingering()
+	for _, c := range conns[:max(0, len(conns)-maxLingering)] {
 		c.moveWatches()
 	}
 }
 
-// lingering returns the replaced connections that watches or followed logs keep open, the oldest first.
-func (t *Transport) lingering() (conns []*conn) {
+// lingering returns the drained connections that watches or followed logs keep open, the oldest first, and how
+// many of them are pinned by a stream that cannot move. A connection that is more than half full does not count:
+// its streams would need another one, and all watches of a busy Transport would move again and again.
+func (t *Transport) lingering() (conns []*conn, pinned int) {
 	for _, c := range t.connections() {
-		if c.replaced.Load() && c.hasLongStreams() {
-			conns = append(conns, c)
+		c.mu.Lock()
+		long, pins := uint32(0), 0
+		for _, b := range c.streams {
+			if !b.short {
+				if long++; !b.canMove() {
+					pins = 1
+				}
+			}
 		}
+		if c.drained && long > 0 && long <= c.maxStreams/2 {
+			conns, pinned = append(conns, c), pinned+pins
+		}
+		c.mu.Unlock()
 	}
-	return conns
+	return conns, pinned
 }
 
-func (c *conn) hasLongStreams() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, b := range c.streams {
-		if !b.short {
-			return true
-		}
-	}
-	return false
-}
+// canMove reports whether the stream is a watch that its reader can continue at once. mu is held.
+func (b *Body) canMove() bool { return b.movable && b.resumable.Load() && b.unread.size == 0 }
 
-// moveWatches ends the watches that their readers can continue at once.
 func (c *conn) moveWatches() {
 	c.mu.Lock()
 	defer c.unlock()
 	for _, b := range c.streams {
-		if b.movable && b.resumable.Load() && b.unread.size == 0 {
+		if b.canMove() {
 			b.discard(ErrMoved)
 		}
 	}

@@ -223,15 +223,14 @@ func (t *Transport) dialed(d *dial) {
 	if wanted && d.err != nil {
 		t.dialFailed = time.Now()
 	}
-	var replaced *conn
-	if wanted && d.err == nil && !d.conn.ended.Load() {
-		replaced = d.replaces
+	added, replacement := wanted && d.err == nil && !d.conn.ended.Load(), d.replaces != nil
+	if added {
 		d.conn.dialed = d.began
 		t.conns = append(slices.Clone(t.conns), d.conn)
 	}
 	t.mu.Unlock()
-	if replaced != nil {
-		t.retire(replaced, d.conn)
+	if added {
+		t.retire(d.conn, replacement)
 	}
 	if !wanted && d.err == nil {
 		d.conn.close(errIdle)

@@ -143,33 +143,37 @@ func (p *plan) behindDownload(one call, step time.Duration) (wait time.Duration)
 	return wait
 }
 
+// rareSharingWorlds is [rareWorlds] for [TestOracleOfSharing].
+var rareSharingWorlds = []uint64{
+	244, 870453, // an address whose probes a gateway refuses is verified, so that its hanging connection is replaced
+}
+
 // TestOracleOfSharing is [TestOracle] for two clients, each of which has its own connection on the direct side.
 func TestOracleOfSharing(t *testing.T) {
-	seeds := uint64(*plans)
+	count := *plans
 	if testing.Short() {
-		seeds = 1
+		count = 1
 	}
+	seeds := seedsOf(count, rareSharingWorlds)
 	var calls, late, failed atomic.Int64
 	t.Cleanup(func() {
 		fmt.Fprintf(os.Stderr, "%d worlds with two clients from seed %d: %d calls compared, %d over %v late, %d seeds failed\n",
-			seeds, *first, calls.Load(), late.Load(), slack, failed.Load())
-		if seeds >= lateOneIn && late.Load()*lateOneIn > calls.Load() {
+			len(seeds), *first, calls.Load(), late.Load(), slack, failed.Load())
+		if count >= lateOneIn && late.Load()*lateOneIn > calls.Load() {
 			t.Errorf("more than one call in %d is late", lateOneIn)
 		}
 	})
-	for seed := *first; seed < *first+seeds; seed++ {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			p := sharingOf(seed)
-			c := compare(t, p, logger(t))
+			c := compareRepeatedly(t, p)
 			calls.Add(int64(len(c.delays)))
-			if count, latest := c.lateCalls(); count > 0 {
-				late.Add(int64(count))
-				t.Logf("seed %d: %d calls are late, %v by %v", seed, count, p.calls[latest], c.delays[latest].Round(time.Millisecond))
+			if n, latest := c.lateCalls(); n > 0 {
+				late.Add(int64(n))
+				t.Logf("seed %d: %d calls are late, %v by %v", seed, n, p.calls[latest], c.delays[latest].Round(time.Millisecond))
 			}
-			if reason := knownSharingFailures[seed]; reason != "" && seeds > 1 {
-				t.Logf("seed %d has %d findings, and is known to fail: %s", seed, len(c.findings), reason)
-			} else if len(c.findings) > 0 {
+			if len(c.findings) > 0 {
 				failed.Add(1)
 				t.Errorf("%d findings in this world:\n%v\n%s\nagain, with kuberelay's log: make oracle SEED=%d",
 					len(c.findings), p, strings.Join(c.findings[:min(3, len(c.findings))], "\n"), seed)

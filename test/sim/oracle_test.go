@@ -61,6 +61,28 @@ var rareWorlds = []uint64{
 	4395122, // an address that the cluster no longer lists changes no decision about the others
 }
 
+// seedsOf returns count seeds from the first one, and the rare ones too if count is 100 or more.
+func seedsOf(count int, rare []uint64) (seeds []uint64) {
+	for n := range uint64(count) {
+		seeds = append(seeds, *first+n)
+	}
+	if count >= 100 {
+		seeds = slices.Compact(slices.Sorted(slices.Values(append(seeds, rare...))))
+	}
+	return seeds
+}
+
+// compareRepeatedly runs a plan as often as the flag -times says, or until it has findings.
+func compareRepeatedly(t *testing.T, p *plan) (c *comparison) {
+	t.Helper()
+	for range *times {
+		if c = compare(t, p, logger(t)); len(c.findings) > 0 {
+			break
+		}
+	}
+	return c
+}
+
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
 // its copy of a generated world.
 func TestOracle(t *testing.T) {
@@ -68,13 +90,7 @@ func TestOracle(t *testing.T) {
 		*plans = 1
 	}
 	begin := time.Now()
-	var seeds []uint64
-	for n := range uint64(*plans) {
-		seeds = append(seeds, *first+n)
-	}
-	if *plans >= 100 {
-		seeds = slices.Compact(slices.Sorted(slices.Values(append(seeds, rareWorlds...))))
-	}
+	seeds := seedsOf(*plans, rareWorlds)
 	var judged, calls, late, failed atomic.Int64
 	t.Cleanup(func() {
 		fmt.Fprintf(os.Stderr, "%d seeds from %d: %d answers, events and lines of %d calls compared, %d calls over %v late, %d seeds failed in %v\n",
@@ -88,12 +104,7 @@ func TestOracle(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			p := planOf(seed)
-			var c *comparison
-			for range *times {
-				if c = compare(t, p, logger(t)); len(c.findings) > 0 {
-					break
-				}
-			}
+			c := compareRepeatedly(t, p)
 			if reason := knownFailures[seed]; reason != "" && *plans > 1 {
 				t.Logf("seed %d has %d findings, and is known to fail: %s", seed, len(c.findings), reason)
 				c.findings = nil

@@ -81,7 +81,7 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	case p.Mismatch != nil:
 	case p.Host != nil:
 		c.response = r.readReport(p.Host, now)
-	case p.Kind == health.Credential, p.Code != 0 && p.CredentialErr != nil:
+	case p.Kind == health.Credential && !r.needsUIDDespiteRefusal(p, c.before, now), p.Code != 0 && p.CredentialErr != nil:
 		c.response = response{noCredential: true, err: errors.New("the probe has no credential that the server accepts")}
 	case !r.needsUID(p, c.before, now):
 		c.response.err = errors.New(cmp.Or(r.readFailure, "it has not shown the UID of its kube-system namespace yet"))
@@ -98,11 +98,18 @@ func (r *Record) needsUID(p Probe, a snapshot, now time.Time) bool {
 	if a.Retained && p.Kind != health.Pass { // it may have lost etcd, and the request would delay its probes
 		return false
 	}
-	mayBeNewProcess := p.Kind == health.Pass && (p.Reconnected || p.Code != r.codeAtRead)
+	mayBeNewProcess := (p.Kind == health.Pass || p.Kind == health.Credential) && (p.Reconnected || p.Code != r.codeAtRead)
 	// In an overloaded cluster every probe times out, and only the UID request, with its longer timeout,
 	// can succeed. If another address is Verified, that request would only delay the failover.
 	overloaded := p.Kind == health.Timeout && r.failing && !a.otherVerified && !a.sole
 	return allowed && (a.state != Verified || mayBeNewProcess) && (p.Code != 0 || overloaded)
+}
+
+// needsUIDDespiteRefusal is needsUID for a probe whose credential was refused. A gateway may refuse only the
+// probes, and an address that is not exempt would then never get a new connection. The UID must be known and
+// readable, so that no other response can verify the address.
+func (r *Record) needsUIDDespiteRefusal(p Probe, a snapshot, now time.Time) bool {
+	return !a.exempt() && r.tracker.uid != "" && !r.tracker.hidden && r.needsUID(p, a, now)
 }
 
 // readReport converts the report with which a host responds to a probe.

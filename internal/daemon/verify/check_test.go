@@ -48,6 +48,40 @@ func TestWhenAProbeRequestsTheUID(t *testing.T) {
 	}
 }
 
+func TestAnAddressWhoseProbesAreRefusedNeedsTheUID(t *testing.T) {
+	unauthorized := regular(health.Result{Kind: health.Credential, Code: 401})
+	reconnected := regular(health.Result{Kind: health.Credential, Code: 401, Reconnected: true})
+	noCredential := regular(health.Result{Kind: health.Credential, Code: 401, CredentialErr: errors.New("the plugin has failed")})
+	beside := func() *fixture { return pair().verifyAll().advance(validFor).after(1, passes, prodUID) }
+	verified := func() *fixture { return beside().after(0, unauthorized, prodUID) }
+	for name, test := range map[string]struct {
+		f     *fixture
+		probe Probe
+		reply reply
+		read  bool
+		want  State
+	}{
+		"the cluster's UID verifies it":     {beside(), unauthorized, prodUID, true, Verified},
+		"another UID excludes it":           {beside(), unauthorized, otherOne, true, Foreign},
+		"a 401 does not verify it":          {beside(), unauthorized, status401, true, Unverified},
+		"a 403 does not verify it":          {beside(), unauthorized, status403, true, Unverified},
+		"a 500 does not verify it":          {beside(), unauthorized, status500, true, Unverified},
+		"a web page does not verify it":     {beside(), unauthorized, webPage, true, Unverified},
+		"it is asked once for a connection": {verified(), unauthorized, otherOne, false, Verified},
+		"it is asked on a new connection":   {verified(), reconnected, otherOne, true, Foreign},
+		"not if it is exempt":               {pair().verifyAll().advance(validFor), unauthorized, prodUID, false, Unverified},
+		"not if the UID is hidden":          {beside().after(1, reconnects, status403), unauthorized, status403, false, Unverified},
+		"not if no UID is known":            {track(configured, server), unauthorized, prodUID, false, Unverified},
+		"not without a credential":          {beside(), noCredential, prodUID, false, Unverified},
+		"not after a TLS alert":             {beside(), regular(health.Result{Kind: health.Credential}), prodUID, false, Unverified},
+	} {
+		c := test.f.begin(0, test.probe, test.reply)
+		c.Finish(test.f.now)
+		want(t, name+": the UID is requested", !c.askedAt.IsZero(), test.read)
+		want(t, name, test.f.state(0), test.want)
+	}
+}
+
 func TestTheDelayAfterAFailedUIDRequest(t *testing.T) {
 	exempt := func() *fixture { return pair().verifyAll().advance(validFor) }
 	unusable := func() *fixture { return exempt().after(1, passes, prodUID) }

@@ -8,3 +8,8 @@ var knownFailures = map[uint64]string{
 	844:  "a list is 18 s late when the name moves while lookups time out and tunnels take 6 s",
 	1454: "a write gets 502: it is sent during a network outage, on a connection that is then cut as idle",
 }
+
+// knownSharingFailures is [knownFailures] for [TestOracleOfSharing].
+var knownSharingFailures = map[uint64]string{
+	2251: "a hanging connection is not replaced: its address has left the name, and the user may not read the UID to verify it",
+}

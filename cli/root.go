@@ -75,7 +75,8 @@ func newRoot(s streams) *cobra.Command {
 		Use:   "kuberelay COMMAND",
 		Short: "Highly available proxy for the Kubernetes API",
 		Long: `kuberelay is a highly available kubectl proxy, with health checks, load
-balancing and failover across API servers. You can use it in three ways:
+balancing, circuit breakers and failover across API servers, gossip between its
+hosts, and per-client credentials. You can use it in three ways:
 
   kuberelay proxy      Keep reads and watches working when an API server fails.
   kuberelay autostart  Speed up kubectl by keeping a connection open.

@@ -118,6 +118,15 @@ func TestHelpAndREADMEOpenWithTheSameUses(t *testing.T) {
 	}
 }
 
+func TestHelpIntroducesTheCoreFeatures(t *testing.T) {
+	introduction, _, _ := strings.Cut(run(t, "kuberelay", "--help").stdout, "\n\n")
+	for _, feature := range []string{"health checks", "load balancing", "circuit breakers", "gossip", "per-client credentials"} {
+		if !strings.Contains(strings.ReplaceAll(introduction, "\n", " "), feature) {
+			t.Errorf("%s is missing in:\n%s", feature, introduction)
+		}
+	}
+}
+
 func TestHelpListsCommandsInGroups(t *testing.T) {
 	help := run(t, "kuberelay", "--help").stdout
 	if want := "\n\nUse a cluster:\n  proxy "; !strings.Contains(help, want) {

@@ -70,7 +70,7 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 			case slices.ContainsFunc(all, func(c issued.Certificate) bool { return c.State == issued.Unknown }):
 				fmt.Fprintln(s.err, "warning: cannot learn from the running process which certificates are revoked: see kuberelay status")
 			}
-			warnOfLostState(s, cfg, file)
+			printWarnings(s, lostStateWarnings(cfg, file))
 			return errors.Join(writeCertificates(s.out, all, output), readErr)
 		},
 	}
@@ -84,14 +84,16 @@ COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
 	return cmd
 }
 
-// warnOfLostState warns if certificates that were revoked may count as valid again.
-func warnOfLostState(s streams, cfg *config.Configuration, file string) {
+// lostStateWarnings returns a warning if certificates that were revoked may count as valid again.
+func lostStateWarnings(cfg *config.Configuration, file string) []string {
 	if decision.Missing(cfg.StateFile) && authority.HasRecord(filepath.Dir(file)) {
-		fmt.Fprintf(s.err, "warning: this host has issued certificates, but %s is missing: if there were revocations, restore it from your backup before kuberelay starts\n",
-			cfg.StateFile)
-	} else if err := decision.Loss(cfg.StateFile); err != nil {
-		fmt.Fprintf(s.err, "warning: %v\n", err)
+		return []string{"this host has issued certificates, but " + cfg.StateFile +
+			" is missing: if there were revocations, restore it from your backup before kuberelay starts"}
 	}
+	if err := decision.Loss(cfg.StateFile); err != nil {
+		return []string{err.Error()}
+	}
+	return nil
 }
 
 func clientNames(c *config.Configuration) (names []string) {

@@ -108,17 +108,24 @@ func check(s streams, file string, fileOnly bool) error {
 	}
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
-		warnings = slices.Concat(warnings, cfg.AbsentUsers(), cfg.LoopWarnings(), cfg.ExpiringRevocations(time.Now()))
-		warnOfLostState(s, cfg, file)
-		warnings = append(warnings, readiness.Warnings(cfg)...)
+		warnings = slices.Concat(lostStateWarnings(cfg, file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
+			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg))
 	}
+	printWarnings(s, warnings)
+	var but string
+	if len(warnings) > 0 {
+		but = ", but with " + message.Count(len(warnings), "warning")
+	}
+	_, err = fmt.Fprintf(s.out, "%s: ok, %s, %s, %s%s\n", file,
+		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
+		message.Count(len(cfg.Listeners), "listener"), but)
+	return err
+}
+
+func printWarnings(s streams, warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintf(s.err, "warning: %s\n", warning)
 	}
-	_, err = fmt.Fprintf(s.out, "%s: ok, %s, %s, %s\n", file,
-		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
-		message.Count(len(cfg.Listeners), "listener"))
-	return err
 }
 
 func readShared(file string) (*config.Configuration, error) {

@@ -81,7 +81,7 @@ func TestCheckAgainstTheRunningProcess(t *testing.T) {
 	o := newOperated(t, admin.Status{}, nil)
 	withSocket := func(s string) string { return s + "admin: {controlSocket: " + o.socket + "}\n" }
 	got, file := checked(t, withSocket, "--against-running")
-	if want := file + ": ok, 1 cluster, 2 clients, 1 listener\nA reload changes nobody's permissions.\n"; got.code != 0 || got.stdout != want {
+	if want := file + ": ok, 1 cluster, 2 clients, 1 listener, but with 1 warning\nA reload changes nobody's permissions.\n"; got.code != 0 || got.stdout != want {
 		t.Errorf("%+v, want %q", got, want)
 	}
 	more := func(s string) string { return strings.Replace(s, "uid: 1002", "uid: 1003", 1) }
@@ -103,7 +103,7 @@ func TestCheckTellsRecordingsFromRights(t *testing.T) {
 
 func TestCheckOfAGoodFile(t *testing.T) {
 	got, file := checked(t, func(s string) string { return s })
-	want := result{0, file + ": ok, 1 cluster, 2 clients, 1 listener\n", "warning: clients without a grant, which cannot do anything: bob\n"}
+	want := result{0, file + ": ok, 1 cluster, 2 clients, 1 listener, but with 1 warning\n", "warning: clients without a grant, which cannot do anything: bob\n"}
 	if got != want {
 		t.Errorf("check: %+v, want %+v", got, want)
 	}

@@ -70,7 +70,9 @@ COMMAND --watch`,
 				status, err := client.Status(ctx)
 				return status, withSocketHint(err)
 			}
-			v := viewer{ask: ask, out: s.out, wide: output == "wide", json: output == "json", strict: strict, now: time.Now}
+			v := viewer{
+				ask: ask, out: s.out, merged: s.merged(), wide: output == "wide", json: output == "json", strict: strict, now: time.Now,
+			}
 			if !watch {
 				return v.show(cmd.Context())
 			}
@@ -127,6 +129,7 @@ func (c *control) statusClient(cmd *cobra.Command, address string) (*admin.Clien
 type viewer struct {
 	ask    func(context.Context) (admin.Status, error)
 	out    io.Writer
+	merged bool // errors are printed below the status
 	wide   bool
 	json   bool
 	strict bool
@@ -145,9 +148,14 @@ func (v *viewer) show(ctx context.Context) error {
 		return err
 	}
 	var errs []error
+	var shown string
+	if v.merged && !v.json {
+		shown = statusTable(s, v.now(), v.wide)
+	}
+	brief := withoutRepeats(s, shown)
 	for _, p := range diagnosis.Problems(s, v.now()) {
 		if cause, _, _ := strings.Cut(p.Cause, "\n"); p.Severity == diagnosis.Error || v.strict && p.Severity == diagnosis.Warning {
-			errs = append(errs, &degradedError{errors.New(cause)})
+			errs = append(errs, &degradedError{errors.New(brief.Replace(cause))})
 		}
 	}
 	return errors.Join(errs...)

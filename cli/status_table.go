@@ -38,6 +38,8 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	}
 	writeRecording(&b, s.Recording)
 	writeProblems(&b, diagnosis.Problems(s, now), wide)
+	summary := b.String()
+	b.Reset()
 	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tCLIENTS\tREQUESTS\tLATENCY\tVERSION\tREASON",
 		upstreamRows(s, now))
 	for _, c := range s.Clusters {
@@ -73,7 +75,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	writeTable(&b, "CLIENT\tDUE FOR RENEWAL\tEXPIRES", summarized(expiringRows(s, now), "are due", wide))
 	writeTable(&b, "ISSUER\tTOKENS\tKEYS\tFETCHED\tERROR", issuerRows(s, now))
 	writeTable(&b, "AGO\tEVENT\tOF\tWHAT", eventRows(s, now))
-	return b.String()
+	return summary + withoutRepeats(s, summary).Replace(b.String())
 }
 
 // writeProblems writes each problem with its remedy. Unless all is true, it shortens a long list.

@@ -200,6 +200,36 @@ func TestStatusExitCodes(t *testing.T) {
 	}
 }
 
+func TestStatusGivesALongReasonOnce(t *testing.T) {
+	const reason = "certificate kube-apiserver, issued by kubernetes, is not signed by the cluster's CA: is it a server of this cluster?"
+	s := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Reason: "a, b are MISCONFIGURED (" + reason + ")"}}}
+	for _, id := range []string{"a", "b"} {
+		s.Clusters[0].Upstreams = append(s.Clusters[0].Upstreams, admin.UpstreamStatus{ID: id, State: "MISCONFIGURED", Reason: reason})
+		s.Events = append(s.Events, admin.Event{Upstream: id, Text: "MISCONFIGURED: " + reason})
+	}
+	o := newOperated(t, s, nil)
+	both, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer both.Close()
+	code := Run([]string{"kuberelay", "status", "--control-socket", o.socket}, both, both)
+	if got := read(t, both.Name()); code != exitDegraded || strings.Count(got, reason) != 1 ||
+		!strings.Contains(got, "→ check the kubeconfig's") || strings.Contains(got, "network") {
+		t.Errorf("exit code %d, want the reason once, and advice about the kubeconfig:\n%s", code, got)
+	}
+	if r := o.execute(t, "status"); strings.Count(r.stdout, reason) != 1 || strings.Count(r.stderr, reason) != 1 {
+		t.Errorf("%+v, want the reason once in each of two separate outputs", r)
+	}
+
+	s.Clusters[0].Ready, s.Events = true, nil
+	s.Credentials = []admin.CredentialStatus{{Name: "eks", Error: strings.Repeat("the plugin fails ", 9)}}
+	got := statusTable(s, now, false)
+	if strings.Count(got, reason) != 2 || strings.Count(got, "the plugin fails") != 9 {
+		t.Errorf("want each problem with its own reason, and none of them in the tables:\n%s", got)
+	}
+}
+
 func TestStatusOfAnAdminAddress(t *testing.T) {
 	server, err := admin.New(admin.Config{Address: "127.0.0.1:0"}, admin.Options{
 		Status: full, Ready: func() error { return nil }, Registry: admin.NewMetrics(admin.Build{}).Registry(),

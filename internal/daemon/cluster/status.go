@@ -68,14 +68,28 @@ func (c *Cluster) Ready() error {
 	return fmt.Errorf("cluster %s: no API server is usable%s", c.name, reasons(c.group.Snapshot()))
 }
 
-// reasons lists each upstream's state, with the reason for that state.
+// reasons lists the upstreams' states, with the reason for each. Upstreams that have both in common are
+// listed together.
 func reasons(servers []health.Status) string {
-	var b strings.Builder
+	var states []string
+	ids := make(map[string][]string)
 	for _, s := range servers {
-		fmt.Fprintf(&b, "; %s is %s", s.ID, s.State)
+		state := s.State.String()
 		if s.Reason != "" {
-			fmt.Fprintf(&b, " (%s)", s.Reason)
+			state += " (" + s.Reason + ")"
 		}
+		if ids[state] == nil {
+			states = append(states, state)
+		}
+		ids[state] = append(ids[state], s.ID)
+	}
+	var b strings.Builder
+	for _, state := range states {
+		verb := "is"
+		if len(ids[state]) > 1 {
+			verb = "are"
+		}
+		fmt.Fprintf(&b, "; %s %s %s", strings.Join(ids[state], ", "), verb, state)
 	}
 	return b.String()
 }

@@ -14,13 +14,16 @@ import (
 
 // cluster adds the problems of a cluster and its API servers.
 func (r *report) cluster(c admin.ClusterStatus) {
-	if !c.Ready {
-		r.fail(Error, "served", "check its API servers, and the network between them and this host",
-			"cluster %s is not ready: %s", c.Name, c.Reason)
-		return
-	}
 	has := func(state string) bool {
 		return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
+	}
+	if !c.Ready {
+		remedy := "check its API servers, and the network between them and this host"
+		if has("MISCONFIGURED") { // such a server responds, so the network works
+			remedy = "check the kubeconfig's server and CA, and the API servers' certificates"
+		}
+		r.fail(Error, "served", remedy, "cluster %s is not ready: %s", c.Name, c.Reason)
+		return
 	}
 	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
 		r.add(Error, "upstreams", "check etcd, and the load on the API servers", "cluster %s has only DEGRADED API servers left", c.Name)

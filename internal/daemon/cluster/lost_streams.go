@@ -48,6 +48,9 @@ func (l *lostStreams) report(ctx context.Context) {
 	continued, ended := l.continued, l.ended
 	l.continued, l.ended = 0, 0
 	l.mu.Unlock()
-	l.cluster.log.Info("watches and followed logs have lost their API server",
-		zap.Int("continued", continued), zap.Int("ended", ended))
+	text := "watches and followed logs were resumed"
+	if ended > 0 {
+		text = "some watches and followed logs could not be resumed"
+	}
+	l.cluster.log.Info(text, zap.Int("continued", continued), zap.Int("ended", ended))
 }

@@ -12,8 +12,10 @@ func TestStreamsThatAreLostTogetherAreReportedTogether(t *testing.T) {
 	c := run(t, servers(t, 1))
 	lines := func() []map[string]any {
 		var all []map[string]any
-		for _, line := range c.logs.FilterMessageSnippet("have lost their API server").All() {
-			all = append(all, line.ContextMap())
+		for _, line := range c.logs.FilterMessageSnippet("watches and followed logs").All() {
+			fields := line.ContextMap()
+			fields["message"] = line.Message
+			all = append(all, fields)
 		}
 		return all
 	}
@@ -21,12 +23,14 @@ func TestStreamsThatAreLostTogetherAreReportedTogether(t *testing.T) {
 	lost(admin.ResumeDone, admin.ResumeLost, 0)
 	lost(admin.ResumeFailed, admin.ResumeLost, 0)
 	lost(admin.ResumeDone, admin.ResumeEnded, 0)
-	c.await("a log line", func() bool { return len(lines()) > 0 })
 	lost(admin.ResumeImpossible, admin.ResumeDown, 0)
+	c.await("a log line", func() bool { return len(lines()) > 0 })
+	lost(admin.ResumeDone, admin.ResumeLost, 0)
 	c.await("another one", func() bool { return len(lines()) > 1 })
+	const failure, success = "some watches and followed logs could not be resumed", "watches and followed logs were resumed"
 	want := []map[string]any{
-		{"cluster": "test", "continued": int64(2), "ended": int64(1)},
-		{"cluster": "test", "continued": int64(0), "ended": int64(1)},
+		{"message": failure, "cluster": "test", "continued": int64(2), "ended": int64(2)},
+		{"message": success, "cluster": "test", "continued": int64(1), "ended": int64(0)},
 	}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Error(diff)

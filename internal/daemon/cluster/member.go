@@ -73,6 +73,7 @@ type memberState struct {
 	endingStale  atomic.Bool            // a call of [Hooks.EndStale] is running
 	resetting    atomic.Bool            // a task of [Cluster.resetPassthrough] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
+	reportedBy   atomicValue[string]    // the first peer to report it DOWN before this host did; reset by a probe's response
 
 	test testState // guarded by serverTests.mu
 

@@ -50,7 +50,11 @@ func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gos
 		c.tests.suspect(id, seen.Node)
 	}
 	peer, local := seen.Direct(), c.group.State(id)
-	if peer == gossip.StateDown && local != health.Down || peer.Up() && local != health.Ready {
+	reportedDown := peer == gossip.StateDown && local != health.Down
+	if m := c.member(id); reportedDown && m != nil && m.reportedBy.load() == "" {
+		m.reportedBy.store(seen.Node)
+	}
+	if reportedDown || peer.Up() && local != health.Ready {
 		c.group.ProbeNow(id)
 	}
 	c.assume(id, majority)

@@ -96,3 +96,22 @@ func TestAnUnknownUpstreamHasNoObservation(t *testing.T) {
 	c.onProbe("192.0.2.9:6443", health.Result{Kind: health.Pass})
 	c.want("news of an upstream that is gone", false, 1)
 }
+
+func TestTheLogNamesThePeerThatReportedADeadServer(t *testing.T) {
+	c, id := unstarted(t)
+	fail := func(want any) {
+		t.Helper()
+		c.onProbe(id, health.Result{Kind: health.Refused})
+		c.onTransition(health.Transition{ID: id, From: health.Suspect, To: health.Down, Cause: health.Refused})
+		lines := c.logs.FilterMessage("API server is DOWN").All()
+		if got := lines[len(lines)-1].ContextMap()["reportedBy"]; got != want {
+			t.Errorf("failure %d was reported by %v, want %v", len(lines), got, want)
+		}
+	}
+	for _, peer := range []string{"bastion-2", "bastion-3"} {
+		c.ConsiderPeers(id, gossip.Observation{Node: peer, State: gossip.StateDown}, "")
+	}
+	fail("bastion-2")
+	c.onProbe(id, health.Result{Kind: health.Pass, Code: 200})
+	fail(nil)
+}

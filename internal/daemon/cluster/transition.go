@@ -56,7 +56,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	} else {
 		c.names.wake.send()
 	}
-	logTransition(c.log, t, first, m != nil && m.source == admin.SourceDiscovered)
+	logTransition(c.log, t, first, m)
 	if m == nil {
 		return
 	}
@@ -221,9 +221,9 @@ func (c *Cluster) abortHTTPRequests(m *member) {
 }
 
 // logTransition writes one line. The first line about a server omits the
-// previous state, which was only assumed.
-func logTransition(log *zap.Logger, t health.Transition, first, discovered bool) {
-	level := zap.InfoLevel
+// previous state, which was only assumed. m may be nil.
+func logTransition(log *zap.Logger, t health.Transition, first bool, m *member) {
+	level, discovered := zap.InfoLevel, m != nil && m.source == admin.SourceDiscovered
 	switch {
 	case discovered && t.From == health.Down && t.To != health.Ready && t.To != health.Misconfigured:
 		level = zap.DebugLevel // a discovered address that never worked
@@ -234,6 +234,11 @@ func logTransition(log *zap.Logger, t health.Transition, first, discovered bool)
 	if !first {
 		fields = append(fields, zap.String("was", t.From.String()))
 	}
+	if m != nil && (t.To == health.Suspect || t.To == health.Down) {
+		if peer := m.reportedBy.load(); peer != "" {
+			fields = append(fields, zap.String("reportedBy", peer))
+		}
+	}
 	log.Log(level, "API server is "+t.To.String(), append(fields, zap.String("reason", t.Reason))...)
 }
 
@@ -242,6 +247,9 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	m := c.member(id)
 	if m == nil || r.Kind == health.Local { // a local failure says nothing about the server
 		return
+	}
+	if r.Code != 0 {
+		m.reportedBy.store("")
 	}
 	c.markProbed(id)
 	c.recordForFailover(m, r)

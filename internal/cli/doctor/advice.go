@@ -44,6 +44,19 @@ func (d *doctor) withConfigFlag(found []Finding) []Finding {
 	return found
 }
 
+// setting chooses between the advice for a command line, and that for a configuration file.
+func (d *doctor) setting(withFlags, withFile string) string {
+	if d.options.File == "" {
+		return withFlags
+	}
+	return withFile
+}
+
+// compareWith is the advice if a server refuses a credential that another one accepts.
+func compareWith(accepting *server) string {
+	return accepting.id + " accepts it: compare the two servers' authentication flags, keys and clocks"
+}
+
 // unit returns the packaged unit that reads the configuration; "" if there is none.
 func (d *doctor) unit() string {
 	instance, isYAML := strings.CutSuffix(filepath.Base(d.options.File), ".yaml")

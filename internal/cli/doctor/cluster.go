@@ -114,7 +114,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	}
 	f.list = nil
 	if len(s.responsive) == 0 || s.lease == nil && d.options.Fallback == "" { // refusals would say nothing about the user
-		return list, s
+		return blameRefusingServers(list, servers), s
 	}
 	more := d.discovery(ctx, f, s, servers)
 	ofMore := inParallel(more, examine)
@@ -133,7 +133,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 		d.groups(ctx, f, s)
 		d.progress(ctx, f, s)
 	}
-	return slices.Concat(list, f.list, ofMore), s
+	return blameRefusingServers(slices.Concat(list, f.list, ofMore), servers), s
 }
 
 // kubeconfig examines the connection and its user's credential.

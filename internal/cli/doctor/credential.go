@@ -244,6 +244,21 @@ func (s *clusterState) whoami(ctx context.Context, lease *auth.Lease) (string, e
 	return name, err
 }
 
+// disagreeing returns a server that refuses a credential, and one that authenticates it. Either may be nil.
+func (s *clusterState) disagreeing(ctx context.Context, lease *auth.Lease) (refusing, accepting *server) {
+	for _, target := range s.responsive {
+		one := *s
+		one.responsive = []*server{target}
+		switch name, err := one.whoami(ctx, lease); {
+		case errors.Is(err, whoami.ErrRefused):
+			refusing = target
+		case name != "" && target.url.Scheme == "https":
+			accepting = target
+		}
+	}
+	return refusing, accepting
+}
+
 // poster returns a func that sends requests with a credential, as any user.
 func (s *clusterState) poster(ctx context.Context, lease *auth.Lease) whoami.Post {
 	return func(as *header.As, path string, body []byte) (int, []byte, error) {

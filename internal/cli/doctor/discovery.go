@@ -15,7 +15,7 @@ import (
 // discovery looks for more API servers, and returns those that are not configured. If it finds
 // none, the check "failover" says why.
 func (d *doctor) discovery(ctx context.Context, f *findings, s *clusterState, known []*server) (more []*server) {
-	if s.failover.Discovery, s.failover.Listed = s.listServers(ctx, f); s.failover.Discovery != endpoints.Listed {
+	if s.failover.Discovery, s.failover.Listed = d.listServers(ctx, f, s); s.failover.Discovery != endpoints.Listed {
 		return nil
 	}
 	addresses := s.failover.Listed
@@ -42,7 +42,7 @@ func (d *doctor) discovery(ctx context.Context, f *findings, s *clusterState, kn
 }
 
 // listServers reads the addresses that the cluster lists.
-func (s *clusterState) listServers(ctx context.Context, f *findings) (endpoints.Discovery, []string) {
+func (d *doctor) listServers(ctx context.Context, f *findings, s *clusterState) (endpoints.Discovery, []string) {
 	switch {
 	case s.viaHosts:
 		return endpoints.Hosts, nil
@@ -51,7 +51,7 @@ func (s *clusterState) listServers(ctx context.Context, f *findings) (endpoints.
 	case s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify:
 		return endpoints.Insecure, nil
 	}
-	const do = "check the API servers and etcd, or set discovery.mode to none and name all servers"
+	do := "check the API servers and etcd, or name all servers and " + d.setting("pass --discover-servers=false", "set discovery.mode to none")
 	a, err := s.request(ctx, nil, http.MethodGet, endpoints.Path, nil)
 	addresses, invalid := endpoints.Parse(a.body)
 	switch {
@@ -66,7 +66,7 @@ func (s *clusterState) listServers(ctx context.Context, f *findings) (endpoints.
 	case a.code != http.StatusOK:
 		f.warn("discovery", do, "cannot discover the cluster's API servers: HTTP status %d", a.code)
 	case invalid != nil:
-		f.warn("discovery", do, "%v", invalid)
+		f.warn("discovery", do, "cannot discover the cluster's API servers: %v", invalid)
 	case len(addresses) == 0:
 		f.ok("discovery", "default/kubernetes lists no API server: only those that are named are used")
 	default:

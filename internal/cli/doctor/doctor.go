@@ -5,12 +5,14 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -49,6 +51,8 @@ type doctor struct {
 	stateless bool                                                                  // discovered servers are not remembered
 	running   admin.Status                                                          // of the running process; set by process
 
+	reported sync.Map // the near and past expiries in the findings, as keys in Unix time; set by until
+
 	serversOnly bool // skip the checks of API groups and watch progress
 }
 
@@ -75,13 +79,14 @@ func Run(ctx context.Context, o Options) []Finding {
 	d.stateless, d.own = cfg.StateFile == "", cfg.Host
 	host := make(chan []Finding, 1)
 	onHost := panicFindings
-	examiningHost.Go(func() { onHost = d.host(ctx, cfg) }, func() { host <- onHost })
+	var ofProcess []Finding
+	examiningHost.Go(func() { onHost, ofProcess = d.host(ctx, cfg) }, func() { host <- onHost })
 	clusters, states := d.clusters(ctx, cfg.Clusters)
 	defer closeAll(states)
 	credentials := d.credentials(ctx, cfg, states)
-	found = append(found, clusters...)
-	found = append(found, credentials...)
-	found = append(found, <-host...)
+	found = slices.Concat(found, clusters, credentials, <-host)
+	ofProcess = append(ofProcess, d.statusFindings(d.withoutReportedExpiries(d.running))...)
+	found = withoutContradiction(append(found, bySubject(ofProcess)...))
 	d.compareNetworkPaths(found, states)
 	return d.withConfigFlag(found)
 }
@@ -123,14 +128,14 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 }
 
 // host examines this machine and the process on it.
-func (d *doctor) host(ctx context.Context, cfg *config.Configuration) []Finding {
-	running, found := d.process(ctx, cfg)
-	all := slices.Concat(d.expiries(cfg), d.userCertificates(ctx, cfg), d.files(cfg), d.listeners(ctx, cfg, running))
+func (d *doctor) host(ctx context.Context, cfg *config.Configuration) (all, ofProcess []Finding) {
+	running, ofProcess := d.process(ctx, cfg)
+	all = slices.Concat(d.expiries(cfg), d.userCertificates(ctx, cfg), d.files(cfg), d.listeners(ctx, cfg, running))
 	if !running {
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
 		all = append(all, d.relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)
 	}
-	return withoutContradiction(append(all, found...))
+	return all, ofProcess
 }
 
 // step is a context for one step of a check.
@@ -145,9 +150,12 @@ func fetchStatus(ctx context.Context, socket string) (admin.Status, error) {
 	return client.Status(ctx)
 }
 
-// until formats how far away an expiry is.
+// until formats how far away an expiry is, and records it for [doctor.withoutReportedExpiries].
 func (d *doctor) until(t time.Time) string {
 	left := t.Sub(d.now())
+	if left < expiry.Soon {
+		d.reported.Store(t.Unix(), true)
+	}
 	if left < 0 {
 		return "expired " + duration.HumanDuration(-left) + " ago"
 	}

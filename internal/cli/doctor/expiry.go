@@ -1,8 +1,10 @@
 package doctor
 
 import (
+	"slices"
 	"time"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
@@ -59,4 +61,20 @@ func (d *doctor) expires(f *findings, check, advice, what string, at time.Time) 
 	default:
 		f.ok(check, "%s %s", what, d.until(at))
 	}
+}
+
+// withoutReportedExpiries removes from a status the expiries that doctor has already reported from the files.
+// It compares times and not names, because the process may still use a certificate whose file was replaced.
+func (d *doctor) withoutReportedExpiries(s admin.Status) admin.Status {
+	reported := func(at time.Time) bool {
+		_, found := d.reported.Load(at.Unix())
+		return found
+	}
+	s.Certificates = slices.DeleteFunc(slices.Clone(s.Certificates), func(c admin.CertificateStatus) bool { return reported(c.ExpiresAt) })
+	s.Expiring = slices.DeleteFunc(slices.Clone(s.Expiring), func(e admin.ExpiringStatus) bool { return reported(e.ExpiresAt) })
+	s.Credentials = slices.Clone(s.Credentials)
+	for i, c := range s.Credentials {
+		s.Credentials[i].FromFile = c.FromFile && !reported(c.ExpiresAt) // its other problems remain
+	}
+	return s
 }

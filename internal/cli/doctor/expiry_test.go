@@ -1,13 +1,19 @@
 package doctor
 
 import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
@@ -33,5 +39,40 @@ func TestCertificatesAreReportedThirtyDaysAhead(t *testing.T) {
 		if diff := cmp.Diff(lines, short(checked(t, d.expiries(cfg)))); diff != "" {
 			t.Errorf("%d days ahead (-want +got):\n%s", days, diff)
 		}
+	}
+}
+
+func TestAnExpiryIsReportedOnce(t *testing.T) {
+	s, f := brokered(t, &reviews{})
+	own := s.CA.Issue("relay", pki.Server("127.0.0.1"), pki.Until(time.Now().Add(48*time.Hour)))
+	write(t, f.path("tls.crt"), string(own.PEM))
+	write(t, f.path("tls.key"), string(own.KeyPEM))
+	dir, err := os.MkdirTemp("", "d") // a socket's path must be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	l, err := net.Listen("unix", filepath.Join(dir, "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	process := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(admin.Status{Certificates: []admin.CertificateStatus{
+			{Kind: admin.CertificateListener, Name: "tls", ExpiresAt: own.NotAfter},
+			{Kind: admin.CertificateClusterCA, Name: "prod", ExpiresAt: s.CA.NotAfter},
+			{Kind: admin.CertificateListener, Name: "outdated", ExpiresAt: time.Now().Add(-time.Hour)}, // no file has it any more
+		}})
+	})}
+	go process.Serve(l)
+	defer process.Close()
+
+	found := f.examine("DIR/admin.sock", l.Addr().String())
+	for line, want := range map[string]int{"warning certificate of listener tls": 1, "warning authority of cluster prod": 1, "warning expiry of process": 1} {
+		if got := strings.Count(short(found), line); got != want {
+			t.Errorf("%q is reported %d times, want %d", line, got, want)
+		}
+	}
+	if got := first(t, found, "expiry"); !strings.Contains(got.Text, "outdated") {
+		t.Errorf("%+v, want the certificate that only the process has", got)
 	}
 }

@@ -39,12 +39,12 @@ func (s *clusterState) probe(ctx context.Context, target *server, path string) {
 
 // reportProbe reports a probe's result, and whether the server can be examined further. renew is the advice if it
 // refuses the credential.
-func reportProbe(f *findings, path string, r *health.Result, refused *refusal, renew string) bool {
+func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused *refusal, renew string) bool {
 	switch check := strings.TrimPrefix(path, "/"); {
 	case refused != nil: // only this path is refused: see [checkAccess]
 		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready", "%s", refused)
 	case r.Kind == health.Credential:
-		f.fail(check, renew, "the server refuses the credential of the kubeconfig's user (401)")
+		f.fail(check, renew, credentialRefused)
 	case r.Code == 0:
 		f.fail(check, "see the API server's own log", "no response: %v", r.Err)
 	case r.Kind != health.Pass:
@@ -56,9 +56,26 @@ func reportProbe(f *findings, path string, r *health.Result, refused *refusal, r
 		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]",
 			"%s (%d)", r.Note, r.Code)
 	default:
-		f.warn(check, "set healthCheck.path to a path that it always serves", "%s (%d)", r.Note, r.Code)
+		do := d.setting("let it serve "+path+": another path can be set only in a configuration file", "set healthCheck.path to a path that it always serves")
+		f.warn(check, do, "%s (%d)", r.Note, r.Code)
 	}
 	return r.Code != 0 && r.Code != http.StatusUnauthorized
+}
+
+const credentialRefused = "the server refuses the credential of the kubeconfig's user (401)"
+
+// blameRefusingServers changes the advice for servers that refuse the kubeconfig's credential, if another
+// server accepts it.
+func blameRefusingServers(found []Finding, servers []*server) []Finding {
+	accepting := slices.IndexFunc(servers, func(s *server) bool {
+		return s.health != nil && s.health.Kind == health.Pass && s.url.Scheme == "https"
+	})
+	for i := range found {
+		if f := &found[i]; accepting >= 0 && f.Text == credentialRefused {
+			f.Do = compareWith(servers[accepting])
+		}
+	}
+	return found
 }
 
 // verify applies the cluster identity check to the examined servers. It warns of each

@@ -33,3 +33,54 @@ func TestOnlyAServerOfTheSameClusterIsRedundancy(t *testing.T) {
 		}
 	}
 }
+
+func TestACredentialThatAnotherServerAcceptsNeedsNoRenewal(t *testing.T) {
+	for refusing, renew := range map[int]bool{1: false, 2: true} {
+		own := fakeapi.New(t, fakeapi.Options{})
+		other := fakeapi.New(t, fakeapi.Options{CA: own.CA})
+		for _, s := range []*fakeapi.Server{other, own}[:refusing] {
+			s.Handle("GET /readyz", fakeapi.Unauthorized())
+		}
+		cluster := served(own, nil)
+		cluster.Servers = []string{other.URL}
+		f := first(t, examine(t, cluster), "readyz")
+		if f.Verdict != Failed || strings.Contains(f.Do, "renew") != renew || strings.Contains(f.Do, own.Addr) == renew {
+			t.Errorf("%d of 2 servers refuse it: %+v", refusing, f)
+		}
+	}
+}
+
+func TestAnUnverifiedServerAlsoShowsThatACredentialIsValid(t *testing.T) {
+	own := fakeapi.New(t, fakeapi.Options{})
+	other, cluster := fakeapi.New(t, fakeapi.Options{CA: own.CA}), served(own, nil)
+	own.Handle("*", fakeapi.Text(http.StatusOK, "{}"))
+	other.Handle("*", fakeapi.Unauthorized())
+	other.Handle("GET /readyz", fakeapi.Unauthorized())
+	cluster.Servers = []string{other.URL}
+	if f := first(t, examine(t, cluster), "readyz"); !strings.HasPrefix(f.Do, own.Addr+" accepts it") {
+		t.Errorf("%+v", f)
+	}
+}
+
+func TestAClientsCredentialThatAnotherServerAcceptsNeedsNoRenewal(t *testing.T) {
+	own, folder := brokered(t, &reviews{})
+	other := fakeapi.New(t, fakeapi.Options{CA: own.CA})
+	own.Handle(whoamiPath, fakeapi.Unauthorized())
+	other.Handle(whoamiPath, fakeapi.WhoAmI("broker"))
+	f := first(t, folder.examine("{name: prod,", "{name: prod, servers: ["+other.URL+"],"), "identity")
+	if f.Verdict != Failed || strings.Contains(f.Do, "renew") || !strings.Contains(f.Do, other.Addr) || !strings.Contains(f.Text, own.Addr) {
+		t.Errorf("%+v, want both servers, and no renewal", f)
+	}
+}
+
+func TestAdviceNamesSettingsOfTheConfigurationFile(t *testing.T) {
+	s, folder := brokered(t, &reviews{})
+	s.Handle("GET /readyz", fakeapi.Text(http.StatusNotFound, ""))
+	s.Handle("GET "+slicesPath, fakeapi.Text(http.StatusOK, "{}"))
+	found := folder.examine()
+	for check, want := range map[string]string{"readyz": "set healthCheck.path", "discovery": "set discovery.mode"} {
+		if f := first(t, found, check); !strings.Contains(f.Do, want) {
+			t.Errorf("%+v, want %q", f, want)
+		}
+	}
+}

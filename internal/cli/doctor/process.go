@@ -22,7 +22,7 @@ import (
 )
 
 // process examines the running kuberelay with this configuration, and reports
-// whether there is one.
+// whether there is one. It leaves its status in d.running, for [doctor.statusFindings].
 func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (running bool, all []Finding) {
 	f := &findings{of: "process"}
 	if cfg.Admin.ControlSocket == "" {
@@ -54,7 +54,7 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	}
 	d.running = s
 	d.checkConfigInEffect(f, cfg, s)
-	return true, bySubject(append(f.list, d.statusFindings(s)...))
+	return true, f.list
 }
 
 // statusFindings returns the problems in the status of the running process, and what it shows to work.

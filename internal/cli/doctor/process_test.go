@@ -22,7 +22,7 @@ func TestAProcessThatHasLostItsControlSocket(t *testing.T) {
 		}))
 		d := &doctor{options: Options{Timeout: DefaultTimeout}}
 		_, found := d.process(t.Context(), &config.Configuration{Admin: admin.Config{ControlSocket: socket, Address: server.Listener.Addr().String()}})
-		if got := short(found); got != want {
+		if got := short(append(found, d.statusFindings(d.running)...)); got != want {
 			t.Errorf("%s fails:\n%swant:\n%s", failing, got, want)
 		}
 		server.Close()

@@ -27,8 +27,11 @@ func (o *credentialSet) checkPermissions(
 		return // reported for the cluster
 	}
 	if err != nil {
-		f.fail("identity", o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig),
-			"on cluster %s: %v", u.Cluster, err)
+		where, do := u.Cluster, o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
+		if refusing, accepting := r.disagreeing(ctx, r.lease); refusing != nil && accepting != nil {
+			where, do = where+", at "+refusing.id, compareWith(accepting)
+		}
+		f.fail("identity", do, "on cluster %s: %v", where, err)
 		return
 	}
 	if name != "" {

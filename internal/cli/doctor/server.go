@@ -66,7 +66,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 		fromKubeconfig := !target.discovered && target.address == "" && d.options.Fallback == ""
 		onlyKnown := len(s.config.Servers) == 0 && len(s.cached.Listed) == 0
 		if direct && fromKubeconfig && onlyKnown && s.config.Discovery.Mode == config.DiscoverEndpoints {
-			f.warn("servers", "until it is back, name another one: "+d.serversSetting(),
+			f.warn("servers", "until it is back, name another one: "+d.setting("--servers=URL", "servers in the configuration"),
 				"no other API server is named or cached: the others are discovered through this one")
 		}
 		return
@@ -90,18 +90,9 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	renew := d.howToRenewCredential("renew the credential of the kubeconfig's user", s.config.Kubeconfig.Path)
 	if checkAccess(f, a) {
 		s.probe(ctx, target, path)
-		target.ready = reportProbe(f, path, target.health, a.refusal(), renew)
+		target.ready = d.reportProbe(f, path, target.health, a.refusal(), renew)
 		target.failing = target.health.Kind != health.Pass
 	}
-}
-
-// serversSetting is where further API servers are named. Others cannot be discovered while
-// the only known one is down.
-func (d *doctor) serversSetting() string {
-	if d.options.File == "" {
-		return "--servers=URL"
-	}
-	return "servers in the configuration"
 }
 
 // addresses returns the IP:port addresses of a server's name if it resolves to several; each is examined

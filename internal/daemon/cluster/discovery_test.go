@@ -39,7 +39,7 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 		want     string // of the error; "": none
 	}{
 		"forbidden":      {fakeapi.Text(http.StatusForbidden, ""), "HTTP 403"},
-		"not a list":     {fakeapi.Text(http.StatusOK, "{}"), "EndpointSlices"},
+		"not a list":     {fakeapi.Text(http.StatusOK, "{}"), "not an EndpointSliceList"},
 		"an empty list":  {fakeapi.Text(http.StatusOK, `{"kind": "EndpointSliceList"}`), ""},
 		"no response":    {fakeapi.Hangup(), "EOF"},
 		"the same again": {nil, ""},

@@ -7,7 +7,7 @@ package endpoints
 
 import (
 	"encoding/json"
-	"fmt"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -43,11 +43,8 @@ type sliceList struct {
 // and ports of another name are left out. It fails if body is not such a list.
 func Parse(body []byte) ([]string, error) {
 	var list sliceList
-	if err := json.Unmarshal(body, &list); err != nil {
-		return nil, fmt.Errorf("read EndpointSlices of default/kubernetes: %w", err)
-	}
-	if list.Kind != "EndpointSliceList" {
-		return nil, fmt.Errorf("read EndpointSlices of default/kubernetes: got a %q", list.Kind)
+	if json.Unmarshal(body, &list) != nil || list.Kind != "EndpointSliceList" {
+		return nil, errors.New("the response is not an EndpointSliceList")
 	}
 	var addresses []string
 	for _, slice := range list.Items {

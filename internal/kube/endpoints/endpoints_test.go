@@ -25,8 +25,8 @@ func TestParse(t *testing.T) {
 
 func TestParseRefusesWhatIsNoList(t *testing.T) {
 	for _, body := range []string{"", "{}", "null", `{"kind":"Status"}`, "<html>"} {
-		if got, err := Parse([]byte(body)); err == nil {
-			t.Errorf("Parse(%q) = %v, want an error", body, got)
+		if got, err := Parse([]byte(body)); err == nil || err.Error() != "the response is not an EndpointSliceList" {
+			t.Errorf("Parse(%q) = %v, %v, want an error that says so plainly", body, got, err)
 		}
 	}
 }

@@ -30,8 +30,8 @@ build: ## Build bin/kuberelay, and bin/kubectl-relay for kubectl.
 	@ln -sf kuberelay bin/kubectl-relay
 
 .PHONY: test
-test: ## Run the unit tests, without a cluster.
-	@hack/test.sh -short $(ARGS) .
+test: ## Run the tests of go test ./...; ARGS=-tags=slow adds the slow ones.
+	@hack/test.sh $(ARGS) .
 
 .PHONY: lint
 lint: ## Run go vet, golangci-lint, and the checks of locks and format.
@@ -64,8 +64,8 @@ install: build ## Install both programs into PREFIX/bin (/usr/local).
 ##@ More tests, which docs/testing.md describes
 
 .PHONY: race
-race: ## Run the unit tests with the race detector.
-	@hack/suite.sh race -short $(ARGS)
+race: ## Run make test and the slow tests with the race detector.
+	@KUBERELAY_LONG=0 hack/suite.sh race $(ARGS)
 
 .PHONY: e2e
 e2e: ## Run the end-to-end tests on real API servers.

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build slow && !race
 
 // These tests make millions of picks on one goroutine, for which the race detector
 // needs a minute.

@@ -1,3 +1,5 @@
+//go:build slow
+
 package cli
 
 import (
@@ -19,18 +21,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakemanager"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
-
-// panicAt makes the program that a test runs panic once, at the place of that
-// name.
-const panicAt = "KUBERELAY_TEST_PANIC_AT"
-
-func plantPanic(where string) {
-	for _, p := range guard.Places() {
-		if p.Name() == where {
-			p.Plant(plant.Secret, 1)
-		}
-	}
-}
 
 // wantTold wants a program's standard error to report one panic, without the value
 // that it had. Lines about a hang do not count, nor does what Go prints on SIGABRT:

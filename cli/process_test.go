@@ -20,6 +20,8 @@ import (
 	"go.uber.org/goleak"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
@@ -246,4 +248,16 @@ func (w *watched) await(t *testing.T, text string) {
 	}
 	w.mu.Unlock()
 	receive(t, text, found)
+}
+
+// panicAt makes the program that a test runs panic once, at the place of that
+// name.
+const panicAt = "KUBERELAY_TEST_PANIC_AT"
+
+func plantPanic(where string) {
+	for _, p := range guard.Places() {
+		if p.Name() == where {
+			p.Plant(plant.Secret, 1)
+		}
+	}
 }

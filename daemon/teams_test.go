@@ -1,3 +1,5 @@
+//go:build slow
+
 package daemon_test
 
 import (
@@ -17,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // groupClient is everyone with a certificate of an organization, who may use one cluster.
@@ -97,10 +100,7 @@ func TestARevocationShowsUnderThePersonsOtherName(t *testing.T) {
 func TestARevokedPersonIsNeverServed(t *testing.T) {
 	issuer := fakeissuer.Start(t)
 	groups, names := []string{"dev", "data", "sre", "qa"}, []string{"dev", "data", "sre", "qa", "platform", "ann"}
-	steps := 40
-	if testing.Short() {
-		steps = 10
-	}
+	steps := testenv.Size(10, 40)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random, h := rand.New(rand.NewPCG(seed, 0)), newHosts(t, 1)

@@ -19,7 +19,7 @@ folders=("$@")
 if [ ${#folders[@]} = 0 ]; then
 	all=$(for module in . hack/package test/lab test/logs test/lab/docs test/oidc test/e2e; do
 		# shellcheck disable=SC2046 # one word for each pattern
-		go -C "$module" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' $(packages_of "$module") || exit
+		go -C "$module" list -tags=slow -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' $(packages_of "$module") || exit
 	done)
 	mapfile -t folders <<<"$all"
 fi
@@ -27,6 +27,7 @@ work=$(mktemp -d) load=() failed=()
 chmod 755 "$work" # Some tests run themselves as other users.
 trap '[ ${#failed[@]} != 0 ] || rm -rf "$work"; [ ${#load[@]} = 0 ] || kill "${load[@]}"' EXIT
 export GORACE="atexit_sleep_ms=0 ${GORACE:-}" # as hack/test.sh does
+export KUBERELAY_LONG=${KUBERELAY_LONG:-1}
 
 # run_tests HOW COMMAND... runs the command. "with pauses" stops it for one or two seconds at a
 # time, which shows a race against real time sooner than load does.
@@ -47,7 +48,7 @@ run_tests() {
 repeat() {
 	local run log
 	echo "== $1, $count times, $2"
-	go -C "$1" test -c -vet=off -ldflags=-w -o "$work/${1##*/}.test" "${@:3}" .
+	go -C "$1" test -tags=slow -c -vet=off -ldflags=-w -o "$work/${1##*/}.test" "${@:3}" .
 	for run in $(seq "$count"); do
 		log=$work/${1//\//-}-${2//[ ,]/}-$run.log
 		if (cd "$1" && run_tests "$2" "$work/${1##*/}.test" -test.shuffle=on -test.parallel=8 -test.timeout=30m) >"$log" 2>&1; then
@@ -69,7 +70,7 @@ for how in alone "with pauses" "under load"; do
 	fi
 	for folder in "${folders[@]#"$PWD/"}"; do
 		repeat "$folder" "$how" -race
-		if grep -qx '//go:build !race' "$folder"/*_test.go; then
+		if grep -qxE '//go:build (slow && )?!race' "$folder"/*_test.go; then
 			repeat "$folder" "$how, without the race detector"
 		fi
 	done

@@ -19,7 +19,7 @@ echo "${#folders[@]} packages, $time for each target (the first time, every depe
 passed=0 failed=0
 for folder in "${folders[@]}"; do
 	# go test -fuzz would link the package's tests again for each target.
-	if ! go -C "$folder" test -c -fuzz=. -vet=off -ldflags=-w -o "$work/test" .; then
+	if ! go -C "$folder" test -tags=slow -c -fuzz=. -vet=off -ldflags=-w -o "$work/test" .; then
 		failed=$((failed + 1))
 		continue
 	fi

@@ -17,10 +17,13 @@ go -C hack/lint test ./locks || failed=1
 go -C hack/lint run ./locks "$PWD" || failed=1
 echo "== protobuf: the generated code is up to date"
 go -C hack/protobuf test . || failed=1
+echo "== the tests compile without the tag slow"
+# shellcheck disable=SC2046 # one word for each folder
+go list -export -test $(grep -rl --include='*_test.go' '^//go:build slow' . | sed 's|/[^/]*$||' | sort -u) >/dev/null || failed=1
 for module in . test/lab test/e2e test/logs test/oidc test/oldclient hack/apidiff hack/package hack/protobuf; do
 	[ -f "$module/go.mod" ] || continue
 	echo "== golangci-lint: module $module"
-	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants ./...) || failed=1
+	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants,slow ./...) || failed=1
 done
 for script in hack/*.sh .ci/*.sh .ci/run .ci/nightly; do
 	bash -n "$script" || failed=1

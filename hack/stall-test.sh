@@ -19,7 +19,7 @@ running_tree() {
 # signal NAME PIDS accepts the 123 with which xargs reports a process that has exited.
 signal() { xargs kill "-$1" <<<"$2" 2>/dev/null || [ $? = 123 ]; }
 
-make test ARGS="-count=1 $*" &
+make test ARGS="-tags=slow -count=1 $*" &
 tests=$! stopped='' stalls=0
 trap 'signal CONT "$stopped"; signal TERM "$(running_tree $tests)"; exit 130' INT TERM
 while sleep $((5 + RANDOM % 20)) && kill -0 $tests 2>/dev/null; do

@@ -49,12 +49,12 @@ recordings) ## Real clients' shells, with 100 MB and under faults (root).
 	;;
 e2e-long) ## The long forms that those above leave out (root).
 	KUBERELAY_E2E_LONG=1 hack/e2e.sh -skip="$chaos"'|Mesh|^Test(Hosts|Layouts|Manager|Forward$|Recording|Following|WhatAnEarlierRelease)' "$@"
-	KUBERELAY_E2E_LONG=1 go test -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
+	KUBERELAY_E2E_LONG=1 go test -tags=slow -count=1 -timeout=30m -v -run=^TestServersComeBackUnderLoad ./daemon
 	;;
 
 ##@ What else CI runs
 root) ## The tests of make test that check more as root.
-	hack/test.sh -count=1 -short "$@" root
+	hack/test.sh -tags=slow -count=1 "$@" root
 	;;
 modules) ## The lab, followed logs, ID tokens, the manual's commands (root).
 	hack/test.sh "$@" hack/package test/lab test/logs test/lab/docs test/oidc
@@ -82,14 +82,19 @@ workflows) ## GitHub's workflows, by actionlint.
 	;;
 
 ##@ What else runs every night
-long) ## The long form of make test, with more seeds.
+long) ## make test and the slow tests, with more seeds.
 	provide_for_unit_tests
-	hack/test.sh -count=1 "$@" .
+	KUBERELAY_LONG=1 hack/test.sh -tags=slow -count=1 "$@" .
 	;;
-race) ## The long form of make race.
+plain) ## Plain go build, go vet and go test, as in a fresh clone.
+	go build ./...
+	go vet ./...
+	go test ./...
+	;;
+race) ## make race, with more seeds.
 	have_compiler || missing "the race detector needs a C compiler: install gcc"
 	provide rsync || echo "the test that needs it is skipped"
-	CGO_ENABLED=1 hack/test.sh -race "$@" .
+	KUBERELAY_LONG=${KUBERELAY_LONG:-1} CGO_ENABLED=1 hack/test.sh -tags=slow -race "$@" .
 	;;
 breaker) ## Servers break in every way, on the simulated clock (15 min).
 	GOGC=400 go test -count=1 -timeout=1h -run='^TestIncidents$' "$@" ./test/sim -args -all-incidents
@@ -118,7 +123,7 @@ seeds) ## The random tests outside test/sim get more seeds, from SEED (2).
 	go -C test/oidc test -count=1 . -args -seed="${SEED:-2}" -tokens=5000
 	go -C test/logs test -count=1 . -args -seeds=5000
 	provide_for_unit_tests
-	KUBERELAY_SEED=${SEED:-2} go test -count=1 ./test/recordings
+	KUBERELAY_SEED=${SEED:-2} go test -tags=slow -count=1 ./test/recordings
 	;;
 cost) ## Requests and watches cost at most 20% more than in the last release.
 	read -r _ commit < <(grep -m1 '^v' hack/releases.txt)

@@ -9,6 +9,7 @@ source hack/tools.sh
 flags=() modules=()
 for a in "$@"; do
 	case $a in
+	-cover) flags+=(-cover -tags=slow) ;; # The required coverage counts the slow tests.
 	-*) flags+=("$a") ;;
 	*) modules+=("$a") ;;
 	esac
@@ -28,8 +29,11 @@ export GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 # make lint runs go vet. The bash of macOS takes an empty array for an unset one.
 gotest() { go test -json -vet=off -timeout=30m "$@" ${flags[@]+"${flags[@]}"}; }
 
-# go test starts packages in the order of its arguments. These take longest, and start
-# first so that the run does not end with one package waiting alone.
+# go test starts packages in the order of its arguments. The core packages have few dependencies,
+# and report first.
+core=(./balancer ./health ./gossip ./auth)
+
+# These take longest, and start next so that the run does not end with one package waiting alone.
 longest=(
 	./daemon ./test/sim ./cli ./internal/daemon/cluster ./internal/passthrough ./internal/proxy/forward
 	./internal/cli/portforward ./internal/proxy/admission ./test/storm ./internal/proxy/resume
@@ -65,7 +69,7 @@ test_module() {
 	[ "$1" != test/lab ] || local -x KUBEBUILDER_ASSETS=
 	# shellcheck disable=SC2046 # one word for each pattern
 	case $1 in
-	.) test_main "${longest[@]}" ./... ;;
+	.) test_main "${core[@]}" "${longest[@]}" ./... ;;
 	root) test_as_root ;;
 	# Never from the cache: these tests build kuberelay, so go test cannot see it change.
 	*) (cd "$1" && gotest -count=1 $(packages_of "$1")) ;;

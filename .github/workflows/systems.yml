@@ -30,7 +30,7 @@ jobs:
         go-version: ${{ matrix.go }}
         check-latest: true
     - run: make install PREFIX="$RUNNER_TEMP" && "$RUNNER_TEMP/bin/kuberelay" version
-    - run: make test ARGS=-count=1
+    - run: make test ARGS="-tags=slow -count=1"
 
   windows:
     runs-on: windows-2025

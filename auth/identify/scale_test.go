@@ -1,4 +1,4 @@
-//go:build !race
+//go:build slow && !race
 
 // The race detector needs a minute for these tests.
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestAWatchWithoutATwinHasNoFeed(t *testing.T) {
@@ -230,15 +231,11 @@ func TestWatchesGoOnDespiteAPanic(t *testing.T) {
 	}
 }
 
-var seeds = flag.Uint64("seeds", 24, "how many histories TestEveryClientGetsTheHistory tries")
+var seeds = flag.Int("seeds", testenv.Size(6, 24), "how many histories TestEveryClientGetsTheHistory tries")
 
 // Clients come, stall and leave while events happen and the API server crashes.
 func TestEveryClientGetsTheHistory(t *testing.T) {
-	histories := *seeds
-	if testing.Short() {
-		histories /= 4
-	}
-	for seed := range histories {
+	for seed := range uint64(*seeds) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))

@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // read passes an answer through a stream in pieces of any size, as the data path
@@ -98,10 +100,7 @@ func decode(t *testing.T, e encoder, data []byte) (events []change, frames [][]b
 // The truth is the cluster's history. A client gets a part of it without a gap,
 // whatever is lost where, and however its bytes are cut into reads.
 func TestAWatchHasEveryEventOnceAndInOrderWhereverItsServersAreLost(t *testing.T) {
-	watches := 200
-	if testing.Short() {
-		watches = 40
-	}
+	watches := testenv.Size(40, 200)
 	for name, e := range encoders {
 		t.Run(name, func(t *testing.T) {
 			whole, resumes := 0, 0

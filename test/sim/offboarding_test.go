@@ -21,9 +21,10 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-var offboardings = flag.Int("offboardings", 3, "for TestOffboarding: how many seeds to run")
+var offboardings = flag.Int("offboardings", testenv.Size(1, 3), "for TestOffboarding: how many seeds to run")
 
 const (
 	offboardingRounds = 4
@@ -63,11 +64,7 @@ type offboarding struct {
 
 // TestOffboarding mixes revoke, lift, remove, join, restart and partition.
 func TestOffboarding(t *testing.T) {
-	seeds := *offboardings
-	if testing.Short() {
-		seeds = 1
-	}
-	for seed := range seeds {
+	for seed := range *offboardings {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			o := &offboarding{random: rand.New(rand.NewPCG(uint64(seed), 0))}
 			plan := stagePlan{servers: 1, hosts: 3, before: o.prepare, edit: func(c *config.Configuration) { o.configure(c, staff) }}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // Rule: whatever succeeds for a client that uses the cluster directly succeeds through kuberelay,
@@ -25,7 +27,7 @@ const (
 )
 
 var (
-	plans   = flag.Int("plans", 4, "for TestOracle: how many seeds to run")
+	plans   = flag.Int("plans", testenv.Size(1, 4), "for TestOracle: how many seeds to run")
 	control = flag.Bool("control", false, "for TestOracle: put a second, slightly later client-go in kuberelay's place; a seed that fails then is unfair")
 )
 
@@ -86,9 +88,6 @@ func compareRepeatedly(t *testing.T, p *plan) (c *comparison) {
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
 // its copy of a generated world.
 func TestOracle(t *testing.T) {
-	if testing.Short() {
-		*plans = 1
-	}
 	begin := time.Now()
 	seeds := seedsOf(*plans, rareWorlds)
 	var judged, calls, late, failed atomic.Int64

@@ -1,3 +1,5 @@
+//go:build slow
+
 package main
 
 import (
@@ -20,7 +22,7 @@ import (
 // and ways of API servers.
 func TestAShortStormFindsNothing(t *testing.T) {
 	testenv.NeedLinux(t, "/proc")
-	if testing.Short() {
+	if !testenv.Long() {
 		t.Skip("it links kuberelay and loads it for seconds; make nightly runs it")
 	}
 	o := options{binary: filepath.Join(t.TempDir(), "kuberelay"), duration: 8 * time.Second, clients: 8, kinds: clumsies, ways: ways}

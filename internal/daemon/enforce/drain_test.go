@@ -1,3 +1,5 @@
+//go:build slow
+
 package enforce_test
 
 import (
@@ -10,11 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
-
-func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // TestOperatorsLearnWhatTheirDecisionsChange and what they do not.
 func TestOperatorsLearnWhatTheirDecisionsChange(t *testing.T) {

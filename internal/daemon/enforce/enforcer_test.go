@@ -1,3 +1,5 @@
+//go:build slow
+
 package enforce_test
 
 import (

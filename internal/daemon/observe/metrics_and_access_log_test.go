@@ -1,3 +1,5 @@
+//go:build slow
+
 package observe_test
 
 import (
@@ -16,12 +18,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 	"github.com/kuberelay/kuberelay/proxy"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
-
-func TestMain(m *testing.M) { leaktest.Main(m) }
 
 func newRequests(accessLog bool) (*observe.Requests, *admin.Metrics, *observer.ObservedLogs) {
 	core, logs := observer.New(zap.InfoLevel)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package writeretry_test
 
 import (

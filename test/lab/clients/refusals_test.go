@@ -23,7 +23,7 @@ func TestClientRefusals(t *testing.T) {
 			programs = append(programs, filepath.Join(old, "bin", "kubectl"))
 		}
 	}
-	cmd := exec.Command("go", "-C", "../../..", "test", "-vet=off", "-count=1", "-parallel=8", "./test/refusals")
+	cmd := exec.Command("go", "-C", "../../..", "test", "-tags=slow", "-vet=off", "-count=1", "-parallel=8", "./test/refusals")
 	cmd.Env = append(os.Environ(), "KUBERELAY_REFUSALS_PROGRAMS="+strings.Join(programs, string(os.PathListSeparator)))
 	must(t, cmd)
 }

@@ -86,11 +86,11 @@ nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos mesh".
 .PHONY: sim
 sim:
 	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
-	@go test -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
+	@go test -tags=slow -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
 
 .PHONY: oracle
 oracle:
-	@GOGC=400 go test -count=1 -timeout=2h ./test/sim -run='^TestOracle' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
+	@GOGC=400 go test -tags=slow -count=1 -timeout=2h ./test/sim -run='^TestOracle' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
 
 .PHONY: storm
 storm:

@@ -97,7 +97,7 @@ race) ## make race, with more seeds.
 	KUBERELAY_LONG=${KUBERELAY_LONG:-1} CGO_ENABLED=1 hack/test.sh -tags=slow -race "$@" .
 	;;
 breaker) ## Servers break in every way, on the simulated clock (15 min).
-	GOGC=400 go test -count=1 -timeout=1h -run='^TestIncidents$' "$@" ./test/sim -args -all-incidents
+	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestIncidents$' "$@" ./test/sim -args -all-incidents
 	;;
 prometheus) ## The alert rules and the dashboard on a real Prometheus.
 	hack/prometheus.sh scrape
@@ -132,12 +132,12 @@ cost) ## Requests and watches cost at most 20% more than in the last release.
 	;;
 mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 	go -C test/lab/systemd test -count=1 -tags=mutants ./deadlock
-	go test -count=1 -timeout=2h -v -tags=mutants -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"
+	go test -count=1 -timeout=2h -v -tags=mutants,slow -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"
 	;;
 
 ##@ Tools
 shrink) ## Reduce the failing world of a SEED to a minimal scenario file.
-	go test -count=1 -timeout=2h -v -run='^TestShrink$' ./test/sim -args -shrink -seed="${SEED:?give the seed that fails, as in SEED=17}" "$@"
+	go test -tags=slow -count=1 -timeout=2h -v -run='^TestShrink$' ./test/sim -args -shrink -seed="${SEED:?give the seed that fails, as in SEED=17}" "$@"
 	;;
 flakes) ## Repeat tests, also under load and with pauses: ARGS="50 daemon".
 	hack/flakes.sh "$@"

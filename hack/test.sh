@@ -36,9 +36,9 @@ core=(./balancer ./health ./gossip ./auth)
 # These take longest, and start next so that the run does not end with one package waiting alone.
 longest=(
 	./daemon ./test/sim ./cli ./internal/daemon/cluster ./internal/passthrough ./internal/proxy/forward
-	./internal/cli/portforward ./internal/proxy/admission ./test/storm ./internal/proxy/resume
+	./internal/cli/portforward ./internal/proxy/admission ./internal/proxy/resume
 	./internal/daemon/frontend ./internal/relay ./internal/recording ./proxy/stream ./proxy/share
-	./test/recordings ./test/architecture ./test/try
+	./test/recordings ./test/architecture
 )
 
 # test_main tests packages of the main module. Many tests mostly wait, so more of them run than there
@@ -63,13 +63,23 @@ test_as_root() {
 	test_main -cover "${whole[@]}" && return "$rc"
 }
 
+# main_packages prints the packages of the main module. Without the slow tests, it leaves out those that
+# have no other test, which go test would only compile.
+main_packages() {
+	if [[ ${flags[*]:-} = *-tags=* ]]; then
+		echo ./...
+	else
+		go list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...
+	fi
+}
+
 test_module() {
 	echo "== $1: go test ${flags[*]:-} (the first time, it compiles for minutes)"
 	# The lab's own tests are about the version that it builds.
 	[ "$1" != test/lab ] || local -x KUBEBUILDER_ASSETS=
 	# shellcheck disable=SC2046 # one word for each pattern
 	case $1 in
-	.) test_main "${core[@]}" "${longest[@]}" ./... ;;
+	.) test_main "${core[@]}" "${longest[@]}" $(main_packages) ;;
 	root) test_as_root ;;
 	# Never from the cache: these tests build kuberelay, so go test cannot see it change.
 	*) (cd "$1" && gotest -count=1 $(packages_of "$1")) ;;

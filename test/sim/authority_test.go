@@ -1,3 +1,5 @@
+//go:build slow
+
 //go:debug tlsmlkem=0
 
 package sim

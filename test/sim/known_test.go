@@ -1,3 +1,5 @@
+//go:build slow
+
 package sim
 
 // knownFailures are the seeds for which [TestOracle] may fail in a run of many seeds, with the reasons. Each

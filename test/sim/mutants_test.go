@@ -1,4 +1,4 @@
-//go:build mutants
+//go:build slow && mutants
 
 package sim
 
@@ -80,7 +80,7 @@ func goWithFaults(t *testing.T, verb string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if output, err := exec.CommandContext(t.Context(), "go", append([]string{verb, "-overlay=" + path}, args...)...).CombinedOutput(); err != nil {
+	if output, err := exec.CommandContext(t.Context(), "go", append([]string{verb, "-tags=slow", "-overlay=" + path}, args...)...).CombinedOutput(); err != nil {
 		t.Fatalf("the planted faults do not compile: %v\n%s", err, output)
 	}
 }

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build slow && !race
 
 // This test is about the checkers, and the race detector would only make it slow.
 

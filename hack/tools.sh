@@ -31,7 +31,7 @@ provide() {
 	fi
 }
 
-# provide_for_unit_tests installs the programs without which make test skips tests in test/recordings.
+# provide_for_unit_tests installs the programs without which tests in test/recordings are skipped.
 provide_for_unit_tests() { provide zsh busybox:busybox-static rsync; }
 
 # have PROGRAM PACKAGE... succeeds if the program is there, or could be installed.

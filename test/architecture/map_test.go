@@ -108,10 +108,11 @@ func TestPathsInTheContributorsPagesExist(t *testing.T) {
 	}
 }
 
+// The tests that the page names for the core features are among those of make test.
 func TestTheFilesAndTestsOfTheMapExist(t *testing.T) {
 	files := map[string]string{}
 	err := walk(func(file, text string, _ bool) error {
-		if path.Ext(file) == ".go" {
+		if path.Ext(file) == ".go" && !strings.HasPrefix(text, "//go:build slow") {
 			files[file] = text
 		}
 		return nil
@@ -124,7 +125,7 @@ func TestTheFilesAndTestsOfTheMapExist(t *testing.T) {
 		t.Errorf("%s names no test", mapPage)
 	}
 	for _, mention := range missingGoCode(page, files) {
-		t.Errorf("%s names %s, which does not exist", mapPage, mention)
+		t.Errorf("%s names %s, which does not exist, or needs the tag slow", mapPage, mention)
 	}
 }
 

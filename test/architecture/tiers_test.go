@@ -163,7 +163,7 @@ func TestNoSuiteIsInNoTier(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// make test has the main module, except for the files with a tag.
+	// make test has the main module. Files with a tag need a command that gives it.
 	tested := map[string]bool{}
 	for _, file := range tests {
 		dir := path.Dir(file)

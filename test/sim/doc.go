@@ -94,4 +94,6 @@
 //
 // Not simulated are clocks that jump (package testing/synctest has only one, which does not),
 // and upgrades.
+//
+// All tests of this package need -tags=slow.
 package sim

@@ -107,9 +107,11 @@ func (r *Record) needsUID(p Probe, a snapshot, now time.Time) bool {
 
 // needsUIDDespiteRefusal is needsUID for a probe whose credential was refused. A gateway may refuse only the
 // probes, and an address that is not exempt would then never get a new connection. The UID must be known and
-// readable, so that no other response can verify the address.
+// readable, and the address not a host's, so that no other response can verify it. If the UID request was
+// refused too, the credential has probably expired, and the next one waits.
 func (r *Record) needsUIDDespiteRefusal(p Probe, a snapshot, now time.Time) bool {
-	return !a.exempt() && r.tracker.uid != "" && !r.tracker.hidden && r.needsUID(p, a, now)
+	onlyUIDVerifies := r.tracker.uid != "" && !r.tracker.hidden && !p.ListedHost
+	return !a.exempt() && onlyUIDVerifies && now.Sub(r.readRefused) >= time.Minute && r.needsUID(p, a, now)
 }
 
 // readReport converts the report with which a host responds to a probe.
@@ -147,6 +149,9 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	defer r.tracker.mu.Unlock()
 	if r.readFailure = ""; uid == "" && c.response.kind == noResponse {
 		r.readFailure = failure.Error()
+	}
+	if failure.Unauthenticated {
+		r.readRefused = now
 	}
 	switch mayBeStarting := r.codeAtRead != c.probe.Code; {
 	case uid != "", mayBeStarting && !failure.Throttled:

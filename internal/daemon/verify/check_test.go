@@ -54,6 +54,9 @@ func TestAnAddressWhoseProbesAreRefusedNeedsTheUID(t *testing.T) {
 	noCredential := regular(health.Result{Kind: health.Credential, Code: 401, CredentialErr: errors.New("the plugin has failed")})
 	beside := func() *fixture { return pair().verifyAll().advance(validFor).after(1, passes, prodUID) }
 	verified := func() *fixture { return beside().after(0, unauthorized, prodUID) }
+	refused := func() *fixture { return beside().after(0, unauthorized, status401) }
+	atAHost := unauthorized
+	atAHost.ListedHost = true
 	for name, test := range map[string]struct {
 		f     *fixture
 		probe Probe
@@ -61,19 +64,23 @@ func TestAnAddressWhoseProbesAreRefusedNeedsTheUID(t *testing.T) {
 		read  bool
 		want  State
 	}{
-		"the cluster's UID verifies it":     {beside(), unauthorized, prodUID, true, Verified},
-		"another UID excludes it":           {beside(), unauthorized, otherOne, true, Foreign},
-		"a 401 does not verify it":          {beside(), unauthorized, status401, true, Unverified},
-		"a 403 does not verify it":          {beside(), unauthorized, status403, true, Unverified},
-		"a 500 does not verify it":          {beside(), unauthorized, status500, true, Unverified},
-		"a web page does not verify it":     {beside(), unauthorized, webPage, true, Unverified},
-		"it is asked once for a connection": {verified(), unauthorized, otherOne, false, Verified},
-		"it is asked on a new connection":   {verified(), reconnected, otherOne, true, Foreign},
-		"not if it is exempt":               {pair().verifyAll().advance(validFor), unauthorized, prodUID, false, Unverified},
-		"not if the UID is hidden":          {beside().after(1, reconnects, status403), unauthorized, status403, false, Unverified},
-		"not if no UID is known":            {track(configured, server), unauthorized, prodUID, false, Unverified},
-		"not without a credential":          {beside(), noCredential, prodUID, false, Unverified},
-		"not after a TLS alert":             {beside(), regular(health.Result{Kind: health.Credential}), prodUID, false, Unverified},
+		"the cluster's UID verifies it":       {beside(), unauthorized, prodUID, true, Verified},
+		"another UID excludes it":             {beside(), unauthorized, otherOne, true, Foreign},
+		"a 401 does not verify it":            {beside(), unauthorized, status401, true, Unverified},
+		"a 403 does not verify it":            {beside(), unauthorized, status403, true, Unverified},
+		"a 500 does not verify it":            {beside(), unauthorized, status500, true, Unverified},
+		"a web page does not verify it":       {beside(), unauthorized, webPage, true, Unverified},
+		"it is asked once for a connection":   {verified(), unauthorized, otherOne, false, Verified},
+		"it is asked on a new connection":     {verified(), reconnected, otherOne, true, Foreign},
+		"not at a host, which a 403 verifies": {beside(), atAHost, status403, false, Unverified},
+		"not right after a 401":               {refused(), unauthorized, prodUID, false, Unverified},
+		"again after a minute":                {refused().advance(time.Minute).after(1, passes, prodUID), unauthorized, prodUID, true, Verified},
+		"at once if a probe passes":           {refused(), passes, prodUID, true, Verified},
+		"not if it is exempt":                 {pair().verifyAll().advance(validFor), unauthorized, prodUID, false, Unverified},
+		"not if the UID is hidden":            {beside().after(1, reconnects, status403), unauthorized, status403, false, Unverified},
+		"not if no UID is known":              {track(configured, server), unauthorized, prodUID, false, Unverified},
+		"not without a credential":            {beside(), noCredential, prodUID, false, Unverified},
+		"not after a TLS alert":               {beside(), regular(health.Result{Kind: health.Credential}), prodUID, false, Unverified},
 	} {
 		c := test.f.begin(0, test.probe, test.reply)
 		c.Finish(test.f.now)

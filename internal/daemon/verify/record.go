@@ -42,6 +42,7 @@ type Record struct {
 	readsFail      bool      // that series has lasted for primaryGrace
 
 	nextRead     time.Time  // probes do not request the UID before this time
+	readRefused  time.Time  // when a UID request last had no credential that the server accepts
 	codeAtRead   int        // the HTTP status of the probe that last requested the UID
 	noCredential bool       // the UID cannot be requested, for lack of a credential that the address accepts
 	testServer   bool       // it has responded to the UID request as a test server

@@ -222,6 +222,11 @@ func TestStatusGivesALongReasonOnce(t *testing.T) {
 		t.Errorf("%+v, want the reason once in each of two separate outputs", r)
 	}
 
+	mixed := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{{State: "MISCONFIGURED"}, {State: "DOWN"}}}}}
+	if got := statusTable(mixed, now, false); !strings.Contains(got, "certificates") || !strings.Contains(got, "network") {
+		t.Errorf("want advice for both servers:\n%s", got)
+	}
+
 	s.Clusters[0].Ready, s.Events = true, nil
 	s.Credentials = []admin.CredentialStatus{{Name: "eks", Error: strings.Repeat("the plugin fails ", 9)}}
 	got := statusTable(s, now, false)

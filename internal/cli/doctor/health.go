@@ -68,7 +68,8 @@ const credentialRefused = "the server refuses the credential of the kubeconfig's
 // server accepts it.
 func blameRefusingServers(found []Finding, servers []*server) []Finding {
 	accepting := slices.IndexFunc(servers, func(s *server) bool {
-		return s.health != nil && s.health.Kind == health.Pass && s.url.Scheme == "https"
+		return s.health != nil && s.health.Kind == health.Pass && s.url.Scheme == "https" &&
+			!s.noUID.Unauthenticated // a gateway may respond to the probe itself
 	})
 	for i := range found {
 		if f := &found[i]; accepting >= 0 && f.Text == credentialRefused {

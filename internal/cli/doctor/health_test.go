@@ -50,6 +50,17 @@ func TestACredentialThatAnotherServerAcceptsNeedsNoRenewal(t *testing.T) {
 	}
 }
 
+func TestAGatewaysOwnReadyzDoesNotShowThatACredentialIsValid(t *testing.T) {
+	gateway := fakeapi.New(t, fakeapi.Options{})
+	other, cluster := fakeapi.New(t, fakeapi.Options{CA: gateway.CA}), served(gateway, nil)
+	gateway.Handle("GET /api/v1/namespaces/kube-system", fakeapi.Unauthorized())
+	other.Handle("GET /readyz", fakeapi.Unauthorized())
+	cluster.Servers = []string{other.URL}
+	if f := first(t, examine(t, cluster), "readyz"); f.Verdict != Failed || !strings.Contains(f.Do, "renew") {
+		t.Errorf("%+v", f)
+	}
+}
+
 func TestAnUnverifiedServerAlsoShowsThatACredentialIsValid(t *testing.T) {
 	own := fakeapi.New(t, fakeapi.Options{})
 	other, cluster := fakeapi.New(t, fakeapi.Options{CA: own.CA}), served(own, nil)

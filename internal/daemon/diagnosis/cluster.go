@@ -19,8 +19,11 @@ func (r *report) cluster(c admin.ClusterStatus) {
 	}
 	if !c.Ready {
 		remedy := "check its API servers, and the network between them and this host"
-		if has("MISCONFIGURED") { // such a server responds, so the network works
+		if has("MISCONFIGURED") { // such a server responds, so the network to it works
 			remedy = "check the kubeconfig's server and CA, and the API servers' certificates"
+			if has("DOWN") {
+				remedy += "; for those that are DOWN, check the server and the network"
+			}
 		}
 		r.fail(Error, "served", remedy, "cluster %s is not ready: %s", c.Name, c.Reason)
 		return

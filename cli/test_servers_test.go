@@ -20,7 +20,7 @@ func testServer(t *testing.T, name string) *httptest.Server {
 	return s
 }
 
-func TestTestServersNeedNoKubeconfig(t *testing.T) {
+func TestTestServersGetBalancingAndFailover(t *testing.T) {
 	t.Parallel()
 	a, b, c := testServer(t, "a"), testServer(t, "b"), testServer(t, "c")
 	p := serveWith(t, "--port=0", "--kubeconfig="+os.DevNull, "--policy=round-robin", "--token=dropped",

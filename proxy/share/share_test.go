@@ -231,11 +231,15 @@ func TestWatchesGoOnDespiteAPanic(t *testing.T) {
 	}
 }
 
-var seeds = flag.Int("seeds", testenv.Size(6, 24), "how many histories TestEveryClientGetsTheHistory tries")
+var seeds = flag.Int("seeds", 0, "how many histories TestEveryClientGetsTheHistory tries; 0: a few")
 
 // Clients come, stall and leave while events happen and the API server crashes.
 func TestEveryClientGetsTheHistory(t *testing.T) {
-	for seed := range uint64(*seeds) {
+	histories := *seeds
+	if histories == 0 {
+		histories = testenv.Size(6, 24)
+	}
+	for seed := range uint64(histories) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				random := rand.New(rand.NewPCG(seed, 0))

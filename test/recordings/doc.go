@@ -3,5 +3,5 @@
 //
 // KUBERELAY_SEED chooses other edits of the typed commands. To measure a search beside grep -r:
 //
-//	KUBERELAY_SEARCH_MB=1000 go test -v -run=TestSearchAtScale ./test/recordings
+//	KUBERELAY_SEARCH_MB=1000 go test -tags=slow -v -run=TestSearchAtScale ./test/recordings
 package recordings

@@ -23,10 +23,9 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-var offboardings = flag.Int("offboardings", testenv.Size(1, 3), "for TestOffboarding: how many seeds to run")
+var offboardings = flag.Int("offboardings", 0, "for TestOffboarding: how many seeds to run; 0: a few")
 
 const (
 	offboardingRounds = 4
@@ -66,7 +65,7 @@ type offboarding struct {
 
 // TestOffboarding mixes revoke, lift, remove, join, restart and partition.
 func TestOffboarding(t *testing.T) {
-	for seed := range *offboardings {
+	for seed := range orAFew(*offboardings, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			o := &offboarding{random: rand.New(rand.NewPCG(uint64(seed), 0))}
 			plan := stagePlan{servers: 1, hosts: 3, before: o.prepare, edit: func(c *config.Configuration) { o.configure(c, staff) }}

@@ -103,7 +103,7 @@ func outageOf(seed uint64) outage {
 
 // TestOracleOfFailures compares what fails. [TestOracle] compares what succeeds.
 func TestOracleOfFailures(t *testing.T) {
-	seeds := uint64(*plans)
+	seeds := uint64(orAFew(*plans, 4))
 	var failed atomic.Int64
 	t.Cleanup(func() { fmt.Fprintf(os.Stderr, "%d outages from seed %d: %d failed\n", seeds, *first, failed.Load()) })
 	for seed := *first; seed < *first+seeds; seed++ {

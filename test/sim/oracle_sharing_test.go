@@ -152,7 +152,7 @@ var rareSharingWorlds = []uint64{
 
 // TestOracleOfSharing is [TestOracle] for two clients, each of which has its own connection on the direct side.
 func TestOracleOfSharing(t *testing.T) {
-	count := *plans
+	count := orAFew(*plans, 4)
 	seeds := seedsOf(count, rareSharingWorlds)
 	var calls, late, failed atomic.Int64
 	t.Cleanup(func() {

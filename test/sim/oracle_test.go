@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // Rule: whatever succeeds for a client that uses the cluster directly succeeds through kuberelay,
@@ -29,7 +27,7 @@ const (
 )
 
 var (
-	plans   = flag.Int("plans", testenv.Size(1, 4), "for TestOracle: how many seeds to run")
+	plans   = flag.Int("plans", 0, "for TestOracle: how many seeds to run; 0: a few")
 	control = flag.Bool("control", false, "for TestOracle: put a second, slightly later client-go in kuberelay's place; a seed that fails then is unfair")
 )
 
@@ -90,6 +88,7 @@ func compareRepeatedly(t *testing.T, p *plan) (c *comparison) {
 // TestOracle makes the same calls through client-go's own transport and through kuberelay, each in
 // its copy of a generated world.
 func TestOracle(t *testing.T) {
+	*plans = orAFew(*plans, 4)
 	begin := time.Now()
 	seeds := seedsOf(*plans, rareWorlds)
 	var judged, calls, late, failed atomic.Int64

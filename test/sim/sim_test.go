@@ -12,12 +12,10 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 var (
-	seeds   = flag.Int("seeds", testenv.Size(1, 3), "how many seeds to run")
+	seeds   = flag.Int("seeds", 0, "how many seeds to run; 0: a few")
 	first   = flag.Uint64("seed", 1, "the first seed")
 	workers = flag.Int("workers", 0, "run the seeds in this many processes; 0: in this one")
 	times   = flag.Int("times", 1, "run a seed again, up to this often, until it finds something")
@@ -29,6 +27,7 @@ var (
 
 // TestSeeds runs the worlds of many seeds.
 func TestSeeds(t *testing.T) {
+	*seeds = orAFew(*seeds, 3)
 	begin, sum := time.Now(), summary{from: *first}
 	if *workers > 0 {
 		(&crowd{t: t, sum: &sum}).run()

@@ -62,7 +62,7 @@ func (m *machines) start(ctx context.Context) (err error) {
 		err = errors.Join(err, os.MkdirAll(m.path(name, "home"), 0o755))
 	}
 	if err = errors.Join(err, os.Chmod(m.dir, 0o755), os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(hosts), 0o644),
-		bash(ctx, m.dir, "ip link add br0 type bridge; ip address add 10.2.0.254/24 dev br0; ip link set br0 up")); err != nil {
+		bash(ctx, m.dir, "ip link add br0 address 02:00:00:00:00:01 type bridge; ip address add 10.2.0.254/24 dev br0; ip link set br0 up")); err != nil {
 		return err
 	}
 	for i, name := range machineNames {

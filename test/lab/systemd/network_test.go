@@ -46,7 +46,9 @@ func newNetwork() (*network, error) {
 		return nil, err
 	}
 	for _, args := range []string{
-		"link set lo up", "link add " + bridgeName + " type bridge",
+		"link set lo up",
+		// Without a fixed MAC address, the bridge takes another when a host is off, and the others lose the cluster.
+		"link add " + bridgeName + " address 02:00:00:00:00:01 type bridge",
 		"addr add " + outside + "/24 dev " + bridgeName, "link set " + bridgeName + " up",
 	} {
 		if err := command("ip", append([]string{"-n", n.name}, strings.Fields(args)...)...); err != nil {

@@ -67,7 +67,8 @@ func TestTwoHostsAndTwoClientsFromThePage(t *testing.T) {
 
 	shell := func(dir, script string) *exec.Cmd {
 		cmd := exec.Command("sh", "-ec", script)
-		cmd.Dir, cmd.Env = dir, append(command(t, "kuberelay").Env, "HOME="+home, "PATH="+home+":"+os.Getenv("PATH"))
+		cmd.Dir, cmd.Env = dir, command(t, "kuberelay").Env
+		cmd.Env = append(cmd.Env, "HOME="+home, "PATH="+home+":"+os.Getenv("PATH"))
 		return cmd
 	}
 	if r := execute(t, shell(home, blocks[0][1])); r != (result{}) {

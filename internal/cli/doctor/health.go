@@ -44,7 +44,7 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 	case refused != nil: // only this path is refused: see [checkAccess]
 		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready", "%s", refused)
 	case r.Kind == health.Credential:
-		f.fail(check, renew, credentialRefused)
+		f.fail(check, renew, refusedAtReadyz)
 	case r.Code == 0:
 		f.fail(check, "see the API server's own log", "no response: %v", r.Err)
 	case r.Kind != health.Pass:
@@ -62,7 +62,7 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 	return r.Code != 0 && r.Code != http.StatusUnauthorized
 }
 
-const credentialRefused = "the server refuses the credential of the kubeconfig's user (401)"
+const refusedAtReadyz = "the server refuses the credential of the kubeconfig's user (401)"
 
 // blameRefusingServers changes the advice for servers that refuse the kubeconfig's credential, if another
 // server accepts it.
@@ -72,7 +72,7 @@ func blameRefusingServers(found []Finding, servers []*server) []Finding {
 			!s.noUID.Unauthenticated // a gateway may respond to the probe itself
 	})
 	for i := range found {
-		if f := &found[i]; accepting >= 0 && f.Text == credentialRefused {
+		if f := &found[i]; accepting >= 0 && f.Text == refusedAtReadyz {
 			f.Do = compareWith(servers[accepting])
 		}
 	}

@@ -59,7 +59,8 @@ var rareWorlds = []uint64{
 	80371,        // a failed request for the UID leaves the HTTP/2 connection in use
 	80636,        // a server whose dial has just timed out is no reason to give up another dial
 	90156, 90613, // reads leave a connection with an overdue ping if another server is READY
-	90220,   // after SERVFAIL, the name's last address gets as long as kubectl's connection
+	90220,    // after SERVFAIL, the name's last address gets as long as kubectl's connection
+	509, 690, // an address that has left the name is not DOWN for a UID request that all servers fail
 	4395122, // an address that the cluster no longer lists changes no decision about the others
 }
 

@@ -58,6 +58,8 @@ func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error)
 	} else {
 		t.learnHidden(resp, a)
 	}
+	// An address that fails the UID request as the primary ones do is no worse than they are.
+	failsAlike := a.primaryPasses && resp.kind == noResponse
 	switch {
 	case err != nil:
 		return false, err
@@ -71,7 +73,7 @@ func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error)
 		return true, nil
 	case a.exempt():
 		return false, nil
-	case !t.identified() && !a.primariesFail && !a.Primary && !t.allowsTestServers():
+	case !t.identified() && (!a.primariesFail || failsAlike) && !a.Primary && !t.allowsTestServers():
 		return false, ErrAwaitingPrimary
 	case resp.kind == hasUID:
 		resp.err = errors.New("the kubeconfig's server has not returned a cluster UID to compare this server's with")

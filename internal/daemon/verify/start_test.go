@@ -32,6 +32,14 @@ func TestOthersStandInForAPrimaryThatKeepsFailingTheUIDRequest(t *testing.T) {
 	}
 }
 
+func TestAServerThatFailsTheUIDRequestAsThePrimaryDoesIsNotBlamed(t *testing.T) {
+	f := track(server, configured).after(0, passes, status500).advance(readRetryInterval).after(0, passes, status500)
+	_, err := f.probe(1, passes, status500)
+	want(t, "while both fail", err, ErrAwaitingPrimary)
+	f.advance(readRetryInterval).after(1, passes, prodUID)
+	want(t, "once it returns a UID", f.state(1), Verified)
+}
+
 func TestAProbeBetweenTwoUIDRequestsKeepsTheirFailure(t *testing.T) {
 	f := track(server, configured, configured)
 	f.after(0, passes, prodUID)

@@ -148,6 +148,7 @@ func (p *plan) behindDownload(one call, step time.Duration) (wait time.Duration)
 // rareSharingWorlds is [rareWorlds] for [TestOracleOfSharing].
 var rareSharingWorlds = []uint64{
 	244, 870453, // an address whose probes a gateway refuses is verified, so that its hanging connection is replaced
+	864, 941, // a watch stays at an address that stops getting new requests while the watch begins
 }
 
 // TestOracleOfSharing is [TestOracle] for two clients, each of which has its own connection on the direct side.

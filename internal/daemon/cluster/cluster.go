@@ -187,6 +187,7 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 	})
 	c.route, c.tests.cluster = newRoute(c), c
+	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetComparisonHooks(c.route, forward.ComparisonHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
 		Failed: func(id string) { c.tests.suspect(id, "") },

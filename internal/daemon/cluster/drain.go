@@ -47,6 +47,15 @@ func (r *memberSet) syncDrained() {
 	}
 }
 
+// onlyLeaving reports whether a member gets no new requests although no operator has drained it, as when its
+// address has left DNS. Its streams stay, as they would with kubectl.
+func (r *memberSet) onlyLeaving(id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.all()[id]
+	return m != nil && m.leaving && !m.in(r.drained)
+}
+
 // Named returns the IDs of the upstreams that a drain of the given name or address affects.
 func (c *Cluster) Named(upstream string) (ids []string) {
 	for id, m := range c.members.all() {

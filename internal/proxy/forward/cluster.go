@@ -91,7 +91,12 @@ type Cluster struct {
 
 	comparisons     steering.Table
 	comparisonHooks ComparisonHooks
+	keepsStreams    func(upstream string) bool
 }
+
+// SetKeepsStreams gives c a function that reports whether a draining upstream keeps its streams. Without
+// it, none does. Call it before the first request.
+func SetKeepsStreams(c *Cluster, keeps func(upstream string) bool) { c.keepsStreams = keeps }
 
 // Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.
 func (c *Cluster) Retire(why *flight.EndedError) { c.retired.Store(why) }

@@ -87,7 +87,10 @@ func (s *Source) Cause() error { return context.Cause(s.x.at.ctx) }
 func (s *Source) Canceler() context.CancelCauseFunc { return s.x.at.cancel }
 
 // Drained reports whether an operator has drained the upstream since the attempt began.
-func (s *Source) Drained() bool { return s.x.Cluster.Pool.DrainedSince(s.x.at.Attempt) }
+func (s *Source) Drained() bool {
+	c, at := s.x.Cluster, s.x.at.Attempt
+	return c.Pool.DrainedSince(at) && (c.keepsStreams == nil || !c.keepsStreams(at.ID()))
+}
 
 // Accept reports the response to the circuit breaker. The caller has to close its body.
 func (s *Source) Accept() { s.x.at.Report(s.x.at.breakerOutcome(s.x.Account)) }

@@ -36,7 +36,8 @@ func socketAccessHint(socket string) string {
 	if err != nil {
 		return " is in a directory that you cannot access: run with sudo"
 	}
-	group, advice := groupOf(info), "run with sudo"
+	group := groupOf(info)
+	advice := "run with sudo"
 	if group != "root" {
 		advice += ", or join that group"
 	}

@@ -93,7 +93,8 @@ func hostAllowed(hostport string, names []string) bool {
 	}
 	host, port, err := net.SplitHostPort(hostport)
 	if err != nil {
-		host, port = strings.TrimSuffix(strings.TrimPrefix(hostport, "["), "]"), ""
+		host = strings.TrimSuffix(strings.TrimPrefix(hostport, "["), "]")
+		port = ""
 	}
 	if strings.Trim(port, "0123456789") != "" {
 		return false

@@ -42,7 +42,8 @@ func (c *cache[K, V]) all() map[K]V {
 	defer c.mu.Unlock()
 	if back := c.back; back != nil { // promote it: the front map is immutable
 		c.front.Store(&back)
-		c.back, c.misses = nil, 0
+		c.back = nil
+		c.misses = 0
 	}
 	return *c.front.Load()
 }
@@ -69,10 +70,12 @@ func (c *cache[K, V]) slow(k K) V {
 		c.back[k] = v
 	}
 	if c.back != nil {
-		if c.misses++; c.misses >= len(c.back) {
+		c.misses++
+		if c.misses >= len(c.back) {
 			back := c.back
 			c.front.Store(&back)
-			c.back, c.misses = nil, 0
+			c.back = nil
+			c.misses = 0
 		}
 	}
 	return v

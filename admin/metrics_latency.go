@@ -56,7 +56,9 @@ func (l *latency) advance(now time.Time) {
 			l.ring[n%latencyPoints] = 0
 		}
 	}
-	l.counts, l.total, l.current = [latencyBuckets]uint32{}, 0, number
+	l.counts = [latencyBuckets]uint32{}
+	l.total = 0
+	l.current = number
 	l.ring[number%latencyPoints] = 0
 }
 

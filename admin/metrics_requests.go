@@ -61,7 +61,9 @@ func (m *Metrics) bindRequest(key requestKey) *RequestMetrics {
 	if key.code != 0 {
 		code = strconv.Itoa(int(key.code))
 	}
-	listener, cluster, verb := label(key.listener), label(key.cluster), verbNames[key.verb]
+	listener := label(key.listener)
+	cluster := label(key.cluster)
+	verb := verbNames[key.verb]
 	r := &RequestMetrics{total: m.requests.WithLabelValues(
 		listener, cluster, label(key.client), verb, label(key.group), label(key.resource), code)}
 	if key.verb != verbWatch && key.verb != verbConnect {
@@ -71,7 +73,8 @@ func (m *Metrics) bindRequest(key requestKey) *RequestMetrics {
 }
 
 func foldRequest(key requestKey) requestKey {
-	key.group, key.resource = other, other
+	key.group = other
+	key.resource = other
 	return key
 }
 

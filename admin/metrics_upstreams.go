@@ -215,7 +215,8 @@ func (u *UpstreamMetrics) Version(version, apiVersion string) {
 }
 
 func (m *Metrics) bindUpstream(key upstreamKey) *UpstreamMetrics {
-	cluster, upstream := label(key.cluster), label(key.upstream)
+	cluster := label(key.cluster)
+	upstream := label(key.upstream)
 	u := &UpstreamMetrics{
 		requests: make(map[string]prometheus.Counter, len(outcomes)),
 		duration: m.upstreamDuration.WithLabelValues(cluster, upstream),
@@ -267,7 +268,8 @@ func (i *info) set(version, apiVersion string) {
 		return
 	}
 	i.vec.DeleteLabelValues(i.labels[:]...)
-	if i.labels = next; version != "" {
+	i.labels = next
+	if version != "" {
 		i.vec.WithLabelValues(next[:]...).Set(1)
 	}
 }
@@ -304,6 +306,7 @@ func (o *oneHot) set(state string) (changed bool) {
 		}
 		g.Set(value)
 	}
-	changed, o.state = state != o.state, state
+	changed = state != o.state
+	o.state = state
 	return changed
 }

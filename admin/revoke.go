@@ -103,7 +103,8 @@ func (c *Control) applyRevocation(ctx context.Context, o RevokeOrder) (done Revo
 		return done, invalid("client is required")
 	case ops.Order != nil:
 		call := callOf(ctx)
-		o.Users, o.Record = call.users, call.record
+		o.Users = call.users
+		o.Record = call.record
 		return ops.Order(ctx, o)
 	case o.Lift:
 		lifted, err := ops.Unrevoke(o.Client)

@@ -185,7 +185,8 @@ func (s *Server) Start(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", s.options.Source, err)
 	}
 	s.listener = l
-	if l = s.limiter.Listen(l); s.options.MetricsOnly {
+	l = s.limiter.Listen(l)
+	if s.options.MetricsOnly {
 		l = proxyheader.Ignore(l)
 	}
 	release := ending.OnDone(ctx, func() { _ = s.http.Close() })

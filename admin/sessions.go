@@ -126,7 +126,8 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 	}
 	answer := result.(SessionAnswer)
 	defer answer.Body.Close()
-	o.Fields, o.Code = append(o.Fields, answer.Fields...), http.StatusOK
+	o.Fields = append(o.Fields, answer.Fields...)
+	o.Code = http.StatusOK
 	c.recordOutcome(r.Context(), o)
 
 	w.Header().Set("Content-Type", "application/json")
@@ -193,19 +194,24 @@ func (r SessionRequest) fields() (fields []zap.Field) {
 // Sessions queries exec sessions and their recordings. The caller closes the response body, and may
 // read it as slowly as it likes.
 func (c *Client) Sessions(ctx context.Context, request SessionRequest) (io.ReadCloser, error) {
-	body, contentType, timeout := request.AuditLog, "application/jsonl", verifyTimeout+responseTimeout
+	body := request.AuditLog
+	contentType := "application/jsonl"
+	timeout := verifyTimeout + responseTimeout
 	if request.Action != "verify" {
 		encoded, err := json.Marshal(request)
 		if err != nil {
 			return nil, fmt.Errorf("encode the request: %w", err)
 		}
-		body, contentType, timeout = strings.NewReader(string(encoded)), "application/json", responseTimeout
+		body = strings.NewReader(string(encoded))
+		contentType = "application/json"
+		timeout = responseTimeout
 	}
 	if request.Action == "search" { // it reads the whole index first
 		timeout = verifyTimeout + responseTimeout
 	}
 	transport := c.http.Transport.(*http.Transport).Clone()
-	transport.ResponseHeaderTimeout, transport.DisableKeepAlives = timeout, true
+	transport.ResponseHeaderTimeout = timeout
+	transport.DisableKeepAlives = true
 	response, err := c.send(ctx, newHTTPClient(transport), http.MethodPost, sessionsPath+request.Action, contentType, body)
 	if err != nil {
 		return nil, err

@@ -55,7 +55,8 @@ func (f *file) deleted() (last []byte, deleted bool) {
 func (f *file) put(lines []byte) (int, error) {
 	extra := 1
 	if !f.torn {
-		lines, extra = lines[1:], 0
+		lines = lines[1:]
+		extra = 0
 	}
 	n, err := f.w.Write(lines)
 	if err == nil && n < len(lines) {

@@ -95,7 +95,8 @@ func (l *line) user(u *User) {
 }
 
 func (l *line) extra(extra map[string][]string) {
-	start, end := len(l.b), len(l.b)+maxList
+	start := len(l.b)
+	end := len(l.b) + maxList
 	var few [16]string
 	keys := slices.AppendSeq(few[:0], maps.Keys(extra))
 	slices.Sort(keys)

@@ -138,7 +138,8 @@ func (l *Log) Close() error {
 	_, _ = l.Keep() // its failure matters only if events stay unwritten, which is checked below
 	l.mu.Lock()
 	l.flush()
-	f, carried := l.file, len(l.gap.carried) > 0
+	f := l.file
+	carried := len(l.gap.carried) > 0
 	l.file = nil
 	l.mu.Unlock()
 	if f == nil {

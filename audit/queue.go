@@ -45,8 +45,10 @@ func (l *Log) enqueue(q *queued) {
 	if len(l.queue.lines) == 0 {
 		l.queue.text = append(l.queue.text[:0], '\n')
 	}
-	q.done, q.err = false, errNotWritten
-	l.queue.text, l.queue.lines = append(l.queue.text, q.b[1:]...), append(l.queue.lines, q)
+	q.done = false
+	q.err = errNotWritten
+	l.queue.text = append(l.queue.text, q.b[1:]...)
+	l.queue.lines = append(l.queue.lines, q)
 	if len(l.queue.text) >= maxQueued {
 		l.flush()
 	}
@@ -59,14 +61,16 @@ func (l *Log) flush() {
 		return
 	}
 	defer l.queue.empty() // also after a panic, so that no line is written twice
-	written, err := 0, errClosed
+	written := 0
+	err := errClosed
 	if l.file != nil {
 		l.beat.Within(slowWrite)
 		defer l.beat.Rest()
 		written, err = l.file.put(l.queue.text)
 	}
 	for _, q := range l.queue.lines {
-		q.done, q.err = true, nil
+		q.done = true
+		q.err = nil
 		if written -= len(q.b[1:]); written < 0 {
 			l.lost++
 			l.gap.lost++

@@ -85,7 +85,8 @@ func (l *Log) Reopen() error {
 	l.beat.Within(slowWrite)
 	defer l.beat.Rest()
 	if last, deleted := old.deleted(); deleted {
-		l.gap.deleted, l.gap.carried = true, append(l.gap.carried, last...)
+		l.gap.deleted = true
+		l.gap.carried = append(l.gap.carried, last...)
 	} else if _, none := old.w.(missing); err != nil && !none {
 		return fmt.Errorf("cannot reopen the audit log; still writing to the old file: %w", err)
 	}
@@ -154,6 +155,7 @@ func (l *Log) recordGap() (deleted bool) {
 	if l.recordResult(err) != nil {
 		return false
 	}
-	deleted, l.gap = l.gap.deleted, gap{}
+	deleted = l.gap.deleted
+	l.gap = gap{}
 	return deleted
 }

@@ -27,7 +27,8 @@ func (l *line) uri(e *Event, end int) {
 		if !l.escaped(separator, end) || !l.parameter(parameter, end) || i < 0 {
 			return
 		}
-		separator, query = query[i:i+1], query[i+1:]
+		separator = query[i : i+1]
+		query = query[i+1:]
 	}
 }
 
@@ -81,7 +82,8 @@ func hasProxySegment(path string) bool {
 	matched := 0 // characters of this segment; -1 once it is another one
 	for i := 0; i < len(path); {
 		var c byte
-		switch c, i = unescapeAt(path, i); {
+		c, i = unescapeAt(path, i)
+		switch {
 		case c == '/' || c == '\\' || c == ';':
 			if matched == len(segment) {
 				return true
@@ -139,12 +141,14 @@ func unescape(b []byte, s string) ([]byte, bool) {
 // unescapeAt returns the character at s[i], in lower case and percent-decoded
 // if well-formed, and the index of the next one.
 func unescapeAt(s string, i int) (c byte, next int) {
-	c, next = s[i], i+1
+	c = s[i]
+	next = i + 1
 	if c == '%' && i+2 < len(s) {
 		high, ok1 := unhex(s[i+1])
 		low, ok2 := unhex(s[i+2])
 		if ok1 && ok2 {
-			c, next = high<<4|low, i+3
+			c = high<<4 | low
+			next = i + 3
 		}
 	}
 	if 'A' <= c && c <= 'Z' {

@@ -53,7 +53,8 @@ func (l *Log) failed(err error) {
 	if l.reported || !l.reportedAt.IsZero() && time.Since(l.reportedAt) < reportInterval {
 		return
 	}
-	l.reported, l.reportedAt = true, time.Now()
+	l.reported = true
+	l.reportedAt = time.Now()
 	effect := "requests continue unrecorded"
 	switch {
 	case l.refuseReads:
@@ -68,5 +69,6 @@ func (l *Log) failed(err error) {
 func (l *Log) recovered() {
 	l.options.Log.Info("audit log is written again",
 		zap.String("file", l.path), zap.Int("lost", l.lost), zap.Duration("after", time.Since(l.reportedAt)))
-	l.lost, l.reported = 0, false
+	l.lost = 0
+	l.reported = false
 }

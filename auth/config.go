@@ -129,7 +129,8 @@ func (i Impersonation) As() (*header.As, error) { return header.NewAs(i.header()
 func (i Impersonation) Template() *header.Template {
 	t := &header.Template{User: i.header()}
 	if i.GroupsFrom != nil {
-		t.GroupPrefix, t.AllowGroups = i.GroupsFrom.Prefix, i.GroupsFrom.Allow
+		t.GroupPrefix = i.GroupsFrom.Prefix
+		t.AllowGroups = i.GroupsFrom.Allow
 	}
 	return t
 }

@@ -139,7 +139,8 @@ func (k *Kubeconfig) connect(l *loaded) (uint64, func()) {
 	}
 	k.connection = connection
 	k.endpoints++
-	endpoint, listeners := l.endpoint.with(k.endpoints, plugin), k.listeners
+	endpoint := l.endpoint.with(k.endpoints, plugin)
+	listeners := k.listeners
 	k.endpoint.Store(endpoint)
 	return k.endpoints, func() {
 		for _, f := range listeners {

@@ -45,7 +45,8 @@ func (k *keeper) keepLast(err error) {
 		k.refreshed("error")
 	}
 	k.mu.Lock()
-	s, missingSince := k.loaded.source, k.missingSince
+	s := k.loaded.source
+	missingSince := k.missingSince
 	k.mu.Unlock()
 	if isWithheld && withheld.Withholds(s.TokenFile) {
 		return

@@ -165,7 +165,8 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 		return
 	}
 	k.publish(func() {
-		s.call, s.credential = nil, fetched
+		s.call = nil
+		s.credential = fetched
 		if s.failures > 0 {
 			k.log.Info("credential obtained again", zap.String("source", s.Kind))
 			s.pause = unattendedPause{}
@@ -175,7 +176,8 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 		}
 		s.resetBackoff()
 	})
-	c.err, c.ended = nil, true
+	c.err = nil
+	c.ended = true
 	k.refreshed("ok")
 	k.notify()
 	k.log.Debug("credential fetched",
@@ -191,10 +193,13 @@ func (k *keeper) finishFetch(s *sourceState, c *call) {
 }
 
 func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) {
-	c.err, c.ended = err, true
+	c.err = err
+	c.ended = true
 	k.mu.Lock()
-	s.call, s.err = nil, err
-	if s.failures++; s.failures == 1 {
+	s.call = nil
+	s.err = err
+	s.failures++
+	if s.failures == 1 {
 		s.failingSince = time.Now()
 	}
 	s.retryAt = time.Now().Add(backoff.Exponential(firstBackoff, k.rules.maxBackoff, s.failures-1))
@@ -209,7 +214,9 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 
 // resetBackoff forgets failures: the next fetch may begin at once. mu is held.
 func (s *sourceState) resetBackoff() {
-	s.failures, s.retryAt, s.err = 0, time.Time{}, nil
+	s.failures = 0
+	s.retryAt = time.Time{}
+	s.err = nil
 }
 
 // Refused reports that an upstream responded 401 to a request with l, and returns a lease with

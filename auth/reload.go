@@ -94,7 +94,8 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	defer k.settled.Store(&seen)
 
 	k.mu.Lock()
-	old, missingSince := k.loaded, k.missingSince
+	old := k.loaded
+	missingSince := k.missingSince
 	k.mu.Unlock()
 	switch {
 	case old == nil:
@@ -122,7 +123,8 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 			old.source.resetBackoff()
 			l.source = old.source // keeps the credential that was already fetched
 		}
-		k.loaded, k.missingSince = l, time.Time{}
+		k.loaded = l
+		k.missingSince = time.Time{}
 	})
 	return reported
 }

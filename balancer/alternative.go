@@ -9,7 +9,8 @@ import (
 // that are Ready, of the same version, not paused for the client, and not in r.Tried. The policy's choice is
 // first. Under the sticky policy it depends only on r.Key, so that a client uses one alternative at a time.
 func (p *Pool[T]) Alternatives(id string, r Request) []string {
-	s, now := p.current.Load(), p.clock.now()
+	s := p.current.Load()
+	now := p.clock.now()
 	ready := s.readyLike(id)
 	if r.AnyVersion {
 		ready = s.ready()

@@ -154,7 +154,8 @@ func (b *breaker) report(began generation, o Outcome) {
 func (b *breaker) trip(cause string) {
 	jitter := b.random()
 	b.mu.Lock()
-	if b.cause = cause; b.state() != BreakerOpen {
+	b.cause = cause
+	if b.state() != BreakerOpen {
 		b.open(jitter)
 	}
 	b.mu.Unlock()
@@ -213,7 +214,8 @@ var halfOpening = guard.At("breaker")
 
 // open advances the backoff, and opens the breaker for that time. The caller holds the lock.
 func (b *breaker) open(jitter float64) {
-	if b.doublings++; b.state() == BreakerClosed && b.clock.now() >= b.reopenWindowEnd {
+	b.doublings++
+	if b.state() == BreakerClosed && b.clock.now() >= b.reopenWindowEnd {
 		b.doublings = 0
 	}
 	b.setState(BreakerOpen)

@@ -32,7 +32,8 @@ func (q *changeQueue) add(c breakerChange) {
 		first := true
 		q.queue = slices.DeleteFunc(q.queue, func(w breakerChange) bool {
 			if w.member == c.member && first {
-				c.from, first = w.from, false
+				c.from = w.from
+				first = false
 			}
 			return w.member == c.member
 		})

@@ -21,7 +21,8 @@ func (p *Pool[T]) lessLoaded(c []*entry[T], streams bool, now time.Duration) *en
 	if len(c) == 1 {
 		return c[0]
 	}
-	first, second := p.draw(c, false, now), c[p.randomIndex(len(c)-1)]
+	first := p.draw(c, false, now)
+	second := c[p.randomIndex(len(c)-1)]
 	if second == first {
 		second = c[len(c)-1]
 	}

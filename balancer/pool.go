@@ -124,7 +124,8 @@ func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 		} else {
 			e.member, e.tag = p.newMember(m.ID), p.bindings.tag(m.ID)
 		}
-		e.value, e.preferred = m.Value, m.Preferred
+		e.value = m.Value
+		e.preferred = m.Preferred
 		entries = append(entries, e)
 		classes = append(classes, m.Class)
 	}

@@ -10,11 +10,13 @@ func (e *entry[T]) setClass(class Class, othersReady bool, now, slowStart time.D
 	switch {
 	case class == e.class:
 	case class == Down:
-		e.wasDown, e.slowStartEnd = true, 0
+		e.wasDown = true
+		e.slowStartEnd = 0
 	case class == Ready && e.wasDown:
 		e.wasDown = false
 		if othersReady {
-			e.slowStartEnd, e.slowStartWindow = now+slowStart, slowStart
+			e.slowStartEnd = now + slowStart
+			e.slowStartWindow = slowStart
 		}
 	}
 	e.class = class

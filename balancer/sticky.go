@@ -86,7 +86,8 @@ func moveTarget[T any](b *bindings, c []*entry[T], from *entry[T], now time.Dura
 
 // exceeds reports whether one member has too many clients, compared with another of some weight.
 func exceeds(clients, others int, weight float64) bool {
-	here, there := float64(clients), float64(others)/weight
+	here := float64(clients)
+	there := float64(others) / weight
 	return here >= there+minExcess && here > there*minExcessRatio
 }
 
@@ -126,7 +127,8 @@ func fewestClients[T any](b *bindings, c []*entry[T], first int, now time.Durati
 		e := c[(first+i)%len(c)]
 		clients, _ := b.clientsOf(e.tag)
 		if load := float64(clients+1) / e.weight(now); load < least {
-			best, least = e, load
+			best = e
+			least = load
 		}
 	}
 	return best
@@ -140,7 +142,8 @@ func uncongested[T any](buf, c []*entry[T], now time.Duration) []*entry[T] {
 	var least int64
 	for _, e := range c {
 		if n := e.inFlight.Load(); (idlest == nil || n < least) && e.weight(now) == 1 && !e.avoided(now) {
-			idlest, least = e, n
+			idlest = e
+			least = n
 		}
 	}
 	for _, e := range c {
@@ -158,9 +161,12 @@ func (m *member) avoided(now time.Duration) bool { return now < time.Duration(m.
 // It returns false, and changes nothing, unless the key is bound to from. For the next 10 minutes, no client
 // moves to from to even out the load.
 func (p *Pool[T]) Rebind(key, from, to string) bool {
-	b, now := &p.bindings, p.clock.now()
-	entries, identity := p.current.Load().entries, b.hash(key)
-	failing, working := find(entries, from), find(entries, to)
+	b := &p.bindings
+	now := p.clock.now()
+	entries := p.current.Load().entries
+	identity := b.hash(key)
+	failing := find(entries, from)
+	working := find(entries, to)
 	b.lock(now)
 	defer b.mu.Unlock()
 	old := b.get(identity)
@@ -203,14 +209,16 @@ func (p *Pool[T]) ReturnToPreferred() {
 // not fit in the table of bindings. Removing a candidate moves only that candidate's identities. Load
 // is ignored, so that the choice is the same for every request.
 func chooseByHash[T any](c []*entry[T], identity uint64) *entry[T] {
-	best, highest := c[0], uint64(0)
+	best := c[0]
+	highest := uint64(0)
 	for _, e := range c {
 		h := identity ^ uint64(e.tag)<<32 ^ uint64(e.tag)
 		h = (h ^ h>>33) * 0xff51afd7ed558ccd
 		h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
 		h ^= h >> 33
 		if h > highest {
-			best, highest = e, h
+			best = e
+			highest = h
 		}
 	}
 	return best

@@ -129,7 +129,8 @@ func (b *bindings) get(identity uint64) binding {
 // put replaces old, which get has returned, and counts as a use. It returns false if the identity is new,
 // and the table is full. The caller holds the lock.
 func (b *bindings) put(identity uint64, old, next binding) bool {
-	if next.used = b.now; next == old { // as for most requests
+	next.used = b.now
+	if next == old { // as for most requests
 		return true
 	}
 	if old.member == 0 && len(b.recent)+len(b.older) >= maxBindings {

@@ -120,7 +120,8 @@ func groupsOf[T any](entries []*entry[T], poolVersion Version) (groups []group[T
 		r.lastResort = mixed && (r.older || e.draining || e.class == Degraded)
 		i := slices.IndexFunc(groups, func(g group[T]) bool { return g.preference == r })
 		if i < 0 {
-			i, groups = len(groups), append(groups, group[T]{preference: r})
+			i = len(groups)
+			groups = append(groups, group[T]{preference: r})
 		}
 		groups[i].entries = append(groups[i].entries, e)
 	}

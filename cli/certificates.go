@@ -172,7 +172,8 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string
 		fmt.Fprintln(s.err, "warning: "+message.OneLine(readErr.Error()))
 	}
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.CoveredBy(lifted) })
-	recorded, text := len(all), ""
+	recorded := len(all)
+	text := ""
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.State.MayWork() })
 	client, _, _ := strings.Cut(lifted, "/")
 	switch _, err := commonNameOf(cfg, client); {

@@ -66,7 +66,8 @@ func removedCluster(name string, r setup.RemovedCluster, others otherHosts) stri
 		text += ", and deleted " + strings.Join(r.Deleted, " and ")
 	}
 	const indent = "\n     "
-	revoke, roles := "If the cluster still exists, revoke kuberelay's credential there.", "Delete the roles there."
+	revoke := "If the cluster still exists, revoke kuberelay's credential there."
+	roles := "Delete the roles there."
 	if r.Account != nil {
 		revoke += " ADMIN is the kubeconfig of its administrator." + indent + deleteAccount("ADMIN", r.Account)
 	}

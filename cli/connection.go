@@ -47,8 +47,10 @@ type connection struct {
 func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 	names := clientcmd.RecommendedConfigOverrideFlags("")
 	names.ClusterOverrideFlags.APIServer.ShortName = "s"
-	namespace, timeout := names.ContextOverrideFlags.Namespace, names.Timeout
-	names.ContextOverrideFlags.Namespace, names.Timeout = clientcmd.FlagInfo{}, clientcmd.FlagInfo{}
+	namespace := names.ContextOverrideFlags.Namespace
+	timeout := names.Timeout
+	names.ContextOverrideFlags.Namespace = clientcmd.FlagInfo{}
+	names.Timeout = clientcmd.FlagInfo{}
 	compression := names.ClusterOverrideFlags.DisableCompression
 	names.ClusterOverrideFlags.DisableCompression = clientcmd.FlagInfo{}
 
@@ -72,7 +74,8 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 // configure returns a daemon configuration for the kubeconfig, and warnings for the user. Without
 // --follow-kubeconfig, later loads keep the context of the first load.
 func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, []string, error) {
-	c.pinned, c.follows = !flags.FollowKubeconfig, flags.FollowKubeconfig
+	c.pinned = !flags.FollowKubeconfig
+	c.follows = flags.FollowKubeconfig
 	c.promoteServer(flags.Servers)
 	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login})
 }
@@ -150,13 +153,16 @@ func (c *connection) currentContext() (name string, current api.Context, err err
 	if err != nil {
 		return "", current, err
 	}
-	name, current = cmp.Or(c.overrides.CurrentContext, k.CurrentContext), c.overrides.Context
+	name = cmp.Or(c.overrides.CurrentContext, k.CurrentContext)
+	current = c.overrides.Context
 	if entry := k.Contexts[name]; entry != nil {
-		current.Cluster, current.AuthInfo = cmp.Or(current.Cluster, entry.Cluster), cmp.Or(current.AuthInfo, entry.AuthInfo)
+		current.Cluster = cmp.Or(current.Cluster, entry.Cluster)
+		current.AuthInfo = cmp.Or(current.AuthInfo, entry.AuthInfo)
 	}
 	if current.Namespace == "" {
 		if current.Namespace, _, err = kubeconfig.Namespace(); clientcmd.IsEmptyConfig(err) {
-			current.Namespace, err = "default", nil
+			current.Namespace = "default"
+			err = nil
 		}
 	}
 	return name, current, err

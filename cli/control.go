@@ -85,7 +85,8 @@ func controlSocketOf(path string) (string, error) {
 	if err := yaml.Unmarshal(data, &file); err != nil {
 		return "", fmt.Errorf("--config: %s: %w", path, err)
 	}
-	socket, address := file.Admin.ControlSocket, file.Admin.Address
+	socket := file.Admin.ControlSocket
+	address := file.Admin.Address
 	if host, err := config.ReadHost(file.HostFile, path); file.HostFile != "" && err == nil {
 		socket, address = string(host.Expand([]byte(socket))), string(host.Expand([]byte(address)))
 	}

@@ -84,7 +84,8 @@ func wantedVersion(info string) (string, error) {
 	if err := json.Unmarshal([]byte(info), &asked); err != nil {
 		return "", fmt.Errorf("%s is not an ExecCredential: %w", execInfo, err)
 	}
-	v1, beta := clientauthentication.SchemeGroupVersion.String(), clientauthenticationbeta.SchemeGroupVersion.String()
+	v1 := clientauthentication.SchemeGroupVersion.String()
+	beta := clientauthenticationbeta.SchemeGroupVersion.String()
 	if asked.APIVersion != v1 && asked.APIVersion != beta {
 		return "", fmt.Errorf("%s asks for apiVersion %q: want %s or %s in the kubeconfig's exec section",
 			execInfo, asked.APIVersion, v1, beta)

@@ -86,9 +86,11 @@ func drainCommand(
 			if err != nil {
 				return err
 			}
-			out, level := s.out, ""
+			out := s.out
+			level := ""
 			if effect.StillUsed {
-				out, level = s.err, "warning: "
+				out = s.err
+				level = "warning: "
 			}
 			if _, err := fmt.Fprintf(out, "%s%s of cluster %s %s.\n", level, server, args[0], describe(effect)); err != nil {
 				return err

@@ -105,7 +105,8 @@ func (f *endpointClient) choose(ctx context.Context) error {
 	for asked := 0; len(failures) < len(f.hosts); {
 		var next <-chan time.Time
 		if asked < len(f.hosts) {
-			h, r := f.hosts[asked], result{asked, noResponseError{guard.ErrPanicked}}
+			h := f.hosts[asked]
+			r := result{asked, noResponseError{guard.ErrPanicked}}
 			choosingHost.Go(func() {
 				r.err = h.send(ctx, http.MethodGet, hosts.Path, nil, new(hosts.List))
 			}, func() { results <- r })

@@ -44,7 +44,9 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 	// This state survives a panic in the loop: otherwise signals would no longer reach
 	// the process, and it would never exit.
 	var late <-chan time.Time
-	code, begun, stopSignals := exitFailure, e.begun, 0
+	code := exitFailure
+	begun := e.begun
+	stopSignals := 0
 	begin := func() {
 		if late == nil {
 			late = time.After(e.grace + exitMargin - finalLogTimeout)

@@ -17,7 +17,8 @@ func writeHosts(s streams, hosts *admin.Hosts, describe func(admin.HostEffect) s
 	}
 	var b, warnings strings.Builder
 	for i, h := range hosts.Applied {
-		here, what := "", describe(h)
+		here := ""
+		what := describe(h)
 		if i == 0 {
 			here = " (here)"
 		}

@@ -39,7 +39,8 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 			filepath.Join(filepath.Dir(file), authority.CertFile))
 	}
 	pair, err := a.Client(name, lifetime)
-	w.listener, w.issued = c.Listeners[i].Name, &pair
+	w.listener = c.Listeners[i].Name
+	w.issued = &pair
 	return err
 }
 

@@ -68,7 +68,9 @@ func (w *kubeconfigOptions) clusterAt(
 		}
 	}
 	cluster := api.NewCluster()
-	cluster.Server, cluster.CertificateAuthorityData, cluster.TLSServerName = server.String(), v.authority, v.serverName
+	cluster.Server = server.String()
+	cluster.CertificateAuthorityData = v.authority
+	cluster.TLSServerName = v.serverName
 	// This setting has no meaning without TLS, but the official JavaScript client (Lens, Backstage)
 	// refuses http:// servers without it.
 	cluster.InsecureSkipTLSVerify = l.TLS == nil

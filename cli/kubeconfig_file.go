@@ -71,7 +71,8 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 			"the kubeconfig's user runs kuberelay credential, which works only on this host, and whose tokens no other host accepts: "+
 				"for another machine, or to fail over between hosts, give it a user with a token, or use --client-certificate or --issuer")
 	}
-	k, userName := api.NewConfig(), w.prefix+noCredential
+	k := api.NewConfig()
+	userName := w.prefix + noCredential
 	if user != nil {
 		userName = w.userName(user, base)
 	}
@@ -91,8 +92,10 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 		}
 		notes = append(notes, slices.DeleteFunc(more, func(note string) bool { return slices.Contains(notes, note) })...)
 		entry := api.NewContext()
-		entry.Cluster, entry.AuthInfo = w.prefix+name, userName
-		k.Clusters[entry.Cluster], k.Contexts[entry.Cluster] = cluster, entry
+		entry.Cluster = w.prefix + name
+		entry.AuthInfo = userName
+		k.Clusters[entry.Cluster] = cluster
+		k.Contexts[entry.Cluster] = entry
 	}
 	k.CurrentContext = w.prefix + names[0]
 	w.warnings = w.droppedPathWarnings(c, l, exposed)
@@ -184,13 +187,15 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 	user := api.NewAuthInfo()
 	switch {
 	case w.issued != nil:
-		user.ClientCertificateData, user.ClientKeyData = w.issued.Certificate, w.issued.Key
+		user.ClientCertificateData = w.issued.Certificate
+		user.ClientKeyData = w.issued.Key
 		return user, nil, nil
 	case w.certificate != "":
 		if l.TLS == nil || !accepts(identify.Certificate) {
 			return nil, nil, fmt.Errorf("--client-certificate: listener %s does not authenticate by certificate", l.Name)
 		}
-		user.ClientCertificate, user.ClientKey = w.certificate, w.key
+		user.ClientCertificate = w.certificate
+		user.ClientKey = w.key
 		return user, nil, nil
 	case w.socket != "":
 		if l.TLS == nil || !accepts(identify.Bearer) {

@@ -18,7 +18,8 @@ func (w *kubeconfigOptions) oidcUser(c *config.Configuration, l *config.Listener
 	if err != nil {
 		return nil, nil, fmt.Errorf("listener %s authenticates by OpenID Connect, but %w", l.Name, err)
 	}
-	first, notes := matches[0], []string(nil)
+	first := matches[0]
+	notes := []string(nil)
 	flags := loginFlags{issuer: first.URL, clientID: first.Audience}
 	for _, m := range matches {
 		flags.scopes = append(flags.scopes, m.Scopes...)
@@ -63,7 +64,8 @@ func (w *kubeconfigOptions) issuerLogins(c *config.Configuration) (logins []conf
 	var issuers []string
 	for _, l := range c.Logins() {
 		if w.issuer == "" || w.issuer == l.URL || w.issuer == l.Name {
-			issuers, logins = append(issuers, l.URL), append(logins, l)
+			issuers = append(issuers, l.URL)
+			logins = append(logins, l)
 		}
 	}
 	slices.Sort(issuers)

@@ -68,7 +68,8 @@ func (w *kubeconfigOptions) verification(
 	}
 	for _, name := range slices.Concat(common, chain[0].DNSNames) {
 		if chain[0].VerifyHostname(name) == nil {
-			if v.serverName = name; anyHost && !slices.Contains(common, name) {
+			v.serverName = name
+			if anyHost && !slices.Contains(common, name) {
 				notes = append(notes,
 					fmt.Sprintf("the certificate of listener %s is not for %s, so kubectl verifies %s and refuses the other hosts: if %[2]s leads to them too, make it the listener's sharedName",
 						l.Name, host, name))

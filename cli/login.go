@@ -97,7 +97,8 @@ func (o *loginOptions) run(ctx context.Context, s streams) error {
 	if !onTerminal && !wantsPrompt {
 		l.Caller = os.Getppid()
 		l.Person = isInteractive(info) || term.IsTerminal(int(s.err.Fd()))
-		switch t, err = getTokenGracefully(ctx, l.Token); {
+		t, err = getTokenGracefully(ctx, l.Token)
+		switch {
 		case err == nil:
 			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.execCredential(version))
 		case manual && needsLogin(err): // no terminal, as in an editor, ssh or a container: log in below

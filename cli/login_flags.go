@@ -109,7 +109,8 @@ func (o *loginFlags) args() []string {
 // login returns the login that the flags or, without --issuer, the kubeconfig
 // describe.
 func (o *loginOptions) login(s streams) (*login.Login, error) {
-	if o.browserAsked = o.browserAsked || o.given.Changed("browser"); o.issuer == "" {
+	o.browserAsked = o.browserAsked || o.given.Changed("browser")
+	if o.issuer == "" {
 		if err := o.fromKubeconfig(s); err != nil {
 			return nil, err
 		}
@@ -125,9 +126,11 @@ func (o *loginOptions) login(s streams) (*login.Login, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.Directory, l.Terminal = filepath.Join(cache, "kuberelay", "logins"), s.err
+	l.Directory = filepath.Join(cache, "kuberelay", "logins")
+	l.Terminal = s.err
 	if o.browser && (o.browserAsked || !login.UnderWSL()) {
-		l.Browser, l.NoCode = login.Browser(), o.browserAsked
+		l.Browser = login.Browser()
+		l.NoCode = o.browserAsked
 	}
 	if term.IsTerminal(int(os.Stdin.Fd())) {
 		l.Keyboard = os.Stdin

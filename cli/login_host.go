@@ -43,7 +43,8 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	if err != nil {
 		return err
 	}
-	if h.Authority = k.Authority; o.authorityHash != "" {
+	h.Authority = k.Authority
+	if o.authorityHash != "" {
 		if err := h.Pin(ctx, o.authorityHash); err != nil {
 			return err
 		}
@@ -131,7 +132,8 @@ func (o *loginOptions) targets(
 func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.Login, earlier []string) ([]string, error) {
 	var before loginFlags
 	if _, err := before.parse(earlier); err != nil {
-		before, earlier = loginFlags{}, nil
+		before = loginFlags{}
+		earlier = nil
 	}
 	chosen, err := o.choose(h, offered, before)
 	if err != nil {
@@ -160,8 +162,10 @@ func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.L
 	if err != nil {
 		return nil, err
 	}
-	args, prompt := append(next.args(), kept...), o.prompt
-	if _, err = o.parse(args[1:]); o.given.Changed("prompt") {
+	args := append(next.args(), kept...)
+	prompt := o.prompt
+	_, err = o.parse(args[1:])
+	if o.given.Changed("prompt") {
 		o.prompt = prompt
 	}
 	return args, err
@@ -204,7 +208,8 @@ func (o *loginOptions) flagsToSave(earlier, offeredScopes []string) (args []stri
 		"scope", "auth-param", "client-secret-file", "callback-host", "callback-port", "offline-access", "browser", "prompt",
 	}
 	for _, name := range savable {
-		flag, values := "--"+name+"=", []string{o.given.Lookup(name).Value.String()}
+		flag := "--" + name + "="
+		values := []string{o.given.Lookup(name).Value.String()}
 		switch {
 		case !o.given.Changed(name), name == "prompt" && o.prompt != "": // a non-empty --prompt is not saved
 			values = nil
@@ -238,7 +243,8 @@ func confirm(s streams, l loginFlags) error {
 	if !term.IsTerminal(int(os.Stdin.Fd())) || err != nil {
 		fmt.Fprintln(s.err)
 	}
-	switch answer = strings.ToLower(strings.TrimSpace(answer)); {
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	switch {
 	case answer == "y" || answer == "yes":
 		return nil
 	case answer == "" && err != nil:

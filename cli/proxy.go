@@ -218,7 +218,8 @@ func (u *ignoredFlags) warnings() []string {
 // output, as with kubectl proxy.
 func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
 	var p program
-	if conn.service = activated; activated {
+	conn.service = activated
+	if activated {
 		if err := p.activate(s, flags, conn); err != nil {
 			return err
 		}
@@ -239,7 +240,8 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 	defer restore()
 	conn.context.LogTo(log)
 	traces := newTraces(log)
-	p.config, p.log = cfg, log
+	p.config = cfg
+	p.log = log
 	p.options = daemon.Options{
 		Log: log, Level: level, Version: version(), Tracing: traces.forRequests(), CacheDirectory: cacheDirectory(),
 		Inherited: p.options.Inherited, Sleep: true,

@@ -42,7 +42,8 @@ func (v *singleValue) Set(text string) error {
 		fmt.Fprintf(v.notes, "note: --%s is given more than once, and only the last value counts\n", v.name)
 		v.noted = true
 	}
-	v.last, v.set = text, true
+	v.last = text
+	v.set = true
 	return v.Value.Set(text)
 }
 

@@ -187,9 +187,11 @@ func describeRevocation(r admin.Revoked) string {
 	if !r.Until.IsZero() {
 		until = "until " + r.Until.Local().Format(time.RFC3339)
 	}
-	open, where := "; "+describeEndedRequests(r.Cut), ""
+	open := "; " + describeEndedRequests(r.Cut)
+	where := ""
 	if r.Hosts != nil {
-		open, where = "", " on these hosts"
+		open = ""
+		where = " on these hosts"
 	}
 	text := fmt.Sprintf("%s is refused %s%s.", displayName(r.Client), until, open)
 	if r.Unseen {

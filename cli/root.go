@@ -25,7 +25,8 @@ type streams struct{ out, err *os.File }
 // Commands that serve handle the process's signals until they return.
 func Run(args []string, out, errout *os.File) int {
 	s := streams{out: out, err: errout}
-	program, args := filepath.Base(args[0]), args[1:]
+	program := filepath.Base(args[0])
+	args = args[1:]
 	if isPlugin(program) && len(args) > 0 {
 		switch args[0] {
 		case "version", "run": // commands of the program, not arguments that proxy ignores

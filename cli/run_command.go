@@ -67,7 +67,9 @@ func (o *runOptions) prepare(
 	}
 	command := exec.CommandContext(context.Background(), args[0], args[1:]...) // the command handles signals itself
 	command.Env = environment.List()
-	command.Stdin, command.Stdout, command.Stderr = os.Stdin, s.out, s.err
+	command.Stdin = os.Stdin
+	command.Stdout = s.out
+	command.Stderr = s.err
 	return command, nil
 }
 

@@ -122,13 +122,15 @@ func (r *sessionFilter) check() error {
 		if r.Person != "" && r.Person != person {
 			return errors.New("--client and --person name different people")
 		}
-		r.Client, r.Person = client, person
+		r.Client = client
+		r.Person = person
 	}
 	if namespace, pod, both := strings.Cut(r.Pod, "/"); both {
 		if r.Namespace != "" && r.Namespace != namespace {
 			return errors.New("--pod and --namespace name different namespaces")
 		}
-		r.Namespace, r.Pod = namespace, pod
+		r.Namespace = namespace
+		r.Pod = pod
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ func (r *castReader) addFlags(cmd *cobra.Command) {
 		"Path to an age identity file (from age-keygen) for decrypting recordings. Can be repeated.")
 	r.archive.addFlags(cmd)
 	if cmd.Args == nil {
-		cmd.Args, cmd.ValidArgsFunction = exactly("ID or FILE"), r.suggestRecordings
+		cmd.Args = exactly("ID or FILE")
+		cmd.ValidArgsFunction = r.suggestRecordings
 	}
 }
 

@@ -55,7 +55,9 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 			}
 			search.Identities = source.Identities
 			out := searchOutput{streams: s, asJSON: filter.output == "json", screen: terminalScreen(s.err)}
-			search.Found, search.Problem, search.Progress = out.match, out.problem, out.progress
+			search.Found = out.match
+			search.Problem = out.problem
+			search.Progress = out.progress
 			var totals sessions.Totals
 			err = r.ask(cmd.Context(), cmd, filter.SessionRequest, func(bundle io.Reader) (err error) {
 				defer out.clearProgress()
@@ -71,7 +73,8 @@ COMMAND passwd --directory=host-a --directory=host-b`,
 				summary += fmt.Sprintf(", but the search is incomplete: see the %s above",
 					message.Count(totals.Problems, "warning"))
 			}
-			if fmt.Fprintln(s.err, summary+"."); totals.Matches == 0 {
+			fmt.Fprintln(s.err, summary+".")
+			if totals.Matches == 0 {
 				return errNo
 			}
 			return nil
@@ -152,7 +155,8 @@ func (o *searchOutput) progress(done, total recording.BundleHeader) {
 	text := fmt.Sprintf("Searching: %d of %d recordings, %s of %s",
 		done.Recordings, total.Recordings, byteSize(done.Bytes), byteSize(max(total.Bytes, done.Bytes)))
 	fmt.Fprint(o.err, "\r"+cut(text, width-1)+"\x1b[K")
-	o.shown, o.shownAt = true, time.Now()
+	o.shown = true
+	o.shownAt = time.Now()
 }
 
 func (o *searchOutput) clearProgress() {

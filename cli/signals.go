@@ -42,7 +42,8 @@ var aborting = guard.At("abort")
 // the Go runtime's list of all goroutines: that is some ten lines for each connection, and
 // the log already has a summary. undo restores the default.
 func abortQuietly() (undo func()) {
-	c, over := make(chan os.Signal, 1), make(chan struct{})
+	c := make(chan os.Signal, 1)
+	over := make(chan struct{})
 	signal.Notify(c, syscall.SIGABRT)
 	aborting.Go(func() {
 		select {

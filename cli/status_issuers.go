@@ -11,7 +11,8 @@ import (
 // issuerRows lists the OpenID Connect issuers, and what their state means for tokens.
 func issuerRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, i := range s.Issuers {
-		tokens, fetched := "accepted", "never"
+		tokens := "accepted"
+		fetched := "never"
 		switch {
 		case i.Keys == 0 && i.Error == "":
 			tokens = "waiting for keys"

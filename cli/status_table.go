@@ -135,7 +135,8 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", "", "", "", c.Reason})
 		}
 		for _, u := range c.Upstreams {
-			state, reason := u.State, u.Reason
+			state := u.State
+			reason := u.Reason
 			if f := u.Failing; f != nil {
 				state += ",FAILING"
 				if u.State == "READY" {
@@ -302,7 +303,8 @@ func peerRow(s admin.Status, p admin.PeerStatus, now time.Time) []any {
 // widePeerRows lists all instances, including this one, with more columns.
 func widePeerRows(s admin.Status, now time.Time) (rows [][]any) {
 	for _, p := range s.Peers {
-		name, load := p.Name, []any{"", ""}
+		name := p.Name
+		load := []any{"", ""}
 		if p.Self {
 			name += " (this one)"
 		}

@@ -124,7 +124,8 @@ func (p liveness) summary() string {
 	if len(s.Clusters) > 1 {
 		text += fmt.Sprintf(" in %d clusters", len(s.Clusters))
 	}
-	alive, peers := 0, 0
+	alive := 0
+	peers := 0
 	for _, peer := range s.Peers {
 		switch {
 		case peer.Self:

@@ -64,7 +64,9 @@ func listUsers(s streams, users []setup.User) error {
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tCLUSTER\tPOLICY\tCREDENTIAL\tKUBERNETES USER\tEXPIRES")
 	for _, u := range users {
-		source, user, expires := u.Credential, u.Impersonate.User, "-"
+		source := u.Credential
+		user := u.Impersonate.User
+		expires := "-"
 		switch {
 		case user != "":
 			source = "impersonation"

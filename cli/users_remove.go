@@ -52,7 +52,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 			if err != nil {
 				return err
 			}
-			certificates, others := remainingCertificates(ctx, &r), otherHostsOf(ctx, r.Configuration, r.Config)
+			certificates := remainingCertificates(ctx, &r)
+			others := otherHostsOf(ctx, r.Configuration, r.Config)
 			if err := writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates); err != nil {
 				return err
 			}

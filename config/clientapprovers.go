@@ -84,7 +84,8 @@ func (c *Configuration) approverNameSources(requester *Client, o *OnRequest) (so
 		if !isClient {
 			sources = append(sources, byUnixUser)
 		} else if approver := c.clientNamed(client); approver != nil && approver.People != nil {
-			sources, everybody = append(sources, approver.nameSources(c.Issuers)...), everybody || !hasPerson
+			sources = append(sources, approver.nameSources(c.Issuers)...)
+			everybody = everybody || !hasPerson
 		}
 	}
 	if !everybody {

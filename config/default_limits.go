@@ -27,7 +27,8 @@ func (f *File) applyDefaultLimits(document *strictyaml.Document, p *problems) {
 		}
 	}
 	for i := range f.Clients {
-		own, usual := &f.Clients[i].Limits, f.DefaultLimits.RequestsPerSecond
+		own := &f.Clients[i].Limits
+		usual := f.DefaultLimits.RequestsPerSecond
 		slower := own.RequestsPerSecond > 0 && (own.RequestsPerSecond < usual || usual == 0)
 		if slower && document.Has("defaultLimits.burst") && !document.Has(fmt.Sprintf("clients[%d].limits.burst", i)) {
 			own.Burst = int(min(float64(own.Burst), math.Ceil(burstSeconds*own.RequestsPerSecond)))

@@ -93,7 +93,8 @@ func (c *Client) SetDefaults() { *c = Client{Limits: limit.DefaultConfig()} }
 // which is required.
 func (l *Listener) SetDefaults() {
 	*l = DefaultListener("", "", "")
-	l.Mode, l.MaxHeaderBytes = "", DefaultMaxHeaderBytes
+	l.Mode = ""
+	l.MaxHeaderBytes = DefaultMaxHeaderBytes
 }
 
 // complete sets the defaults that depend on other fields, and fields that are

@@ -31,7 +31,8 @@ func (c *Configuration) checkPaths(p *problems) {
 		absolute(fmt.Sprintf("clusters[%d].kubeconfig.path", i), c.Clusters[i].Kubeconfig.Path)
 	}
 	for i := range c.Credentials {
-		field, credential := fmt.Sprintf("credentials[%d]", i), &c.Credentials[i]
+		field := fmt.Sprintf("credentials[%d]", i)
+		credential := &c.Credentials[i]
 		absolute(field+".tokenFile", credential.TokenFile)
 		if files := credential.ClientCertificate; files != nil {
 			absolute(field+".clientCertificate.certFile", files.CertFile)
@@ -52,7 +53,8 @@ func (c *Configuration) checkPaths(p *problems) {
 		}
 	}
 	for i := range c.Listeners {
-		field, l := fmt.Sprintf("listeners[%d]", i), &c.Listeners[i]
+		field := fmt.Sprintf("listeners[%d]", i)
+		l := &c.Listeners[i]
 		socket, isSocket := unixSocket(l.Address)
 		if isSocket && socket != "" && !strings.HasPrefix(socket, "@") && !filepath.IsAbs(socket) {
 			p.add(field+".address", fmt.Errorf("%q: want an absolute path: unix:///PATH", shorten(l.Address)))
@@ -106,7 +108,8 @@ func (p *problems) addSocketPath(field, path string) {
 // can be used, and that only their owner can read those with secrets.
 func (c *Configuration) checkFiles(p *problems) {
 	for i := range c.Clusters {
-		field, ref := fmt.Sprintf("clusters[%d]", i), c.Clusters[i].Kubeconfig
+		field := fmt.Sprintf("clusters[%d]", i)
+		ref := c.Clusters[i].Kubeconfig
 		if p.addSecrets(field+".kubeconfig.path", auth.CredentialConfig{Kubeconfig: &ref}) {
 			c.Clusters[i].checkConnection(field, p)
 		}

@@ -42,8 +42,12 @@ func (c *Configuration) Hash() string {
 func (c *Configuration) SectionHashes() map[string]string {
 	only := func(restore func(*Configuration)) string {
 		part := *c
-		part.Clusters, part.Credentials, part.Policies = nil, nil, nil
-		part.Issuers, part.Clients, part.ShareLimits = nil, nil, false
+		part.Clusters = nil
+		part.Credentials = nil
+		part.Policies = nil
+		part.Issuers = nil
+		part.Clients = nil
+		part.ShareLimits = false
 		restore(&part)
 		return part.Hash()
 	}

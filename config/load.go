@@ -131,7 +131,8 @@ func parse(
 		}
 		file.SetDefaults()
 		document, err = strictyaml.Decode(host.Expand(data), &file)
-		if file.Host = host; err == nil {
+		file.Host = host
+		if err == nil {
 			host.sections = textHashes(data)
 		}
 	}
@@ -201,7 +202,8 @@ func (f *File) checkVersion(document *strictyaml.Document) *strictyaml.Problem {
 // without drops the problems that follow from the decoding errors in before: problems with a field
 // that could not be decoded, or with its parents or children.
 func (p problems) without(before strictyaml.Problems) strictyaml.Problems {
-	undecoded, ancestors := make(map[string]bool), make(map[string]bool)
+	undecoded := make(map[string]bool)
+	ancestors := make(map[string]bool)
 	for _, b := range before {
 		undecoded[b.Path] = true
 		if unknown, ok := errors.AsType[*strictyaml.UnknownField](b.Err); ok && unknown.Meant != "" {

@@ -28,7 +28,8 @@ func (c *Configuration) Logins() (all []Login) {
 				return l.Name == settings.Name && l.URL == settings.URL && l.Audience == settings.Audience
 			})
 			if n < 0 {
-				n, all = len(all), append(all, Login{IssuerConfig: settings})
+				n = len(all)
+				all = append(all, Login{IssuerConfig: settings})
 			}
 			all[n].Scopes = append(all[n].Scopes, client.scopes(m.OIDC.ClaimNames()...)...)
 			all[n].People = all[n].People || client.People != nil

@@ -54,7 +54,8 @@ func (c *Client) userTemplates(issuers []identify.IssuerConfig) (all []userTempl
 		var named bool
 		n.cluster = c.Grants[i].Cluster
 		n.before, n.after, named = strings.Cut(c.Grants[i].Impersonate.User, header.PersonMark)
-		if n.before += c.People.Prefix; named && n.issuer != "" {
+		n.before += c.People.Prefix
+		if named && n.issuer != "" {
 			all = append(all, n)
 		}
 	}

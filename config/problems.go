@@ -29,7 +29,8 @@ func (p *problems) addFields(field string, err error) {
 	for _, err := range message.SplitErrors(err) {
 		at := field
 		if m := fieldName.FindStringSubmatch(err.Error()); m != nil {
-			at, err = field+"."+m[1], &trimmed{err, m[0]}
+			at = field + "." + m[1]
+			err = &trimmed{err, m[0]}
 		}
 		*p = append(*p, &strictyaml.Problem{Path: at, Err: err})
 	}

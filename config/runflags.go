@@ -58,9 +58,15 @@ func (f RunFlags) Apply(c *Configuration, certificate ListenerTLS, tokenSHA256 s
 	client.AllowImpersonation.Anyone = allowed.Flag == "" && len(allowed.Within) == 0 // or --as could bypass a restriction
 
 	l := DefaultListener(RunName, "127.0.0.1:0", ProxyCluster)
-	l.Mode, l.Filter, l.Identify, l.TLS = Shared, filter.Config{}, []identify.Method{identify.Bearer}, &certificate
-	l.GraphicalClients, l.RetryWrites = true, c.Listeners[0].RetryWrites
-	c.Listeners, c.Clients, c.Policies = []Listener{l}, []Client{client}, []policy.Config{allowed}
+	l.Mode = Shared
+	l.Filter = filter.Config{}
+	l.Identify = []identify.Method{identify.Bearer}
+	l.TLS = &certificate
+	l.GraphicalClients = true
+	l.RetryWrites = c.Listeners[0].RetryWrites
+	c.Listeners = []Listener{l}
+	c.Clients = []Client{client}
+	c.Policies = []policy.Config{allowed}
 	if f.AuditLog == audit.StandardOutput {
 		return errors.New(`--audit-log: "-": standard output belongs to the command: name a file`)
 	}
@@ -93,7 +99,8 @@ func (f RunFlags) policy() (policy.Config, error) {
 				errs = append(errs, fmt.Errorf("--only-namespaces: %w", err))
 			}
 		}
-		everything.Namespaces, allowed.CreatesNamespaces = f.OnlyNamespaces, true
+		everything.Namespaces = f.OnlyNamespaces
+		allowed.CreatesNamespaces = true
 		allowed.Flag = "--only-namespaces=" + strings.Join(f.OnlyNamespaces, ",")
 		allowed.Rules = []policy.Rule{everything, discovery}
 	}
@@ -164,7 +171,8 @@ func readRules(path string) ([]policy.Rule, error) {
 	addedLines := 0
 	if start := listStart.Find(data); start != nil {
 		data = slices.Concat([]byte("rules:\n"), bytes.ReplaceAll(start, []byte("---"), nil), data[len(start):])
-		data, addedLines = bytes.ReplaceAll(data, []byte("\n"), []byte("\n ")), 1
+		data = bytes.ReplaceAll(data, []byte("\n"), []byte("\n "))
+		addedLines = 1
 	}
 	var read policy.Config
 	document, err := strictyaml.Decode(data, &read)
@@ -178,7 +186,8 @@ func readRules(path string) ([]policy.Rule, error) {
 		}
 	}
 	for _, problem := range found {
-		problem.File, problem.Line = "--rules="+path, max(problem.Line-addedLines, 0)
+		problem.File = "--rules=" + path
+		problem.Line = max(problem.Line-addedLines, 0)
 	}
 	return read.Rules, found.orNil()
 }

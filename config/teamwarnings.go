@@ -47,7 +47,8 @@ func (c *Configuration) otherGrantedClusters(l *Listener) (clusters []string) {
 			return l.accepts(method) || method == identify.UID && l.accepts(identify.Bearer) && c.accepts(identify.UID)
 		})
 		if canAuthenticate {
-			callers, combined = append(callers, client), combined || client.FallThrough
+			callers = append(callers, client)
+			combined = combined || client.FallThrough
 		}
 	}
 	combined = combined && slices.ContainsFunc(callers, func(client *Client) bool { return client.hasGrant(l.Cluster) })

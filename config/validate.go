@@ -98,7 +98,8 @@ func (c *Configuration) addNames(p *problems) known {
 			return c.Policies[i].Name
 		})),
 	}
-	k.callers, k.recordings = make(map[string]bool), c.Recording.Directory != ""
+	k.callers = make(map[string]bool)
+	k.recordings = c.Recording.Directory != ""
 	for i := range c.Credentials {
 		k.callers[c.Credentials[i].Name] = c.Credentials[i].Caller
 	}

@@ -199,11 +199,14 @@ func (c *Configuration) accepts(method identify.Method) bool {
 // unused returns warnings about objects that nothing refers to, and about
 // service account tokens granted for a cluster that did not issue them.
 func (c *Configuration) unused() []string {
-	clusters, credentials, policies := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	clusters := map[string]bool{}
+	credentials := map[string]bool{}
+	policies := map[string]bool{}
 	issuers := map[string]string{} // the issuing cluster of each serviceAccountToken credential
 	for i := range c.Credentials {
 		if t := c.Credentials[i].ServiceAccountToken; t != nil {
-			clusters[t.Cluster], credentials[t.Credential] = true, true
+			clusters[t.Cluster] = true
+			credentials[t.Credential] = true
 			issuers[c.Credentials[i].Name] = t.Cluster
 		}
 	}
@@ -213,7 +216,9 @@ func (c *Configuration) unused() []string {
 	pairs := map[[2]string]bool{}
 	for i := range c.Clients {
 		for _, g := range c.Clients[i].Grants {
-			clusters[g.Cluster], credentials[g.Credential], policies[g.Policy] = true, true, true
+			clusters[g.Cluster] = true
+			credentials[g.Credential] = true
+			policies[g.Policy] = true
 			if issuer, ok := issuers[g.Credential]; ok && issuer != g.Cluster {
 				pairs[[2]string{g.Credential, g.Cluster}] = true
 			}

@@ -81,7 +81,9 @@ func (cs *clients) newClient(g *generation, c *config.Client, policies map[strin
 }
 
 func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*policy.Policy) (t admission.Terms, err error) {
-	cluster, credential, rules := g.cluster(c.Cluster), g.credentials[c.Credential], policies[c.Policy]
+	cluster := g.cluster(c.Cluster)
+	credential := g.credentials[c.Credential]
+	rules := policies[c.Policy]
 	switch {
 	case cluster == nil:
 		return t, fmt.Errorf("there is no cluster %q", c.Cluster)
@@ -95,11 +97,14 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 		PolicyName: cmp.Or(rules.Flags(), c.Policy), Record: c.Record, RecordNotice: c.RecordNotice,
 	}
 	if c.KubeconfigUser {
-		t.Credential, t.Credentials, t.KubeconfigUser = "kubeconfig", t.Cluster.Credentials, true
+		t.Credential = "kubeconfig"
+		t.Credentials = t.Cluster.Credentials
+		t.KubeconfigUser = true
 	} else {
 		watched := cs.refusals.Watch(credcheck.Use{Credential: c.Credential, Cluster: c.Cluster}, credential.live)
 		t.Credentials = admission.CheckedCredentials(watched) // the compiler checks the methods that the gates need
-		t.Credential, t.Caller = c.Credential, credential.config.Caller
+		t.Credential = c.Credential
+		t.Caller = credential.config.Caller
 	}
 	if c.Impersonate.ForPeople() {
 		t.People = &admission.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}

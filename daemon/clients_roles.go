@@ -25,7 +25,8 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 		return false, nil
 	}
 	ctx = auth.Unattended(ctx)
-	route, credential := g.cluster(use.Cluster).Route(), g.credentials[use.Credential].live
+	route := g.cluster(use.Cluster).Route()
+	credential := g.credentials[use.Credential].live
 	for _, as := range users {
 		if forbidden, err := forward.ForbidsActingAs(ctx, route, credential, as); !forbidden {
 			return false, err

@@ -30,7 +30,9 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	name := c.Name
 	var made *cluster.Cluster // set before any of the funcs below is called
 	at := func(upstream string) flight.Match { return flight.AtUpstream(made.Route(), upstream) }
-	personal, rest, key := f.options.isPersonal(whole), f.life.rest, ""
+	personal := f.options.isPersonal(whole)
+	rest := f.life.rest
+	key := ""
 	if rest != nil {
 		key = whole.Listeners[0].Name
 	} else if personal {

@@ -43,7 +43,8 @@ func (c *credential) refreshed(name, result string) {
 func (c *credential) status() admin.CredentialStatus {
 	s := admin.CredentialStatus{Name: c.config.Name}
 	if at, fromFile := c.live.Expiry(); !at.IsZero() {
-		s.ExpiresAt, s.FromFile = at.Truncate(time.Second), fromFile
+		s.ExpiresAt = at.Truncate(time.Second)
+		s.FromFile = fromFile
 	}
 	if c.failing.Load() {
 		s.Error = "the last refresh failed; the log says why"
@@ -88,7 +89,8 @@ func (g *generation) dropTokensOf(cluster string) {
 // post sends a POST to a cluster with the named credential. Service account tokens are requested
 // this way.
 func (g *generation) post(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
-	on, with := g.cluster(cluster), g.credential(credential)
+	on := g.cluster(cluster)
+	with := g.credential(credential)
 	switch {
 	case on == nil:
 		return source.Answer{}, fmt.Errorf("there is no cluster %q", cluster)

@@ -36,7 +36,8 @@ type files struct {
 
 func newFiles(b *base, store *decision.Store, r *relay.Relay, o *operators) *files {
 	f := &files{base: b, store: store, relay: r, operators: o}
-	f.keeper.Log, f.keeper.Event = b.log, func(text string) { b.event(admin.EventFile, text) }
+	f.keeper.Log = b.log
+	f.keeper.Event = func(text string) { b.event(admin.EventFile, text) }
 	return f
 }
 
@@ -55,7 +56,8 @@ func (f *files) watch(ctx context.Context) {
 
 // pause waits until the next round is due. It returns false if ctx has ended.
 func (f *files) pause(ctx context.Context) bool {
-	next, awake := time.After(filePoll), (<-chan struct{})(nil)
+	next := time.After(filePoll)
+	awake := (<-chan struct{})(nil)
 	if rest := f.life.rest; rest.Closed() {
 		next, awake = nil, rest.Opened()
 		// Keep checking a Unix socket in idle mode: if it is deleted, no request can arrive to wake the daemon.

@@ -62,7 +62,8 @@ func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 // expiring lists the clients' credentials that are due for renewal. A stored credential is omitted as soon
 // as its file is replaced.
 func (r *statusReporter) expiring() []admin.ExpiringStatus {
-	g, all := r.current.Load(), r.clients.counts.Expiring(r.clients.access.Load(), time.Now())
+	g := r.current.Load()
+	all := r.clients.counts.Expiring(r.clients.access.Load(), time.Now())
 	return slices.DeleteFunc(all, func(e admin.ExpiringStatus) bool {
 		c := g.credentials[e.Name]
 		return e.Kind == "stored" && (c == nil || !c.status().ExpiresAt.Equal(e.ExpiresAt))

@@ -21,7 +21,8 @@ func (o *Options) sleeps(c *config.Configuration) bool {
 	if !o.Sleep || !o.isPersonal(c) || o.Load != nil || len(c.Clusters) != 1 || len(c.Listeners) != 1 {
 		return false
 	}
-	l, monitored := &c.Listeners[0], c.Admin.Address+c.Admin.MetricsAddress+c.Admin.ControlSocket != ""
+	l := &c.Listeners[0]
+	monitored := c.Admin.Address+c.Admin.MetricsAddress+c.Admin.ControlSocket != ""
 	listenerMaySleep := l.Mode == config.Single && l.TLS == nil || l.Name == config.RunName
 	return !monitored && hasDefaultIntervals(&c.Clusters[0]) && listenerMaySleep
 }

@@ -71,7 +71,8 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	}
 	o.RetryWrites = c.RetryWrites
 	handler := proxy.NewHandler(o)
-	s.Handler, s.Drain = handler, handler.Drain
+	s.Handler = handler
+	s.Drain = handler.Drain
 	s.Remove = func() {
 		handler.Retire(errListenerRemoved)
 		f.registry.End(f.life.ctx, flight.Anonymous(at), flight.Refuse(errListenerRemoved))
@@ -114,7 +115,9 @@ func (f *listenerFactory) sharedOptions(c config.Listener, at *frontend.Listener
 
 // addSingleOptions adds the admission settings of a single listener, which are kubectl proxy's.
 func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, to *cluster.Cluster) error {
-	o.Cluster, o.APIPrefix, o.AppendServerPath = to.Route(), c.APIPrefix, c.AppendServerPath
+	o.Cluster = to.Route()
+	o.APIPrefix = c.APIPrefix
+	o.AppendServerPath = c.AppendServerPath
 	if !c.Filter.Disabled {
 		f, err := filter.New(c.Filter)
 		if err != nil {
@@ -127,7 +130,8 @@ func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, 
 		if err != nil {
 			f.log.Warn("cannot serve the static files yet", zap.Error(err))
 		}
-		o.Static, o.StaticPrefix = files, c.StaticPrefix
+		o.Static = files
+		o.StaticPrefix = c.StaticPrefix
 	}
 	return nil
 }
@@ -147,7 +151,8 @@ func (f *listenerFactory) addHosts(s *admission.SharedOptions, c config.Listener
 		}
 		return f.host.peers.Serving(c.Name, own)
 	}
-	s.Report, s.Reopened = f.host.report, f.host.moves.Reopened
+	s.Report = f.host.report
+	s.Reopened = f.host.moves.Reopened
 	if c.TLS != nil && slices.Contains(c.Identify, identify.OIDC) {
 		s.Enrolling = &loginService{current: &f.current, peers: f.host.peers, listener: c}
 	}

@@ -32,12 +32,14 @@ type loginService struct {
 func (e *loginService) Logins() hosts.Logins {
 	cfg := e.current.Load().config
 	e.mu.Lock()
-	of, logins := e.of, e.logins
+	of := e.of
+	logins := e.logins
 	e.mu.Unlock()
 	if of != cfg {
 		logins = loginsOf(cfg)
 		e.mu.Lock()
-		e.of, e.logins = cfg, logins
+		e.of = cfg
+		e.logins = logins
 		e.mu.Unlock()
 	}
 	return logins
@@ -46,7 +48,8 @@ func (e *loginService) Logins() hosts.Logins {
 // loginsOf returns the issuers at which people can log in. If any issuer authenticates people, issuers that
 // authenticate only individual clients, such as CI jobs, are left out.
 func loginsOf(cfg *config.Configuration) hosts.Logins {
-	all, offered := cfg.Logins(), []hosts.Login{}
+	all := cfg.Logins()
+	offered := []hosts.Login{}
 	forPeople := slices.ContainsFunc(all, func(l config.Login) bool { return l.People })
 	for _, l := range all {
 		sameLogin := func(other hosts.Login) bool { return other.Issuer == l.URL && other.ClientID == l.Audience }
@@ -74,7 +77,8 @@ func certificatesIn(path string) (certificates []byte) {
 
 // Clusters tells a client of this listener where it reaches each cluster.
 func (e *loginService) Clusters() []hosts.Cluster {
-	cfg, asked := e.current.Load().config, &e.listener
+	cfg := e.current.Load().config
+	asked := &e.listener
 	all := make([]hosts.Cluster, len(cfg.Clusters))
 	for i := range all {
 		c := &all[i]

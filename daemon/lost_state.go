@@ -18,7 +18,8 @@ const lostState = "earlier state"
 // certificates, the file is marked as lost already, as happens when only the configuration directory is
 // restored from a backup.
 func (b *base) ensureStateFile() {
-	dir, path := filepath.Dir(b.options.ConfigFile), b.initial.StateFile
+	dir := filepath.Dir(b.options.ConfigFile)
+	path := b.initial.StateFile
 	_, err := os.Stat(filepath.Join(dir, authority.CertFile))
 	hasOwnCA := err == nil && b.options.ConfigFile != ""
 	if !hasOwnCA || !decision.Missing(path) {

@@ -68,7 +68,8 @@ func (d *Daemon) hostFailure(g *generation) error {
 // drained. It ignores the health of the API servers, which has its own metrics.
 func (d *Daemon) hostState() (able map[string]bool, drained bool) {
 	g := d.current.Load()
-	failure, state := d.hostFailure(g), d.clients.readiness(g, d.files.brokenSockets())
+	failure := d.hostFailure(g)
+	state := d.clients.readiness(g, d.files.brokenSockets())
 	able = make(map[string]bool, len(g.clusters))
 	for _, c := range g.clusters {
 		name := c.Config().Name
@@ -79,7 +80,8 @@ func (d *Daemon) hostState() (able map[string]bool, drained bool) {
 
 // readiness collects the state that decides which clients this host can serve.
 func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
-	now, access := time.Now(), cs.access.Load()
+	now := time.Now()
+	access := cs.access.Load()
 	h := &readiness.Host{
 		Config: g.config, Now: now, Sockets: sockets,
 		Revoked: func(client string) bool { return access.RevocationOf(client, now) != "" },

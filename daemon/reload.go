@@ -218,9 +218,11 @@ func (r *reloader) adopt(g *generation) {
 func (r *reloader) noteReload(hash string, err error) {
 	now := time.Now()
 	state := *r.state.Load()
-	state.at, state.err = now, err
+	state.at = now
+	state.err = err
 	if err == nil {
-		state.hash, state.loaded = hash, now
+		state.hash = hash
+		state.loaded = now
 	}
 	r.state.Store(&state)
 	r.metrics.Reload(err == nil, now)

@@ -35,7 +35,8 @@ func (r *reloader) watchFiles(ctx context.Context) {
 		now := filestate.Look(files)
 		switch {
 		case !seen.Same(&now):
-			seen, changing = now, true
+			seen = now
+			changing = true
 		case changing:
 			changing = false
 			if state := r.state.Load(); state.err == nil && hashFile(r.options.ConfigFile) == state.hash {

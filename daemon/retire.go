@@ -77,7 +77,8 @@ func (r *reloader) retire(old, next *generation) {
 func (r *reloader) retireCluster(c *cluster.Cluster, why *flight.EndedError, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(r.life.ctx, grace)
 	defer cancel()
-	name, all := c.Config().Name, flight.To(c.Route())
+	name := c.Config().Name
+	all := flight.To(c.Route())
 	poll(ctx, 200*time.Millisecond, func() bool {
 		r.registry.End(ctx, all, flight.Drain(why)) // repeated, because a request in flight may still become a watch
 		return !r.registry.Uses(c.Route())

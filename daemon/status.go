@@ -46,7 +46,9 @@ type views struct {
 
 // connect sets up the views, and registers the metrics that are computed at each scrape.
 func (r *statusReporter) connect() {
-	v, p, access := &r.views, r.pulse.Of(stuckStatus), &r.clients.access
+	v := &r.views
+	p := r.pulse.Of(stuckStatus)
+	access := &r.clients.access
 	v.inFlight.Read = func() admin.InFlightStatus { return inFlight(&r.registry) }
 	v.inFlight.Beat = p.Beat("requests in flight")
 	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(access.Load()) }, p.Beat("clients")
@@ -81,10 +83,14 @@ func (r *statusReporter) countDecisions() admin.DecisionsStatus {
 // report implements [Daemon.Status].
 func (r *statusReporter) report() admin.Status {
 	g := r.current.Load()
-	inFlight, clients := r.views.inFlight.Start(), r.views.clients.Start()
-	peers, events := r.views.peers.Start(), r.views.events.Start()
-	shells, credentials := r.views.shells.Start(), r.views.credentials.Start()
-	expiring, decided := r.views.expiring.Start(), r.views.decisions.Start()
+	inFlight := r.views.inFlight.Start()
+	clients := r.views.clients.Start()
+	peers := r.views.peers.Start()
+	events := r.views.events.Start()
+	shells := r.views.shells.Start()
+	credentials := r.views.credentials.Start()
+	expiring := r.views.expiring.Start()
+	decided := r.views.decisions.Start()
 	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
 	for _, c := range g.clusters {
 		clusters = append(clusters, c.Status())
@@ -98,7 +104,8 @@ func (r *statusReporter) report() admin.Status {
 	s.Traffic = r.traffic.Status()
 	if r.options.ConfigFile != "" {
 		s.Config = r.reloads().status(r.options.ConfigFile, g.hash)
-		s.Config.NeedRestart, s.Config.ChangedAt = g.waiting, g.changedAt
+		s.Config.NeedRestart = g.waiting
+		s.Config.ChangedAt = g.changedAt
 		if h := g.config.Host; h != nil {
 			s.Config.HostFile = h.Path
 		}
@@ -131,7 +138,8 @@ func (r *statusReporter) report() admin.Status {
 	s.WebhookError = r.decisions.webhook.Trouble()
 	s.Grants = r.decisions.grants.Status()
 	running, _ := shells()
-	s.Shells, s.Recording = running.Shells, running.Recording
+	s.Shells = running.Shells
+	s.Recording = running.Recording
 	s.Events, _ = events()
 	s.Clients, _ = clients()
 	s.ClientsTotal = len(s.Clients)

@@ -21,7 +21,8 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	if d.decisions, err = newDecisions(d.base, d.clients); err != nil {
 		return err
 	}
-	store, enforcer := d.decisions.store, d.decisions.enforcer
+	store := d.decisions.store
+	enforcer := d.decisions.enforcer
 	if d.host, err = newHost(d.base, d.decisions, d.operators.adminAddr); err != nil {
 		return err
 	}
@@ -54,7 +55,8 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	}
 	if address := cfg.Admin.MetricsAddress; address != "" {
 		o := d.adminOptions()
-		o.Source, o.MetricsOnly = "admin.metricsAddress", true
+		o.Source = "admin.metricsAddress"
+		o.MetricsOnly = true
 		o.Names = func() []string { return hostNames(d.current.Load().config) }
 		if d.operators.scraped, err = admin.New(admin.Config{Address: address, Hosts: cfg.Admin.Hosts}, o); err != nil {
 			return err
@@ -74,14 +76,17 @@ func (d *Daemon) adminOptions() admin.Options {
 		Moving: d.Moving, Registry: d.metrics.Registry(), Log: d.log.Named("admin"),
 	}
 	if d.options.ConfigFile != "" {
-		o.Source, o.Hosts = "admin.address", "admin.hosts"
+		o.Source = "admin.address"
+		o.Hosts = "admin.hosts"
 	}
 	return o
 }
 
 // controlOptions connects the commands of the control socket to the parts that carry them out.
 func (d *Daemon) controlOptions() admin.ControlOptions {
-	grants, enforcer, access := d.decisions.grants, d.decisions.enforcer, &d.clients.access
+	grants := d.decisions.grants
+	enforcer := d.decisions.enforcer
+	access := &d.clients.access
 	return admin.ControlOptions{
 		Options: d.adminOptions(),
 		Operations: admin.Operations{

@@ -73,11 +73,14 @@ type expectedPeers struct {
 // absences returns the known peers that are expected back, sorted by name, followed by the
 // configured peers that were never found.
 func (e *expectedPeers) absences(now time.Time) []Absence {
-	failed, unfound, all := e.search.Failures(), e.missing(), []Absence{}
+	failed := e.search.Failures()
+	unfound := e.missing()
+	all := []Absence{}
 	for _, p := range e.known.peers(now) {
 		expected := p.State == PeerFailed || len(p.Services) > 0 || slices.Contains(unfound, p.Address)
 		unfound = slices.DeleteFunc(unfound, func(address string) bool { return address == p.Address })
-		own, cause := e.known.peerTable.peers[p.Name], causeOf(failed.Joins[p.Address])
+		own := e.known.peerTable.peers[p.Name]
+		cause := causeOf(failed.Joins[p.Address])
 		switch {
 		case p.Removed, p.State != PeerAlive && !expected:
 			continue

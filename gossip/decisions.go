@@ -50,7 +50,8 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 	now := time.Now()
 	ds.known.mu.Lock()
 	defer ds.known.mu.Unlock()
-	i.At, i.By = now, ds.known.name
+	i.At = now
+	i.By = ds.known.name
 	switch {
 	case i.Kind == Grant:
 	case !i.On:

@@ -113,9 +113,11 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	}
 	d.known.mu.Lock()
 	defer d.known.mu.Unlock()
-	state, event := PeerFailed, eventFailed
+	state := PeerFailed
+	event := eventFailed
 	if facts, ok := d.known.nodeInfo(n.Name); ok && facts.GetLeaving() {
-		state, event = PeerLeft, eventLeft
+		state = PeerLeft
+		event = eventLeft
 	}
 	p := d.known.peerTable.leave(n.Name, state, time.Now())
 	if p == nil {

@@ -77,12 +77,16 @@ func (e *endpoint) open(ctx context.Context, c Config) error {
 
 func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label, c.Keyring = e.known.name, e.label, e.keys.ring
+	c.Name = e.known.name
+	c.Label = e.label
+	c.Keyring = e.keys.ring
 	c.Transport = e.transport
 	c.AdvertiseAddr, c.AdvertisePort = a.Advertise.Addr().String(), int(a.Advertise.Port())
 	c.BindPort = c.AdvertisePort
-	c.ProbeInterval, c.ProbeTimeout = e.options.Profile.ProbeInterval, e.options.Profile.ProbeTimeout
-	c.GossipInterval, c.PushPullInterval = e.options.Profile.GossipInterval, e.options.Profile.PushPullInterval
+	c.ProbeInterval = e.options.Profile.ProbeInterval
+	c.ProbeTimeout = e.options.Profile.ProbeTimeout
+	c.GossipInterval = e.options.Profile.GossipInterval
+	c.PushPullInterval = e.options.Profile.PushPullInterval
 	c.TCPTimeout = e.options.Profile.StreamTimeout
 	c.GossipToTheDeadTime = e.options.Profile.DeadTime
 	c.DeadNodeReclaimTime = time.Nanosecond // A replacement may take a dead node's name at once. Zero means never.
@@ -93,7 +97,11 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	// meshes.
 	c.AwarenessMaxMultiplier = 3
 	delegate := recoveringDelegate{e.delegate}
-	c.Delegate, c.Events, c.Alive, c.Conflict, c.Ping = delegate, delegate, delegate, delegate, delegate
+	c.Delegate = delegate
+	c.Events = delegate
+	c.Alive = delegate
+	c.Conflict = delegate
+	c.Ping = delegate
 	lines := newLogWriter(e.options.Log, e.metrics.ignore)
 	lines.otherKey = e.known.noteOtherKey
 	c.Logger = log.New(lines, "", 0)
@@ -109,7 +117,8 @@ func (e *endpoint) retryOpen(ctx context.Context, c Config, err error) bool {
 		text := err.Error()
 		e.trouble.Store(&text)
 		if text != logged {
-			logged, every = text, &rate.Sometimes{Interval: troubleLogEvery}
+			logged = text
+			every = &rate.Sometimes{Interval: troubleLogEvery}
 		}
 		every.Do(func() { e.options.Log.Error("gossip cannot start; retrying, everything else works", zap.Error(err)) })
 		wait(ctx, e.options.Profile.RejoinInterval/10)
@@ -149,7 +158,8 @@ var sending = guard.At("gossip sending")
 // sendTo sends a message over TCP to the live peers for which wanted is true. Without this, a peer
 // that UDP does not reach would learn of a decision only with the next exchange of all facts.
 func (e *endpoint) sendTo(wanted func(node string) bool, raw []byte) {
-	peers, members := e.known.living(), e.members.Load()
+	peers := e.known.living()
+	members := e.members.Load()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if members == nil || e.closed.Load() {

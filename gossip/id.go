@@ -42,7 +42,8 @@ func canonicalURL(server string) string {
 	if err != nil || u.Host == "" {
 		return server
 	}
-	scheme, port := strings.ToLower(u.Scheme), u.Port()
+	scheme := strings.ToLower(u.Scheme)
+	port := u.Port()
 	if port == "" {
 		port = map[string]string{"https": "443", "http": "80"}[scheme]
 	}

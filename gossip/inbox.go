@@ -105,7 +105,8 @@ func (p *peer) describe(f *wire.Fact) (changed bool) {
 	if facts.GetLeaving() && p.state == PeerFailed {
 		p.state = PeerLeft // Its announcement arrived after memberlist had reported it gone.
 	}
-	facts.InFlight, facts.Streams = 0, 0
+	facts.InFlight = 0
+	facts.Streams = 0
 	changed = !proto.Equal(p.reported, facts)
 	p.reported = facts
 	return changed

@@ -35,7 +35,9 @@ func (k *keyChanger) change(wanted []key, force, running bool) error {
 		if running {
 			k.syncWithPeers() // a peer may have reloaded a moment ago
 		}
-		peers, ids, now := k.peerKeys(), keyIDs(wanted), k.ids()
+		peers := k.peerKeys()
+		ids := keyIDs(wanted)
+		now := k.ids()
 		disjoint := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(now, id) })
 		replaces := disjoint && len(now)+len(ids) <= wire.MaxKeys
 		if replaces || slices.Equal(ids, keyIDs(k.wanted)) {
@@ -111,14 +113,16 @@ func (k *keyChanger) peerKeys() map[string][]string {
 // use installs keys, and publishes their IDs. If they are not yet the wanted ones, advance
 // continues the change later. The caller holds mu.
 func (k *keyChanger) use(keys, wanted []key) error {
-	before, after := k.ids(), keyIDs(keys)
+	before := k.ids()
+	after := keyIDs(keys)
 	changed := !slices.Equal(before, after)
 	if changed {
 		if err := k.rotate(keys); err != nil {
 			return err
 		}
 	}
-	if k.wanted = wanted; slices.Equal(after, keyIDs(wanted)) {
+	k.wanted = wanted
+	if slices.Equal(after, keyIDs(wanted)) {
 		k.wanted = nil
 	}
 	if !changed {

@@ -38,7 +38,8 @@ func (k *keyring) ids() []string { return keyIDs(*k.keys.Load()) }
 // that a peer encrypts with. peers has the key IDs of each live peer; a peer's list is empty if
 // they are not known.
 func (k *keyring) check(next []key, peers map[string][]string) error {
-	ids, now := keyIDs(next), k.ids()
+	ids := keyIDs(next)
+	now := k.ids()
 	if slices.Equal(ids, now) {
 		return nil
 	}

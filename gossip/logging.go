@@ -83,7 +83,8 @@ func (w *logWriter) write(line []byte) {
 	if rest, ok := strings.CutPrefix(text, "["); ok {
 		name, rest, _ := strings.Cut(rest, "]")
 		if known, ok := logLevels[name]; ok {
-			level, text = known, strings.TrimSpace(rest)
+			level = known
+			text = strings.TrimSpace(rest)
 		}
 	}
 	text = strings.ToValidUTF8(strings.TrimPrefix(text, "memberlist: "), "?")

@@ -46,7 +46,9 @@ func New(c Config, o Options) (*Mesh, error) {
 	}
 	o = o.withDefaults()
 	m := &Mesh{name: name, options: o, metrics: newMetrics(), life: lifecycle{config: c}}
-	allowed, facts, peers := transport.NewAllowList(c.prefixes()), replica.New(), newPeerTable(name)
+	allowed := transport.NewAllowList(c.prefixes())
+	facts := replica.New()
+	peers := newPeerTable(name)
 	m.outbox = newOutbox(func() int { return int(peers.alive.Load()) + 1 }, m.metrics)
 	m.known = &meshState{name: name, replica: facts, peerTable: peers, own: &publisher{
 		node: name, replica: facts, outbox: m.outbox, metrics: m.metrics, log: o.Log,

@@ -12,11 +12,14 @@ type Moves map[uint64]uint64
 // a packet that is lost is not sent again.
 func (m *Mesh) AnnounceMoves(moves Moves) {
 	var packets [][]byte
-	msg, left := &wire.Message{}, len(moves)
+	msg := &wire.Message{}
+	left := len(moves)
 	for stream, attempt := range moves {
 		msg.Moves = append(msg.Moves, &wire.Move{Stream: stream, Attempt: min(attempt, wire.MaxCount)})
-		if left--; left == 0 || len(msg.GetMoves()) == wire.MaxMoves {
-			packets, msg = append(packets, wire.Encode(msg)), &wire.Message{}
+		left--
+		if left == 0 || len(msg.GetMoves()) == wire.MaxMoves {
+			packets = append(packets, wire.Encode(msg))
+			msg = &wire.Message{}
 		}
 	}
 	m.endpoint.sendPackets(packets)

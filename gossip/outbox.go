@@ -101,7 +101,8 @@ func (o *outbox) take(overhead, limit int) [][]byte {
 		if size := overhead + len(q.raw); size <= limit {
 			limit -= size
 			taken = append(taken, q.raw)
-			if q.sent++; q.sent >= enough {
+			q.sent++
+			if q.sent >= enough {
 				delete(o.waiting, q.subject)
 			}
 		}

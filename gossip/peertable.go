@@ -85,8 +85,13 @@ func (r *peerTable) join(n *memberlist.Node, now time.Time) (p *peer, only bool)
 	if p.nameConflict.address == p.address.String() { // the other node has replaced this peer
 		p.nameConflict = nameConflict{}
 	}
-	p.state, p.since, p.heard, p.udp, p.udpSince = PeerAlive, now, now, UDPUnknown, now
-	p.otherKey, p.clockOffset = time.Time{}, 0
+	p.state = PeerAlive
+	p.since = now
+	p.heard = now
+	p.udp = UDPUnknown
+	p.udpSince = now
+	p.otherKey = time.Time{}
+	p.clockOffset = 0
 	return p, only
 }
 
@@ -97,7 +102,8 @@ func (r *peerTable) leave(name string, state PeerState, now time.Time) *peer {
 	if p == nil || p.state != PeerAlive {
 		return nil
 	}
-	p.state, p.since = state, now
+	p.state = state
+	p.since = now
 	r.alive.Add(-1)
 	r.lost++
 	return p

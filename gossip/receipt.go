@@ -125,7 +125,8 @@ func (ds *decisions) collected(
 		case confirmed:
 			got = append(got, r)
 		case p.State == PeerAlive:
-			silent, more = append(silent, p.Name), all.changed
+			silent = append(silent, p.Name)
+			more = all.changed
 		case p.State == PeerFailed, expected:
 			silent = append(silent, p.Name)
 		}

@@ -68,7 +68,9 @@ func (c Config) validateRelayAddress() error {
 	}
 	host, port, err := transport.SplitHostPort(c.BindAddress)
 	if c.BindAddress == "" {
-		host, port, err = "", transport.DefaultPort, nil
+		host = ""
+		port = transport.DefaultPort
+		err = nil
 	}
 	// A host name may resolve to the relay's address, so it counts as overlapping.
 	own, notIP := netip.ParseAddr(host)

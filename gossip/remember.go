@@ -51,7 +51,8 @@ func (m *Mesh) KnownPeers() (known []KnownPeer) {
 func (m *Mesh) Remember(known []KnownPeer) {
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()
-	table, now := m.known.peerTable, time.Now()
+	table := m.known.peerTable
+	now := time.Now()
 	for _, k := range known {
 		address, err := netip.ParseAddrPort(k.Address)
 		if err != nil || wire.CheckName(k.Name) != nil || k.Name == m.name || table.peers[k.Name] != nil {

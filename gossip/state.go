@@ -60,7 +60,8 @@ func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
 		Removed: s.removed(name), ClockOffset: p.clockOffset,
 	}
 	if p.state != PeerAlive {
-		out.UDP, out.ClockOffset = UDPUnknown, 0
+		out.UDP = UDPUnknown
+		out.ClockOffset = 0
 	}
 	if facts, ok := s.nodeInfo(name); ok {
 		out.Particulars, out.Leaving = particularsOf(facts), facts.GetLeaving()
@@ -102,7 +103,8 @@ func (s *meshState) observations(pick func(Observation) bool) []Observation {
 
 // majority implements [Mesh.Majority] for a raw upstream ID.
 func (s *meshState) majority(upstream string) (state State, ok bool) {
-	votes, total := map[State]int{}, 0
+	votes := map[State]int{}
+	total := 0
 	for node := range s.replica.Nodes() {
 		f := s.replica.Fact(node, replica.Subject{Kind: wire.Fact_OBSERVATION, Upstream: upstream})
 		if o, ok := observationOf(node, f); ok && node != s.name && s.peerTable.present(node) && o.Direct().Decided() {
@@ -125,7 +127,8 @@ func (s *meshState) isolated() []string {
 	if len(s.peerTable.peers) == 0 {
 		return isolated
 	}
-	quorum, up := int(s.peerTable.alive.Load()+1)/2+1, map[string]int{}
+	quorum := int(s.peerTable.alive.Load()+1)/2 + 1
+	up := map[string]int{}
 	for _, o := range s.observations(func(o Observation) bool { return o.Direct().Up() }) {
 		up[o.Upstream]++
 	}

@@ -94,7 +94,8 @@ func (c udpCheck) checkConflicts(ctx context.Context, beat *stall.Beat) {
 func (c udpCheck) conflicts() map[string]*nameConflict {
 	c.known.mu.Lock()
 	defer c.known.mu.Unlock()
-	table, now := c.known.peerTable, time.Now()
+	table := c.known.peerTable
+	now := time.Now()
 	all := map[string]*nameConflict{table.self: &table.nameConflict}
 	for name, p := range table.peers {
 		all[name] = &p.nameConflict
@@ -113,7 +114,8 @@ func (d *delegate) noteUDP(name, state string) {
 	}
 	now := time.Now()
 	before := p.udp
-	p.udp, p.udpSince = state, now
+	p.udp = state
+	p.udpSince = now
 	if state == UDPOK {
 		p.heard = now
 	} else {

@@ -84,7 +84,9 @@ type arrival struct {
 func (w *reports) first(epoch, seq uint64) bool {
 	switch {
 	case epoch > w.epoch:
-		w.epoch, w.seq, w.seen = epoch, seq, 0
+		w.epoch = epoch
+		w.seq = seq
+		w.seen = 0
 	case epoch < w.epoch:
 		return false
 	case seq > w.seq:

@@ -16,10 +16,14 @@ func commonProblem(check string, responses []probeResponse, total int) string {
 	if len(responses) == 0 || len(responses) == 1 && total > 1 {
 		return ""
 	}
-	who, refuse, fail := "all API servers", " refuse", " fail"
+	who := "all API servers"
+	refuse := " refuse"
+	fail := " fail"
 	switch {
 	case total == 1:
-		who, refuse, fail = "the only API server", " refuses", " fails"
+		who = "the only API server"
+		refuse = " refuses"
+		fail = " fails"
 	case len(responses) < total:
 		who = fmt.Sprintf("all API servers that respond (%d of %d)", len(responses), total)
 	}

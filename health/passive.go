@@ -131,7 +131,8 @@ func (w *worker) processInbox() bool {
 		repeated := kind == Timeout && now.Sub(w.requestTimeouts.latest) <= passWindow
 		in.probe = in.probe || !repeated
 		if w.acceptObservation(kind, now) {
-			w.status.LastError, w.status.LastErrorAt = in.reasons[kind], now
+			w.status.LastError = in.reasons[kind]
+			w.status.LastErrorAt = now
 			if kind == Timeout {
 				if !repeated {
 					w.requestTimeouts.first = now

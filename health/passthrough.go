@@ -35,7 +35,8 @@ func (w *worker) passthrough() (open bool, received time.Time) {
 
 // applyPassthroughInterval reports whether it has moved the next probe to an earlier time.
 func (w *worker) applyPassthroughInterval() bool {
-	m, due := &w.machine, w.started.Add(passthroughInterval)
+	m := &w.machine
+	due := w.started.Add(passthroughInterval)
 	if w.inFlight || !due.Before(w.due) || !m.state.usable() || m.config.Interval != DefaultConfig().Interval {
 		return false
 	}

@@ -91,7 +91,9 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	if passed, ok := ctx.Value(probeSuccessKey{}).(*atomic.Int64); ok && r.Kind == Pass {
 		passed.Store(time.Now().UnixNano())
 	}
-	r.CredentialErr, r.Reconnected, r.connectTime = res.credentialErr, res.reconnected, res.connectTime
+	r.CredentialErr = res.credentialErr
+	r.Reconnected = res.reconnected
+	r.connectTime = res.connectTime
 	r.Host, r.Revoked = hosts.ParseReport(res.body), hosts.IsRevocation(res.code, res.body)
 	return r
 }
@@ -140,7 +142,8 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 		case err == nil:
 			res = tr.send(ctx, r, limit, false)
 		case errors.Is(err, context.DeadlineExceeded): // the refresh is still in progress
-			credential, credentialErr = false, err
+			credential = false
+			credentialErr = err
 		}
 	}
 	res.credential, res.credentialErr, res.connectTime = credential, credentialErr, tr.typicalConnectTime()

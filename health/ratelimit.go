@@ -47,14 +47,18 @@ func (p *probeLimiter) throttle(began time.Time, interval time.Duration) {
 	case began.After(p.throttled):
 		p.gap = backoff.Exponential(p.gap, maxThrottleIntervals*interval, 1)
 	}
-	p.last, p.throttled = time.Now(), time.Now()
+	p.last = time.Now()
+	p.throttled = time.Now()
 }
 
 // reserveProbe returns how long the rate limit delays a probe that is due. If the result is not
 // positive, the probe has been counted, and the caller must start it.
 func (w *worker) reserveProbe() time.Duration {
-	g, p := w.group, &w.group.limiter
-	targets, standby, interval := len(g.active()), w.onStandby(), g.config.Load().Interval
+	g := w.group
+	p := &w.group.limiter
+	targets := len(g.active())
+	standby := w.onStandby()
+	interval := g.config.Load().Interval
 	unused := targets > unusedShare && g.options.Unused != nil && g.options.Unused(w.target.ID)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,7 +81,8 @@ func (w *worker) reserveProbe() time.Duration {
 	}
 	wait := max(time.Until(p.last.Add(gap)), time.Until(w.lastLimited.Add(time.Duration(targets)*gap)))
 	if wait <= 0 {
-		p.last, w.lastLimited = time.Now(), time.Now()
+		p.last = time.Now()
+		w.lastLimited = time.Now()
 	}
 	return wait
 }

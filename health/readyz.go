@@ -22,19 +22,23 @@ func interpret(path string, code int, body []byte, credential bool) Result {
 		r.Kind = Pass
 	case code == http.StatusUnauthorized && !credential:
 		// The server is up, and may accept the credentials that clients send.
-		r.Kind, r.Note = Pass, name+" needs a credential and the probe has none, treated as ready"
+		r.Kind = Pass
+		r.Note = name + " needs a credential and the probe has none, treated as ready"
 	case code == http.StatusUnauthorized:
 		r.Kind = Credential
 		r.Err = errCredentialRefused
 	case code == http.StatusForbidden:
 		// The server is up. Hardened clusters remove the binding of system:public-info-viewer, which
 		// permits health checks.
-		r.Kind, r.Note = Pass, name+" forbidden, treated as ready"
+		r.Kind = Pass
+		r.Note = name + " forbidden, treated as ready"
 	case code == http.StatusNotFound:
-		r.Kind, r.Note = Pass, name+" not found (a gateway?), treated as ready"
+		r.Kind = Pass
+		r.Note = name + " not found (a gateway?), treated as ready"
 	case code == http.StatusTooManyRequests && !bytes.Contains(body, []byte("shutting down")):
 		// The API server does not rate limit health checks, so this response is from a gateway.
-		r.Kind, r.Note = Pass, name+" is rate limited (a gateway?), treated as ready"
+		r.Kind = Pass
+		r.Note = name + " is rate limited (a gateway?), treated as ready"
 	default:
 		r.Kind = NotReady
 		r.FailedChecks = failedChecks(body)

@@ -54,7 +54,8 @@ var working = guard.At("health watcher")
 // first waits for it to end, so that the target's changes of state are reported in order.
 func (r *runner) start(ctx context.Context, w *worker) {
 	ctx, cancel := context.WithCancel(ctx)
-	done, previous := make(chan struct{}), r.stopping[w.target.ID]
+	done := make(chan struct{})
+	previous := r.stopping[w.target.ID]
 	r.active[w] = task{cancel, done}
 	working.Loop(ctx, &r.all, func() {
 		if previous != nil {

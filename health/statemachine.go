@@ -86,7 +86,9 @@ func (m *stateMachine) setState(to State, cause ResultKind, reason string, now t
 		return
 	}
 	m.transitions = append(m.transitions, Transition{ID: m.id, From: m.state, To: to, Reason: reason, Cause: cause})
-	m.state, m.since, m.cause = to, now, cause
+	m.state = to
+	m.since = now
+	m.cause = cause
 	m.transitioned = true
 	m.trusted = to.usable() || m.trusted && cause != Certificate && cause != WrongCluster
 	m.backoff = backoffFirst
@@ -139,7 +141,8 @@ func (m *stateMachine) count(kind ResultKind, checks []string, started time.Time
 	defer func() { m.last = kind }()
 	m.countTimeouts(kind, started)
 	if kind != Pass {
-		m.successes, m.lastFailure = 0, started
+		m.successes = 0
+		m.lastFailure = started
 		if m.failingSince.IsZero() {
 			m.failingSince = started
 		}
@@ -147,14 +150,19 @@ func (m *stateMachine) count(kind ResultKind, checks []string, started time.Time
 	switch kind {
 	case Pass:
 		m.successes++
-		m.failures, m.connectFailures, m.notReady, m.livezFailures = 0, 0, 0, 0
-		m.checks, m.failingSince = nil, time.Time{}
+		m.failures = 0
+		m.connectFailures = 0
+		m.notReady = 0
+		m.livezFailures = 0
+		m.checks = nil
+		m.failingSince = time.Time{}
 	case NotReady, ShuttingDown:
 		if m.notReady == 0 {
 			m.notReadySince = started
 		}
 		m.notReady++
-		m.failures, m.connectFailures = 0, 0
+		m.failures = 0
+		m.connectFailures = 0
 		m.checks = checks
 	default:
 		if m.wasMisconfigured(kind) {

@@ -25,12 +25,14 @@ func (m *stateMachine) countTimeouts(kind ResultKind, started time.Time) {
 		if !m.timingOut() {
 			m.timingOutSince = started
 		}
-		if m.timeouts++; kind == ConnectTimeout {
+		m.timeouts++
+		if kind == ConnectTimeout {
 			m.timeouts = 0
 		}
 	case Reset: // overloaded servers also reset connections, so the series continues
 	default:
-		m.timeouts, m.timingOutSince = 0, time.Time{}
+		m.timeouts = 0
+		m.timingOutSince = time.Time{}
 	}
 }
 

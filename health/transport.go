@@ -55,7 +55,8 @@ func (tr *transport) recordConnect(began time.Time) {
 	} else {
 		tr.connectTimes[1] = tr.connectTimes[0]
 	}
-	tr.connectTimes[0], tr.connected = took, time.Now()
+	tr.connectTimes[0] = took
+	tr.connected = time.Now()
 }
 
 // typicalConnectTime returns how long a new connection usually takes. That is the shorter of the latest two

@@ -105,7 +105,8 @@ func (w *worker) run(ctx context.Context) {
 			if w.inFlight {
 				break
 			}
-			if w.beat.Rest(); !w.group.options.Rest.Wait(ctx) {
+			w.beat.Rest()
+			if !w.group.options.Rest.Wait(ctx) {
 				return
 			}
 			if wait := min(w.reserveProbe(), time.Second); wait > 0 { // the rate limit may be lifted, so check again
@@ -121,11 +122,14 @@ func (w *worker) run(ctx context.Context) {
 		case <-etcdGraceEnd:
 			w.group.probeSiblings(w) // detectLostEtcd needs a response from after this time
 		case o := <-outcomes:
-			w.inFlight, w.overdueSince, halfTimeout = false, time.Time{}, nil
+			w.inFlight = false
+			w.overdueSince = time.Time{}
+			halfTimeout = nil
 			if ctx.Err() != nil {
 				return
 			}
-			if w.handleOutcome(ctx, o, outcomes); !w.inFlight {
+			w.handleOutcome(ctx, o, outcomes)
+			if !w.inFlight {
 				due = after(time.Until(w.due))
 				w.beat.Within(time.Until(w.due))
 			}

@@ -47,7 +47,8 @@ func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 	w.machine.config = *w.group.config.Load()
 	path, timeout := w.machine.config.Path, w.timeout()
 	fresh := w.fresh || w.probes%freshEvery == 0
-	w.fresh, w.requested = false, false
+	w.fresh = false
+	w.requested = false
 	w.probes++
 	w.started = time.Now()
 	w.probeStart.Store(new(w.started))

@@ -21,7 +21,8 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 	}
 	defer w.probeStart.Store(nil) // deferred, so that the new state is published first
 	w.timedOut = o.result.Kind == Timeout
-	w.observed, w.connectTime = false, o.result.connectTime
+	w.observed = false
+	w.connectTime = o.result.connectTime
 	w.throttled = o.result.Code == http.StatusTooManyRequests && o.result.Kind != NotReady
 	if w.throttled && !w.onStandby() {
 		w.group.limiter.throttle(w.started, w.machine.config.Interval)
@@ -69,7 +70,8 @@ func (w *worker) record(o probeOutcome, r Result) (reason string) {
 	}
 	w.status.LastProbe = w.started
 	if r.Kind != Pass && !r.inconclusive() {
-		w.status.LastError, w.status.LastErrorAt = reason, w.started
+		w.status.LastError = reason
+		w.status.LastErrorAt = w.started
 	}
 	readySince := w.started
 	if w.lastResponse.ready {
@@ -112,11 +114,14 @@ func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 	case w.throttled && r.Kind == Pass && (w.machine.state == Degraded || w.machine.last == Reset):
 		r.Kind = Local // a 429 shows that connections work, but not that the check has recovered
 	case r.Kind == Pass && !w.forbiddenSince.IsZero():
-		r.Kind, r.FailedChecks = NotReady, []string{authorizerCheck}
+		r.Kind = NotReady
+		r.FailedChecks = []string{authorizerCheck}
 		r.Err = fmt.Errorf("forbids %s, as an API server does while it starts", w.machine.config.Path)
 	case r.Kind == Timeout && inPassWindow(&w.lastEtcdSuccess, now),
 		(r.Kind == Unresolved || r.Kind == Timeout && r.Unconnected) && w.requestsSucceed(now):
-		r.Kind, r.Err, r.Note = Pass, nil, "probe without response, but requests pass"
+		r.Kind = Pass
+		r.Err = nil
+		r.Note = "probe without response, but requests pass"
 	case r.Kind == Timeout && o.alive:
 		r.Kind = NotReady
 		r.Err = fmt.Errorf("responds, but not to %s within %s", w.machine.config.Path, w.machine.config.Timeout)
@@ -134,10 +139,12 @@ func (w *worker) recordForbidden(r Result, now time.Time) {
 	case r.Code == 0, r.CredentialErr != nil:
 		w.forbiddenSince = time.Time{}
 	case r.Code != http.StatusForbidden:
-		w.showedReadiness, w.forbiddenSince = r.Host == nil && (r.Code/100 == 2 || len(r.FailedChecks) > 0), time.Time{}
+		w.showedReadiness = r.Host == nil && (r.Code/100 == 2 || len(r.FailedChecks) > 0)
+		w.forbiddenSince = time.Time{}
 	case w.forbiddenSince.IsZero() && w.showedReadiness && (r.Reconnected || w.machine.state != Ready):
 		w.forbiddenSince = now
 	case now.Sub(w.forbiddenSince) >= startupGrace: // the permission was removed
-		w.showedReadiness, w.forbiddenSince = false, time.Time{}
+		w.showedReadiness = false
+		w.forbiddenSince = time.Time{}
 	}
 }

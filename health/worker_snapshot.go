@@ -27,7 +27,8 @@ type workerSnapshot struct {
 
 // publishAndNotify publishes the state, calls OnTransition, and wakes the outlier detector.
 func (w *worker) publishAndNotify() {
-	g, m := w.group, &w.machine
+	g := w.group
+	m := &w.machine
 	transitions := m.transitions
 	m.transitions = nil
 	w.publish()
@@ -51,7 +52,10 @@ func (w *worker) publishAndNotify() {
 func (w *worker) publish() {
 	m := &w.machine
 	s := w.status
-	s.State, s.Since, s.Reason, s.Cause = m.state, m.since, m.reason, m.cause
+	s.State = m.state
+	s.Since = m.since
+	s.Reason = m.reason
+	s.Cause = m.cause
 	s.Starting = m.notReady > 0 && m.starting(time.Now())
 	resp := w.lastResponse
 	if m.state == Ready || m.state == Degraded && resp.kind == NotReady {

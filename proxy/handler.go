@@ -86,7 +86,8 @@ func NewHandler(o Options) *Handler {
 		Current:  func() *admission.Listener { return &h.now().admission },
 	}
 	if o.RetryWrites != nil {
-		if h.admission.AfterWrite = writeretry.Suggest; *o.RetryWrites {
+		h.admission.AfterWrite = writeretry.Suggest
+		if *o.RetryWrites {
 			h.admission.AfterWrite = writeretry.Retry(h.admit)
 		}
 	}

@@ -64,7 +64,8 @@ func (o observer) End(r *admission.Request) {
 	if s, ok := r.Tracer.(*spans); ok {
 		s.end()
 	}
-	record, result := records.Get().(*Record), &r.Result
+	record := records.Get().(*Record)
+	result := &r.Result
 	*record = Record{
 		Listener:    o.Listener,
 		Cluster:     r.Cluster.Name,
@@ -87,7 +88,9 @@ func (o observer) End(r *admission.Request) {
 		record.Group, record.Resource = r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
 	}
 	if r.Caller != nil {
-		record.Caller, record.CloseReason, record.Refused = r.Caller, r.ClosedBy, result.Failure.Refused
+		record.Caller = r.Caller
+		record.CloseReason = r.ClosedBy
+		record.Refused = result.Failure.Refused
 	}
 	o.Recorder.End(r.StreamKind(), record)
 	*record = Record{}

@@ -82,7 +82,8 @@ func (allowed *Allowed) check(own *As, user string, groups []string) error {
 	if allowed.Anyone {
 		return nil
 	}
-	self, named := own != nil && user == own.user, slices.Contains(allowed.Users, user)
+	self := own != nil && user == own.user
+	named := slices.Contains(allowed.Users, user)
 	if !self && !named {
 		return &ImpersonationError{fmt.Sprintf("the client may not impersonate the user %q", message.Cut(user, maxQuoted))}
 	}

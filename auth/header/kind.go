@@ -110,7 +110,8 @@ func matchAnyCase(name, want string) (matches, underscore bool) {
 		case 'A' <= c && c <= 'Z':
 			c |= 0x20
 		case c == '_' && want[i] == '-':
-			c, underscore = '-', true
+			c = '-'
+			underscore = true
 		}
 		if c != want[i] {
 			return false, false

@@ -108,7 +108,8 @@ func (c *choice) offer(name string, values []string) {
 	}
 	for i, v := range values {
 		if strings.TrimSpace(v) != "" {
-			c.name, c.values = name, values[i:i+1:i+1]
+			c.name = name
+			c.values = values[i : i+1 : i+1]
 			return
 		}
 	}

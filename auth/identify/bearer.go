@@ -94,7 +94,9 @@ func (h *tokenHeaders) subprotocolBearer() (string, *Refusal) {
 		return "", nil
 	}
 	const prefix = header.BearerSubprotocol
-	encoded, tokens, others := "", 0, 0
+	encoded := ""
+	tokens := 0
+	others := 0
 	for _, list := range h.subprotocols {
 		for each := range strings.SplitSeq(list, ",") {
 			each = strings.Trim(each, " \t")

@@ -54,7 +54,8 @@ func presentedCertificate(state *tls.ConnectionState, p *Peer) (*certificate, *R
 	if best == nil {
 		return nil, refuse(ReasonInvalidCertificate, "the client certificate was not issued by this listener's CA, or is not for a client; ask an administrator for a new one, or present none")
 	}
-	best.chains, best.revocations = state.VerifiedChains, p.Revocations
+	best.chains = state.VerifiedChains
+	best.revocations = p.Revocations
 	return best, nil
 }
 

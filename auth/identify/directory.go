@@ -148,7 +148,8 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	if len(b.problems) > 0 {
 		return nil, errors.Join(b.problems...)
 	}
-	if b.d.unresolved = b.d.findUnresolved(); !asksSystem {
+	b.d.unresolved = b.d.findUnresolved()
+	if !asksSystem {
 		b.d.unresolved.users = nil
 	}
 	return b.d, nil

@@ -19,7 +19,8 @@ func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identit
 	i.purpose = purpose
 	if d.skips(i.Client, purpose) && d.awaitGroups(ctx, &i) {
 		if who := d.next(&i, d.now()); who != (subject{}) {
-			i.Client, i.Person = who.client, who.person
+			i.Client = who.client
+			i.Person = who.person
 		}
 	}
 	if purpose != "" && d.needsGroupNames(i.Client) {

@@ -98,7 +98,8 @@ func userMember(ctx context.Context, uid uint32, last member) (m member, err err
 			if m.retained == nil {
 				m.retained = make(map[uint32]time.Time)
 			}
-			m.gids, m.retained[gid] = append(m.gids, gid), since
+			m.gids = append(m.gids, gid)
+			m.retained[gid] = since
 		}
 	}
 	slices.Sort(m.gids)

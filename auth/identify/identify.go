@@ -176,7 +176,8 @@ func (a *authentication) add(e credential) *Refusal {
 	if a.count > 0 && who != a.identity.subject() {
 		return refuse(ReasonConflict, "the credentials of this request belong to different clients ("+a.identity.ID()+" and "+e.id()+"); send only one client's")
 	}
-	a.identity.Client, a.identity.Person = who.client, who.person
+	a.identity.Client = who.client
+	a.identity.Person = who.person
 	a.identity.credentials[a.count] = e
 	a.count++
 	if !expires.IsZero() && (a.identity.Expires.IsZero() || expires.Before(a.identity.Expires)) {

@@ -52,7 +52,8 @@ type credential interface {
 // Method names the authentication methods used, in the order of [Methods], joined by "+": "uid",
 // "bearer", "uid+certificate".
 func (i *Identity) Method() string {
-	methods, n := [maxCredentials]string{}, 0
+	methods := [maxCredentials]string{}
+	n := 0
 	for _, m := range Methods() {
 		for _, e := range i.credentials {
 			if e == nil {

@@ -23,7 +23,8 @@ func (t *idToken) bytes() int { return 1<<10 + 2*t.size + 64*len(t.claims) }
 func (*idToken) method() Method { return OIDC }
 
 func (t *idToken) id() string {
-	issuer, subject := "oidc:"+printable(t.issuer.url, 256)+"#", printable(t.subject, 3*len(t.subject))
+	issuer := "oidc:" + printable(t.issuer.url, 256) + "#"
+	subject := printable(t.subject, 3*len(t.subject))
 	if room := min(maxCredentialName-len(issuer), 256); len(subject) > room {
 		digest := "~" + shortHash([]byte(t.subject), 8)
 		subject = printable(t.subject, room-len(digest)) + digest

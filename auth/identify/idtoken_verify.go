@@ -121,7 +121,8 @@ func (i *Issuer) verify(ctx context.Context, token string, keys *keySet) (*idTok
 	case err != nil:
 		return nil, i.withLogLine(malformed(printableText(err.Error(), 200)))
 	}
-	if t.subject = subjectIn(t.claims, token); t.claims["sub"].text() == "" {
+	t.subject = subjectIn(t.claims, token)
+	if t.claims["sub"].text() == "" {
 		t.whyNotIDToken = "it has no sub"
 	}
 	if signature.typ != "" { // such as at+jwt, an access token (RFC 9068), and logout+jwt

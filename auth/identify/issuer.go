@@ -98,7 +98,8 @@ func (i *Issuer) start() *fetch {
 func (i *Issuer) Watch() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	now, interval := i.all.now(), watchInterval
+	now := i.all.now()
+	interval := watchInterval
 	if i.err != nil {
 		interval = fetchInterval
 	}
@@ -114,7 +115,8 @@ func (i *Issuer) begin(now time.Time) {
 		return
 	}
 	f := &fetch{done: make(chan struct{})}
-	i.attempted, i.running = now, f
+	i.attempted = now
+	i.running = f
 	var keys *keySet
 	err := guard.ErrPanicked
 	fetching.Go(func() { keys, err = i.fetch(i.all.ctx) }, func() { i.finish(f, now, keys, err) })
@@ -128,7 +130,8 @@ func (i *Issuer) finish(f *fetch, now time.Time, keys *keySet, err error) {
 	defer i.all.fetches.Done()
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.err = err; err == nil {
+	i.err = err
+	if err == nil {
 		keys.fetched = now
 		i.keys.Store(keys)
 	}

@@ -92,7 +92,8 @@ func (m *Minter) verify(token string) *minted {
 	if dot < len(mintedPrefix) {
 		return nil
 	}
-	signed, encoded := token[:dot], token[dot+1:]
+	signed := token[:dot]
+	encoded := token[dot+1:]
 	// The decoder skips line breaks, so a token with one would be a second valid spelling.
 	var given [sha256.Size + 1]byte
 	if base64.RawURLEncoding.DecodedLen(len(encoded)) != sha256.Size || strings.ContainsAny(encoded, "\r\n") {

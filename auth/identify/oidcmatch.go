@@ -38,7 +38,8 @@ func (m *OIDCMatch) ClaimNames() (names []string) {
 }
 
 func (m *OIDCMatch) conditions() (all []condition) {
-	claims, patterns := m.Claims.sortedNames(), m.Patterns.sortedNames()
+	claims := m.Claims.sortedNames()
+	patterns := m.Patterns.sortedNames()
 	if m.Claim != "" || m.Value != "" || len(claims)+len(patterns) == 0 {
 		all = append(all, condition{claim: cmp.Or(m.Claim, "sub"), value: m.Value, field: "oidc.value"})
 	}
@@ -95,7 +96,8 @@ func (b *builder) issuer(n int) {
 func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
 	before := len(b.problems)
 	r := &rule{client: client, settings: m.Settings(b.issuers), conditions: m.conditions(), lists: m.List}
-	issuer, caFile := r.settings.URL, r.settings.CAFile
+	issuer := r.settings.URL
+	caFile := r.settings.CAFile
 	b.issuerOf(at, m, &r.settings)
 	b.conditions(at, m, r.conditions)
 	if other := b.peopleIssuers[client]; b.d.people[client] != nil && other != "" && issuer != "" && other != issuer {

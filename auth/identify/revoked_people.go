@@ -64,7 +64,8 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	namings := make(map[naming]bool)
 	for _, all := range d.namings {
 		for _, n := range all {
-			if namings[n] = true; n.claim != "" && !slices.Contains(r.claims, n.claim) {
+			namings[n] = true
+			if n.claim != "" && !slices.Contains(r.claims, n.claim) {
 				r.claims = append(r.claims, n.claim)
 			}
 		}
@@ -91,7 +92,8 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 }
 
 func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[naming]bool) {
-	gone, issuer := r.d.CheckPerson(client, person) != nil, ""
+	gone := r.d.CheckPerson(client, person) != nil
+	issuer := ""
 	for _, n := range r.d.namings[client] {
 		if n.claim != "" && !gone {
 			issuer = n.source

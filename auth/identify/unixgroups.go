@@ -185,17 +185,21 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := k.member
-	switch k.err = err; {
+	k.err = err
+	switch {
 	case err == nil:
-		k.member, k.seen = now, time.Now()
+		k.member = now
+		k.seen = time.Now()
 	case time.Since(k.seen) > staleLookupTTL:
-		k.member, k.seen = member{}, time.Time{}
+		k.member = member{}
+		k.seen = time.Time{}
 	}
 	if before.name == k.name && slices.Equal(before.gids, k.gids) && slices.Equal(before.groups, k.groups) {
 		k.since = before.since
 		return
 	}
-	if k.since = k.seen; before.name != "" {
+	k.since = k.seen
+	if before.name != "" {
 		m.changes++
 	}
 }

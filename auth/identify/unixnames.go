@@ -79,7 +79,8 @@ func (c *nameCache) refresh(ctx context.Context, names []string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	slots := make(chan struct{}, maxParallelLookups)
-	found, asked := make([]resolution, len(names)), time.Now()
+	found := make([]resolution, len(names))
+	asked := time.Now()
 	var work sync.WaitGroup
 	for i, name := range names {
 		found[i].err = guard.ErrPanicked

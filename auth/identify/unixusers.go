@@ -125,7 +125,8 @@ func (u *Users) follow(ctx context.Context, configured func() unixNames, refresh
 		// There may be many recent callers, so they come after the configured names.
 		for _, callers := range []*memberships{u.members, u.named} {
 			before := callers.version()
-			if callers.refresh(ctx); ctx.Err() == nil && callers.version() != before {
+			callers.refresh(ctx)
+			if ctx.Err() == nil && callers.version() != before {
 				refreshed()
 			}
 		}

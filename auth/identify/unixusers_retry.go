@@ -60,14 +60,16 @@ func (u *Users) retry(names unixNames) <-chan struct{} {
 		return u.nextRetry
 	}
 	done, previous, due := make(chan struct{}), u.lastRetry, u.retried.Add(retryInterval)
-	u.nextRetry, u.lastRetry = done, done
+	u.nextRetry = done
+	u.lastRetry = done
 	lookingUp.Go(func() {
 		if previous != nil {
 			<-previous
 		}
 		time.Sleep(time.Until(due))
 		refreshed := u.beginRetry(done)
-		if u.refresh(context.Background(), names); refreshed != nil {
+		u.refresh(context.Background(), names)
+		if refreshed != nil {
 			refreshed()
 		}
 	}, func() {
@@ -82,7 +84,8 @@ func (u *Users) beginRetry(done chan struct{}) (refreshed func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.nextRetry == done {
-		u.nextRetry, u.retried = nil, time.Now()
+		u.nextRetry = nil
+		u.retried = time.Now()
 	}
 	return u.refreshed
 }

@@ -30,10 +30,12 @@ var concurrency = [kinds]struct {
 }
 
 func (e *Exceeded) Error() string {
-	one, text := "request a second", "requests a second"
+	one := "request a second"
+	text := "requests a second"
 	for _, c := range concurrency {
 		if c.name == e.Limit {
-			one, text = c.one, c.many
+			one = c.one
+			text = c.many
 		}
 	}
 	if e.Allowed == 1 {

@@ -50,7 +50,8 @@ func (l *Limiter) Share(e Elsewhere) {
 	// The bucket may go into debt, to make up for bursts that several hosts have allowed at the
 	// same time. Whatever the hosts report, the debt is limited to what they could admit in one
 	// second.
-	now, burst := time.Now(), r.Burst()
+	now := time.Now()
+	burst := r.Burst()
 	maxDebt := float64(e.Hosts) * (float64(burst) + float64(r.Limit()))
 	for n := int(min(float64(e.Requests), r.TokensAt(now)+maxDebt)); n > 0 && burst > 0; n -= burst {
 		r.ReserveN(now, min(n, burst)) // more than a burst would be refused

@@ -173,7 +173,8 @@ func unhex(s string) (byte, bool) {
 	if len(s) < 3 || s[0] != '%' {
 		return 0, false
 	}
-	high, low := hexDigit[s[1]], hexDigit[s[2]]
+	high := hexDigit[s[1]]
+	low := hexDigit[s[2]]
 	if high == 0 || low == 0 {
 		return 0, false
 	}

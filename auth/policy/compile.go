@@ -47,7 +47,8 @@ func Compile(c Config) (*Policy, error) {
 	if len(c.DryRuns) == 0 {
 		return p, nil
 	}
-	c.Rules, c.DryRuns = slices.Concat(c.Rules, c.DryRuns), nil
+	c.Rules = slices.Concat(c.Rules, c.DryRuns)
+	c.DryRuns = nil
 	var err error
 	if p.dryRuns, err = Compile(c); err != nil {
 		return nil, err

@@ -32,7 +32,8 @@ func (d Decision) Reason() string {
 	if d.policy == nil || d.request == nil || d.request.Info == nil {
 		return "no policy allows it"
 	}
-	subject, verb := subject(d.request.Info), d.request.Info.Verb
+	subject := subject(d.request.Info)
+	verb := d.request.Info.Verb
 	switch {
 	case d.Allowed && d.Rule == OwnRights:
 		return "every client may ask for its own rights"

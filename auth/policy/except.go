@@ -43,7 +43,8 @@ func excepted(exceptions []Exception, verb, group, resource string) (some, all b
 func compareField(field []string, word string, compare func(excepted, word string) (some, all bool)) (some, all bool) {
 	for _, excepted := range field {
 		s, a := compare(excepted, word)
-		some, all = some || s, all || a
+		some = some || s
+		all = all || a
 	}
 	return some || len(field) == 0, all || len(field) == 0
 }
@@ -76,7 +77,8 @@ func overlap(excepted, resource string) (some, all bool) {
 // result allows too much.
 func (r Rule) withoutExceptions(narrower bool) (parts []Rule, exact bool) {
 	exceptions := r.Except
-	if r.Except = nil; len(exceptions) == 0 {
+	r.Except = nil
+	if len(exceptions) == 0 {
 		return []Rule{r}, true
 	}
 	exact = true
@@ -106,7 +108,9 @@ func (r Rule) withoutExceptions(narrower bool) (parts []Rule, exact bool) {
 		case len(verbs) == 0:
 		case i < 0:
 			part := r
-			part.Verbs, part.APIGroups, part.Resources = verbs, []string{group}, []string{resource}
+			part.Verbs = verbs
+			part.APIGroups = []string{group}
+			part.Resources = []string{resource}
 			parts = append(parts, part)
 		default:
 			parts[i].Resources = union(parts[i].Resources, []string{resource})

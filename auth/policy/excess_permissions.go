@@ -27,7 +27,8 @@ func (c Config) Beyond(other Config, most int) (all []Right) {
 			rights = append(rights, part.beyond(other.Rules, most)...)
 		}
 		for _, right := range rights {
-			if right.Rule = i; !slices.Contains(all, right) {
+			right.Rule = i
+			if !slices.Contains(all, right) {
 				all = append(all, right)
 			}
 		}
@@ -100,7 +101,8 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		same := func(p part) bool { return slices.Equal(p.verbs, next.verbs) && slices.Equal(p.where, next.where) }
 		i := slices.IndexFunc(found, same)
 		if i < 0 {
-			i, found = len(found), append(found, next)
+			i = len(found)
+			found = append(found, next)
 		}
 		p := &found[i]
 		if !sensitive {

@@ -95,7 +95,8 @@ func (p *Policy) inNamespace(namespace string) (all []Rule, whole bool) {
 				seen.Resources = slices.DeleteFunc(slices.Clone(seen.Resources),
 					func(resource string) bool { return resource == "namespaces" })
 				itself := seen
-				itself.Resources, itself.ResourceNames = []string{"namespaces"}, []string{namespace}
+				itself.Resources = []string{"namespaces"}
+				itself.ResourceNames = []string{namespace}
 				itself.Verbs = intersectWords(seen.Verbs, []string{"get", "update", "patch", "delete"})
 				if len(itself.Verbs) > 0 && (len(r.ResourceNames) == 0 || slices.Contains(r.ResourceNames, namespace)) {
 					all = append(all, itself)

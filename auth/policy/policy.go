@@ -135,12 +135,14 @@ func (p *Policy) Decide(r *Request) Decision {
 		}
 	}
 	if p.ownNamespaces(r) {
-		d.Rule, d.Allowed = OwnNamespaces, true
+		d.Rule = OwnNamespaces
+		d.Allowed = true
 		return d
 	}
 	if d.Rule = p.find(r.Info, d.Verb); d.Rule < 0 {
 		if asksOwnRights(r.Info, d.Verb) {
-			d.Rule, d.Allowed = OwnRights, true
+			d.Rule = OwnRights
+			d.Allowed = true
 		} else if r.CreatesNamespace && !r.Upgrade {
 			d.Rule = p.namespaceCreator()
 			d.Allowed = d.Rule >= 0
@@ -149,7 +151,8 @@ func (p *Policy) Decide(r *Request) Decision {
 	}
 	// RBAC asks for the verb of the method, and for "*" if the method has none.
 	if serverVerb := cmp.Or(r.serverVerb(), every); serverVerb != d.Verb && !r.opensSession() && p.find(r.Info, serverVerb) < 0 {
-		d.Rule, d.Verb = -1, serverVerb
+		d.Rule = -1
+		d.Verb = serverVerb
 		return d
 	}
 	d.Allowed = true

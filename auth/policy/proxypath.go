@@ -71,7 +71,8 @@ func escapesTail(tail string) bool {
 			s, _, _ = strings.Cut(s, ";")
 			switch {
 			case s == "..":
-				if depth--; depth < 0 {
+				depth--
+				if depth < 0 {
 					return true
 				}
 				counted = false

@@ -63,7 +63,8 @@ func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 		case len(verbs) == 0:
 		case i < 0:
 			next := r
-			next.Verbs, next.Resources = verbs, []string{resource}
+			next.Verbs = verbs
+			next.Resources = []string{resource}
 			all = append(all, next)
 		case !slices.Contains(all[i].Resources, resource):
 			all[i].Resources = append(all[i].Resources, resource)

@@ -102,17 +102,24 @@ func nearest(wrong string, forResources bool) string {
 		"read": "get", "edit": "update", "modify": "update", "remove": "delete", "all": "*", "any": "*",
 	}
 	if forResources {
-		synonyms["post"], synonyms["add"], synonyms["put"], synonyms["head"] = create, create, "update", "get"
+		synonyms["post"] = create
+		synonyms["add"] = create
+		synonyms["put"] = "update"
+		synonyms["head"] = "get"
 	} else {
-		synonyms["update"], synonyms["list"], synonyms["watch"] = "put", "get", "get"
+		synonyms["update"] = "put"
+		synonyms["list"] = "get"
+		synonyms["watch"] = "get"
 	}
 	if verb, found := synonyms[wrong]; found {
 		return verb
 	}
-	best, least := "", 3
+	best := ""
+	least := 3
 	for _, verb := range verbsOf(forResources) {
 		if d := distance(wrong, verb); d < least && d < len(verb) {
-			best, least = verb, d
+			best = verb
+			least = d
 		}
 	}
 	return best
@@ -132,7 +139,8 @@ func distance(a, b string) int {
 			if a[i] != b[j] {
 				d = min(diagonal, row[j], row[j+1]) + 1
 			}
-			diagonal, row[j+1] = row[j+1], d
+			diagonal = row[j+1]
+			row[j+1] = d
 		}
 	}
 	return row[len(b)]

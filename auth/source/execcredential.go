@@ -114,7 +114,8 @@ func execCredential(s *clientauthentication.ExecCredentialStatus, now time.Time,
 		if !expiry.After(now) && !lenient {
 			return nil, expired("credential", expiry)
 		}
-		if c.Validity = ValidFor(now, expiry); lenient {
+		c.Validity = ValidFor(now, expiry)
+		if lenient {
 			c.Validity = c.Validity.atLeastBriefly(now)
 		}
 	case hint.After(now):

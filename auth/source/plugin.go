@@ -82,7 +82,8 @@ func interactivePlugin(c *rest.Config) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.tty, p.lenient = processTerminal(), true
+	p.tty = processTerminal()
+	p.lenient = true
 	if p.tty.attended() {
 		return p.source(interactiveTimeout), nil
 	}

@@ -233,8 +233,10 @@ type joined struct {
 
 // round joins the missing peers whose addresses are known, and begins to look up the other seeds.
 func (r *rounds) round(ctx context.Context) {
-	seeds, peers := *r.seeds.Load(), r.mesh.Peers()
-	known, names := slices.Clone(peers.Failed), map[string]*name{}
+	seeds := *r.seeds.Load()
+	peers := r.mesh.Peers()
+	known := slices.Clone(peers.Failed)
+	names := map[string]*name{}
 	for _, seed := range seeds {
 		if seed.address.IsValid() {
 			known = append(known, seed.address)
@@ -261,7 +263,8 @@ func (r *rounds) round(ctx context.Context) {
 		if fresh && !missing && len(peers.Alive) > 0 {
 			continue
 		}
-		n.busy, n.at = true, now
+		n.busy = true
+		n.at = now
 		l := lookup{seed: seed, err: guard.ErrPanicked}
 		lookingUp.Join(&r.work, func() { l.found, l.err = seed.Resolve(ctx, r.Resolver) }, func() {
 			select {
@@ -280,7 +283,8 @@ func (r *rounds) lookedUp(ctx context.Context, l lookup) {
 	}
 	slices.SortFunc(l.found, netip.AddrPort.Compare)
 	l.found = slices.Compact(l.found)
-	n.busy, n.failed = false, l.err != nil
+	n.busy = false
+	n.failed = l.err != nil
 	n.found = l.found[:min(len(l.found), maxAddresses)]
 	n.resolved = n.resolved || !n.failed || len(n.found) > 0
 	if n.failed {

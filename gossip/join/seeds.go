@@ -107,7 +107,8 @@ var lookingUpTarget = guard.At("gossip target lookup")
 // lookupTargets looks up all targets concurrently, so that a slow one does not use
 // up the time of the others. The result is in the order of the records.
 func lookupTargets(ctx context.Context, r Resolver, records []*net.SRV) ([]netip.AddrPort, error) {
-	found, problems := make([][]netip.AddrPort, len(records)), make([]error, len(records))
+	found := make([][]netip.AddrPort, len(records))
+	problems := make([]error, len(records))
 	var lookups sync.WaitGroup
 	slots := make(chan struct{}, 16)
 	for i, record := range records {
@@ -148,8 +149,10 @@ func (s Seed) run(ctx context.Context, r Resolver) ([]netip.AddrPort, error) {
 	}
 	subprocess.OwnGroup(cmd)
 	cmd.WaitDelay = time.Second
-	out, complaint := subprocess.Output{Limit: maxOutput}, subprocess.Output{Limit: maxOutput, Discard: true}
-	cmd.Stdout, cmd.Stderr = &out, &complaint
+	out := subprocess.Output{Limit: maxOutput}
+	complaint := subprocess.Output{Limit: maxOutput, Discard: true}
+	cmd.Stdout = &out
+	cmd.Stderr = &complaint
 	err := cmd.Run()
 	if out.Exceeded() {
 		return nil, fmt.Errorf("%s printed more than %d bytes", s.command[0], maxOutput)

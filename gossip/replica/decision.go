@@ -97,7 +97,8 @@ func (r *Replica) evict(now time.Time) bool {
 			continue
 		}
 		if at := v.GetAtMs(); oldest == nil || at < since { // counters of grants are not comparable with others
-			oldest, since = d, at
+			oldest = d
+			since = at
 		}
 	}
 	if oldest == nil {

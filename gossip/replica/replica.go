@@ -142,7 +142,8 @@ func (r *Replica) Len() (facts, decisions int) {
 // out what does not fit into [wire.MaxState] bytes, and complete is then false. The facts of the
 // node named first are at the beginning, so they are never left out.
 func (r *Replica) Message(first string, include func(node string) bool) (m *wire.Message, complete bool) {
-	m, complete = &wire.Message{Decisions: r.Decisions()}, true
+	m = &wire.Message{Decisions: r.Decisions()}
+	complete = true
 	size := wire.Size(m)
 	names := slices.SortedFunc(maps.Keys(r.runs), func(a, b string) int {
 		if (a == first) != (b == first) {

@@ -21,7 +21,8 @@ func SplitHostPort(address string) (host string, port uint16, err error) {
 	}
 	host, text, err := net.SplitHostPort(address)
 	if err != nil {
-		host, text = address, strconv.Itoa(DefaultPort)
+		host = address
+		text = strconv.Itoa(DefaultPort)
 	}
 	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {

@@ -279,7 +279,8 @@ func (t *Transport) leave(host netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.open--
-	if t.hosts[host]--; t.hosts[host] <= 0 {
+	t.hosts[host]--
+	if t.hosts[host] <= 0 {
 		delete(t.hosts, host)
 	}
 }

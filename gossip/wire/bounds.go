@@ -101,7 +101,8 @@ func checkFields(raw []byte, message protoreflect.MessageDescriptor) error {
 			if counts == nil {
 				counts = map[protowire.Number]int{}
 			}
-			if counts[number]++; counts[number] > maxElements[field.FullName()] {
+			counts[number]++
+			if counts[number] > maxElements[field.FullName()] {
 				return fmt.Errorf("%w: more than %d %s", ErrOversize, maxElements[field.FullName()], field.Name())
 			}
 		}

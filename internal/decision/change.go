@@ -24,7 +24,8 @@ func (s State) Since(before State, now time.Time) []Change {
 	var changes []Change
 	latest := s.latest()
 	add := func(c Change, about subject) {
-		c.Kind, c.By = about.kind, latest[about].By
+		c.Kind = about.kind
+		c.By = latest[about].By
 		changes = append(changes, c)
 	}
 	drain := func(d Drain, on bool) {
@@ -40,7 +41,8 @@ func (s State) Since(before State, now time.Time) []Change {
 			drain(d, false)
 		}
 	}
-	was, is := byClient(before.Revoked), byClient(s.Revoked)
+	was := byClient(before.Revoked)
+	is := byClient(s.Revoked)
 	for _, r := range s.Revoked {
 		if was[r.Client] != r {
 			add(Change{Client: r.Client, On: true, Reason: r.Reason}, subject{gossip.Revoke, gossip.ClientID(r.Client)})

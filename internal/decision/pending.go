@@ -19,7 +19,8 @@ func (s *State) queue(i gossip.Intent) {
 	theirs, known := s.atPeers(subjectOf(i))
 	switch {
 	case i.Kind != gossip.Grant:
-		i.Counter, i.At = theirs.Counter, theirs.At
+		i.Counter = theirs.Counter
+		i.At = theirs.At
 	case i.On && i.Request != last.Request:
 		i.Counter = last.Counter + 1
 	default:
@@ -74,7 +75,8 @@ func ToSend(pending, peers []gossip.Intent, now time.Time) (send []gossip.Intent
 			p = gossip.Intent{Kind: p.Kind, Target: p.Target, Counter: p.Counter}
 		case unseen && Shortens(p.Until, other.Until):
 			// It is still sent, so that it outlasts a lift of only the other one.
-			p.Until, p.Reason = other.Until, other.Reason
+			p.Until = other.Until
+			p.Reason = other.Reason
 		}
 		send = append(send, p)
 	}

@@ -94,8 +94,10 @@ func holds(i gossip.Intent, now time.Time) bool { return i.On && !i.Expired(now)
 
 // clone returns a copy that can be edited.
 func (s State) clone() State {
-	s.Drained, s.Revoked = slices.Clone(s.Drained), slices.Clone(s.Revoked)
-	s.Pending, s.Over = slices.Clone(s.Pending), slices.Clone(s.Over)
+	s.Drained = slices.Clone(s.Drained)
+	s.Revoked = slices.Clone(s.Revoked)
+	s.Pending = slices.Clone(s.Pending)
+	s.Over = slices.Clone(s.Over)
 	return s
 }
 
@@ -190,7 +192,8 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		case found && !holds(i, now):
 			continue
 		case found && !r.Until.Equal(i.Until):
-			r.Until, r.Reason = i.Until, i.Reason
+			r.Until = i.Until
+			r.Reason = i.Reason
 		}
 		revoked = append(revoked, r)
 		have[r.Client] = true

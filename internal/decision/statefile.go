@@ -107,7 +107,8 @@ func (s *Store) Keep() (restored bool, err error) {
 			return false, err
 		}
 	}
-	restored, s.file.restored = s.file.restored, false
+	restored = s.file.restored
+	s.file.restored = false
 	return restored, fileperm.Creatable(s.path)
 }
 
@@ -183,7 +184,8 @@ func (s *Store) saved() bool {
 func (s *Store) toSave() (state State, unsaved bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	unsaved, s.unsaved = s.unsaved, false
+	unsaved = s.unsaved
+	s.unsaved = false
 	return s.state, unsaved
 }
 
@@ -195,7 +197,8 @@ func (s *Store) write(state *State) error {
 	}
 	s.beat.Within(writeTimeout)
 	defer s.beat.Rest()
-	state.Recorded, state.Host = time.Now().UTC(), s.host
+	state.Recorded = time.Now().UTC()
+	state.Host = s.host
 	raw, err := json.MarshalIndent(state, "", "  ")
 	switch {
 	case err != nil:

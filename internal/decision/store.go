@@ -120,7 +120,8 @@ func (s *Store) change(restricts bool, edit func(*State)) error {
 // takes effect at once, and [Store.Run] saves it soon after.
 func (s *Store) Settle(peers, pending []gossip.Intent, k *Known) {
 	s.changeSoon(func(next *State) {
-		next.Mesh, next.Pending = peers, slices.Clone(pending)
+		next.Mesh = peers
+		next.Pending = slices.Clone(pending)
 		next.follow(k, time.Now())
 		next.endRevoked(s.state.latest(), time.Now())
 		next.forgetOver()
@@ -142,7 +143,8 @@ func (s *Store) changeSoon(edit func(next *State)) {
 	if next.equal(s.state) {
 		return
 	}
-	s.state, s.unsaved = next, true
+	s.state = next
+	s.unsaved = true
 	s.signal()
 }
 
@@ -208,7 +210,8 @@ func (s *Store) IsRevoked(client string) bool {
 
 // RevokedUntil is like [Store.IsRevoked], and also returns the end of the revocation.
 func (s *Store) RevokedUntil(client string) (until time.Time, revoked bool) {
-	state, now := s.Snapshot(), time.Now()
+	state := s.Snapshot()
+	now := time.Now()
 	if i, known := state.latest()[subject{gossip.Revoke, gossip.ClientID(client)}]; known {
 		return i.Until, holds(i, now)
 	}

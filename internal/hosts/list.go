@@ -77,7 +77,8 @@ func ParseURL(text string) (*url.URL, error) {
 
 // validHost also rejects characters that are unsafe in logs, terminals and metric labels.
 func validHost(u *url.URL) bool {
-	name, allowed := strings.ToLower(u.Hostname()), "abcdefghijklmnopqrstuvwxyz0123456789-_."
+	name := strings.ToLower(u.Hostname())
+	allowed := "abcdefghijklmnopqrstuvwxyz0123456789-_."
 	if strings.HasPrefix(u.Host, "[") {
 		allowed = "abcdef0123456789:."
 	}

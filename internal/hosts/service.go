@@ -98,7 +98,8 @@ func (s *Service) Cluster(name string, own bool) string {
 
 // Heard records the report from an upstream's probe. Pass nil if there was no trusted report.
 func (s *Service) Heard(id string, r *Report) {
-	if delete(s.reports, id); r != nil {
+	delete(s.reports, id)
+	if r != nil {
 		s.reports[id] = *r
 	}
 }
@@ -123,12 +124,15 @@ func (s *Service) Follow(upstreams map[string]Standing, now time.Time) (changed 
 		listed = append(listed, r.URLs()...)
 		informed = informed || r.listIsComplete()
 	}
-	next, away := make(map[string]bool), make(map[string]time.Time)
+	next := make(map[string]bool)
+	away := make(map[string]time.Time)
 	for text, leaving := range s.learned {
 		id := idOf(text)
 		r, responds := s.reports[id]
-		standing, withdrawn := upstreams[id], responds && r.listIsComplete()
-		gone, since := standing.Down && informed, s.away[text]
+		standing := upstreams[id]
+		withdrawn := responds && r.listIsComplete()
+		gone := standing.Down && informed
+		since := s.away[text]
 		if gone && standing.Away {
 			since = cmp.Or(since, now.UTC())
 			gone = now.Sub(since) >= keepUnresponsive
@@ -159,7 +163,8 @@ func (s *Service) Follow(upstreams map[string]Standing, now time.Time) (changed 
 		delete(away, text)
 	}
 	changed = changed || !maps.Equal(next, s.learned)
-	s.learned, s.away = next, away
+	s.learned = next
+	s.away = away
 	return changed
 }
 
@@ -172,7 +177,8 @@ func (s *Service) followRemovals() (changed bool) {
 			delete(s.reports, id)
 			continue
 		}
-		if removed = append(removed, Clean(r.Removed)...); r.Removed != nil && r.listIsComplete() {
+		removed = append(removed, Clean(r.Removed)...)
+		if r.Removed != nil && r.listIsComplete() {
 			restored = append(restored, r.URLs()...)
 		}
 	}
@@ -187,7 +193,8 @@ func (s *Service) followRemovals() (changed bool) {
 	if len(next) > Max { // forget those that no host reports any more
 		next = Clean(removed)
 	}
-	changed, s.removed = !slices.Equal(next, s.removed), next
+	changed = !slices.Equal(next, s.removed)
+	s.removed = next
 	return changed
 }
 

@@ -75,7 +75,8 @@ func (u *Upstreams) Accepted(id string, began time.Time, host bool) {
 	if began.After(at) {
 		delete(next.revoked, id)
 	}
-	if delete(next.hosts, id); host {
+	delete(next.hosts, id)
+	if host {
 		next.hosts[id] = true
 	}
 	u.now.Store(next)
@@ -93,7 +94,8 @@ func (u *Upstreams) Reset() {
 
 // copy returns a copy of the state without expired revocations. mu is held.
 func (u *Upstreams) copy() *upstreams {
-	now, next := u.load(), &upstreams{map[string]bool{}, map[string]time.Time{}}
+	now := u.load()
+	next := &upstreams{map[string]bool{}, map[string]time.Time{}}
 	maps.Copy(next.hosts, now.hosts)
 	maps.Copy(next.revoked, now.revoked)
 	maps.DeleteFunc(next.revoked, func(_ string, at time.Time) bool { return time.Since(at) >= revokedFor })

@@ -180,7 +180,8 @@ func (c *connection) drain(why error) {
 			}
 			idle += drainCheck
 			if now := c.bytes(); now != before {
-				before, idle = now, 0
+				before = now
+				idle = 0
 			}
 		}
 	}, func() { c.end(why) })

@@ -24,7 +24,8 @@ func (k *knownNames) has(cluster string, members []Member, target string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.names == nil || k.cluster != cluster || len(k.names) > maxNames {
-		k.cluster, k.names = cluster, make(map[string]bool)
+		k.cluster = cluster
+		k.names = make(map[string]bool)
 	}
 	for _, m := range members {
 		k.names[canonical(m.Verified)] = true

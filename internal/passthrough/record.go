@@ -69,7 +69,9 @@ func (m *Metrics) of(listener string) counters {
 
 // record reports a connection's end; refused is nil if it was passed on.
 func (c *connection) record(refused *refusal) {
-	s, log, result := c.settings, c.server.log, passed
+	s := c.settings
+	log := c.server.log
+	result := passed
 	if refused != nil {
 		result = refused.result
 		s.Metrics.connections.WithLabelValues(s.Listener, result).Inc()

@@ -188,7 +188,8 @@ func (s *Server) take(client net.Conn) bool {
 func (s *Server) admit(c *connection, from net.Addr, limit int) (refused *refusal, draining bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch c.settings = s.settings.Load(); {
+	c.settings = s.settings.Load()
+	switch {
 	case c.settings == nil:
 	case !c.settings.allows(from):
 		refused = notAllowed
@@ -211,7 +212,8 @@ func (s *Server) forget(c *connection) {
 	delete(s.open, c)
 	s.count.Add(-1)
 	s.limiter.AddPassed(-1)
-	if s.byPeer[c.peer]--; s.byPeer[c.peer] == 0 {
+	s.byPeer[c.peer]--
+	if s.byPeer[c.peer] == 0 {
 		delete(s.byPeer, c.peer)
 	}
 }

@@ -103,7 +103,8 @@ func (v *verifier) confirm(l link, where string) (confirmed bool) {
 		c := v.comparisons[name]
 		switch hash, named := chain.hashes[l.number]; {
 		case hash == l.hash:
-			c.shared, confirmed = true, true
+			c.shared = true
+			confirmed = true
 			v.hostKnown = v.hostKnown || name.host != ""
 		case named && c.diverged == "":
 			c.diverged = where
@@ -117,7 +118,8 @@ func (v *verifier) confirm(l link, where string) (confirmed bool) {
 // they name.
 func (v *verifier) checkAnchors() (last int64) {
 	for _, name := range v.anchors.names() {
-		chain, c := v.anchors[name], v.comparisons[name]
+		chain := v.anchors[name]
+		c := v.comparisons[name]
 		// The path alone identifies a chain, unless the chain is known to be another host's.
 		samePlace := name.directory == v.dir && (name.host == "" || v.hosts[name.host] || !v.hostKnown)
 		if !c.shared && !samePlace {

@@ -29,7 +29,8 @@ var (
 //
 // Run returns when the directory is open, or after [openTimeout].
 func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
-	opened, once := make(chan struct{}), new(sync.Once)
+	opened := make(chan struct{})
+	once := new(sync.Once)
 	maintaining.Loop(ctx, work, func() {
 		for {
 			var next <-chan time.Time // without a directory there is nothing to wake up for

@@ -82,7 +82,8 @@ func (b *bundle) Read(p []byte) (int, error) {
 		return b.line.Read(p)
 	}
 	n, err := b.file.Read(p[:min(int64(len(p)), b.left)])
-	if b.left -= int64(n); err == io.EOF {
+	b.left -= int64(n)
+	if err == io.EOF {
 		err = fmt.Errorf("%s has become shorter while it was read", b.file.Name())
 	}
 	return n, err
@@ -94,7 +95,9 @@ func (b *bundle) next() {
 	if file, size, err := b.rest[0].Open(); err != nil {
 		entry.Error = err.Error()
 	} else {
-		b.file, b.left, entry.Size = file, size, size
+		b.file = file
+		b.left = size
+		entry.Size = size
 	}
 	b.rest = b.rest[1:]
 	_ = json.NewEncoder(&b.line).Encode(entry) // plain data always encodes
@@ -102,7 +105,8 @@ func (b *bundle) next() {
 
 func (b *bundle) Close() error {
 	file := b.file
-	if b.file = nil; file == nil {
+	b.file = nil
+	if file == nil {
 		return nil
 	}
 	return file.Close()
@@ -136,7 +140,8 @@ func (b *BundleReader) Next() (entry BundleEntry, content io.Reader, err error) 
 		return entry, nil, io.EOF
 	}
 	err = b.readLine(&entry)
-	b.entries, b.content.N = b.entries+1, entry.Size
+	b.entries = b.entries + 1
+	b.content.N = entry.Size
 	return entry, &b.content, err
 }
 

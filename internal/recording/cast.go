@@ -82,7 +82,9 @@ func (c *cast) add(e *events, p piece) error {
 }
 
 func (c *cast) addData(e *events, p piece) {
-	s, name, data := &c.streams[p.channel], channelNames[p.channel], p.data
+	s := &c.streams[p.channel]
+	name := channelNames[p.channel]
+	data := p.data
 	before := s.bytes
 	s.bytes += int64(len(data))
 	if !c.tty && s.digest == nil && before < sniffSize {
@@ -90,7 +92,9 @@ func (c *cast) addData(e *events, p piece) {
 		case bytes.IndexByte(data[:min(int64(len(data)), sniffSize-before)], 0) >= 0:
 			e.add(codeMarker, []byte(name+" is binary"))
 			data, before = append(s.head, data...), 0 // record from the start again: the text form may have lost bytes
-			s.digest, s.head, s.partial = sha256.New(), nil, nil
+			s.digest = sha256.New()
+			s.head = nil
+			s.partial = nil
 		case s.bytes < sniffSize:
 			s.head = append(s.head, data...)
 		default:
@@ -125,7 +129,8 @@ func (s *stream) addText(e *events, code byte, data []byte) {
 		if utf8.RuneStart(data[0]) {
 			break
 		}
-		s.partial, data = append(s.partial, data[0]), data[1:]
+		s.partial = append(s.partial, data[0])
+		data = data[1:]
 	}
 	whole := len(data)
 	for i := max(whole-utf8.UTFMax+1, 0); i < len(data); i++ {
@@ -150,14 +155,17 @@ func (c *cast) addSizes(e *events, data []byte) error {
 		if len(c.size)+len(object) > maxResizeMessage {
 			return errSize
 		}
-		if c.size, data = append(c.size, object...), rest; !complete {
+		c.size = append(c.size, object...)
+		data = rest
+		if !complete {
 			break
 		}
 		var size struct{ Width, Height uint16 }
 		if json.Unmarshal(append(c.size, '}'), &size) != nil {
 			return errSize
 		}
-		if c.size = c.size[:0]; size.Width > 0 && size.Height > 0 {
+		c.size = c.size[:0]
+		if size.Width > 0 && size.Height > 0 {
 			e.add(codeResize, fmt.Appendf(nil, "%dx%d", size.Width, size.Height))
 		}
 	}
@@ -167,7 +175,8 @@ func (c *cast) addSizes(e *events, data []byte) error {
 // finish appends the last events, and stores the stream totals and the exit code in session.
 func (c *cast) finish(e *events, session *Session) {
 	for i := range c.streams {
-		s, name := &c.streams[i], channelNames[i]
+		s := &c.streams[i]
+		name := channelNames[i]
 		if len(s.partial) > 0 {
 			e.add(codeOf(channel(i)), s.partial)
 		}
@@ -184,7 +193,8 @@ func (c *cast) finish(e *events, session *Session) {
 		}
 	}
 	var message string
-	switch session.ExitCode, message = readStatus(c.status); {
+	session.ExitCode, message = readStatus(c.status)
+	switch {
 	case session.ExitCode != nil && *session.ExitCode == 0 && session.Subresource == "attach":
 		// A node reports success for every attach that has worked, whatever became of the container.
 		session.ExitCode = nil

@@ -130,7 +130,8 @@ func (c Config) Limits() (session, total int64) {
 func newSettings(c Config) *settings {
 	c.MaxSessionBytes, c.MaxTotalBytes = c.Limits()
 	s := &settings{Config: c}
-	if s.recipients, s.invalid = parseRecipients(c.Recipients); c.Directory == "" {
+	s.recipients, s.invalid = parseRecipients(c.Recipients)
+	if c.Directory == "" {
 		s.invalid = errNoDirectory
 	}
 	return s

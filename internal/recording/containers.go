@@ -41,7 +41,8 @@ var errUnknownBody = errors.New("the body's form is not known")
 // in JSON, YAML or protobuf, or any kind of patch. As in the API server, names are case-sensitive.
 func ReadPod(contentType string, body []byte) (pod Pod, err error) {
 	kind, _, _ := strings.Cut(strings.ToLower(contentType), ";")
-	switch kind = strings.TrimSpace(kind); {
+	kind = strings.TrimSpace(kind)
+	switch {
 	case kind == runtime.ContentTypeProtobuf:
 		err = pod.readProtobuf(body)
 	case kind == "application/json-patch+json":
@@ -70,7 +71,8 @@ func (p *Pod) readJSONPatch(body []byte) error {
 		return err
 	}
 	for _, o := range operations {
-		path, list := ephemeralPath.FindStringSubmatch(o.Path), o.Value.Raw
+		path := ephemeralPath.FindStringSubmatch(o.Path)
+		list := o.Value.Raw
 		switch {
 		case o.Op == "test":
 			continue
@@ -193,7 +195,8 @@ func (s *started) describe(attach *Session) {
 	for _, c := range slices.Backward(s.sessions) {
 		samePod := c.Cluster == attach.Cluster && c.Namespace == attach.Namespace && c.Pod == attach.Pod
 		if samePod && c.Container == attach.Container && time.Since(c.Started) < startedTTL {
-			attach.Image, attach.Command = c.Image, c.Command
+			attach.Image = c.Image
+			attach.Command = c.Command
 			return
 		}
 	}

@@ -118,11 +118,13 @@ func (d *directory) load() error {
 	if err != nil {
 		return err
 	}
-	found, open := kept{through: removed.Through}, make(map[string]*Session)
+	found := kept{through: removed.Through}
+	open := make(map[string]*Session)
 	var last line
 	d.ends = nil
 	err = readIndex(d.path, "", func(l *line) bool {
-		if last = *l; l.Number > d.index.head.number && !errors.Is(l.err, ErrTorn) {
+		last = *l
+		if l.Number > d.index.head.number && !errors.Is(l.err, ErrTorn) {
 			d.index.head = linkOf(l.Number, l.text)
 		}
 		switch l.Event {
@@ -161,7 +163,9 @@ func (d *directory) load() error {
 // is.
 func (d *directory) endAfterCrash(s *Session) *Session {
 	path := filepath.Join(d.path, s.File())
-	s.Ended, s.EndedBy, s.Failure = s.Started, EndedByCrash, "kuberelay ended without closing the recording"
+	s.Ended = s.Started
+	s.EndedBy = EndedByCrash
+	s.Failure = "kuberelay ended without closing the recording"
 	if info, err := os.Stat(path); err == nil && info.ModTime().After(s.Started) {
 		s.Ended = info.ModTime().UTC()
 	}
@@ -192,7 +196,8 @@ func (d *directory) takeNotices() (all []Notice) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.index.waiting) == 0 {
-		all, d.notices = d.notices, nil
+		all = d.notices
+		d.notices = nil
 	}
 	return all
 }

@@ -45,7 +45,9 @@ func appendEscaped(b, text []byte) []byte {
 	const digits = "0123456789abcdef"
 	for {
 		n := plainPrefix(text)
-		if b, text = append(b, text[:n]...), text[n:]; len(text) == 0 {
+		b = append(b, text[:n]...)
+		text = text[n:]
+		if len(text) == 0 {
 			return b
 		}
 		r, size := utf8.DecodeRune(text)

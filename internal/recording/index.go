@@ -188,16 +188,19 @@ func (x *index) add(e entry) {
 	e.Version, e.Number, e.Previous, e.Time = FormatVersion, x.head.number+1, x.head.hash, time.Now().UTC()
 	text, _ := json.Marshal(e) // plain data always marshals
 	text = append(terminal.EscapeJSON(nil, text), '\n')
-	x.head, x.waiting = linkOf(e.Number, text), append(x.waiting, text)
+	x.head = linkOf(e.Number, text)
+	x.waiting = append(x.waiting, text)
 }
 
 // write adds an entry and flushes it. If the flush fails, the entry is dropped.
 func (x *index) write(e entry) error {
-	head, waiting := x.head, x.waiting
+	head := x.head
+	waiting := x.waiting
 	x.add(e)
 	err := x.flush()
 	if err != nil {
-		x.head, x.waiting = head, waiting
+		x.head = head
+		x.waiting = waiting
 	}
 	return err
 }
@@ -221,7 +224,8 @@ func (x *index) flush() error {
 		_ = f.Truncate(before.Size()) // on error, Verify reports the torn line
 		return err
 	}
-	if x.waiting = nil; !slices.Contains(x.unsynced, f.Name()) {
+	x.waiting = nil
+	if !slices.Contains(x.unsynced, f.Name()) {
 		x.unsynced = append(x.unsynced, f.Name())
 	}
 	return nil

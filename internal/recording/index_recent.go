@@ -78,7 +78,8 @@ func eventAndID(text []byte) (event, id []byte) {
 		return event, id
 	}
 	l := line{text: text}
-	if l.parse(); l.Session == nil {
+	l.parse()
+	if l.Session == nil {
 		return nil, nil
 	}
 	return []byte(l.Event), []byte(l.Session.ID)

@@ -89,7 +89,8 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 		recorder: r, started: time.Now(), webSocket: request.WebSocket, request: request.HTTP.Context(), end: request.End,
 	}
 	whole := request.Session // not shortened, unlike s.session
-	whole.Started, whole.Host = s.started.UTC(), r.Host
+	whole.Started = s.started.UTC()
+	whole.Host = r.Host
 	if whole.Subresource == "attach" {
 		r.started.describe(&whole)
 	}
@@ -106,8 +107,11 @@ func (r *Recorder) Begin(request Request) (*Shell, error) {
 				return nil, &RefusedError{err}
 			}
 			r.counts.results[failed].Add(1)
-			s.directory, s.file = nil, nil
-			s.session.Recorded, s.session.Input, s.session.Encrypted = false, false, false
+			s.directory = nil
+			s.file = nil
+			s.session.Recorded = false
+			s.session.Input = false
+			s.session.Encrypted = false
 			s.session.Failure = clientReason(err)
 		}
 	}
@@ -130,7 +134,8 @@ func (r *Recorder) beginRecording(s *Shell, whole Session, sent *http.Request) e
 	if err := checkRequest(s.webSocket, sent); err != nil {
 		return err
 	}
-	whole.Input, whole.Encrypted = with.Input, with.recipients != nil
+	whole.Input = with.Input
+	whole.Encrypted = with.recipients != nil
 	s.session = whole.shortened()
 	err := s.create(whole, with)
 	if err != nil && !errors.Is(err, errSessionLimit) {

@@ -49,7 +49,8 @@ const maxOverdue = 10 * time.Minute
 // number of further bytes.
 func (d *directory) retain(c *Config, now time.Time, more int64) error {
 	for before := int64(-1); ; { // repeat, because other sessions reserve bytes meanwhile
-		age, excess := now.Sub(d.oldest), d.total.Load()+more-c.MaxTotalBytes
+		age := now.Sub(d.oldest)
+		excess := d.total.Load() + more - c.MaxTotalBytes
 		dueBySize := excess > 0 && (c.MinAge == 0 || age >= c.MinAge)
 		dueByAge := c.MaxAge > 0 && age > c.MaxAge+min(c.MaxAge/10, maxOverdue)
 		due := dueBySize || dueByAge
@@ -59,7 +60,8 @@ func (d *directory) retain(c *Config, now time.Time, more int64) error {
 			}
 			return nil
 		}
-		if before = d.bytes; excess > 0 {
+		before = d.bytes
+		if excess > 0 {
 			excess += c.MaxTotalBytes / 20 // so that the next write has room
 		}
 		if err := d.remove(c, now, excess); err != nil {
@@ -79,11 +81,13 @@ type removal struct {
 // plan chooses the recordings that are older than maxAge, and more until excess bytes are free.
 func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error) {
 	r := removal{left: kept{bytes: d.bytes, oldest: now, through: d.through}}
-	next, all := d.index.head.number+1, len(d.index.waiting) == 0
+	next := d.index.head.number + 1
+	all := len(d.index.waiting) == 0
 	needed := slices.Min(slices.AppendSeq([]int64{next}, maps.Values(d.running)))
 	err := readIndex(d.path, "", func(l *line) bool {
 		if l.at == 1 && l.err == nil && l.Number <= needed {
-			r.days, r.first = append(r.days, l.file), l.Number
+			r.days = append(r.days, l.file)
+			r.first = l.Number
 		}
 		if l.Event != eventEnd || l.Number <= d.through {
 			return true
@@ -94,11 +98,13 @@ func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error
 		case d.bytes-r.left.bytes < excess && (c.MinAge == 0 || age >= c.MinAge):
 			d.counts.removed[bySize].Add(1)
 		default:
-			r.left.oldest, all = l.Session.Ended, false
+			r.left.oldest = l.Session.Ended
+			all = false
 			return false
 		}
 		r.files = append(r.files, filepath.Join(d.path, l.Session.File()))
-		r.left.through, r.left.bytes = l.Number, r.left.bytes-l.Session.Bytes
+		r.left.through = l.Number
+		r.left.bytes = r.left.bytes - l.Session.Bytes
 		return true
 	})
 	if err != nil {
@@ -106,7 +112,8 @@ func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error
 	} else if all {
 		r.left.bytes = 0 // even if entries were lost
 		if today := d.index.today(); needed == next && !slices.Contains(r.days, today) {
-			r.days, r.first = append(r.days, today), next
+			r.days = append(r.days, today)
+			r.first = next
 		}
 	}
 	return r, err
@@ -117,7 +124,8 @@ func (d *directory) remove(c *Config, now time.Time, excess int64) error {
 	_ = d.index.flush() // so that plan sees all end entries; on a full disk, the latest wait for the next round
 	r, err := d.plan(c, now, excess)
 	d.total.Add(r.left.bytes - d.bytes)
-	if d.kept = r.left; len(r.files) == 0 {
+	d.kept = r.left
+	if len(r.files) == 0 {
 		return err
 	}
 	d.index.add(entry{Event: eventRemove, Through: d.through, First: r.first, Count: len(r.files)})

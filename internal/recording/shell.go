@@ -92,7 +92,8 @@ func (s *Shell) Switched(h http.Header) (*Tap, error) {
 	if err == nil {
 		return &Tap{shell: s, protocol: p}, nil
 	}
-	if s.stop(err); s.recorder.settings.Load().blocks() {
+	s.stop(err)
+	if s.recorder.settings.Load().blocks() {
 		return nil, &RefusedError{err}
 	}
 	return nil, nil
@@ -254,22 +255,26 @@ func (s *Shell) Close(o Outcome) Result {
 	defer s.recorder.diskForIndex.give(e)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed.Store(true); o.Refused {
+	s.closed.Store(true)
+	if o.Refused {
 		s.discard()
 		r.Recorded = false
 		return r
 	}
 	e.at = time.Since(s.started)
-	r.Ended, r.EndedBy = time.Now().UTC(), string(o.EndedBy)
+	r.Ended = time.Now().UTC()
+	r.EndedBy = string(o.EndedBy)
 	result := complete
 	if err := s.finish(e, &r.Session, o.Message); err != nil {
-		r.Failure, result = clientReason(err), failed
+		r.Failure = clientReason(err)
+		result = failed
 		if errors.As(err, new(*malformedError)) {
 			result = malformed
 		}
 	}
 	s.recorder.counts.results[result].Add(1)
-	r.Chain, r.Directory = s.directory.end(r.Session).String(), s.directory.path
+	r.Chain = s.directory.end(r.Session).String()
+	r.Directory = s.directory.path
 	return r
 }
 

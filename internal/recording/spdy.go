@@ -47,7 +47,9 @@ type spdyPart struct {
 func (s *spdyFrames) next(p []byte) (part spdyPart, rest []byte, err error) {
 	if s.got < spdyHeaderSize {
 		n := copy(s.head[s.got:], p)
-		if s.got, p = s.got+n, p[n:]; s.got < spdyHeaderSize {
+		s.got = s.got + n
+		p = p[n:]
+		if s.got < spdyHeaderSize {
 			return part, nil, nil
 		}
 		if err := s.begin(); err != nil {
@@ -56,13 +58,15 @@ func (s *spdyFrames) next(p []byte) (part spdyPart, rest []byte, err error) {
 	}
 	left := spdyHeaderSize + s.length() - s.got
 	n := min(left, len(p))
-	if s.got += n; n == left {
+	s.got += n
+	if n == left {
 		s.got = 0
 	}
 	if s.head[0]&controlBit == 0 {
 		return spdyPart{stream: binary.BigEndian.Uint32(s.head[:]), data: p[:n]}, p[n:], nil
 	}
-	if s.control.Write(p[:n]); n == left {
+	s.control.Write(p[:n])
+	if n == left {
 		part.opened, err = s.finish()
 	}
 	return part, p[n:], err
@@ -80,7 +84,8 @@ func (s *spdyFrames) begin() error {
 	if s.head[0]&controlBit == 0 {
 		return nil
 	}
-	length, fits := s.length(), false
+	length := s.length()
+	fits := false
 	switch s.kind() {
 	case spdy.TypeSynStream:
 		fits = s.fromClient && length > 10

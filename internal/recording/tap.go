@@ -161,7 +161,8 @@ func (c *toClient) write(p []byte) (int, error) {
 	}
 	if pass > 0 {
 		err := c.send(p[:pass])
-		if c.torn = err != nil || open > maxHeld; err != nil {
+		c.torn = err != nil || open > maxHeld
+		if err != nil {
 			return 0, err
 		}
 	}

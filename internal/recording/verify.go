@@ -181,12 +181,14 @@ func (v *verifier) check(ctx context.Context, l *line) {
 	switch l.Event {
 	case eventBegin:
 		delete(v.files, l.Session.File())
-		v.open[l.Session.ID], v.hosts[l.Session.Host] = l.Session, true
+		v.open[l.Session.ID] = l.Session
+		v.hosts[l.Session.Host] = true
 	case eventEnd, eventCancel:
 		delete(v.files, l.Session.File())
 		delete(v.open, l.Session.ID)
 	case eventRemove:
-		if v.removed += l.Count; !confirmed {
+		v.removed += l.Count
+		if !confirmed {
 			v.unconfirmed += l.Count
 		}
 	}
@@ -218,7 +220,8 @@ func (v *verifier) checkFile(ctx context.Context, e entry) {
 }
 
 func (v *verifier) finish() {
-	v.Head, v.Running = v.head.String(), len(v.open)
+	v.Head = v.head.String()
+	v.Running = len(v.open)
 	if begins := max(v.removal.First, 1); v.first > begins {
 		v.gap("at the beginning of the "+indexDirectory, begins, v.first-1)
 	}

@@ -49,7 +49,8 @@ func (w *webSocketFrames) next(p []byte) (f fragment, rest []byte, err error) {
 			return f, nil, nil
 		}
 		n := copy(w.head[w.got:w.headerSize()], p)
-		w.got, p = w.got+n, p[n:]
+		w.got = w.got + n
+		p = p[n:]
 		if w.got == w.headerSize() {
 			if err := w.begin(); err != nil {
 				return f, nil, err
@@ -64,8 +65,10 @@ func (w *webSocketFrames) next(p []byte) (f fragment, rest []byte, err error) {
 			unmask(f.data, [4]byte(w.head[w.size-4:]), at)
 		}
 	}
-	if w.got += n; at+n == w.length {
-		w.got, w.size = 0, 0
+	w.got += n
+	if at+n == w.length {
+		w.got = 0
+		w.size = 0
 	}
 	return f, p[n:], nil
 }
@@ -97,7 +100,8 @@ func (w *webSocketFrames) begin() error {
 	case 127:
 		length = binary.BigEndian.Uint64(w.head[2:])
 	}
-	op, final := w.head[0]&0xf, w.head[0]&finalBit != 0
+	op := w.head[0] & 0xf
+	final := w.head[0]&finalBit != 0
 	switch {
 	case w.head[0]&reservedBits != 0:
 		return errors.New("a compressed WebSocket frame, or one of another extension")
@@ -117,7 +121,8 @@ func (w *webSocketFrames) begin() error {
 	default:
 		w.fragmented = !final
 	}
-	w.size, w.length = w.got, int(length)
+	w.size = w.got
+	w.length = int(length)
 	return nil
 }
 

@@ -53,7 +53,8 @@ func (w *webSocketChannels) read(pieces []piece, p []byte) (_ []piece, err error
 }
 
 func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, err error) {
-	m, data := &w.message, f.data
+	m := &w.message
+	data := f.data
 	first := channel(data[0])
 	if w.protocol.base64 {
 		first -= '0'
@@ -73,11 +74,15 @@ func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, e
 	switch {
 	case m.begun:
 	case closes:
-		m.begun, m.channel, data = true, closeSignal, data[1:]
+		m.begun = true
+		m.channel = closeSignal
+		data = data[1:]
 	case first >= channels:
 		return nil, fmt.Errorf("a message on the unknown channel %d", first)
 	default:
-		m.begun, m.channel, data = true, first, data[1:]
+		m.begun = true
+		m.channel = first
+		data = data[1:]
 	}
 	if m.channel == closeSignal {
 		if m.rest += len(data); m.rest > 1 || len(data) > 0 && channel(data[0]) >= channels {

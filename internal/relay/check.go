@@ -64,7 +64,8 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 		results[i] = check{peer, guard.ErrPanicked}
 		checking.Join(&all, func() {
 			c, err := r.ask(bounded, peer, request{})
-			if results[i].err = err; err == nil {
+			results[i].err = err
+			if err == nil {
 				_ = c.Close()
 			}
 		})
@@ -109,7 +110,9 @@ func (r *Relay) Status() *admin.RelayStatus {
 		return nil
 	}
 	r.mu.Lock()
-	listener, listenErr, checks := r.listener, r.listenErr, r.checks
+	listener := r.listener
+	listenErr := r.listenErr
+	checks := r.checks
 	r.mu.Unlock()
 	s := &admin.RelayStatus{
 		Address: r.address, Expires: r.settings.Load().expires.UTC(),

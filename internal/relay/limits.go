@@ -56,7 +56,8 @@ func (l *limiter) release(key string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sum--
-	if l.counts[key]--; l.counts[key] == 0 {
+	l.counts[key]--
+	if l.counts[key] == 0 {
 		delete(l.counts, key)
 	}
 }

@@ -64,8 +64,10 @@ func (r *Relay) Serve(ctx context.Context, open func() (net.Listener, error)) {
 func (r *Relay) listen(open func() (net.Listener, error)) net.Listener {
 	l, err := open()
 	r.mu.Lock()
-	first, stopping := r.listenErr == nil, r.stopping
-	r.listener, r.listenErr = l, err
+	first := r.listenErr == nil
+	stopping := r.stopping
+	r.listener = l
+	r.listenErr = err
 	r.mu.Unlock()
 	switch {
 	case err != nil && first:
@@ -125,7 +127,8 @@ func (r *Relay) accept(ctx context.Context, l net.Listener) {
 
 // admit starts a goroutine for a connection, unless a limit forbids that.
 func (r *Relay) admit(ctx context.Context, socket net.Conn) {
-	host, refusal := connlimit.Host(socket.RemoteAddr()).String(), Accepted
+	host := connlimit.Host(socket.RemoteAddr()).String()
+	refusal := Accepted
 	switch {
 	case !r.settings.Load().allows(socket.RemoteAddr()):
 		refusal = refusedNetwork
@@ -239,7 +242,8 @@ func handshakeRefusal(err error) Refusal {
 
 // verifyAgain ends a caller's connection unless the settings in force accept it.
 func (r *Relay) verifyAgain(c *caller) (accepted bool) {
-	s, chain := r.settings.Load(), c.chain.Load()
+	s := r.settings.Load()
+	chain := c.chain.Load()
 	if chain == nil {
 		return true
 	}

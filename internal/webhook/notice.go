@@ -41,7 +41,8 @@ type body struct {
 // able to forge other parts of the message with them. So the reason is quoted and comes last, and the
 // characters that form links and mentions are replaced.
 func (n *Notice) text() string {
-	client, what := n.Client, fmt.Sprintf("%s on cluster %s", n.Policy, n.Cluster)
+	client := n.Client
+	what := fmt.Sprintf("%s on cluster %s", n.Policy, n.Cluster)
 	if strings.ContainsAny(client, ` "`) { // a single word needs no quotes
 		client = strconv.Quote(client)
 	}

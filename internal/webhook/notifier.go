@@ -121,7 +121,8 @@ func (n *Notifier) Send(notice Notice) {
 // the queue, that goroutine saves this change too.
 func (n *Notifier) updateQueue(edit func([]waiting) []waiting) {
 	n.mu.Lock()
-	n.queue, n.unsaved = edit(n.queue), true
+	n.queue = edit(n.queue)
+	n.unsaved = true
 	busy := n.saving
 	n.saving = true
 	n.mu.Unlock()
@@ -146,7 +147,8 @@ func (n *Notifier) updateQueue(edit func([]waiting) []waiting) {
 func (n *Notifier) takeUnsaved() (queue []waiting, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.saving, n.unsaved = n.unsaved, false
+	n.saving = n.unsaved
+	n.unsaved = false
 	return slices.Clone(n.queue), n.saving
 }
 
@@ -202,7 +204,8 @@ func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 		if err == nil || permanent || ctx.Err() != nil || !time.Now().Before(giveUp) {
 			return err
 		}
-		if wait = pause; responded && refused.after > 0 {
+		wait = pause
+		if responded && refused.after > 0 {
 			wait = max(wait, min(refused.after, retryLimit))
 			n.updateQueue(func(queue []waiting) []waiting {
 				queue[0].NotBefore = time.Now().Add(wait).UTC()

@@ -107,7 +107,8 @@ func (m *matcher) match(s string) bool {
 		return false
 	}
 	s = s[len(first):]
-	middle, last := m.literals[1:], ""
+	middle := m.literals[1:]
+	last := ""
 	if m.end {
 		middle, last = middle[:len(middle)-1], middle[len(middle)-1]
 	}

@@ -35,7 +35,8 @@ func Anonymous(listener any) Match { return Match{by: byListener, key: listener}
 // Passthrough narrows m to the established passthrough connections if want is true, and otherwise to all
 // other requests.
 func (m Match) Passthrough(want bool) Match {
-	m.byPassthrough, m.passthrough = true, want
+	m.byPassthrough = true
+	m.passthrough = want
 	return m
 }
 

@@ -56,7 +56,8 @@ type Request[C any] struct {
 // Move records that the request continues at another cluster, or as another caller.
 func (f *Flight[C]) Move(cluster any, caller C) {
 	f.mu.Lock()
-	f.Cluster, f.Caller = cluster, caller
+	f.Cluster = cluster
+	f.Caller = caller
 	f.mu.Unlock()
 }
 
@@ -65,7 +66,11 @@ func (f *Flight[C]) Move(cluster any, caller C) {
 func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.CancelCauseFunc) {
 	now := time.Now()
 	f.mu.Lock()
-	f.phase, f.upstream, f.since, f.resend, f.cancel = waiting, u, now, resend, cancel
+	f.phase = waiting
+	f.upstream = u
+	f.since = now
+	f.resend = resend
+	f.cancel = cancel
 	f.mu.Unlock()
 }
 
@@ -73,14 +78,19 @@ func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.Ca
 // ended between two frames.
 func (f *Flight[C]) Streaming(stream bool, frames *Stream) {
 	f.mu.Lock()
-	f.phase, f.stream, f.frames = streaming, stream, frames
+	f.phase = streaming
+	f.stream = stream
+	f.frames = frames
 	f.mu.Unlock()
 }
 
 // Idle notes that the attempt is over.
 func (f *Flight[C]) Idle() {
 	f.mu.Lock()
-	f.phase, f.upstream, f.cancel, f.frames = idle, nil, nil, nil
+	f.phase = idle
+	f.upstream = nil
+	f.cancel = nil
+	f.frames = nil
 	f.mu.Unlock()
 }
 
@@ -96,7 +106,8 @@ func (f *Flight[C]) Done() {
 	if f.next != nil {
 		f.next.prev = f.prev
 	}
-	f.prev, f.next = nil, nil
+	f.prev = nil
+	f.next = nil
 	s.count--
 	s.mu.Unlock()
 }

@@ -19,7 +19,8 @@ func (f *SPDY) Step(p []byte) (n int) {
 	if f.left == 0 {
 		n = copy(f.header[f.got:], p)
 		if f.got += n; f.got == len(f.header) {
-			f.left, f.got = int(binary.BigEndian.Uint32(f.header[4:])&0xffffff), 0
+			f.left = int(binary.BigEndian.Uint32(f.header[4:]) & 0xffffff)
+			f.got = 0
 		}
 	}
 	payload := min(f.left, len(p)-n)

@@ -33,7 +33,8 @@ func (f *WebSocket) Step(p []byte) (n int) {
 		f.got += copied
 		n += copied
 		if f.got >= 2 && f.got == f.size() {
-			f.left, f.got = f.payload(), 0
+			f.left = f.payload()
+			f.got = 0
 			break
 		}
 	}

@@ -67,7 +67,8 @@ func (b *Body) Release() {
 
 func (b *Body) drop() {
 	held.Release(b.owner, int64(cap(b.kept)))
-	b.kept, b.dropped = nil, true
+	b.kept = nil
+	b.dropped = true
 }
 
 // keep appends p to the buffer, or drops the buffer if it would exceed a limit.

@@ -82,14 +82,16 @@ func (b *body) advance() bool {
 		case e != nil:
 			b.next++
 			if follows(e.version, e.bookmark, b.version) {
-				b.rest, b.version = e.bytes, e.version
+				b.rest = e.bytes
+				b.version = e.version
 			}
 		case f.err == nil:
 			return false
 		case f.failure != nil && b.version > f.ring.head: // the feed's ERROR may not apply to this client's later version
 			b.err = errBehind
 		default:
-			b.rest, b.err = f.failure, f.err
+			b.rest = f.failure
+			b.err = f.err
 		}
 	}
 	return true
@@ -136,7 +138,8 @@ func (b *body) readFeed(p []byte) (n int, err error) {
 	}
 	for n < len(p) && b.advance() && len(b.rest) > 0 {
 		m := copy(p[n:], b.rest)
-		n, b.rest = n+m, b.rest[m:]
+		n = n + m
+		b.rest = b.rest[m:]
 	}
 	return n, nil
 }
@@ -193,7 +196,8 @@ func (b *body) Close() error {
 		f.release(&e)
 	}
 	b.topic.remove(b)
-	b.rest, b.err = nil, http.ErrBodyReadAfterClose
+	b.rest = nil
+	b.err = http.ErrBodyReadAfterClose
 	b.wake(&e)
 	return nil
 }

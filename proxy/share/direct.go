@@ -53,7 +53,8 @@ func (b *body) pause(notify func()) *directWatch {
 	case version > 0 && passed == o.read && !o.readyReported:
 		o.paused = version
 		if o.request != nil && t.hasIdentical() && t.feedAt(o.via) == nil {
-			o.started, o.request = t.start(o.request, o.via, version), nil
+			o.started = t.start(o.request, o.via, version)
+			o.request = nil
 			o.started.users++
 		}
 		b.switchToFeed(&e)
@@ -76,7 +77,9 @@ func (b *body) noteDirectRead(n int) bool {
 	defer b.topic.mu.Unlock()
 	o := b.directWatch
 	if o != nil {
-		o.read, o.paused, o.readyReported = o.read+int64(n), 0, false
+		o.read = o.read + int64(n)
+		o.paused = 0
+		o.readyReported = false
 	}
 	return o != nil
 }
@@ -85,9 +88,12 @@ func (b *body) noteDirectRead(n int) bool {
 // watch. It returns false if the client has already switched to a feed.
 func (b *body) markReady() bool {
 	b.topic.mu.Lock()
-	o, notify := b.directWatch, b.notify
+	o := b.directWatch
+	notify := b.notify
 	if o != nil {
-		o.paused, o.readyReported, b.notify = 0, true, nil
+		o.paused = 0
+		o.readyReported = true
+		b.notify = nil
 	}
 	b.topic.mu.Unlock()
 	if o != nil && notify != nil {

@@ -101,7 +101,8 @@ func (f *feed) open(header http.Header) {
 	f.topic.mu.Lock()
 	defer f.topic.unlock(&e)
 	if f.err == nil {
-		f.header, f.accepted = header, time.Now()
+		f.header = header
+		f.accepted = time.Now()
 		f.finishPending()
 		e.watches++
 	}
@@ -145,7 +146,8 @@ func (f *feed) end(err error, e *effects) {
 
 // release removes one user, and ends the feed after the last one. topic.mu is held.
 func (f *feed) release(e *effects) {
-	if f.users--; f.users > 0 {
+	f.users--
+	if f.users > 0 {
 		return
 	}
 	f.end(context.Canceled, e)

@@ -81,7 +81,8 @@ func (t *topic) add(b *body) {
 func (t *topic) remove(b *body) {
 	n := len(t.bodies) - 1
 	last := t.bodies[n]
-	t.bodies[b.index], last.index = last, b.index
+	t.bodies[b.index] = last
+	last.index = b.index
 	t.bodies = slices.Delete(t.bodies, n, n+1)
 }
 

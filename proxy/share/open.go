@@ -28,7 +28,10 @@ func (s *Seat) Open(ctx context.Context, r *httpclient.Request, via Transport) (
 		resp, err = via.Watch(ctx, r)
 		return resp, false, err
 	}
-	defer func() { s.rejoin, s.behind = 0, false }()
+	defer func() {
+		s.rejoin = 0
+		s.behind = false
+	}()
 	f, check := s.acquireFeed(r, via)
 	if f != nil {
 		defer f.releaseAttempt(check)
@@ -51,7 +54,8 @@ func (s *Seat) Open(ctx context.Context, r *httpclient.Request, via Transport) (
 // feed if there are identical watches but no feed yet. check is true if the API server has to
 // authorize the watch again. Other new watches then wait for the response to this attempt.
 func (s *Seat) acquireFeed(r *httpclient.Request, via Transport) (f *feed, check bool) {
-	t, after := s.topic, s.span.after
+	t := s.topic
+	after := s.span.after
 	if after == 0 || s.behind || !t.hasIdentical() {
 		return nil, false
 	}

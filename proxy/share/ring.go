@@ -54,7 +54,8 @@ func (r *ring) add(e event) {
 		r.all.rings.Add(1)
 	}
 	e.offset = r.written
-	r.events, r.head = append(r.events, e), e.version
+	r.events = append(r.events, e)
+	r.head = e.version
 	r.written += int64(len(e.bytes))
 	r.all.bytes.Add(int64(len(e.bytes)))
 	for len(r.events) > 1 && (r.written-r.events[0].offset > r.limit() || e.received.Sub(r.events[0].received) > ringAge) {
@@ -66,7 +67,8 @@ func (r *ring) drop() {
 	r.floor = r.events[0].version
 	r.all.bytes.Add(-int64(len(r.events[0].bytes)))
 	r.events[0] = event{}
-	r.events, r.first = r.events[1:], r.first+1
+	r.events = r.events[1:]
+	r.first = r.first + 1
 	if len(r.events) == 0 {
 		r.all.rings.Add(-1)
 	}

@@ -49,7 +49,8 @@ func (e *jsonEvent) scan(p []byte) {
 		}
 		switch c := p[i]; c {
 		case '"':
-			e.quoted, e.length = true, 0
+			e.quoted = true
+			e.length = 0
 		case '{', '[':
 			if e.opensPathObject(c) {
 				e.path++
@@ -79,12 +80,14 @@ func (e *jsonEvent) skip(p []byte) int {
 	for i, c := range p {
 		switch c {
 		case '"':
-			e.quoted, e.length = true, 0
+			e.quoted = true
+			e.length = 0
 			return i + 1
 		case '{', '[':
 			e.depth++
 		case '}', ']':
-			if e.depth--; e.depth == e.path {
+			e.depth--
+			if e.depth == e.path {
 				return i + 1
 			}
 		}
@@ -112,7 +115,8 @@ func (e *jsonEvent) opensPathObject(c byte) bool {
 func (e *jsonEvent) text(p []byte) int {
 	end := 0
 	if e.escaped {
-		e.escaped, end = false, 1
+		e.escaped = false
+		end = 1
 	}
 	for end < len(p) {
 		switch p[end] {
@@ -159,7 +163,8 @@ func (e *jsonEvent) string() {
 	case typeMember:
 		e.kind = kindOf(word)
 	case versionMember:
-		e.version, e.closed = versionOf(word), true
+		e.version = versionOf(word)
+		e.closed = true
 	}
 }
 

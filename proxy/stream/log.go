@@ -82,7 +82,8 @@ func (l *Log) Query(now time.Time) (string, bool) {
 		l.start = now
 		return rewrite(l.query, []string{"timestamps", "limitBytes"}, "timestamps=true"), true
 	}
-	if l.finalizeBeginning(now); !l.Resumable() {
+	l.finalizeBeginning(now)
+	if !l.Resumable() {
 		return "", false
 	}
 	if l.Unmarked() {
@@ -118,7 +119,10 @@ func (l *Log) Answer(_, contentEncoding string) bool {
 	if l.responded && encoded {
 		return false
 	}
-	l.responded, l.opaque, l.inside, l.replay = true, encoded || l.plain, false, nil
+	l.responded = true
+	l.opaque = encoded || l.plain
+	l.inside = false
+	l.replay = nil
 	if !l.opaque && l.mark.usable() {
 		l.replay = &replay{}
 	}
@@ -141,7 +145,8 @@ func (l *Log) Settled() bool { return l.replay == nil }
 
 // Pass is [Watch.Pass] for a log. It holds back only an incomplete time stamp.
 func (l *Log) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
-	done, out := 0, 0
+	done := 0
+	out := 0
 	for done < len(buf) && err == nil {
 		p := buf[done:]
 		if end := bytes.IndexByte(p, '\n'); end >= 0 && !l.opaque {

@@ -70,14 +70,16 @@ func (m *mark) add(p piece, first, tailed bool) bool {
 }
 
 func (m *mark) extend(p piece) {
-	if m.had.add(p.text); p.begins {
+	m.had.add(p.text)
+	if p.begins {
 		m.lines++
 	}
 	if t := m.tail; t != nil {
 		if p.begins {
 			t.ending = t.ending[:0]
 		}
-		t.ending, t.whole = appendEnding(t.ending, p.text[p.stamp:]), p.ends
+		t.ending = appendEnding(t.ending, p.text[p.stamp:])
+		t.whole = p.ends
 		if p.ends && t.line.length == 0 {
 			t.line = m.had
 		}

@@ -22,7 +22,8 @@ const (
 // instance. It returns false if there is no use in sending that query.
 func (l *Log) EndQuery(now time.Time, previous bool) (string, bool) {
 	l.finalizeBeginning(now)
-	query, lines := l.query, "tailLines="+strconv.Itoa(min(l.mark.lines+spareLines, maxEndLines))
+	query := l.query
+	lines := "tailLines=" + strconv.Itoa(min(l.mark.lines+spareLines, maxEndLines))
 	if previous {
 		query = askPrevious(query)
 	}

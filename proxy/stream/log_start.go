@@ -40,7 +40,8 @@ func (l *Log) PrecedingQuery() (string, bool) {
 
 // Preceding takes the complete response to [Log.PrecedingQuery].
 func (l *Log) Preceding(body []byte, now time.Time) {
-	b, since := &l.begin, l.since
+	b := &l.begin
+	since := l.since
 	if b.window > 0 {
 		since = now.Add(-b.window)
 	}
@@ -60,15 +61,19 @@ func (l *Log) finalizeBeginning(now time.Time) {
 	if b.fixed {
 		return
 	}
-	switch b.fixed = true; {
+	b.fixed = true
+	switch {
 	case l.lines > 0:
 	case b.after.usable():
-		l.mark, l.lines, l.since = b.after, 2, time.Time{}
+		l.mark = b.after
+		l.lines = 2
+		l.since = time.Time{}
 	case !b.skips:
 		b.empty = now.Sub(l.start) >= emptyAfter
 	}
 	if l.lines == 0 && b.empty {
-		l.tail, l.relative = false, false
+		l.tail = false
+		l.relative = false
 	}
 }
 

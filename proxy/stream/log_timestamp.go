@@ -16,7 +16,8 @@ const (
 // matchLength returns how many bytes at the start of p match the format.
 func matchLength(p []byte, form string) (n int) {
 	for ; n < min(len(p), len(form)); n++ {
-		c, want := p[n], form[n]
+		c := p[n]
+		want := form[n]
 		digitMatches := want == '0' && '0' <= c && c <= '9'
 		signMatches := want == '+' && c == '-'
 		if c != want && !digitMatches && !signMatches {

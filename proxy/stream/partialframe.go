@@ -26,7 +26,8 @@ type partialFrame struct {
 
 // resume records that the next API server is going to send the frame again.
 func (h *partialFrame) resume() {
-	h.resent, h.resending = fingerprint{}, h.sent.length > 0
+	h.resent = fingerprint{}
+	h.resending = h.sent.length > 0
 }
 
 // pass returns the bytes of p that the client does not have yet. It returns false if the frame

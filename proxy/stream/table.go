@@ -35,7 +35,8 @@ func (c *columns) keep(p []byte, last bool) {
 	}
 	_, after, _ := bytes.Cut(p, columnsMember)
 	definitions, _, found := bytes.Cut(after, rowsMember)
-	if c.event = nil; found && bytes.HasPrefix(definitions, []byte("[")) {
+	c.event = nil
+	if found && bytes.HasPrefix(definitions, []byte("[")) {
 		c.definitions = bytes.Clone(definitions)
 	}
 }

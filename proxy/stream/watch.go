@@ -111,7 +111,8 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 		// The watch has no version yet: with or without initial events, its start is unknown.
 		w.live = query.Has("sendInitialEvents") && !initial
 	default:
-		w.last, w.live = versionOf([]byte(version)), true
+		w.last = versionOf([]byte(version))
+		w.live = true
 		if w.last == 0 {
 			return nil
 		}
@@ -124,7 +125,8 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 func (w *Watch) Query(now time.Time) (string, bool) {
 	var without, pairs []string
 	if !w.plain {
-		without, pairs = []string{"allowWatchBookmarks"}, []string{"allowWatchBookmarks=true"}
+		without = []string{"allowWatchBookmarks"}
+		pairs = []string{"allowWatchBookmarks=true"}
 	}
 	if !w.responded {
 		return rewrite(w.query, without, pairs...), true
@@ -134,7 +136,8 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 	}
 	if !w.end.IsZero() {
 		left := int64((w.end.Sub(now) + time.Second - 1) / time.Second)
-		without, pairs = append(without, "timeoutSeconds"), append(pairs, "timeoutSeconds="+strconv.FormatInt(left, 10))
+		without = append(without, "timeoutSeconds")
+		pairs = append(pairs, "timeoutSeconds="+strconv.FormatInt(left, 10))
 	}
 	if w.last > 0 && w.live { // otherwise this is a watch-list that starts again
 		// Remove the parameters that request initial events. The server would refuse them, or send those
@@ -152,7 +155,8 @@ func (w *Watch) Plain() bool {
 	if w.plain || w.bookmarks {
 		return false
 	}
-	w.plain, w.responded = true, false
+	w.plain = true
+	w.responded = false
 	return true
 }
 
@@ -204,8 +208,10 @@ func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	if w.format != noFormat && format != w.format {
 		return false
 	}
-	w.resumed, w.first = w.responded && w.live, true
-	w.responded, w.format = true, format
+	w.resumed = w.responded && w.live
+	w.first = true
+	w.responded = true
+	w.format = format
 	w.lost = w.lost || format == noFormat
 	w.inside, w.passed, w.repeats, w.columns = false, 0, w.expectedRepeats(), columns{}
 	w.partialFrame.resume()

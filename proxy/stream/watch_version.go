@@ -32,7 +32,8 @@ func (w *Watch) take(e event, frame []byte) error {
 		} else if e.version > w.last {
 			w.deletions = 0
 		}
-		w.live, w.last = true, e.version
+		w.live = true
+		w.last = e.version
 		w.awaitsBookmark = w.awaitsBookmark && e.kind != bookmark
 	}
 	return nil

@@ -118,7 +118,8 @@ func DotSegment(s string) (dots int) {
 		default:
 			return 0
 		}
-		if dots++; dots > 2 {
+		dots++
+		if dots > 2 {
 			return 0
 		}
 	}

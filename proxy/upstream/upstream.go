@@ -123,7 +123,8 @@ func withCertificate(base *tls.Config, certificate *tls.Certificate) *tls.Config
 		return nil
 	}
 	t := base.Clone()
-	t.Certificates, t.GetClientCertificate = nil, nil
+	t.Certificates = nil
+	t.GetClientCertificate = nil
 	if certificate != nil {
 		// Use the callback, because crypto/tls does not send Certificates to a server whose list of accepted
 		// CAs lacks the issuer.

@@ -143,7 +143,8 @@ func (k kubeconfig) add(file *api.Config, p Proxy) {
 	}
 	// kubectl accepts a context without a user, but libraries such as kr8s do not. If the person already has
 	// a user entry of that name, do not use it: its credential must not be sent to the port.
-	c, user := file.Contexts[p.Context()], k.AuthInfos[p.Context()]
+	c := file.Contexts[p.Context()]
+	user := k.AuthInfos[p.Context()]
 	if user == nil || originalOf(user.Extensions) == p.Original {
 		c.AuthInfo = cmp.Or(c.AuthInfo, p.Context())
 		file.AuthInfos[p.Context()] = &api.AuthInfo{Extensions: mark{Original: p.Original}.extensions()}
@@ -201,7 +202,8 @@ func (k kubeconfig) chosenNamespace(p Proxy) (namespace string, chosen bool) {
 		case name == k.CurrentContext:
 			return c.Namespace, true
 		case m.Namespace != nil && c.Namespace != *m.Namespace:
-			namespace, chosen = c.Namespace, true
+			namespace = c.Namespace
+			chosen = true
 		}
 	}
 	return namespace, chosen

@@ -15,7 +15,10 @@ func (u *User) Do(f func() error) (err error) {
 	if u == nil {
 		return f()
 	}
-	uid, gid, egid, environment := os.Getuid(), os.Getgid(), os.Getegid(), os.Environ()
+	uid := os.Getuid()
+	gid := os.Getgid()
+	egid := os.Getegid()
+	environment := os.Environ()
 	groups, err := os.Getgroups()
 	if err != nil {
 		return err

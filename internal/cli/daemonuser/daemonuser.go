@@ -59,7 +59,8 @@ func Of(file string) *User {
 	if err != nil {
 		return nil
 	}
-	u, dir := userOf(account), filepath.Dir(file)
+	u := userOf(account)
+	dir := filepath.Dir(file)
 	if dir == packagedDirectory || u.owns(dir) || slices.ContainsFunc(slices.Concat(written, secrets), u.owns) {
 		return u
 	}

@@ -121,7 +121,8 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	if arePrivate(more) {
 		ofMore = slices.DeleteFunc(ofMore, func(f Finding) bool { return f.Verdict == OK })
 		for i := range ofMore {
-			ofMore[i].Verdict, ofMore[i].Do = OK, ""
+			ofMore[i].Verdict = OK
+			ofMore[i].Do = ""
 			ofMore[i].Text = "is not used, which is normal behind a load balancer: " + ofMore[i].Text
 		}
 	}
@@ -218,7 +219,8 @@ func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.K
 		before := len(all)
 		add(h.URL, false)
 		for _, added := range all[before:] {
-			added.serverName, added.discovered = h.ServerName, i > 0
+			added.serverName = h.ServerName
+			added.discovered = i > 0
 		}
 	}
 	for _, value := range s.config.Servers {
@@ -314,7 +316,8 @@ func (s *clusterState) tls(target *server, other *auth.Lease) *tls.Config {
 		endpoints.AcceptNodeCertificate(c, target.id, func(bool) {})
 	}
 	if other != nil { // not as the kubeconfig's user
-		c.Certificates, c.GetClientCertificate = nil, nil
+		c.Certificates = nil
+		c.GetClientCertificate = nil
 		if own := other.Certificate(); own != nil {
 			c.Certificates = []tls.Certificate{*own}
 		}

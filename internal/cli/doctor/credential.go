@@ -140,7 +140,8 @@ func (o *credentialSet) lease(ctx context.Context, f *findings, c auth.Credentia
 		f.fail("credential", do, "it cannot be obtained: %v", err)
 		return nil
 	}
-	what, expires := credentialKind(lease), lease.Expiry()
+	what := credentialKind(lease)
+	expires := lease.Expiry()
 	if leaf := leaf(lease); leaf != nil && expires.IsZero() {
 		expires = leaf.NotAfter
 	}
@@ -219,7 +220,8 @@ func isLongLived(path string, expires time.Time) bool {
 
 // post requests a credential, and authenticates the request with another one.
 func (o *credentialSet) post(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
-	s, with := o.states[cluster], o.live[credential]
+	s := o.states[cluster]
+	with := o.live[credential]
 	switch {
 	case s == nil:
 		return source.Answer{}, fmt.Errorf("cannot send requests to cluster %s", cluster)

@@ -76,7 +76,8 @@ func Run(ctx context.Context, o Options) []Finding {
 		return d.withConfigFlag(found)
 	}
 	d.useCacheOf(cfg)
-	d.stateless, d.own = cfg.StateFile == "", cfg.Host
+	d.stateless = cfg.StateFile == ""
+	d.own = cfg.Host
 	host := make(chan []Finding, 1)
 	onHost := panicFindings
 	var ofProcess []Finding

@@ -18,7 +18,8 @@ import (
 
 // probe sends a server the daemon's health check, and its request for the cluster's UID.
 func (s *clusterState) probe(ctx context.Context, target *server, path string) {
-	config, at := s.tls(target, nil), health.Target{ID: target.id, URL: target.url, Address: target.address}
+	config := s.tls(target, nil)
+	at := health.Target{ID: target.id, URL: target.url, Address: target.address}
 	prober := health.NewHTTPProber(health.HTTPProberOptions{
 		TLS: func(health.Target) *tls.Config { return config }, Proxy: s.endpoint.Proxy, UserAgent: s.userAgent,
 		Authorize: func(_ context.Context, _ health.Target, h http.Header) error {
@@ -82,7 +83,8 @@ func blameRefusingServers(found []Finding, servers []*server) []Finding {
 // verify applies the cluster identity check to the examined servers. It warns of each
 // one that the daemon would not use, and no longer counts it as ready.
 func (s *clusterState) verify(servers []*server) (found []Finding) {
-	tracker, now := verify.NewTracker(s.cached.UID, false), time.Now()
+	tracker := verify.NewTracker(s.cached.UID, false)
+	now := time.Now()
 	addresses := map[*verify.Record]verify.Address{}
 	for _, target := range servers {
 		addresses[tracker.Record(target.id)] = verify.Address{
@@ -98,7 +100,8 @@ func (s *clusterState) verify(servers []*server) (found []Finding) {
 			probe.Result = *target.health
 		}
 		c, _ := tracker.Record(target.id).BeginProbe()
-		if c.SetProbe(probe, now); probe.Code != 0 && probe.Host == nil {
+		c.SetProbe(probe, now)
+		if probe.Code != 0 && probe.Host == nil {
 			c.SetUID(target.uid, target.noUID, source.Identity{}, now)
 		}
 		_, err := c.Finish(now)

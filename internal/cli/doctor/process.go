@@ -35,7 +35,8 @@ func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (runnin
 	s, err := fetchStatus(ctx, cfg.Admin.ControlSocket)
 	if errors.Is(err, admin.ErrNotRunning) {
 		if found, lost := withoutControlSocket(ctx, cfg.Admin); lost {
-			s, err = found, nil
+			s = found
+			err = nil
 		}
 	}
 	switch {
@@ -67,12 +68,14 @@ func (d *doctor) statusFindings(s admin.Status) []Finding {
 		f.ok("decisions", "revoked clients, people and credentials: %d", s.RevokedTotal)
 	}
 	for _, p := range s.Peers {
-		if f.of = "peer " + p.Name; !p.Self && p.State == admin.PeerAlive && p.UDP != admin.UDPBlocked {
+		f.of = "peer " + p.Name
+		if !p.Self && p.State == admin.PeerAlive && p.UDP != admin.UDPBlocked {
 			f.ok("gossip", "%s is %s", p.Address, p.State)
 		}
 	}
 	for _, p := range cmp.Or(s.Relay, new(admin.RelayStatus)).Peers {
-		if f.of = "relay"; p.Error == "" {
+		f.of = "relay"
+		if p.Error == "" {
 			f.ok("relay", "%s at %s accepts this host", p.Name, p.Address)
 		}
 	}
@@ -80,7 +83,8 @@ func (d *doctor) statusFindings(s admin.Status) []Finding {
 		diagnosis.Restart, d.howToRestart(), diagnosis.SeeLog, d.whereItLogs(), diagnosis.ConfigFile, d.options.File)
 	for _, p := range diagnosis.Problems(s, time.Now()) {
 		report := f.warn
-		if f.of = p.Of; p.FailsDoctor {
+		f.of = p.Of
+		if p.FailsDoctor {
 			report = f.fail
 		}
 		report(p.Check, precise.Replace(p.Remedy), "%s", strings.ReplaceAll(p.Cause, "\n", "; "))

@@ -33,7 +33,8 @@ func (d *doctor) progress(ctx context.Context, f *findings, s *clusterState) {
 		check = "watch-progress"
 		do    = "run etcd with --watch-progress-notify-interval=5s (before etcd 3.6: --experimental-watch-progress-notify-interval=5s), as kubeadm does"
 	)
-	current, pause := s.listVersion(ctx, endpoints.Path), min(progressPause, s.timeout/10)
+	current := s.listVersion(ctx, endpoints.Path)
+	pause := min(progressPause, s.timeout/10)
 	for range progressPolls {
 		switch cached := s.listVersion(ctx, cachedPath); {
 		case current == 0 || cached == 0:

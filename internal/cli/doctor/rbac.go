@@ -27,7 +27,8 @@ func (o *credentialSet) checkPermissions(
 		return // reported for the cluster
 	}
 	if err != nil {
-		where, do := u.Cluster, o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
+		where := u.Cluster
+		do := o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
 		if refusing, accepting := r.disagreeing(ctx, r.lease); refusing != nil && accepting != nil {
 			where, do = where+", at "+refusing.id, compareWith(accepting)
 		}

@@ -264,7 +264,8 @@ func (d *doctor) clock(f *findings, date string, sent, received time.Time) {
 	case theirs.After(received):
 		skew = theirs.Sub(received)
 	case theirs.Add(time.Second).Before(sent):
-		skew, which = sent.Sub(theirs.Add(time.Second)), "behind"
+		skew = sent.Sub(theirs.Add(time.Second))
+		which = "behind"
 	}
 	const do = "synchronise both clocks with NTP (see timedatectl): the validity of tokens and certificates depends on the time"
 	text := fmt.Sprintf("its clock is %s %s this host's", duration.HumanDuration(skew), which)

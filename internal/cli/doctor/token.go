@@ -89,7 +89,8 @@ func granted(f *findings, g *config.Grant, clients *identify.Directory, who *ide
 		f.ok("grant", "%s: as the user of credential %s", at, g.Credential)
 		return
 	}
-	user, groups := g.Impersonate.User, g.Impersonate.Groups
+	user := g.Impersonate.User
+	groups := g.Impersonate.Groups
 	if g.Impersonate.ForPeople() {
 		claim := g.Impersonate.GroupClaim()
 		brought, err := who.Groups(clients, claim)
@@ -102,7 +103,8 @@ func granted(f *findings, g *config.Grant, clients *identify.Directory, who *ide
 			refused(f, "grant", err)
 			return
 		}
-		if user, groups = as.User(), as.Groups(); g.Impersonate.GroupsFrom != nil && len(brought) == 0 {
+		user, groups = as.User(), as.Groups()
+		if g.Impersonate.GroupsFrom != nil && len(brought) == 0 {
 			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens, not only to its userinfo endpoint (in oidc-provider: conformIdTokenClaims: false)",
 				"the token has no groups in the claim %s", claim)
 		}

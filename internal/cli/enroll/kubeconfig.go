@@ -65,7 +65,8 @@ func Open(files []string, h *Host) (*Kubeconfig, error) {
 	}
 	for _, user := range merged.AuthInfos {
 		if k.owns(user.Extensions) {
-			k.File, k.Exec = user.LocationOfOrigin, user.Exec
+			k.File = user.LocationOfOrigin
+			k.Exec = user.Exec
 		}
 	}
 	for _, cluster := range merged.Clusters {
@@ -108,7 +109,8 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 		}
 		s.Current = cmp.Or(k.merged.CurrentContext, file.CurrentContext)
 		if s.Current == "" && len(s.Contexts) > 0 {
-			s.Current, file.CurrentContext = s.Contexts[0], s.Contexts[0]
+			s.Current = s.Contexts[0]
+			file.CurrentContext = s.Contexts[0]
 		}
 	})
 	return s, err
@@ -116,12 +118,14 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 
 // add adds or updates the cluster and the context of a target, and returns the context's name.
 func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
-	own, qualified := mark{k.host.URL.String(), t.Cluster}, t.Cluster+"@"+k.host.URL.Host
+	own := mark{k.host.URL.String(), t.Cluster}
+	qualified := t.Cluster + "@" + k.host.URL.Host
 	cluster := nameFor(file.Clusters, k.merged.Clusters, func(c *api.Cluster) bool {
 		return markOf(c.Extensions) == own
 	}, qualified)
 	entry := cmp.Or(file.Clusters[cluster], &api.Cluster{Extensions: own.extensions()}) // the person may have added a proxy-url
-	entry.Server, entry.CertificateAuthorityData = t.Server, k.host.Authority
+	entry.Server = t.Server
+	entry.CertificateAuthorityData = k.host.Authority
 	hosts.ToKubeconfig(entry, t.Hosts)
 	file.Clusters[cluster] = entry
 
@@ -129,7 +133,8 @@ func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
 		return markOf(c.Extensions) == own
 	}, t.Cluster, qualified)
 	context := cmp.Or(file.Contexts[name], &api.Context{Extensions: own.extensions()})
-	context.Cluster, context.AuthInfo = cluster, user
+	context.Cluster = cluster
+	context.AuthInfo = user
 	file.Contexts[name] = context
 	return name
 }

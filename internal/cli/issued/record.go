@@ -115,7 +115,8 @@ func read(path string) (c Certificate, err error) {
 		return c, fmt.Errorf("cannot read the record of a certificate: %w", err)
 	}
 	var f file
-	if err = json.Unmarshal(text, &f); f.Version > version {
+	err = json.Unmarshal(text, &f)
+	if f.Version > version {
 		return c, fmt.Errorf("%s has format version %d, and this kuberelay reads up to version %d: upgrade kuberelay",
 			path, f.Version, version)
 	}

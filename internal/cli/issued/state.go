@@ -59,7 +59,8 @@ func Assess(all []Certificate, cfg *config.Configuration, status *admin.Status, 
 	for i := range all {
 		c := &all[i]
 		if client := a.clients[c.CommonName]; client != nil {
-			if c.Client = client.Name; client.People != nil {
+			c.Client = client.Name
+			if client.People != nil {
 				c.person = client.Name + "/" + client.People.Prefix + c.CommonName
 			}
 		}
@@ -112,7 +113,8 @@ func (a *assessor) revoked(names ...string) (last time.Time, revoked bool) {
 		case found && until.IsZero():
 			return until, true
 		case found && until.After(last):
-			last, revoked = until, true
+			last = until
+			revoked = true
 		}
 	}
 	return last, revoked
@@ -137,7 +139,8 @@ func revocationsIn(s *admin.Status) (all map[string]time.Time, complete bool) {
 	if s == nil {
 		return nil, false
 	}
-	all, complete = make(map[string]time.Time), s.ClientsTotal <= len(s.Clients)
+	all = make(map[string]time.Time)
+	complete = s.ClientsTotal <= len(s.Clients)
 	for _, c := range s.Clients {
 		if c.Revoked {
 			all[c.Name] = c.RevokedUntil

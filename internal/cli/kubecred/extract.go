@@ -103,7 +103,8 @@ func readerOfNamedFiles(kubeconfig string) readFunc {
 	if os.Geteuid() != 0 {
 		return readFile
 	}
-	read, why := readFile, borrowed(kubeconfig)
+	read := readFile
+	why := borrowed(kubeconfig)
 	if owner := controllerOf(kubeconfig); owner != nil {
 		read, why = readAs(owner), fileperm.ControlledBy(kubeconfig, owner.UID)
 	}
@@ -139,9 +140,12 @@ func newSource(k *api.Config, name string, readerFor func(kubeconfig string) rea
 	if k.Clusters[chosen.Cluster] == nil || k.AuthInfos[chosen.AuthInfo] == nil {
 		return nil, fmt.Errorf("the context %.100q lacks its cluster or its user: choose another with --context", name)
 	}
-	server, user := k.Clusters[chosen.Cluster].DeepCopy(), k.AuthInfos[chosen.AuthInfo]
+	server := k.Clusters[chosen.Cluster].DeepCopy()
+	user := k.AuthInfos[chosen.AuthInfo]
 	ca, err := readerFor(server.LocationOfOrigin).dataOr(server.CertificateAuthorityData, server.CertificateAuthority)
-	server.CertificateAuthorityData, server.CertificateAuthority, server.Extensions = ca, "", nil
+	server.CertificateAuthorityData = ca
+	server.CertificateAuthority = ""
+	server.Extensions = nil
 	return &Source{Server: server, user: user, read: readerFor(user.LocationOfOrigin)}, err
 }
 

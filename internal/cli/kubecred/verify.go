@@ -44,13 +44,15 @@ var ErrUnverified = errors.New("cannot verify")
 func (c *Credential) Verify(ctx context.Context, cluster *api.Cluster, further []string) (admin bool, err error) {
 	var failures []error
 	for _, address := range append([]string{cluster.Server}, further...) {
-		server, status := *cluster, 0
+		server := *cluster
+		status := 0
 		server.Server = BaseURL(address).String()
 		post := whoami.Post(func(_ *header.As, path string, body []byte) (_ int, response []byte, err error) {
 			status, response, err = c.send(ctx, server, http.MethodPost, path, body)
 			return status, response, err
 		})
-		switch c.User, err = post.User(nil); {
+		c.User, err = post.User(nil)
+		switch {
 		case errors.Is(err, whoami.ErrRefused), c.User == "system:anonymous":
 			return false, fmt.Errorf("%s refuses the %s: get a new one, and try it with kubectl auth whoami",
 				server.Server, c.Kind())

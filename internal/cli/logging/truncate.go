@@ -54,7 +54,8 @@ func cutAll(fields []zapcore.Field) []zapcore.Field {
 			continue
 		}
 		if !copied {
-			fields, copied = slices.Clone(fields), true
+			fields = slices.Clone(fields)
+			copied = true
 		}
 		fields[i] = short
 	}
@@ -116,7 +117,8 @@ func (e *shortTexts) AppendString(s string) {
 		return
 	}
 	if e.room <= 0 || !fits(s, e.room) {
-		s, e.full = cut(s, max(e.room, len(cutMark))), true
+		s = cut(s, max(e.room, len(cutMark)))
+		e.full = true
 	}
 	_, size := prefix(s, e.room)
 	e.room -= size + len(`"",`)

@@ -125,7 +125,8 @@ const (
 func (f *file) lock(ctx context.Context, waiting func()) (unlock func(), err error) {
 	attempts := 0
 	lock, err := filelock.Wait(ctx, retryLock, func() (*os.File, error) {
-		if attempts++; attempts == attemptsBeforeNotice {
+		attempts++
+		if attempts == attemptsBeforeNotice {
 			waiting()
 		}
 		return os.OpenFile(f.path+".lock", os.O_RDWR|os.O_CREATE, 0o600)

@@ -132,7 +132,8 @@ func (c *callback) begin(r request) *visit {
 			q[name] = values
 		}
 	}
-	page.RawQuery, page.Fragment = q.Encode(), ""
+	page.RawQuery = q.Encode()
+	page.Fragment = ""
 	v.page = page.String()
 	c.current.Store(v)
 	return v
@@ -155,7 +156,8 @@ func (c *callback) finish(e entry, err error) {
 // ServeHTTP accepts only requests that belong to this login, so that another page or program can neither
 // abort the login nor inject its own authorization code.
 func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	q, v := r.URL.Query(), c.current.Load()
+	q := r.URL.Query()
+	v := c.current.Load()
 	otherUser, _ := r.Context().Value(otherUserKey{}).(error)
 	switch why := c.mismatch(v, q); {
 	case r.Method != http.MethodGet || r.Host != c.host || r.URL.Path != callbackPath && r.URL.Path != "/":

@@ -89,7 +89,8 @@ func (i *issuer) byCode(ctx context.Context, r request) (entry, error) {
 // authorizeDevice asks for a code (RFC 8628 §3.1). PKCE is not part of this flow, so it is used
 // only where the request fails without: Keycloak requires it of some clients in all flows.
 func (i *issuer) authorizeDevice(ctx context.Context, r request) (*device, error) {
-	d, form := &device{}, r.form()
+	d := &device{}
+	form := r.form()
 	err := i.call(ctx, i.DeviceURL, form, d)
 	if f := failureOf(err); f.is("invalid_request") || f.mentions("code_challenge") {
 		d.verifier = oauth2.GenerateVerifier()

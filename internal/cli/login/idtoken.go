@@ -46,7 +46,8 @@ func (i *issuer) verify(ctx context.Context, got tokens, nonce string) (entry, e
 			i.Issuer)
 	}
 	// kuberelay serve makes the same checks. iat is not checked, because Entra ID backdates it by five minutes.
-	now, expires := i.clock(), token.Expiry
+	now := i.clock()
+	expires := token.Expiry
 	nbf, _ := claims.NotBefore.Float64()
 	if nbf > float64(now.Add(oidcclient.ClockSkew).Unix()) || !now.Before(expires) {
 		return entry{}, fmt.Errorf("the ID token that %s has just issued is of %s and expires at %s, and is not valid here, where it is %s: set this machine's clock, or the issuer's",

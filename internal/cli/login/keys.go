@@ -49,9 +49,13 @@ func (l *Login) withdrawn(ctx context.Context, f *file, token string) bool {
 			_ = os.WriteFile(path, raw, 0o600) // see keyChecks
 		}
 	}()
-	next, interval, timeout := &checks.NextRoutine, routineInterval, routineTimeout
+	next := &checks.NextRoutine
+	interval := routineInterval
+	timeout := routineTimeout
 	if l.Caller != 0 && l.Caller == checks.Caller {
-		next, interval, timeout = &checks.NextRepeat, repeatInterval, repeatTimeout
+		next = &checks.NextRepeat
+		interval = repeatInterval
+		timeout = repeatTimeout
 	}
 	checks.Caller = l.Caller
 	// A longer wait than any interval means that the clock was set back.
@@ -62,7 +66,8 @@ func (l *Login) withdrawn(ctx context.Context, f *file, token string) bool {
 	defer cancel()
 	keys, err := l.fetchKeys(ctx, &checks)
 	if err != nil {
-		*next, checks.KeysURL = l.clock().Add(failureBackoff*interval), ""
+		*next = l.clock().Add(failureBackoff * interval)
+		checks.KeysURL = ""
 		return false
 	}
 	*next = l.clock().Add(interval)

@@ -128,7 +128,8 @@ func (l *Login) Token(ctx context.Context) (Token, error) {
 	}
 	var withdrawn string
 	if kept.usable(l.clock()) && l.withdrawn(ctx, f, kept.IDToken) {
-		withdrawn, kept.IDToken = kept.IDToken, ""
+		withdrawn = kept.IDToken
+		kept.IDToken = ""
 	}
 	if kept.fresh(l.clock()) {
 		return kept.token(), nil

@@ -96,7 +96,8 @@ func (r request) reduced(err error) (next request, ok bool) {
 	switch f := failureOf(err); {
 	case r.offline && (f.is("invalid_scope") || f.mentions("offline")):
 		fmt.Fprintf(r.Terminal, "Asking again without the scope offline_access, after the response %v. The flag --offline-access=false leaves it out at once.\n", f)
-		r.offline, r.consent = false, false
+		r.offline = false
+		r.consent = false
 	case r.consent && f.status == 0 && f.is("invalid_request", "consent_required"):
 		r.consent = false
 	default:

@@ -48,7 +48,8 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 		f.pool.release(l.entry, err != nil) // first, so that the client's next attempt finds no suspect session
 		c.finish(clean)
 	}()
-	switch err = c.run(); {
+	err = c.run()
+	switch {
 	case f.ctx.Err() != nil:
 	case err == nil:
 		clean = !c.clientGone.Load()
@@ -66,7 +67,8 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 // connect tries until ConnectTimeout has passed. The client's bytes wait in its socket. Time in which
 // other clients hold up the pod's sessions does not count, because nothing has failed then.
 func (f *forwarder) connect(t *tracker, i int) (link, error) {
-	deadline, openTimeout := time.Now().Add(f.ConnectTimeout), f.openTimeout
+	deadline := time.Now().Add(f.ConnectTimeout)
+	openTimeout := f.openTimeout
 	for attempt := 0; ; attempt++ {
 		l, err := f.attempt(deadline, t, i, openTimeout)
 		if errors.Is(err, errStalled) && l.entry != nil {
@@ -99,7 +101,8 @@ func (f *forwarder) attempt(deadline time.Time, t *tracker, i int, openTimeout t
 	if err != nil {
 		return l, err
 	}
-	l.pod, l.uid = to.pod, to.uid
+	l.pod = to.pod
+	l.uid = to.uid
 	if l.entry, err = f.pool.acquire(ctx, to); err != nil {
 		if !errors.Is(err, errStalled) {
 			t.invalidate()

@@ -59,7 +59,8 @@ func (p *pool) acquire(ctx context.Context, to *destination) (*entry, error) {
 		p.mu.Unlock()
 		return nil, errStalled
 	}
-	if e.users++; e.users == 1 {
+	e.users++
+	if e.users == 1 {
 		e.expiry.Stop()
 		p.idle = slices.DeleteFunc(p.idle, func(other *entry) bool { return other == e })
 	}
@@ -162,7 +163,8 @@ func (p *pool) retire(e *entry) {
 func (p *pool) release(e *entry, failed bool) {
 	p.mu.Lock()
 	e.suspect = e.suspect || failed
-	if e.users--; e.users > 0 {
+	e.users--
+	if e.users > 0 {
 		p.mu.Unlock()
 		return
 	}

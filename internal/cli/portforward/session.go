@@ -157,7 +157,8 @@ func (t *tunnel) Read(p []byte) (n int, err error) {
 			}
 		}
 		if n, err = t.message.Read(p); errors.Is(err, io.EOF) {
-			t.message, err = nil, nil
+			t.message = nil
+			err = nil
 		}
 	}
 	return n, err

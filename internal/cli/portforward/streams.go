@@ -76,12 +76,14 @@ func (s *session) await(
 	var stream *spdystream.Stream
 	err := guard.ErrPanicked
 	abandoned, overdue := true, false // the goroutine reads them once returned is closed
-	done, returned := make(chan struct{}), make(chan struct{})
+	done := make(chan struct{})
+	returned := make(chan struct{})
 	defer close(returned)
 	// Nobody waits for this goroutine, which ends with its session at the latest.
 	openingStreams.Go(func() { stream, err = s.create(header) }, func() {
 		close(done)
-		if <-returned; overdue {
+		<-returned
+		if overdue {
 			s.overdue.Add(-1)
 		}
 		if abandoned {

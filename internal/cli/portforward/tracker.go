@@ -78,9 +78,12 @@ func (t *tracker) destination(ctx context.Context) (*destination, error) {
 // begin starts a lookup, which outlives the connection that asked for it. The caller holds mu.
 func (t *tracker) begin() *lookupCall {
 	call := &lookupCall{done: make(chan struct{}), err: guard.ErrPanicked}
-	last, timeout, waitForReady := destination{}, firstLookupTimeout, t.waitForReady()
+	last := destination{}
+	timeout := firstLookupTimeout
+	waitForReady := t.waitForReady()
 	if t.last != nil {
-		last, timeout = *t.last, requestTimeout
+		last = *t.last
+		timeout = requestTimeout
 	}
 	lookingUp.Join(&t.f.work, func() {
 		ctx, cancel := context.WithTimeout(t.f.ctx, timeout)
@@ -91,14 +94,21 @@ func (t *tracker) begin() *lookupCall {
 		}
 	}, func() {
 		t.mu.Lock()
-		t.running, t.checked = nil, time.Time{}
+		t.running = nil
+		t.checked = time.Time{}
 		switch {
 		case call.err == nil:
-			t.last, t.checked, t.noPodSince, t.usable = call.to, time.Now(), time.Time{}, true
+			t.last = call.to
+			t.checked = time.Now()
+			t.noPodSince = time.Time{}
+			t.usable = true
 		case t.usable && isInconclusive(call.err):
-			call.to, call.err, t.checked = t.last, nil, time.Now()
+			call.to = t.last
+			call.err = nil
+			t.checked = time.Now()
 		case errors.Is(call.err, errNoPod) && t.noPodSince.IsZero():
-			t.noPodSince, t.usable = time.Now(), false
+			t.noPodSince = time.Now()
+			t.usable = false
 		default:
 			t.usable = false
 		}

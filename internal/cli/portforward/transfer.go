@@ -137,7 +137,8 @@ func (c *transfer) finish(clean bool) {
 			break
 		}
 		if n != last {
-			last, progress = n, time.Now()
+			last = n
+			progress = time.Now()
 		}
 	}
 	_ = c.client.Close()

@@ -55,9 +55,12 @@ func (a Attributes) Constrained() Attributes {
 	case a.Resource == "serviceaccounts":
 		mode = serviceAccount
 	case a.Resource == "users" && isNode:
-		mode, a.Resource, a.Name = arbitraryNode, "nodes", node
+		mode = arbitraryNode
+		a.Resource = "nodes"
+		a.Name = node
 	}
-	a.Verb, a.Group = "impersonate:"+mode, authentication
+	a.Verb = "impersonate:" + mode
+	a.Group = authentication
 	return a
 }
 

@@ -43,7 +43,8 @@ func directRoles(cfg *config.Configuration, cluster string) (all []Role) {
 func WithoutUnsafeGrants(
 	cfg *config.Configuration, cluster string, users map[string]string,
 ) (_ *config.Configuration, notes []string) {
-	stored, omitted := make(map[string]bool), make(map[string]bool)
+	stored := make(map[string]bool)
+	omitted := make(map[string]bool)
 	for i := range cfg.Credentials {
 		c := &cfg.Credentials[i]
 		stored[c.Name] = c.Kubeconfig != nil && usercred.IsFile(c.Kubeconfig.Path)

@@ -59,7 +59,8 @@ func (n *Needs) add(client *config.Client, g config.Grant) {
 	for _, user := range client.AllowImpersonation.Users {
 		u := use{as: auth.Impersonation{User: user, Groups: client.AllowImpersonation.Groups}, policy: g.Policy}
 		// The client may ask for a service account or node without groups.
-		if u.mode = modeOf(auth.Impersonation{User: user}); slices.Contains(u.as.Groups, masters) {
+		u.mode = modeOf(auth.Impersonation{User: user})
+		if slices.Contains(u.as.Groups, masters) {
 			u.mode = legacy
 		}
 		n.use(client.Name, u)
@@ -96,7 +97,8 @@ func (n *Needs) Users() (users []*header.As) {
 // masters reports whether the roles allow impersonating system:masters.
 func (n *Needs) Escalation(constrained bool) (why, remedy string, masters bool) {
 	var named, anyGroup, anyUser []string // clients
-	limit, anyMasters := " (only for requests that its clients' policies allow)", false
+	limit := " (only for requests that its clients' policies allow)"
+	anyMasters := false
 	for _, u := range n.uses {
 		for _, a := range attributes(u.as) {
 			if a.Name == "" && (!constrained || u.mode == legacy) {

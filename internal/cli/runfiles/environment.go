@@ -104,7 +104,8 @@ func (d *Directory) Environment(inherited []string, system string, l Limits) *En
 	// kubectl and Helm keep a cache for each host:port. In the home directory, every run would
 	// leave one behind, and a later run on the same port could find another cluster's cache.
 	e.values["KUBECACHEDIR"] = filepath.Join(d.path, "cache")
-	e.values["KUBECONFIG"], e.values[Variable] = d.kubeconfig(), l.Description
+	e.values["KUBECONFIG"] = d.kubeconfig()
+	e.values[Variable] = l.Description
 	e.bypassProxies()
 	return e
 }

@@ -93,8 +93,10 @@ const Unnamed = "default"
 // server that refuses their requests.
 func (d *Directory) WriteKubeconfig(a Access) error {
 	name := cmp.Or(a.ContextName, Unnamed)
-	cluster, user := cmp.Or(a.Context.Cluster, Unnamed), cmp.Or(a.Context.AuthInfo, Unnamed)
-	d.context, d.token = name, a.Token
+	cluster := cmp.Or(a.Context.Cluster, Unnamed)
+	user := cmp.Or(a.Context.AuthInfo, Unnamed)
+	d.context = name
+	d.token = a.Token
 	k := api.Config{
 		CurrentContext: name,
 		Contexts:       map[string]*api.Context{name: {Cluster: cluster, AuthInfo: user, Namespace: a.Context.Namespace}},

@@ -69,17 +69,21 @@ func IsShell(args []string) bool {
 // its start-up files set, and may add to the environment. The warning says why the guard may not
 // hold; it is empty if it does.
 func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string, warning string, err error) {
-	home, path := e.values["HOME"], filepath.Join(d.path, "shellrc")
+	home := e.values["HOME"]
+	path := filepath.Join(d.path, "shellrc")
 	var script, own string
 	switch name := subprocess.Name(args[0]); {
 	case name == "bash" && !slices.ContainsFunc(args[1:], func(arg string) bool { return arg != "-i" }):
 		// Only -i is allowed, because a login shell ignores --rcfile.
-		script, own = e.script(bashScript, posix), filepath.Join(home, ".bashrc")
+		script = e.script(bashScript, posix)
+		own = filepath.Join(home, ".bashrc")
 		guarded = slices.Insert(slices.Clone(args), 1, "--rcfile", path)
 	case name == "zsh":
 		script = e.command("ZDOTDIR", posix) + "\n" + e.script(zshScript, posix)
 		own = filepath.Join(cmp.Or(e.values["ZDOTDIR"], home), ".zshrc")
-		guarded, path, e.values["ZDOTDIR"] = args, filepath.Join(d.path, ".zshenv"), d.path
+		guarded = args
+		path = filepath.Join(d.path, ".zshenv")
+		e.values["ZDOTDIR"] = d.path
 	case name == "fish":
 		script = e.script(fishScript, fish)
 		own = filepath.Join(cmp.Or(e.values["XDG_CONFIG_HOME"], filepath.Join(home, ".config")), "fish", "config.fish")

@@ -41,18 +41,21 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 		defer ticker.Stop()
 		feed = ticker.C
 	}
-	sent, failing := m.sendStatus(w, ""), error(nil)
+	sent := m.sendStatus(w, "")
+	failing := error(nil)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-status:
 			sent = m.sendStatus(w, sent)
-			if status = time.After(statusInterval); w.Awake != nil {
+			status = time.After(statusInterval)
+			if w.Awake != nil {
 				status, awake = nil, w.Awake()
 			}
 		case <-awake:
-			status, awake = time.After(statusInterval), nil
+			status = time.After(statusInterval)
+			awake = nil
 		case <-feed:
 			failing = m.feed(ctx, w, failing)
 		}

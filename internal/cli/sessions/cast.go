@@ -83,8 +83,12 @@ func Read(r io.Reader) (*Cast, error) {
 		return nil, fmt.Errorf("the recording has version %d of the format: use the release of kuberelay that wrote it, or a later one",
 			header.Kuberelay.Version)
 	}
-	c.size, c.tty, c.input = size{header.Width, header.Height}, header.Kuberelay.TTY, header.Kuberelay.Input
-	c.own, c.command, c.started = header.Kuberelay.Version > 0, header.Command, header.Kuberelay.Started
+	c.size = size{header.Width, header.Height}
+	c.tty = header.Kuberelay.TTY
+	c.input = header.Kuberelay.Input
+	c.own = header.Kuberelay.Version > 0
+	c.command = header.Command
+	c.started = header.Kuberelay.Started
 	if c.started.IsZero() {
 		c.started = time.Unix(int64(header.Timestamp), 0)
 	}

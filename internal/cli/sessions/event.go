@@ -36,7 +36,8 @@ func parseOwnEvent(line []byte, scratch *[]byte) (e event, ok bool) {
 		return e, false
 	}
 	text, ok := appendUnescaped((*scratch)[:0], rest[4:])
-	if *scratch = text; !ok || !utf8.Valid(text) {
+	*scratch = text
+	if !ok || !utf8.Valid(text) {
 		return e, false
 	}
 	seconds, err := strconv.ParseFloat(string(number), 64)
@@ -61,23 +62,29 @@ func appendUnescaped(to, text []byte) (_ []byte, ok bool) {
 		for n < len(text) && text[n] >= ' ' && text[n] != '\\' && text[n] != '"' {
 			n++
 		}
-		switch to, text = append(to, text[:n]...), text[n:]; {
+		to = append(to, text[:n]...)
+		text = text[n:]
+		switch {
 		case len(text) == 0:
 			return to, true
 		case len(text) < 2 || text[0] != '\\':
 			return to, false
 		case text[1] == 'n':
-			to, text = append(to, '\n'), text[2:]
+			to = append(to, '\n')
+			text = text[2:]
 		case text[1] == 'r':
-			to, text = append(to, '\r'), text[2:]
+			to = append(to, '\r')
+			text = text[2:]
 		case text[1] == '"' || text[1] == '\\':
-			to, text = append(to, text[1]), text[2:]
+			to = append(to, text[1])
+			text = text[2:]
 		case len(text) >= 6 && string(text[1:4]) == "u00":
 			r, err := strconv.ParseUint(string(text[4:6]), 16, 8)
 			if err != nil {
 				return to, false
 			}
-			to, text = utf8.AppendRune(to, rune(r)), text[6:]
+			to = utf8.AppendRune(to, rune(r))
+			text = text[6:]
 		default:
 			return to, false
 		}

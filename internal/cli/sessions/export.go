@@ -32,7 +32,8 @@ func ExportAsciicast(out io.Writer, c *Cast) error {
 			if resized {
 				c.size = s
 			}
-			held, begun = append(c.headerLine(), held...), true
+			held = append(c.headerLine(), held...)
+			begun = true
 		}
 		if begun {
 			if _, err := w.Write(held); err != nil {

@@ -40,7 +40,9 @@ func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 			c.note("%s", text)
 		}
 	}()
-	due, previous, early := time.Now(), p.From.Seconds(), p.Early
+	due := time.Now()
+	previous := p.From.Seconds()
+	early := p.Early
 	for e := range c.events {
 		if s, ok := e.size(); ok {
 			if fitted {
@@ -49,17 +51,20 @@ func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 			largest = size{max(largest.width, s.width), max(largest.height, s.height)}
 			if text := p.tooSmall(largest); text != "" && early != nil {
 				fmt.Fprintln(early, "note:", text)
-				told, early = largest, nil
+				told = largest
+				early = nil
 			}
 		}
 		c.noteBinary(e)
 		if e.code != codeOutput {
 			continue
 		}
-		if early = nil; e.seconds < p.From.Seconds() {
+		early = nil
+		if e.seconds < p.From.Seconds() {
 			due = time.Now()
 		} else {
-			due, previous = due.Add(p.pause(e.seconds-previous)), e.seconds
+			due = due.Add(p.pause(e.seconds - previous))
+			previous = e.seconds
 		}
 		if !waitUntil(ctx, due) {
 			return nil

@@ -145,7 +145,8 @@ type searching struct {
 // Read reads the current recording, and reports the progress.
 func (s *searching) Read(p []byte) (int, error) {
 	n, err := s.content.Read(p)
-	if s.bytes += int64(n); s.Progress != nil {
+	s.bytes += int64(n)
+	if s.Progress != nil {
 		s.Progress(recording.BundleHeader{Recordings: s.Recordings, Bytes: s.bytes}, s.total)
 	}
 	return n, err
@@ -158,7 +159,8 @@ func (s *searching) problem(name, why string) {
 
 func (s *searching) search(entry *recording.BundleEntry) {
 	s.session = &entry.Session
-	opened, binary := false, false
+	opened := false
+	binary := false
 	err := errors.New(entry.Error)
 	if entry.Error == "" {
 		_, err = Source{Name: s.session.ID, Entry: s.session, Identities: s.Identities}.Use(s, func(c *Cast) error {
@@ -214,7 +216,8 @@ func (s *searching) match(in string, at time.Duration, line []byte) bool {
 		return false
 	}
 	// Lower case can change a character's length. The context is then a few bytes off.
-	from, to := characterStart(line, found[0]-contextBytes), characterStart(line, found[1]+contextBytes)
+	from := characterStart(line, found[0]-contextBytes)
+	to := characterStart(line, found[1]+contextBytes)
 	text := strings.TrimSpace(string(line[from:to]))
 	if from > 0 {
 		text = "…" + text

@@ -31,7 +31,8 @@ func exportText(out io.Writer, c *Cast, timed bool) error {
 	w := bufio.NewWriterSize(out, 64<<10)
 	var text []byte
 	err := c.textLines(func(in string, line terminal.Line) error {
-		if text = text[:0]; timed {
+		text = text[:0]
+		if timed {
 			text = append(c.started.Add(line.At).Local().AppendFormat(text, time.RFC3339), ' ')
 		}
 		switch {
@@ -56,7 +57,8 @@ func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed 
 			}
 		}
 	}
-	screen, input := terminal.Text{Line: pass(InOutput)}, inputLines{line: pass(InInput)}
+	screen := terminal.Text{Line: pass(InOutput)}
+	input := inputLines{line: pass(InInput)}
 	if c.hasTerminal() {
 		screen.Resize(c.size.width, c.size.height)
 	}
@@ -70,7 +72,8 @@ func (c *Cast) textLines(use func(in string, line terminal.Line) error) (failed 
 		case resized && c.hasTerminal():
 			screen.Resize(s.width, s.height)
 		}
-		if c.noteBinary(e); failed != nil {
+		c.noteBinary(e)
+		if failed != nil {
 			return failed
 		}
 	}
@@ -101,7 +104,8 @@ func (t *inputLines) add(text string, at time.Duration) {
 		default:
 			t.keys = utf8.AppendRune(t.keys, terminal.Visible(r))
 		}
-		if t.last = r; len(t.keys) >= maxTyped {
+		t.last = r
+		if len(t.keys) >= maxTyped {
 			t.end(true)
 		}
 	}

@@ -61,8 +61,10 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	defer e.unlock()
-	dir, old := e.dir, e.old
-	r.Config, r.Host = e.path, old.Host
+	dir := e.dir
+	old := e.old
+	r.Config = e.path
+	r.Host = old.Host
 	r.Kubeconfig, r.Token = clusterFiles(dir, o.Name)
 	if o.Replace {
 		r.Configuration = old
@@ -101,7 +103,8 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	if d.secret(r.Kubeconfig, kubeconfig); d.err != nil { // before the cluster is changed
+	d.secret(r.Kubeconfig, kubeconfig)
+	if d.err != nil { // before the cluster is changed
 		return r, d.failure()
 	}
 	manifests, err := r.manifests(ctx, c, r.Configuration)
@@ -112,7 +115,8 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	if err != nil {
 		return r, err
 	}
-	if d.secret(r.Token, []byte(token)); d.err != nil {
+	d.secret(r.Token, []byte(token))
+	if d.err != nil {
 		return r, d.failure()
 	}
 	if err := o.Print(manifests); err != nil {
@@ -166,9 +170,11 @@ func (o *ClusterOptions) check(old *config.Configuration, p Paths) error {
 // installation may own roles with the same names.
 func (r *AddedCluster) chooseAccount(ctx context.Context, c *cluster, installation string) error {
 	usual := c.forOtherAccount()
-	usual.Namespace, usual.ServiceAccount = "kube-system", "kuberelay"
+	usual.Namespace = "kube-system"
+	usual.ServiceAccount = "kuberelay"
 	if namespace, name, ok := strings.Cut(installation, "."); ok {
-		usual.Namespace, usual.ServiceAccount = namespace, name
+		usual.Namespace = namespace
+		usual.ServiceAccount = name
 	}
 	const danger = "if another installation of kuberelay uses it, the printed roles would replace that one's"
 	switch exists, err := usual.hasAccount(ctx); {
@@ -181,8 +187,10 @@ func (r *AddedCluster) chooseAccount(ctx context.Context, c *cluster, installati
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the cluster already has the service account %s/%s: %s",
 			usual.Namespace, usual.ServiceAccount, danger))
 	case c.ServiceAccount == "":
-		c.Namespace, c.ServiceAccount = usual.Namespace, usual.ServiceAccount
+		c.Namespace = usual.Namespace
+		c.ServiceAccount = usual.ServiceAccount
 	}
-	r.Namespace, r.ServiceAccount = c.Namespace, c.ServiceAccount
+	r.Namespace = c.Namespace
+	r.ServiceAccount = c.ServiceAccount
 	return nil
 }

@@ -89,7 +89,8 @@ func (r *AddedCluster) addListeners(
 			models = append(models, i)
 		}
 	}
-	held, wanted := ports(old), o.Port
+	held := ports(old)
+	wanted := o.Port
 	for port, cluster := range used {
 		if reclaimed := port == o.Port && cluster == o.Name; held[port] == "" && !reclaimed {
 			held[port] = "every context of the former cluster " + cluster
@@ -102,7 +103,8 @@ func (r *AddedCluster) addListeners(
 			return err
 		}
 		name := strings.TrimSuffix(model.Name, "-"+model.Cluster) + "-" + o.Name
-		held[port], wanted = name, 0
+		held[port] = name
+		wanted = 0
 		entry := list.item(i).clone()
 		entry.set("name", strconv.Quote(name))
 		entry.set("cluster", strconv.Quote(o.Name))

@@ -154,7 +154,8 @@ func (a *addition) editGrant() error {
 	case i < 0:
 		return a.addGrant()
 	}
-	switch a.Grant, a.File = grants[i], storedFile(a.old, grants[i].Credential); {
+	a.Grant, a.File = grants[i], storedFile(a.old, grants[i].Credential)
+	switch {
 	case a.File == "":
 		return fmt.Errorf("%s is already a user of the cluster %s, without a stored credential: "+
 			"to set the user up differently, run kuberelay users remove first, and then add --same-person",
@@ -171,7 +172,8 @@ func (a *addition) editGrant() error {
 func (a *addition) addGrant() error {
 	impersonate := ""
 	if a.options.CredentialFrom != "" {
-		a.Credential, a.Policy = usercred.Name(a.Cluster, a.Client), cmp.Or(a.options.Policy, everything)
+		a.Credential = usercred.Name(a.Cluster, a.Client)
+		a.Policy = cmp.Or(a.options.Policy, everything)
 		a.File = filepath.Join(a.dir, usercred.File(a.Cluster, a.Client))
 		a.root.list("credentials").add(fmt.Sprintf("{name: %q, kubeconfig: {path: %q}}", a.Credential, a.File))
 	} else {
@@ -205,7 +207,8 @@ func (a *addition) chooseImpersonation() error {
 	for i := range a.old.Clients {
 		for _, g := range a.old.Clients[i].Grants {
 			if a.isOrdinary(g) && g.Impersonate.User != "" {
-				credentials, policies = append(credentials, g.Credential), append(policies, g.Policy)
+				credentials = append(credentials, g.Credential)
+				policies = append(policies, g.Policy)
 			}
 		}
 	}

@@ -45,7 +45,8 @@ func sharedNames(cfg *config.Configuration, certFile string) (names []string) {
 // withCurrentNames returns a copy of old with this host's current names, as a template for the new
 // certificate. A listener's certificate also keeps its earlier names, because kubeconfigs use them.
 func (r *renewal) withCurrentNames(c certificate, old *x509.Certificate) *x509.Certificate {
-	next, h := *old, r.cfg.Host
+	next := *old
+	h := r.cfg.Host
 	if c.relay {
 		if node := r.cfg.Gossip.NodeName; node != "" {
 			next.URIs = []*url.URL{authority.RelayURI(node)}

@@ -46,7 +46,8 @@ func connect(o *Options) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	chosen, source := raw.Contexts[name], kubecred.Describe(o.Admin)
+	chosen := raw.Contexts[name]
+	source := kubecred.Describe(o.Admin)
 	if raw.Clusters[chosen.Cluster] == nil {
 		return nil, fmt.Errorf("%s lacks the cluster %q of its context %q: add it, or choose another context with --context",
 			source, chosen.Cluster, name)

@@ -46,7 +46,8 @@ func accountIn(path string) *Account {
 // deleteUnused deletes the kubeconfigs and tokens that kuberelay has written for clusters and users
 // that are gone from a configuration file. It keeps the operator's own files, and warns of secrets in them.
 func deleteUnused(file string, old, next *config.Configuration) (deleted, warnings []string) {
-	dir, named := filepath.Dir(file), sharedFiles(next)
+	dir := filepath.Dir(file)
+	named := sharedFiles(next)
 	deleted, warnings = deleteUserCredentials(file, old, named)
 	needed := func(path string) bool {
 		return slices.ContainsFunc(named, func(other string) bool { return sameFile(path, other) })

@@ -24,7 +24,9 @@ func localContexts(
 	if err != nil {
 		return nil, nil
 	}
-	before, oldNames, newNames := maps.Clone(k.Contexts), clusterNames(old), clusterNames(next)
+	before := maps.Clone(k.Contexts)
+	oldNames := clusterNames(old)
+	newNames := clusterNames(next)
 	for _, name := range slices.Concat(oldNames, newNames) {
 		// A new cluster may have the name of one that was removed by hand, whose context has another port.
 		if slices.Contains(oldNames, name) != slices.Contains(newNames, name) {
@@ -53,7 +55,8 @@ func addContexts(k *api.Config, other []byte) {
 	}
 	for name, c := range fresh.Contexts {
 		if k.Contexts[name] == nil && k.Clusters[c.Cluster] == nil {
-			k.Contexts[name], k.Clusters[c.Cluster] = c, fresh.Clusters[c.Cluster]
+			k.Contexts[name] = c
+			k.Clusters[c.Cluster] = fresh.Clusters[c.Cluster]
 			if user := fresh.AuthInfos[c.AuthInfo]; user != nil && k.AuthInfos[c.AuthInfo] == nil {
 				k.AuthInfos[c.AuthInfo] = user
 			}

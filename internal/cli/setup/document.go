@@ -80,7 +80,11 @@ func (n node) field(key string) node {
 
 func (n node) item(i int) node { return node{n.Content[i]} }
 
-func (n node) setText(text string) { n.Value, n.Tag, n.Style = text, "!!str", yaml.DoubleQuotedStyle }
+func (n node) setText(text string) {
+	n.Value = text
+	n.Tag = "!!str"
+	n.Style = yaml.DoubleQuotedStyle
+}
 
 // put adds a field to a mapping, or replaces its value.
 func (n node) put(key string, value node) {
@@ -99,9 +103,13 @@ func (n node) list(key string) node {
 	if n.index(key) < 0 {
 		n.set(key, "[]")
 	}
-	list, name := n.field(key), n.item(n.index(key))
+	list := n.field(key)
+	name := n.item(n.index(key))
 	if len(list.Content) == 0 {
-		list.Kind, list.Tag, list.Value, list.Style = yaml.SequenceNode, "", "", 0
+		list.Kind = yaml.SequenceNode
+		list.Tag = ""
+		list.Value = ""
+		list.Style = 0
 		name.LineComment, list.LineComment = name.LineComment+list.LineComment, ""
 	}
 	return list
@@ -146,7 +154,8 @@ func (n node) removeItems(unwanted func(i int) bool) {
 // below the item stay, because they may be a heading, or another item that is commented out.
 func (n node) removeKeepingComments(key string, i int) {
 	list := n.field(key)
-	item, target := list.item(i), &n.item(n.index(key)).HeadComment
+	item := list.item(i)
+	target := &n.item(n.index(key)).HeadComment
 	comments := []string{item.HeadComment}
 	for _, field := range item.Content {
 		comments = append(comments, field.FootComment)
@@ -157,7 +166,8 @@ func (n node) removeKeepingComments(key string, i int) {
 		target = &list.item(i).HeadComment
 	case i > 0:
 		last := list.item(i - 1)
-		if target = &last.FootComment; last.Style != yaml.FlowStyle {
+		target = &last.FootComment
+		if last.Style != yaml.FlowStyle {
 			target = &last.item(len(last.Content) - 2).FootComment // package yaml keeps it at the last key
 		}
 	}

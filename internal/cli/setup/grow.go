@@ -48,7 +48,9 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		return r, err
 	}
 	defer e.unlock()
-	if g.old, g.file = e.old, e.document; g.old.Host != nil {
+	g.old = e.old
+	g.file = e.document
+	if g.old.Host != nil {
 		return r, fmt.Errorf("this machine is already the host %s of an installation: add others with kuberelay hosts add",
 			g.old.Host.Name)
 	}
@@ -80,7 +82,8 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		return r, fmt.Errorf("cannot adapt the configuration, and has changed nothing: %w", err)
 	}
 	backup := bundleFile{Name: filepath.Base(g.Backup), Secret: private(g.Config), Content: e.oldText}
-	if g.disk.install(o.Layout.Config, backup); g.disk.err != nil {
+	g.disk.install(o.Layout.Config, backup)
+	if g.disk.err != nil {
 		return r, g.disk.err
 	}
 	if err := g.disk.replace([]replacement{{e.path, edited}}); err != nil {
@@ -99,7 +102,8 @@ func (g *conversion) determineHost(ctx context.Context, o Options) (err error) {
 	if g.Host, err = resolveHost(ctx, o.Host, o.Address, true); err != nil || !c.Enabled() {
 		return err
 	}
-	if g.Host.NodeName = c.NodeName; c.NodeName == "" {
+	g.Host.NodeName = c.NodeName
+	if c.NodeName == "" {
 		g.Host.NodeName, err = os.Hostname()
 	}
 	return err
@@ -132,9 +136,12 @@ func (g *conversion) usePlaceholder(value node) {
 
 // editListeners advertises the listeners that clients on other machines can use, or adds one.
 func (g *conversion) editListeners() error {
-	list, advertised, ports := g.file.root.field("listeners"), false, []string(nil)
+	list := g.file.root.field("listeners")
+	advertised := false
+	ports := []string(nil)
 	for i := range g.old.Listeners {
-		l, entry := &g.old.Listeners[i], list.item(i)
+		l := &g.old.Listeners[i]
+		entry := list.item(i)
 		host, port := splitAddress(l.Address)
 		if host != "127.0.0.1" || g.Host.Address == host {
 			ports = append(ports, port)

@@ -42,7 +42,8 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 	if err != nil {
 		return err
 	}
-	if r.Warnings = loopbackWarnings(r.Host); admin {
+	r.Warnings = loopbackWarnings(r.Host)
+	if admin {
 		r.Warnings = append(r.Warnings, adminWarning)
 	}
 	kubeconfig, err := r.HealthCredential.EncodeForHealthChecks(o.Name, source.Server)
@@ -60,7 +61,8 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 		return err
 	}
 	r.Configuration = cfg
-	if d.installConfig(r.Config, false, text); d.err != nil {
+	d.installConfig(r.Config, false, text)
+	if d.err != nil {
 		return d.err
 	}
 	return o.Layout.checkLoads(r.Config)

@@ -97,7 +97,8 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 		d.public(in(clientKubeconfig), forClients)
 	}
 	// This comes last, because the package's unit starts only with this file.
-	if d.installConfig(r.Config, b.Config.Secret, b.Config.Content); d.err != nil {
+	d.installConfig(r.Config, b.Config.Secret, b.Config.Content)
+	if d.err != nil {
 		return r, d.err
 	}
 	return r, layout.checkLoads(r.Config)

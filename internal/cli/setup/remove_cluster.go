@@ -32,7 +32,8 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 		return r, err
 	}
 	defer e.unlock()
-	dir, old := e.dir, e.old
+	dir := e.dir
+	old := e.old
 	r.Config = e.path
 	if err := checkRemovable(old, o.Name, r.Config); err != nil {
 		return r, err

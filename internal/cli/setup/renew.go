@@ -215,10 +215,12 @@ func (r *renewal) trustCA(old *x509.Certificate, a *authority.Authority) {
 	if err != nil {
 		return // the warning says what to do
 	}
-	trusted, changed := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: old.Raw}), false
+	trusted := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: old.Raw})
+	changed := false
 	for _, c := range k.Clusters {
 		if bytes.Contains(c.CertificateAuthorityData, trusted) {
-			c.CertificateAuthorityData, changed = slices.Concat(a.Pair().Certificate, c.CertificateAuthorityData), true
+			c.CertificateAuthorityData = slices.Concat(a.Pair().Certificate, c.CertificateAuthorityData)
+			changed = true
 		}
 	}
 	if text, err := clientcmd.Write(*k); err == nil && changed {

@@ -119,11 +119,13 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 	var installed error // returned only if no certificate is new: an interrupted run may have installed some
 	changes := len(r.Changes)
 	for _, c := range hostCertificates(r.cfg) {
-		chain, key := bundled[c.certFile], bundled[c.keyFile]
+		chain := bundled[c.certFile]
+		key := bundled[c.keyFile]
 		delete(bundled, c.certFile)
 		delete(bundled, c.keyFile)
 		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
-		next, old := leafOf(chain.Content), leafOf(current)
+		next := leafOf(chain.Content)
+		old := leafOf(current)
 		switch {
 		case chain.Content == nil || key.Content == nil || old.Raw != nil && !issuedBy(old, trusted):
 			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
@@ -173,7 +175,8 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
 	contexts, warnings := localContexts(r.dir, r.old, r.cfg, r.ForClients)
-	r.files, r.Warnings = append(r.files, contexts...), append(r.Warnings, warnings...)
+	r.files = append(r.files, contexts...)
+	r.Warnings = append(r.Warnings, warnings...)
 	if !bytes.Equal(r.text, text) {
 		backup := filepath.Base(r.Config) + ".before"
 		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})

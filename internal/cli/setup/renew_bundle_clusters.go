@@ -19,7 +19,8 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	_, tokenFile := clusterFiles(r.dir, c.Name)
 	written := generatedServer(c.Kubeconfig.Path, c.Name, tokenFile) != nil || healthCredential(c) != nil
 	current, _ := os.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
-	ours, theirs := parseKubeconfigFor(current, c.Name), parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, c.Name)
+	ours := parseKubeconfigFor(current, c.Name)
+	theirs := parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, c.Name)
 	if !written || ours == nil || theirs == nil {
 		return nil
 	}
@@ -32,7 +33,8 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 		if err := r.mergeKubeconfig(c, ours, theirs); err != nil {
 			return err
 		}
-		if server = ours.Clusters[c.Name]; reflect.DeepEqual(ours, theirs) {
+		server = ours.Clusters[c.Name]
+		if reflect.DeepEqual(ours, theirs) {
 			delete(bundled, c.Kubeconfig.Path)
 		}
 	}
@@ -54,7 +56,9 @@ func parseKubeconfigFor(text []byte, name string) *api.Config {
 // mergeKubeconfig copies the CAs and the credential for health checks from theirs to ours. This host keeps
 // its server address and proxy.
 func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) error {
-	server, given, changes := ours.Clusters[c.Name], theirs.Clusters[c.Name], len(r.Changes)
+	server := ours.Clusters[c.Name]
+	given := theirs.Clusters[c.Name]
+	changes := len(r.Changes)
 	if !sharesCA(server, given) && !hasAddress(c, kubecred.BaseURL(given.Server)) {
 		return nil // the file is reported as kept
 	}
@@ -63,7 +67,8 @@ func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) e
 	}
 	if healthCredential(c) != nil && ours.CurrentContext == theirs.CurrentContext &&
 		!reflect.DeepEqual(ours.AuthInfos, theirs.AuthInfos) {
-		ours.AuthInfos, ours.Contexts = theirs.AuthInfos, theirs.Contexts
+		ours.AuthInfos = theirs.AuthInfos
+		ours.Contexts = theirs.Contexts
 		r.Changes = append(r.Changes, c.Kubeconfig.Path+" has the bundle's credential")
 	}
 	if len(r.Changes) == changes {

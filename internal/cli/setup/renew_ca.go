@@ -155,7 +155,8 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 	changed := false
 	for _, c := range k.Clusters {
 		if next, trusted := withSuccessor(c.CertificateAuthorityData, successor, former); trusted {
-			c.CertificateAuthorityData, changed = next, true
+			c.CertificateAuthorityData = next
+			changed = true
 		}
 	}
 	if text, err := clientcmd.Write(*k); err == nil && changed {

@@ -37,7 +37,8 @@ func (b caBundle) equal(other caBundle) bool { return len(b.without(other))+len(
 // trustedBy returns a copy of a server that trusts these CAs.
 func (b caBundle) trustedBy(server *api.Cluster) *api.Cluster {
 	next := server.DeepCopy()
-	next.CertificateAuthority, next.CertificateAuthorityData = "", nil
+	next.CertificateAuthority = ""
+	next.CertificateAuthorityData = nil
 	for _, c := range b {
 		block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		next.CertificateAuthorityData = append(next.CertificateAuthorityData, block...)
@@ -68,7 +69,8 @@ func (c *cluster) publishedCAs(ctx context.Context) caBundle {
 func (r *renewal) withCurrentCAs(
 	ctx context.Context, c *config.Cluster, stored, given *api.Cluster, published caBundle,
 ) *api.Cluster {
-	old, next := trustedCAs(stored), trustedCAs(given)
+	old := trustedCAs(stored)
+	next := trustedCAs(given)
 	if len(stored.CertificateAuthorityData) == 0 { // it uses the system's CAs, or a file of the operator's
 		r.warnOfOtherCAs(c, stored, given)
 		return stored

@@ -49,7 +49,8 @@ func (r *renewal) warnOfTokens() {
 // was not revoked, and lasts longer.
 func (r *renewal) addToken(path, token string, revoked bool) {
 	current, _ := os.ReadFile(path) // a missing file is reported when it is replaced
-	old, next := claimsOf(string(current)), claimsOf(token)
+	old := claimsOf(string(current))
+	next := claimsOf(token)
 	longer := next.Expiry != 0 && (old.Expiry == 0 || old.Expiry > next.Expiry)
 	sameAccount := old.Subject != "" && old.accountUID() == next.accountUID()
 	if longer && !revoked && sameAccount && old.header == next.header {
@@ -85,7 +86,8 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		}
 		old := claimsOf(string(current))
 		c := admin.forOtherAccount()
-		c.cfg, c.renewing = r.cfg, true
+		c.cfg = r.cfg
+		c.renewing = true
 		accounts = append(accounts, c)
 		issued, revoked, err := c.issued(ctx, old)
 		if err != nil {
@@ -246,7 +248,8 @@ func (r *renewal) renewToken(
 	ctx context.Context, c *cluster, server *api.Cluster, path string, old claims, revoked bool,
 ) error {
 	if c.foreign {
-		state, flags := describeExpiry(old.expires()), "--kubeconfig=ADMIN"
+		state := describeExpiry(old.expires())
+		flags := "--kubeconfig=ADMIN"
 		if revoked {
 			state = "is refused by the cluster"
 		}

@@ -58,7 +58,8 @@ func (d *disk) replace(files []replacement) error {
 		}
 		_ = os.Remove(target + stagedSuffix) // left by a crash; if it stays, creating it fails
 		d.owner = ownerOf(info)
-		if d.file(target+stagedSuffix, f.content, info.Mode().Perm(), true); d.err != nil {
+		d.file(target+stagedSuffix, f.content, info.Mode().Perm(), true)
+		if d.err != nil {
 			return fmt.Errorf("cannot replace %s: %w", f.path, d.failure())
 		}
 		targets = append(targets, target)

@@ -121,8 +121,10 @@ func (r *AddedCluster) keepOrChooseAccount(ctx context.Context, c *cluster) erro
 		r.Former = accountIn(r.Token)
 		return r.chooseAccount(ctx, c, r.Configuration.Installation)
 	}
-	c.Namespace, c.ServiceAccount = oldAccount.Namespace, oldAccount.ServiceAccount
-	r.Namespace, r.ServiceAccount = oldAccount.Namespace, oldAccount.ServiceAccount
+	c.Namespace = oldAccount.Namespace
+	c.ServiceAccount = oldAccount.ServiceAccount
+	r.Namespace = oldAccount.Namespace
+	r.ServiceAccount = oldAccount.ServiceAccount
 	if old.Secret != "" && !revoked {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the earlier token does not expire. When all hosts have the new one: kubectl delete secret %s --namespace=%s",
 			message.ShellWord(old.Secret), oldAccount.Namespace))

@@ -53,7 +53,8 @@ func matchServer(cfg *config.Configuration, c *config.Cluster, theirs *api.Clust
 	if err != nil {
 		return nil, err
 	}
-	address, shared := kubecred.BaseURL(theirs.Server), sharesCA(ours, theirs)
+	address := kubecred.BaseURL(theirs.Server)
+	shared := sharesCA(ours, theirs)
 	ofAnother := slices.ContainsFunc(cfg.Clusters, func(other config.Cluster) bool { return hasAddress(&other, address) })
 	differs := "server URL"
 	switch {

@@ -111,7 +111,8 @@ const Lifetime = authority.HostLifetime
 const clientKubeconfig = "kubeconfig"
 
 func (o *Options) paths() Paths {
-	l, in := o.Layout, filepath.Join
+	l := o.Layout
+	in := filepath.Join
 	return Paths{
 		Config: in(l.Config, "config.yaml"), Kubeconfig: in(l.Config, o.Name+".kubeconfig"), Token: in(l.Config, o.Name+".token"),
 		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, clientKubeconfig),
@@ -176,7 +177,8 @@ func (o *Options) configuration(r *Result) ([]byte, *config.Configuration, error
 		GroupClients: o.Team.clients(o.Users), Local: "127.0.0.1",
 	}
 	if r.Host != nil && isLoopback(r.Host.Address) { // so that several hosts can run on this machine
-		data.Local, data.Public = "{address}", "{address}"
+		data.Local = "{address}"
+		data.Public = "{address}"
 	}
 	data.Metrics = o.MetricsAddress
 	host, port := splitAddress(o.MetricsAddress)
@@ -242,7 +244,8 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 			return r, err
 		}
 	}
-	r.Namespace, r.ServiceAccount = o.Namespace, o.ServiceAccount
+	r.Namespace = o.Namespace
+	r.ServiceAccount = o.ServiceAccount
 	kubeconfig, err := c.kubeconfig(r.Token)
 	if err != nil {
 		return r, err
@@ -262,7 +265,8 @@ func Run(ctx context.Context, o Options) (r Result, err error) {
 		return r, err
 	}
 	d.secret(r.Token, []byte(token))
-	if d.installConfig(r.Config, false, text); d.err != nil {
+	d.installConfig(r.Config, false, text)
+	if d.err != nil {
 		return r, d.err
 	}
 	if err := o.Layout.checkLoads(r.Config); err != nil {
@@ -302,10 +306,13 @@ func (r *Result) requestToken(ctx context.Context, c *cluster) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if r.Expires = expires; time.Until(expires) < Lifetime-24*time.Hour {
+	r.Expires = expires
+	if time.Until(expires) < Lifetime-24*time.Hour {
 		switch lasting, err := c.secretToken(ctx); {
 		case err == nil:
-			token, r.Expires, r.Secret = lasting, time.Time{}, c.secret
+			token = lasting
+			r.Expires = time.Time{}
+			r.Secret = c.secret
 		case ctx.Err() != nil:
 			return "", err
 		default:

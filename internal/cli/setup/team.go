@@ -37,7 +37,8 @@ func (t Team) clients(taken []string) (all []groupClient) {
 		for n := 2; slices.Contains(taken, name); n++ {
 			name = base + "-" + strconv.Itoa(n)
 		}
-		all, taken = append(all, groupClient{name, group}), append(taken, name)
+		all = append(all, groupClient{name, group})
+		taken = append(taken, name)
 	}
 	return all
 }

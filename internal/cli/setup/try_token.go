@@ -30,7 +30,8 @@ const (
 func tryToken(
 	ctx context.Context, server *api.Cluster, cfg *config.Configuration, token, advice string,
 ) (warnings []string, err error) {
-	switch err = checkToken(ctx, server, token); {
+	err = checkToken(ctx, server, token)
+	switch {
 	case errors.Is(err, errTokenRefused):
 		return nil, fmt.Errorf("%s refuses the new token (401): %s", server.Server, advice)
 	case err == nil:
@@ -101,7 +102,8 @@ func tryBundled(ctx context.Context, cfg *config.Configuration, files []replacem
 		return nil
 	}
 	for i := range cfg.Clusters {
-		name, path := cfg.Clusters[i].Name, cfg.Clusters[i].Kubeconfig.Path
+		name := cfg.Clusters[i].Name
+		path := cfg.Clusters[i].Kubeconfig.Path
 		text := bundled(path)
 		if text == nil {
 			text, _ = os.ReadFile(path) // kuberelay check reports a file that cannot be read

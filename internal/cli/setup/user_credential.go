@@ -34,7 +34,8 @@ func (a *addition) store(ctx context.Context) error {
 			a.warn("the previous credential was of another user, %q", other.Stored.User)
 		}
 	}
-	previous, health := kubecred.Load(a.File), healthCredential(a.cluster)
+	previous := kubecred.Load(a.File)
+	health := healthCredential(a.cluster)
 	if previous != nil && health != nil && health.Equal(previous) && !health.Equal(a.Stored) {
 		text, err := a.Stored.EncodeForHealthChecks(a.Cluster, server)
 		if err != nil {
@@ -78,7 +79,8 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 // those in needed. It also deletes leftovers of users who were removed earlier, unless another
 // configuration in the directory refers to them.
 func deleteUserCredentials(file string, old *config.Configuration, needed []string) (deleted, warnings []string) {
-	dir, named := filepath.Dir(file), sharedFiles(old)
+	dir := filepath.Dir(file)
+	named := sharedFiles(old)
 	stored, _ := fs.Glob(os.DirFS(dir), filepath.ToSlash(usercred.File("*", "*"))) // the patterns are valid
 	siblings, _ := fs.Glob(os.DirFS(dir), "*.y*ml")
 	for _, name := range stored {

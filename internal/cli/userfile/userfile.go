@@ -65,7 +65,8 @@ func EditKubeconfig(path string, change func(*api.Config)) (undo func() error, e
 	defer unlock()
 	file, err := clientcmd.LoadFromFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		file, err = api.NewConfig(), nil
+		file = api.NewConfig()
+		err = nil
 	}
 	if err != nil {
 		return nil, err

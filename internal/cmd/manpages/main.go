@@ -33,7 +33,8 @@ func main() {
 // write writes the pages into an existing directory.
 func write(version, date, directory string) error {
 	for _, p := range pages(cli.Command()) {
-		p.version, p.date = version, date
+		p.version = version
+		p.date = date
 		if err := os.WriteFile(filepath.Join(directory, p.name+".1"), []byte(p.roff()), 0o600); err != nil {
 			return err
 		}

@@ -58,7 +58,8 @@ func (p *page) place(s *schema, at string) {
 		path := strings.TrimPrefix(at+"."+name, ".")
 		field := s.Properties[name]
 		if field.Items != nil {
-			field, path = field.Items, path+"[]"
+			field = field.Items
+			path = path + "[]"
 		}
 		def, isStruct := strings.CutPrefix(field.Ref, "#/$defs/")
 		if !isStruct || p.paths[def] != "" {
@@ -89,7 +90,8 @@ func (p *page) contents(b *strings.Builder) {
 }
 
 func (p *page) section(b *strings.Builder, name string) {
-	path, def := p.paths[name], p.top.Defs[name]
+	path := p.paths[name]
+	def := p.top.Defs[name]
 	level := "###"
 	if outer(path) {
 		level = "##"
@@ -111,7 +113,8 @@ func (p *page) table(b *strings.Builder, s *schema) {
 		text := withoutName(field.Description, name)
 		text, standard := withoutDefault(text, field.Default)
 		if s.requires(name) {
-			standard, text = "**required**", strings.TrimSuffix(text, " Required.")
+			standard = "**required**"
+			text = strings.TrimSuffix(text, " Required.")
 		}
 		if other := first[field.Description]; other != "" && text != "" {
 			text = "see `" + other + "`."
@@ -209,7 +212,8 @@ func withoutDefault(text string, v any) (rest, standard string) {
 			text = strings.TrimSuffix(text, said[0])
 		}
 	case said != nil:
-		standard, text = said[1], strings.TrimSuffix(text, said[0])
+		standard = said[1]
+		text = strings.TrimSuffix(text, said[0])
 	}
 	return text, standard
 }

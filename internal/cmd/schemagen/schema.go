@@ -85,7 +85,8 @@ func build(root, quote string) (*schema, error) {
 // structure fills in the schema of a struct; v contains the defaults.
 func (g *generator) structure(s *schema, v reflect.Value) error {
 	t := v.Type()
-	s.Type, s.AdditionalProperties = "object", false
+	s.Type = "object"
+	s.AdditionalProperties = false
 	if s.Properties == nil {
 		s.Properties = map[string]*schema{}
 	}
@@ -159,7 +160,8 @@ func (g *generator) value(v reflect.Value) (*schema, error) {
 	s := &schema{}
 	switch {
 	case t == reflect.TypeFor[time.Duration]():
-		s.Type, s.Pattern = "string", durationPattern
+		s.Type = "string"
+		s.Pattern = durationPattern
 		if d := v.Interface().(time.Duration); d != 0 {
 			s.Default = plain(d)
 		}
@@ -181,7 +183,8 @@ func (g *generator) value(v reflect.Value) (*schema, error) {
 		return g.reference(v)
 	case reflect.Slice:
 		items, err := g.value(defaulted(t.Elem()))
-		s.Type, s.Items = "array", items
+		s.Type = "array"
+		s.Items = items
 		if v.Len() > 0 {
 			s.Default = v.Interface()
 		}
@@ -198,8 +201,11 @@ func (g *generator) value(v reflect.Value) (*schema, error) {
 	case reflect.Int, reflect.Int64:
 		s.Type = "integer"
 	case reflect.Uint32:
-		lowest, highest := json.Number("0"), json.Number("4294967295")
-		s.Type, s.Minimum, s.Maximum = "integer", &lowest, &highest
+		lowest := json.Number("0")
+		highest := json.Number("4294967295")
+		s.Type = "integer"
+		s.Minimum = &lowest
+		s.Maximum = &highest
 	default:
 		return nil, fmt.Errorf("it is not known how a %s is written", t)
 	}

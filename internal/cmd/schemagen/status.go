@@ -11,7 +11,8 @@ import (
 
 // listStatusFields writes the fields of the status, as a nested list.
 func listStatusFields(w io.Writer, root string) error {
-	c, status := newComments(root, "`"), reflect.TypeFor[admin.Status]()
+	c := newComments(root, "`")
+	status := reflect.TypeFor[admin.Status]()
 	c.name = jsonName
 	if err := c.load(status); err != nil {
 		return err
@@ -26,7 +27,8 @@ func listFields(w io.Writer, c *comments, t reflect.Type, indent string) {
 	var plain []string
 	var items strings.Builder
 	for f := range t.Fields() {
-		name, inner := jsonName(f), f.Type
+		name := jsonName(f)
+		inner := f.Type
 		if inner.Kind() == reflect.Slice {
 			name += "[]"
 		}

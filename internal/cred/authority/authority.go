@@ -94,7 +94,8 @@ func Generated(name pkix.Name) bool { return strings.HasPrefix(name.CommonName, 
 
 // Load reads the CA in a directory. The error is [ErrNoKey] if its key is not there.
 func Load(dir string) (*Authority, error) {
-	certFile, keyFile := filepath.Join(dir, CertFile), filepath.Join(dir, KeyFile)
+	certFile := filepath.Join(dir, CertFile)
+	keyFile := filepath.Join(dir, KeyFile)
 	if _, err := os.Stat(keyFile); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: there is no %s", ErrNoKey, keyFile)
 	}
@@ -166,7 +167,8 @@ func (a *Authority) Client(commonName string, lifetime time.Duration) (Pair, err
 func (a *Authority) Renew(old *x509.Certificate, lifetime time.Duration) ([]byte, error) {
 	role := *old
 	if !a.Issued(old) {
-		role.URIs, role.ExtKeyUsage = nil, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+		role.URIs = nil
+		role.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	}
 	return a.sign(&role, old.PublicKey, lifetime)
 }

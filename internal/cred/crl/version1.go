@@ -16,7 +16,8 @@ func parseList(der []byte) (*x509.RevocationList, error) {
 	if !isVersion1 {
 		return x509.ParseRevocationList(der)
 	}
-	signed, version2 := list.Signed.FullBytes, []byte{asn1.TagInteger, 1, 1}
+	signed := list.Signed.FullBytes
+	version2 := []byte{asn1.TagInteger, 1, 1}
 	list.Signed.FullBytes, list.Signed.Bytes = nil, slices.Concat(version2, list.Signed.Bytes)
 	der, err = asn1.Marshal(list)
 	if err != nil {

@@ -21,7 +21,8 @@ const startupWait = 2 * time.Second
 // sameServer implements [forward.ComparisonHooks.SameServer]. Routes through peers may lead to one server. So
 // do all addresses of a cluster that lists a single server, unless the user has named another.
 func (c *Cluster) sameServer(a, b string) bool {
-	m, n := c.member(a), c.member(b)
+	m := c.member(a)
+	n := c.member(b)
 	return m != nil && n != nil &&
 		(m.key == n.key || len(c.discovery.found.load().all()) == 1 && !m.configured() && !n.configured())
 }

@@ -132,7 +132,9 @@ func (c *Cluster) onMismatch(id string) {
 // or if the outage has lasted too long.
 func (c *Cluster) explainOutage(now time.Time) (why string, wait, retry bool) {
 	servers := c.activeServers()
-	misconfigured, unprobed, everReady := true, false, c.everReady.Load()
+	misconfigured := true
+	unprobed := false
+	everReady := c.everReady.Load()
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
 		everReady = everReady || s.State == health.Ready // onTransition may not have run yet

@@ -61,11 +61,13 @@ func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := d.endpoint
-	if d.endpoint = e; before.Origin == e.Origin {
+	d.endpoint = e
+	if before.Origin == e.Origin {
 		return false
 	}
 	if !d.cluster.usage.followsKubeconfig {
-		primary, list := upstream.HostPort(e.URL), d.found.load()
+		primary := upstream.HostPort(e.URL)
+		list := d.found.load()
 		if primary != upstream.HostPort(before.URL) {
 			list.primaryListed = slices.Contains(list.addresses, primary)
 			d.found.store(list)
@@ -86,13 +88,15 @@ func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 // run looks up the API servers periodically while discovery is enabled, until ctx ends. A failed lookup
 // removes no server, and is retried with exponential backoff.
 func (d *discovery) run(ctx context.Context) {
-	c, failures := d.cluster, 0
+	c := d.cluster
+	failures := 0
 	for next := time.After(0); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.reconfigured:
-			failures, next = 0, nil
+			failures = 0
+			next = nil
 		case <-next:
 		}
 		settings := c.config.Load().Discovery
@@ -161,7 +165,8 @@ func (d *discovery) lookup(ctx context.Context) error {
 func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, body []byte) error {
 	addresses, err := endpoints.Parse(body)
 	if status != http.StatusOK {
-		addresses, err = nil, fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
+		addresses = nil
+		err = fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
 	}
 	wasForbidden := d.forbidden.Swap(status == http.StatusForbidden)
 	switch {
@@ -179,7 +184,8 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
 func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c, before := d.cluster, d.found.load()
-	next, behind := serverList{addresses: addresses, primaryListed: before.primaryListed}, false
+	next := serverList{addresses: addresses, primaryListed: before.primaryListed}
+	behind := false
 	same := slices.Equal(addresses, before.addresses)
 	misconfigured := func(id string) bool { return c.group.State(id) == health.Misconfigured }
 	// Check an unchanged list again if it has a MISCONFIGURED server: the last check may have timed out.
@@ -198,7 +204,8 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it",
 				zap.Strings("behind", addresses))
 		}
-		if result = endpoints.BehindProxy; len(before.addresses) > 0 {
+		result = endpoints.BehindProxy
+		if len(before.addresses) > 0 {
 			err = d.adopt(e, serverList{})
 		}
 	default:

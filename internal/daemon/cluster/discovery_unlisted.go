@@ -48,7 +48,8 @@ type listHistory struct {
 // advance records a lookup that has returned listed, and returns the unlisted servers to retain.
 func (h *listHistory) advance(before serverList, listed []string, worked func(string) bool, now time.Time) []listChange {
 	isListed := func(address string) bool { return slices.Contains(listed, address) }
-	first, known := len(h.seen) == 0, slices.Concat(h.seen, before.addresses, addressesOf(before.unlisted))
+	first := len(h.seen) == 0
+	known := slices.Concat(h.seen, before.addresses, addressesOf(before.unlisted))
 	h.added = slices.DeleteFunc(h.added, func(c listChange) bool {
 		return !isListed(c.address) || now.Sub(c.at) > replacementWindow
 	})

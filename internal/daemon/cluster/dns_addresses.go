@@ -85,7 +85,8 @@ func (r *resolver) resolve(ctx context.Context, now time.Time) {
 	}
 	defer r.resolving.Store(false)
 	c := r.cluster
-	before, next := r.addresses.load(), make(map[string][]address)
+	before := r.addresses.load()
+	next := make(map[string][]address)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)
 		previous := before[name]

@@ -102,7 +102,8 @@ var connecting = guard.At("first connection")
 func (c *Cluster) Connect(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	result, failure := make(chan error, 1), errors.New("the kubeconfig's server cannot be used")
+	result := make(chan error, 1)
+	failure := errors.New("the kubeconfig's server cannot be used")
 	connecting.Go(func() {
 		if m := c.members.byName.load(); m != nil {
 			failure = m.upstream.Own().Connect(ctx)

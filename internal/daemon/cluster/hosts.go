@@ -102,8 +102,11 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		if len(e.Authority) > 0 {
 			m.tls.ServerName = h.URL.Hostname()
 		}
-		m.advertised, m.listed, m.unlisted = true, h.Listed, h.Leaving
-		members[h.ID], order = m, append(order, h.ID)
+		m.advertised = true
+		m.listed = h.Listed
+		m.unlisted = h.Leaving
+		members[h.ID] = m
+		order = append(order, h.ID)
 	}
 	return order
 }
@@ -111,7 +114,8 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 // onProbe processes the result of a probe that began at the given time. It returns the result, adjusted if
 // the upstream is a host.
 func (f *hostDiscovery) onProbe(m *member, path string, began time.Time, r health.Result) health.Result {
-	c, id := f.cluster, m.upstream.ID
+	c := f.cluster
+	id := m.upstream.ID
 	if m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
 		return r
 	}
@@ -121,7 +125,8 @@ func (f *hostDiscovery) onProbe(m *member, path string, began time.Time, r healt
 		f.upstreams.Revoked(id)
 	case r.Host != nil, passedAuthentication(r):
 		first := r.Host != nil && !f.upstreams.Any()
-		if f.upstreams.Accepted(id, began, r.Host != nil); first {
+		f.upstreams.Accepted(id, began, r.Host != nil)
+		if first {
 			c.groups.RefreshSoon() // until now, the upstreams may have run an earlier release
 		}
 	case r.Kind == health.Certificate && m.advertised:
@@ -174,7 +179,8 @@ func (f *hostDiscovery) recordHostList(m *member, r health.Result, usable bool) 
 func applyHostReport(r health.Result, path string) health.Result {
 	switch problem := r.Host.Problem; {
 	case problem == "", path == "/livez" && problem != hosts.CutOff:
-		r.Kind, r.Err = health.Pass, nil
+		r.Kind = health.Pass
+		r.Err = nil
 	default:
 		r.Kind, r.Err, r.FailedChecks = health.NotReady, errors.New(problem.Describe()), []string{"host"}
 	}
@@ -213,7 +219,8 @@ func (f *hostDiscovery) forget(id string) {
 // run adds and removes hosts as they come and go, until ctx ends. A probe cannot do that itself,
 // because its own upstream may be the one that is removed.
 func (f *hostDiscovery) run(ctx context.Context) {
-	c, serverIsHost := f.cluster, false
+	c := f.cluster
+	serverIsHost := false
 	for sleep(ctx, f.wake, nil) {
 		discovers := c.discovery.enabled() // even without it, hosts end the preference for the primary
 		if changed := discovers && f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
@@ -300,7 +307,8 @@ func (f *hostDiscovery) get(ctx context.Context, path, accept string) (body []by
 
 // Report returns what this host tells its own clients about a cluster, without the list of hosts.
 func (c *Cluster) Report() hosts.Report {
-	r, servers := hosts.Report{Cluster: c.name}, c.activeServers()
+	r := hosts.Report{Cluster: c.name}
+	servers := c.activeServers()
 	r.UID, r.UIDHidden = c.identity.Load().UID()
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })

@@ -63,7 +63,8 @@ func (u *usage) awaitUnused(ctx context.Context) bool {
 		if !sleep(ctx, nil, tick) {
 			return false
 		}
-		if unused += idleCheckInterval; u.used.Swap(false) || u.inUse() {
+		unused += idleCheckInterval
+		if u.used.Swap(false) || u.inUse() {
 			unused = 0
 		}
 	}
@@ -108,7 +109,8 @@ func (u *usage) keepAlive(ctx context.Context) {
 	end := time.Now().Round(0).Add(keepAliveLimit) // wall clock, so that the time of a laptop's suspension counts
 	for failures := 0; u.gate.Closed() && failures < keepAliveFailures && time.Now().Before(end); {
 		again, err := u.keepAliveOnce(ctx)
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		} else {
 			u.cluster.log.Debug("cannot keep a connection open", zap.Error(err))
@@ -155,8 +157,11 @@ func (u *usage) keepAliveOnce(ctx context.Context) (again bool, err error) {
 // sendKeepAlive sends a keep-alive request. If possible that is a discovery request, because all API
 // servers may be replaced during idle mode. Otherwise it is a health check.
 func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease *auth.Lease) (again bool, err error) {
-	c, h := u.cluster, http.Header{}
-	endpoint, discovers, path := c.kubeconfig.Endpoint(), c.discovery.useful(), endpoints.Path
+	c := u.cluster
+	h := http.Header{}
+	endpoint := c.kubeconfig.Endpoint()
+	discovers := c.discovery.useful()
+	path := endpoints.Path
 	if discovers {
 		options := header.Options{DefaultUserAgent: c.route.UserAgent, SchemeHTTP: to.URL.Scheme == "http"}
 		header.Rebuild(h, http.Header{"Accept": {"application/json"}}, lease.Header(), options)

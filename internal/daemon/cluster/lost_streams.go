@@ -45,8 +45,10 @@ func (l *lostStreams) record(result, reason string, gap time.Duration) {
 func (l *lostStreams) report(ctx context.Context) {
 	sleep(ctx, nil, time.After(lossLogInterval))
 	l.mu.Lock()
-	continued, ended := l.continued, l.ended
-	l.continued, l.ended = 0, 0
+	continued := l.continued
+	ended := l.ended
+	l.continued = 0
+	l.ended = 0
 	l.mu.Unlock()
 	text := "watches and followed logs were resumed"
 	if ended > 0 {

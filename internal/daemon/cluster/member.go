@@ -201,7 +201,8 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		m.tls = m.tls.Clone() // routes through peers share the original
 		endpoints.AcceptNodeCertificate(m.tls, m.name, m.nodeVerified.Store)
 	}
-	address, verified := cmp.Or(m.address, m.name), c.verifiedDial(m, m.recordTimeouts(dial))
+	address := cmp.Or(m.address, m.name)
+	verified := c.verifiedDial(m, m.recordTimeouts(dial))
 	evidence := silence.Source(func() silence.Evidence {
 		e := c.group.Evidence(id)
 		e.Resting, e.Woken = c.usage.gate.Closed(), c.usage.justWoken()

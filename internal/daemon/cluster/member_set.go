@@ -38,7 +38,8 @@ func (r *memberSet) all() map[string]*member { return r.byID.load() }
 
 // withByName returns the members and byName, by ID.
 func (r *memberSet) withByName() map[string]*member {
-	all, m := r.all(), r.byName.load()
+	all := r.all()
+	m := r.byName.load()
 	if m != nil && all[m.name] == nil {
 		all = maps.Clone(all)
 		all[m.name] = m
@@ -70,7 +71,8 @@ func (r *memberSet) refresh() error {
 		return err
 	}
 	old := r.withByName()
-	members, targets := make(map[string]*member, len(order)), make([]health.Target, 0, len(order))
+	members := make(map[string]*member, len(order))
+	targets := make([]health.Target, 0, len(order))
 	for _, id := range order {
 		m := wanted[id]
 		target := m.target()
@@ -79,14 +81,16 @@ func (r *memberSet) refresh() error {
 		if m.source == admin.SourceDiscovered || m.relayed() || m.address != "" {
 			target.Initial = health.Down
 		}
-		members[id], targets = m, append(targets, target)
+		members[id] = m
+		targets = append(targets, target)
 		if cancelRemoval := r.removed[id]; cancelRemoval != nil {
 			cancelRemoval()
 			delete(r.removed, id)
 		}
 	}
 	var byName *member
-	identity, addresses := c.identity.Load(), make(map[*verify.Record]verify.Address)
+	identity := c.identity.Load()
+	addresses := make(map[*verify.Record]verify.Address)
 	for id, m := range wanted {
 		addresses[m.record] = m.describe(members[id] != nil)
 		if m.byName() {
@@ -131,7 +135,8 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 	}
 	order = addRelayed(wanted, order, c.router.routes.load())
 	addByName(wanted, endpoint)
-	identity, old := c.identityOf(endpoint), r.withByName()
+	identity := c.identityOf(endpoint)
+	old := r.withByName()
 	for id, m := range wanted {
 		// A verification survives a new client certificate, but not a new URL or route.
 		m.identity, m.record = identity, identity.Record(fmt.Sprintln(id, m.url, m.through))
@@ -142,7 +147,8 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 		if before := old[id]; before != nil && before.record == m.record {
 			m.probing = before.probing // a probe of before may still open a connection that m's probes reuse
 			if before.sameTLS(m) {
-				m.tls, m.memberState = before.tls, before.memberState
+				m.tls = before.tls
+				m.memberState = before.memberState
 				continue
 			}
 		}
@@ -181,7 +187,8 @@ func (r *memberSet) fillPool(order []string) {
 		m := r.all()[s.ID]
 		rank := m.class(s.State, s.Cause)
 		if rank == balancer.Suspect && !m.probed.Load() && !m.byName() {
-			m.assumed, rank = true, balancer.Degraded
+			m.assumed = true
+			rank = balancer.Degraded
 		}
 		members = append(members, balancer.Member[*upstream.Upstream]{
 			ID: s.ID, Value: m.upstream, Class: rank, Preferred: preferPrimary && m.primary(),

@@ -32,7 +32,8 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 	}
 	var via string
 	if peer, relayed := c.router.bestTo(id); peer != "" && s.State == health.Down {
-		via, s = peer, relayed
+		via = peer
+		s = relayed
 	}
 	o = gossip.Observation{State: gossip.State(s.State.String()), Reason: s.Reason, Since: s.Since, Via: via}
 	if b, ok := c.pool.Breaker(s.ID); ok {
@@ -49,7 +50,8 @@ func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gos
 	if seen.Breaker == balancer.BreakerOpen.String() {
 		c.tests.suspect(id, seen.Node)
 	}
-	peer, local := seen.Direct(), c.group.State(id)
+	peer := seen.Direct()
+	local := c.group.State(id)
 	reportedDown := peer == gossip.StateDown && local != health.Down
 	if m := c.member(id); reportedDown && m != nil && m.reportedBy.load() == "" {
 		m.reportedBy.store(seen.Node)

@@ -52,7 +52,8 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	case m.proxy != nil && (r.Kind == health.Refused || r.Kind == health.Unreachable):
 		r.Err = fmt.Errorf("egress proxy %s: %w", m.proxy.Host, r.Err)
 	case r.Kind == health.Local && neterr.Of(r.Err) == neterr.NoLocalAddress && strings.HasPrefix(t.ID, "["):
-		r.Kind, r.Err = health.Unreachable, errors.New("this host has no IPv6 address")
+		r.Kind = health.Unreachable
+		r.Err = errors.New("this host has no IPv6 address")
 	}
 	regular := path != "/livez" && path != "/livez/ping" || path == c.config.Load().HealthCheck.Path
 	r = p.verify(ctx, m, check, verify.Probe{
@@ -61,7 +62,8 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		LastResort: m.retained && c.onlyRetainedLeft(),
 	})
 	if c.usage.causedByIdle(t.ID, r) {
-		r.Kind, r.Err = health.Local, errIdle
+		r.Kind = health.Local
+		r.Err = errIdle
 	} else if regular {
 		p.readVersion(ctx, t, m, r)
 	}
@@ -77,7 +79,8 @@ var processMayHaveEnded = []health.ResultKind{
 // verify completes the identity check that goes with a probe. It returns the probe's result, turned into
 // a failure if the member must not get requests.
 func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, probe verify.Probe) health.Result {
-	c, r := p.cluster, probe.Result
+	c := p.cluster
+	r := probe.Result
 	if slices.Contains(processMayHaveEnded, r.Kind) {
 		m.record.Invalidate(time.Now())
 	}
@@ -106,14 +109,16 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		if r.Host != nil {
 			c.metrics.HostRefused(c.name, admin.HostCluster)
 		}
-		r.Kind, r.Err = health.WrongCluster, err
+		r.Kind = health.WrongCluster
+		r.Err = err
 	case err == nil || r.Kind != health.Pass:
 	case errors.Is(err, verify.ErrAwaitingPrimary), replaced:
 		r.Kind, r.Err = health.Local, err // this says nothing about the address
 	case !c.personal && m.record.LacksOnlyCredential():
 		r.Kind, r.Err = health.Credential, err // it stays in the pool for passthrough listeners
 	default:
-		r.Kind, r.Err = health.Unproved, err
+		r.Kind = health.Unproved
+		r.Err = err
 	}
 	return r
 }

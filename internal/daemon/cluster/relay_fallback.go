@@ -99,7 +99,8 @@ func (r *router) updateRoutes(now time.Time) {
 	for _, m := range c.pool.Status() {
 		load[m.ID] = m
 	}
-	direct, before := r.directRoutes(load), r.routes.load()
+	direct := r.directRoutes(load)
+	before := r.routes.load()
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
@@ -225,7 +226,8 @@ func (r *router) bestTo(server string) (peer string, best health.Status) {
 		s, ok := r.cluster.group.Status(route.id())
 		usable := ok && route.server == server && !route.leaving && s.State < health.Down
 		if usable && (peer == "" || s.State < best.State) {
-			peer, best = route.peer.Name, s
+			peer = route.peer.Name
+			best = s
 		}
 	}
 	return peer, best
@@ -235,7 +237,8 @@ func (r *router) bestTo(server string) (peer string, best health.Status) {
 // through a peer. The cause is then a firewall and not a dead process, so open connections may hang.
 func (r *router) abortRefused(direct []directRoute) {
 	for _, d := range direct {
-		id, refused := d.status.ID, d.status.State == health.Down && d.status.Cause == health.Refused
+		id := d.status.ID
+		refused := d.status.State == health.Down && d.status.Cause == health.Refused
 		if peer, s := r.bestTo(id); peer == "" || s.State != health.Ready {
 			delete(r.aborted, id)
 		} else if refused && !r.aborted[id].Equal(d.status.Since) {

@@ -59,7 +59,8 @@ func addRelayed(members map[string]*member, order []string, routes []relayed) []
 	for _, r := range routes {
 		if direct := members[r.server]; direct != nil && direct.verifiesTLS() {
 			m := *direct
-			m.through, m.leaving = r.peer, m.leaving || r.leaving
+			m.through = r.peer
+			m.leaving = m.leaving || r.leaving
 			members[r.id()], order = &m, append(order, r.id())
 		}
 	}

@@ -9,8 +9,12 @@ import (
 // Fits reports whether a running cluster can change from one configuration to another. A change of
 // the connection or of the credential requires a new Cluster.
 func Fits(now, next config.Cluster) bool {
-	now.Servers, now.Discovery = next.Servers, next.Discovery
-	now.Balancer, now.HealthCheck, now.Streams, now.Hedge = next.Balancer, next.HealthCheck, next.Streams, next.Hedge
+	now.Servers = next.Servers
+	now.Discovery = next.Discovery
+	now.Balancer = next.Balancer
+	now.HealthCheck = next.HealthCheck
+	now.Streams = next.Streams
+	now.Hedge = next.Hedge
 	return now.Equal(next)
 }
 
@@ -40,7 +44,8 @@ func (c *Cluster) Prepare(next config.Cluster) (*Change, error) {
 // and their requests. Removed upstreams get no new requests, and [Hooks.Removed] ends their
 // requests in flight.
 func (ch *Change) Apply() {
-	c, next := ch.cluster, ch.next
+	c := ch.cluster
+	next := ch.next
 	before := c.config.Swap(&next)
 	if before.Balancer != next.Balancer {
 		c.pool.Configure(next.Balancer)

@@ -62,7 +62,8 @@ func (t *serverTests) suspect(id, peer string) {
 	}
 	t.mu.Lock()
 	wasDue, mayBegin := m.test.due, m.test.mayBegin(false)
-	m.test.due, m.test.peer = true, cmp.Or(peer, m.test.peer)
+	m.test.due = true
+	m.test.peer = cmp.Or(peer, m.test.peer)
 	t.mu.Unlock()
 	if !wasDue && mayBegin && len(t.others(m)) > 0 {
 		t.cluster.group.ProbeNow(id)
@@ -93,12 +94,15 @@ func (t *serverTests) onProbe(m *member, passed bool) {
 	possible := passed && len(others) > 0 && breaker != balancer.BreakerOpen
 
 	t.mu.Lock()
-	begin, peer := possible && m.test.mayBegin(halfOpen) && !time.Now().Before(others[0].test.retryAt), m.test.peer
+	begin := possible && m.test.mayBegin(halfOpen) && !time.Now().Before(others[0].test.retryAt)
+	peer := m.test.peer
 	if begin {
-		m.test.running, m.test.began = true, time.Now()
+		m.test.running = true
+		m.test.began = time.Now()
 	}
 	if begin || !passed || breaker != balancer.BreakerClosed { // otherwise it stays due, as until a second server is verified
-		m.test.due, m.test.peer = false, ""
+		m.test.due = false
+		m.test.peer = ""
 	}
 	t.mu.Unlock()
 
@@ -157,7 +161,8 @@ func (t *serverTests) run(ctx context.Context, m, other *member, peer string) {
 }
 
 func (t *serverTests) fail(m, other *member, r testRead, peer string) {
-	c, id := t.cluster, m.upstream.ID
+	c := t.cluster
+	id := m.upstream.ID
 	t.mu.Lock()
 	m.test.failed = true
 	t.mu.Unlock()
@@ -165,7 +170,8 @@ func (t *serverTests) fail(m, other *member, r testRead, peer string) {
 	if peer != "" {
 		cause += "; tested after a report from peer " + peer
 	}
-	if c.pool.OpenBreaker(id, cause); r.late {
+	c.pool.OpenBreaker(id, cause)
+	if r.late {
 		c.moveWaiting(id)
 	}
 }

@@ -44,7 +44,8 @@ func (c *Cluster) onTransition(t health.Transition) {
 	first := m != nil && !m.announced
 	alone := m != nil && len(c.members.all()) == 1
 	if m != nil {
-		m.announced, m.assumed = true, false
+		m.announced = true
+		m.assumed = false
 		m.record.SetDown(t.To == health.Down)
 	}
 	c.members.mu.Unlock()
@@ -223,7 +224,8 @@ func (c *Cluster) abortHTTPRequests(m *member) {
 // logTransition writes one line. The first line about a server omits the
 // previous state, which was only assumed. m may be nil.
 func logTransition(log *zap.Logger, t health.Transition, first bool, m *member) {
-	level, discovered := zap.InfoLevel, m != nil && m.source == admin.SourceDiscovered
+	level := zap.InfoLevel
+	discovered := m != nil && m.source == admin.SourceDiscovered
 	switch {
 	case discovered && t.From == health.Down && t.To != health.Ready && t.To != health.Misconfigured:
 		level = zap.DebugLevel // a discovered address that never worked
@@ -296,7 +298,8 @@ func logTrouble(log *zap.Logger, trouble string) {
 // onBreaker reports a breaker's change. The trials between an opening and a closing are logged only for debugging.
 func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
 	c.metrics.Upstream(c.name, id).Breaker(to.String())
-	level, text := zap.DebugLevel, "the breaker is "+to.String()+", was "+from.String()
+	level := zap.DebugLevel
+	text := "the breaker is " + to.String() + ", was " + from.String()
 	fields := []zap.Field{zap.String("upstream", id), zap.String("was", from.String())}
 	if from == balancer.BreakerClosed {
 		cause := c.pool.BreakerCause(id)

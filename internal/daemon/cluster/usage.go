@@ -57,7 +57,8 @@ func (u *usage) onAttempt(_ context.Context, id string, _ bool) (waited bool) {
 	if !u.attempted.Load() {
 		u.attempted.Store(true)
 	}
-	if u.markUsed(); u.stale.Load() && u.stale.Swap(false) {
+	u.markUsed()
+	if u.stale.Load() && u.stale.Swap(false) {
 		u.cluster.group.ProbeNow(id)
 	}
 	return false
@@ -66,7 +67,8 @@ func (u *usage) onAttempt(_ context.Context, id string, _ bool) (waited bool) {
 // stalledUpstreams implements [health.Options.Waiting], and makes a test due after a long wait. It scans the
 // requests only after a recent attempt or stall, because there may be thousands of streams.
 func (u *usage) stalledUpstreams(longer time.Duration) (ids []string) {
-	c, now := u.cluster, time.Now()
+	c := u.cluster
+	now := time.Now()
 	attempted := u.attempted.Swap(false)
 	if !attempted && u.scanUntil.IsZero() {
 		return nil

@@ -32,7 +32,8 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 	if before != nil && before.origin == e.Origin {
 		return before
 	}
-	id, savedUID := &identity{origin: e.Origin, url: e.URL.String()}, c.cache.loadUID(e.Origin)
+	id := &identity{origin: e.Origin, url: e.URL.String()}
+	savedUID := c.cache.loadUID(e.Origin)
 	if before != nil {
 		id.urlChanged = before.urlChanged || before.url != id.url
 		if !id.urlChanged && savedUID == "" { // only the CA or the egress proxy has changed

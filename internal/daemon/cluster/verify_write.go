@@ -59,7 +59,8 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 	}
 	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())
 	if decision == verify.StartCheck {
-		failure, err := health.IdentityError{}, guard.ErrPanicked
+		failure := health.IdentityError{}
+		err := guard.ErrPanicked
 		checkingForWrite.Go(
 			func() { failure, err = c.checkForWrite(m) },
 			func() { m.record.EndWriteCheck(failure, err, time.Now()) })

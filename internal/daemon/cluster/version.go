@@ -18,9 +18,11 @@ const versionTries = 3
 // readVersion reads a server's version during the probe that makes the server usable, so that the version
 // is known before the first request. It reads the version again whenever the server may have restarted.
 func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r health.Result) {
-	c, passed := p.cluster, r.Kind == health.Pass
+	c := p.cluster
+	passed := r.Kind == health.Pass
 	c.members.mu.Lock()
-	if m.versionRead = m.versionRead && passed && !r.Reconnected; !passed {
+	m.versionRead = m.versionRead && passed && !r.Reconnected
+	if !passed {
 		m.versionFails = 0
 	}
 	due := passed && !m.versionRead && r.Code != http.StatusTooManyRequests
@@ -43,7 +45,9 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 	}
 	c.members.mu.Lock()
 	was := m.version
-	m.version, m.versionRead, m.versionFails = version, true, 0
+	m.version = version
+	m.versionRead = true
+	m.versionFails = 0
 	c.pool.SetVersion(t.ID, apiVersion(version))
 	c.metrics.Upstream(c.name, t.ID).Version(version.Release, apiVersion(version).String())
 	if m.initial && !m.probed.Load() {

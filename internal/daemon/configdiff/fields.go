@@ -11,7 +11,8 @@ import (
 // changedFields returns the YAML names of the fields that differ between two configuration structs. Fields
 // without a YAML name are not compared.
 func changedFields[T any](old, now T) (names []string) {
-	before, after := reflect.ValueOf(old), reflect.ValueOf(now)
+	before := reflect.ValueOf(old)
+	after := reflect.ValueOf(now)
 	for i := range before.NumField() {
 		name, _, _ := strings.Cut(before.Type().Field(i).Tag.Get("yaml"), ",")
 		if name != "" && name != "-" && !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
@@ -27,7 +28,9 @@ func Cluster(old, now config.Cluster) string {
 		rest := slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(known, s) })
 		return strings.Join(rest, ", ")
 	}
-	added, removed, settings := without(now.Servers, old.Servers), without(old.Servers, now.Servers), changedFields(old, now)
+	added := without(now.Servers, old.Servers)
+	removed := without(old.Servers, now.Servers)
+	settings := changedFields(old, now)
 	if added != "" || removed != "" {
 		settings = slices.DeleteFunc(settings, func(name string) bool { return name == "servers" })
 	}

@@ -65,12 +65,14 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 	if slices.Equal(p.ConfigDiffersIn, []string{caSection}) {
 		return text + ": the hosts trust different certificates. After kuberelay renew --new-authority, each other host needs a bundle (docs/hosts.md)"
 	}
-	host, at := p.Name, p.ConfigChangedAt
+	host := p.Name
+	at := p.ConfigChangedAt
 	switch own := s.Config.ChangedAt; {
 	case own.IsZero() || at.IsZero() || own.Equal(at):
 		return text
 	case own.After(at):
-		host, at = s.Node+" (this host)", own
+		host = s.Node + " (this host)"
+		at = own
 	}
 	return text + "; " + host + " changed last, " + duration.HumanDuration(max(now.Sub(at), 0)) + " ago"
 }

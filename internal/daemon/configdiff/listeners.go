@@ -61,7 +61,8 @@ func describeUncovered(all, others []anonymousAccess, may string) (sentences []s
 
 // listenerPermissions describes the access that was added and removed on listeners without authentication.
 func listenerPermissions(old, now *config.Configuration) (more, less []string) {
-	before, after := anonymousAccessOf(old), anonymousAccessOf(now)
+	before := anonymousAccessOf(old)
+	after := anonymousAccessOf(now)
 	more = describeUncovered(after, before, mayNow)
 	for _, o := range after {
 		i := slices.IndexFunc(before, o.covers)

@@ -36,7 +36,8 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 	for i := range now.Clients {
 		c := &now.Clients[i]
 		before := clients[c.Name]
-		if delete(clients, c.Name); before == nil {
+		delete(clients, c.Name)
+		if before == nil {
 			before = &config.Client{}
 		}
 		compare(c.Name, before, c)
@@ -121,9 +122,11 @@ func grantKey(g *config.Grant) string {
 
 // grant says what has changed in a grant.
 func (of *comparison) grant(before, after *config.Grant) (changes []string) {
-	at, whom := "at cluster "+after.Cluster, ""
+	at := "at cluster " + after.Cluster
+	whom := ""
 	if after.OnRequest != nil {
-		at, whom = "on request "+at, " when using policy "+after.Policy+" on request"
+		at = "on request " + at
+		whom = " when using policy " + after.Policy + " on request"
 		if !reflect.DeepEqual(before.OnRequest, after.OnRequest) {
 			changes = append(changes, fmt.Sprintf("may request policy %s at cluster %s on other terms: %s",
 				after.Policy, after.Cluster, termsText(after.OnRequest)))
@@ -190,7 +193,8 @@ func (of *comparison) policies(before, after string) (all []difference) {
 	if known, found := of.known[key]; found {
 		return known
 	}
-	b, a := of.before[before], of.after[after]
+	b := of.before[before]
+	a := of.after[after]
 	add := func(may string, permissions []policy.Right, by string) {
 		for _, r := range permissions {
 			all = append(all, difference{may + r.What, fmt.Sprintf("(rules[%d] of policy %s)", r.Rule, by)})

@@ -14,7 +14,8 @@ const AboutRecordings = "earlier recordings "
 
 // earlierRecordings says what a reload does to the recordings that exist.
 func earlierRecordings(before, after *config.Configuration) (sentences []string) {
-	old, now := before.Recording, after.Recording
+	old := before.Recording
+	now := after.Recording
 	say := func(format string, args ...any) {
 		sentences = append(sentences, AboutRecordings+fmt.Sprintf(format, args...))
 	}

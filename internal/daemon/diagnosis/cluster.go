@@ -43,12 +43,16 @@ func (r *report) cluster(c admin.ClusterStatus) {
 // upstream adds the problem of an API server, if it has one.
 func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	var facts []string
-	severity, remedy := Notice, "see that server's log, and compare its flags and files with those of the others"
+	severity := Notice
+	remedy := "see that server's log, and compare its flags and files with those of the others"
 	switch {
 	case u.Reason == verify.ErrAwaitingPrimary.Error():
-		severity, remedy, facts = Warning, "check the kubeconfig's server", []string{"is " + u.Reason}
+		severity = Warning
+		remedy = "check the kubeconfig's server"
+		facts = []string{"is " + u.Reason}
 	case u.State != "READY":
-		severity, remedy = Warning, "check that server: kuberelay keeps probing it"
+		severity = Warning
+		remedy = "check that server: kuberelay keeps probing it"
 		facts = []string{strings.TrimSuffix("is "+u.State+": "+u.Reason, ": ")}
 	case u.Failing != nil:
 		facts = []string{fmt.Sprintf("returned %d for %s, which another server served", u.Failing.Code, u.Failing.Kind)}
@@ -65,7 +69,8 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		remedy = "if they fail only there, drain it; the older version drops fields that it does not know"
 	}
 	if facts == nil && u.Draining {
-		remedy, facts = "after its maintenance, undrain it", []string{"is drained"}
+		remedy = "after its maintenance, undrain it"
+		facts = []string{"is drained"}
 	}
 	if facts != nil {
 		r.add(severity, "upstreams", remedy, "API server %s of cluster %s %s", u.ID, c.Name, strings.Join(facts, "; "))

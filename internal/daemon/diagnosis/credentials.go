@@ -32,7 +32,8 @@ func (r *report) credentials(s admin.Status) {
 		r.add(Warning, "expiry", renew, "a certificate or token of client %s is due for renewal (%d in total)", s.Expiring[0].Client, n)
 	}
 	for _, i := range s.Issuers {
-		refused, effect := r.now.After(i.ExpiresAt), "are refused"
+		refused := r.now.After(i.ExpiresAt)
+		effect := "are refused"
 		if !refused {
 			effect = "will be refused in " + r.distance(i.ExpiresAt)
 		}

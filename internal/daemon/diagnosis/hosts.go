@@ -22,16 +22,20 @@ func HasUndrainedPeer(s admin.Status) bool {
 
 // drains adds each drained host, because it is easy to forget to undrain one.
 func (r *report) drains(s admin.Status) {
-	if r.of = "this host"; !s.DrainedSince.IsZero() {
-		severity, effect := Warning, "so proxies and load balancers avoid it"
+	r.of = "this host"
+	if !s.DrainedSince.IsZero() {
+		severity := Warning
+		effect := "so proxies and load balancers avoid it"
 		if !HasUndrainedPeer(s) {
-			severity, effect = Error, "and no undrained host is left for load balancers"
+			severity = Error
+			effect = "and no undrained host is left for load balancers"
 		}
 		r.add(severity, "drained", "after its maintenance, run kuberelay hosts undrain",
 			"this host was drained %s ago, %s", r.distance(s.DrainedSince), effect)
 	}
 	for _, p := range s.Peers {
-		if r.of = "peer " + p.Name; isLivePeer(p) && p.Drained {
+		r.of = "peer " + p.Name
+		if isLivePeer(p) && p.Drained {
 			r.add(Notice, "drained", "after its maintenance, undrain it there", "peer %s is drained", p.Name)
 		}
 	}
@@ -42,7 +46,8 @@ var possiblyIntended = []gossip.Cause{gossip.CauseLeft, gossip.CauseClosedPort, 
 
 // gossip adds the problems between this host and its peers.
 func (r *report) gossip(s admin.Status) {
-	if r.of = "gossip"; s.GossipError != "" {
+	r.of = "gossip"
+	if s.GossipError != "" {
 		r.fail(Warning, "gossip", cmp.Or(s.GossipRemedy, SeeLog),
 			"gossip is not running, so this host does not learn of revocations: %s", s.GossipError)
 		return // no peer can be reached, whatever its own state is
@@ -64,7 +69,8 @@ func (r *report) gossip(s admin.Status) {
 		absent := slices.ContainsFunc(s.AbsentPeers, func(a admin.AbsentPeer) bool { return a.Name == p.Name })
 		r.peer(s, p, !p.Self && p.State != admin.PeerRemoved && (absent || p.State == admin.PeerLeft))
 	}
-	if r.of = "peers"; s.Isolated {
+	r.of = "peers"
+	if s.Isolated {
 		r.fail(Notice, "isolation", checkNetwork, "this host seems cut off: %s", s.IsolatedReason)
 	}
 }
@@ -118,8 +124,11 @@ func OfMembers(peers []admin.PeerStatus) []Problem {
 
 // member adds the problems with a host's membership, name, clock and keys.
 func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
-	removal, severity, conflict := r.add, Notice, r.fail
-	if r.of = "peer " + p.Name; p.Self {
+	removal := r.add
+	severity := Notice
+	conflict := r.fail
+	r.of = "peer " + p.Name
+	if p.Self {
 		r.of, removal, severity = "gossip", r.fail, Warning // a removed host is not ready
 	} else if gone {
 		conflict = r.add

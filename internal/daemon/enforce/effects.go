@@ -97,7 +97,8 @@ func callers(a *admission.Access) (names []string) {
 func (e *Enforcer) atUpstream(c *cluster.Cluster, upstream string) (moved, open int) {
 	for _, id := range c.Named(upstream) {
 		end, stay := e.o.Registry.Count(flight.AtUpstream(c.Route(), id), flight.Drain(ErrDrained))
-		moved, open = moved+end, open+stay
+		moved = moved + end
+		open = open + stay
 	}
 	return moved, open
 }

@@ -132,11 +132,13 @@ func (e *Enforcer) apply() {
 			e.applyDrain(c)
 			continue
 		}
-		if revoked = append(revoked, c); c.On {
+		revoked = append(revoked, c)
+		if c.On {
 			e.Grants.EndRevoked(c.Client)
 		}
 	}
-	granted, next := e.Grants.Refresh(), *e.o.Access.Load()
+	granted := e.Grants.Refresh()
+	next := *e.o.Access.Load()
 	if len(revoked) == 0 && maps.Equal(granted, next.Granted) {
 		return
 	}

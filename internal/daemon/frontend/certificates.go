@@ -149,7 +149,8 @@ func (c *Certificates) refresh() (changed bool, err error) {
 
 // same reports whether the files had the same content.
 func (s *tlsState) same(other *tlsState) bool {
-	mine, theirs := &s.config.Certificates[0], &other.config.Certificates[0]
+	mine := &s.config.Certificates[0]
+	theirs := &other.config.Certificates[0]
 	return s.caDigest == other.caDigest && slices.EqualFunc(mine.Certificate, theirs.Certificate, bytes.Equal)
 }
 

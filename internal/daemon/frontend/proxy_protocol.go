@@ -121,7 +121,9 @@ type singleConnListener struct {
 
 // Accept implements [net.Listener].
 func (a *singleConnListener) Accept() (c net.Conn, err error) {
-	if c, a.conn = a.conn, nil; c == nil {
+	c = a.conn
+	a.conn = nil
+	if c == nil {
 		err = net.ErrClosed
 	}
 	return c, err

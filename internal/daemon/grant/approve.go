@@ -74,7 +74,9 @@ func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Appr
 		return fmt.Errorf("request %s is already approved: %s has %s until %s",
 			g.ID, g.Client, g.Policy, g.Until.UTC().Format(time.RFC3339))
 	}
-	eligible, aliases, name := s.approversOf(g), s.Aliases(), by.recordedName(needs)
+	eligible := s.approversOf(g)
+	aliases := s.Aliases()
+	name := by.recordedName(needs)
 	if err := eligible.check(by, g); err != nil {
 		return err
 	}
@@ -148,7 +150,8 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission
 // byID returns the pending or active grant that has the ID. A request that has lapsed since the
 // last [Service.Refresh] is not found.
 func (s *Service) byID(id string) (*Grant, error) {
-	missing, now := &admin.NotFoundError{Kind: "request", Name: id}, time.Now()
+	missing := &admin.NotFoundError{Kind: "request", Name: id}
+	now := time.Now()
 	for _, g := range s.all() {
 		if !now.Before(g.Until) {
 			continue

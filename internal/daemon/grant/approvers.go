@@ -44,7 +44,8 @@ func (a Approver) String() string {
 // the number of required approvals; the name is shortened so that this many names fit into a gossip
 // message.
 func (a Approver) recordedName(needs int) string {
-	name, room := a.String(), maxOperator
+	name := a.String()
+	room := maxOperator
 	if a.client != "" {
 		room = (wire.MaxApprovedBy+1)/max(1, needs) - 1
 	}

@@ -29,7 +29,8 @@ type ledger struct {
 // configuration does not permit are omitted.
 func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Grant) {
 	ends := make(map[string]time.Duration)
-	l.over, l.early = nil, false
+	l.over = nil
+	l.early = false
 	for _, i := range s.Grants() {
 		g, terms, ok := offered.resolve(i)
 		if !ok {

@@ -109,7 +109,8 @@ func (g Grant) intent() gossip.Intent {
 func fromIntent(i gossip.Intent, name decision.GrantName) Grant {
 	g := Grant{ID: i.Request, GrantName: name, State: Active, Reason: i.Reason, Since: i.At, Until: i.Until, By: i.By}
 	if i.Wanted != 0 {
-		g.State, g.Wanted = Pending, i.Wanted
+		g.State = Pending
+		g.Wanted = i.Wanted
 	}
 	if i.ApprovedBy != "" {
 		g.ApprovedBy = strings.Split(i.ApprovedBy, ",")

@@ -106,7 +106,8 @@ func choose(offered []terms, cluster, policy string) (t terms, err error) {
 func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r admission.GrantRequest) (next Grant, err error) {
 	wanted := min(defaultDuration, terms.MaxFor)
 	if r.For != "" {
-		switch wanted, err = time.ParseDuration(r.For); {
+		wanted, err = time.ParseDuration(r.For)
+		switch {
 		case err != nil || wanted < time.Second:
 			return next, badRequest("for: %.40q: want a duration of at most %s, such as 30m",
 				r.For, message.Duration(terms.MaxFor))

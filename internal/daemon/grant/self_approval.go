@@ -22,7 +22,8 @@ func (all approvers) check(a Approver, g *Grant) error {
 		return &admin.InvalidError{Err: fmt.Errorf("%s may not approve request %s: the approvers of policy %s for %s are %s",
 			a, g.ID, g.Policy, g.Client, strings.Join(slices.Sorted(maps.Keys(all.listed)), ", "))}
 	}
-	if a.Known = known; all.directory.MayBe(a.Operator, g.Client) {
+	a.Known = known
+	if all.directory.MayBe(a.Operator, g.Client) {
 		return &admin.InvalidError{Err: fmt.Errorf("request %s of %s is your own, %s: another approver has to approve it",
 			g.ID, g.Client, a)}
 	}

@@ -90,7 +90,8 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
 	before := *s.current.Swap(&next)
 	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
-	holders, active := make([]string, 0, len(next)), make(map[admission.GrantName]admission.Granted)
+	holders := make([]string, 0, len(next))
+	active := make(map[admission.GrantName]admission.Granted)
 	for _, g := range next {
 		holders = append(holders, g.Client)
 		if g.State == Active {

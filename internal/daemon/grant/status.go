@@ -25,11 +25,14 @@ func (s *Service) clientView(client string, t terms) admission.GrantState {
 	switch g := s.find(func(g Grant) bool { return g.GrantName == name }); {
 	case g == nil:
 		last := s.refusals.last(func(r refusal) bool { return r.name == name })
-		view.Denied, view.DeniedReason = last.request, last.reason
+		view.Denied = last.request
+		view.DeniedReason = last.reason
 	case g.State == Pending:
 		view.Request, view.ApprovedBy, view.For = g.ID, g.ApprovedBy, message.Duration(g.Wanted)
 	default:
-		view.Request, view.ApprovedBy, view.Until = g.ID, g.ApprovedBy, g.Until
+		view.Request = g.ID
+		view.ApprovedBy = g.ApprovedBy
+		view.Until = g.Until
 	}
 	return view
 }

@@ -25,13 +25,15 @@ func Recordings(log *audit.Log, n recording.Notice) {
 		},
 	}
 	if s := n.Closed; s != nil {
-		e.AuditID, e.Verb = s.ID, "close"
+		e.AuditID = s.ID
+		e.Verb = "close"
 		e.Annotations = append(e.Annotations,
 			audit.Annotation{Key: recording.AnnotationFile, Value: s.File()},
 			audit.Annotation{Key: recording.AnnotationHash, Value: s.SHA256},
 			audit.Annotation{Key: recording.AnnotationFailure, Value: s.Failure})
 	} else {
-		e.AuditID, e.Verb = uuid.NewString(), "remove"
+		e.AuditID = uuid.NewString()
+		e.Verb = "remove"
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationRemoved, Value: strconv.Itoa(n.Removed)})
 	}
 	_ = log.Write(&e) // Write counts and logs its own error

@@ -63,7 +63,8 @@ func (d *decisions) Exchange() error {
 	var problems []error
 	for _, i := range d.toSend(pending, time.Now()) {
 		if _, err := d.gossip.Intend(i); err != nil {
-			unsent, problems = append(unsent, i), append(problems, err)
+			unsent = append(unsent, i)
+			problems = append(problems, err)
 		}
 	}
 	d.settle(unsent)
@@ -106,7 +107,8 @@ func (d *decisions) Follow() {
 }
 
 func (d *decisions) settle(pending []gossip.Intent) {
-	decided, k := d.gossip.Export(), &d.configured().Known
+	decided := d.gossip.Export()
+	k := &d.configured().Known
 	if named := d.store.Snapshot().NameRevocations(decided, k, time.Now()); len(named) > 0 {
 		if err := d.gossip.Import(named); err != nil {
 			d.log.Warn("cannot send the names of some revoked clients to peers", zap.Error(err))

@@ -41,7 +41,8 @@ func (o *observations) Observe(key string) {
 	found := false
 	for _, p := range o.known.Load().upstreams[key] {
 		if seen, ok := p.cluster.Observation(p.id); ok && (!found || worse(seen, worst)) {
-			worst, found = seen, true
+			worst = seen
+			found = true
 		}
 	}
 	if !found {

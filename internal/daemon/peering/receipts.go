@@ -45,7 +45,8 @@ func (d *decisions) follow() {
 	queued := len(d.unconfirmed) // decisions that arrive later may be missed by this call
 	d.decided()
 	for range queued {
-		i, now := <-d.unconfirmed, time.Now()
+		i := <-d.unconfirmed
+		now := time.Now()
 		select {
 		case d.applied <- confirmation{i, d.receipt(i, now), now}:
 		default:
@@ -86,7 +87,9 @@ func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 		targets := d.configured().Targets(i)
 		for _, target := range targets {
 			e := d.effect(target)
-			r.Ended, r.Open, r.Used = r.Ended+e.Ended, r.Open+e.Open, r.Used || e.Used
+			r.Ended = r.Ended + e.Ended
+			r.Open = r.Open + e.Open
+			r.Used = r.Used || e.Used
 			r.Similar = e.Similar // a revocation has one target
 		}
 		r.Unknown = len(targets) == 0

@@ -94,6 +94,7 @@ func (m *Mesh) compareConfigurations(peers []admin.PeerStatus) {
 	own := m.gossip.ConfigurationOf(m.Name())
 	for i := range peers {
 		theirs := m.gossip.ConfigurationOf(peers[i].Name)
-		peers[i].ConfigDiffersIn, peers[i].ConfigChangedAt = own.Differing(theirs), theirs.Changed
+		peers[i].ConfigDiffersIn = own.Differing(theirs)
+		peers[i].ConfigChangedAt = theirs.Changed
 	}
 }

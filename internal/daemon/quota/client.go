@@ -61,7 +61,8 @@ func (c *client) settle(round int) (end int) {
 		h.requests = 0
 		c.peers[name] = h
 	}
-	allowed, all := c.own.Limits.MaxWatches, c.own.Watches+e.Watches
+	allowed := c.own.Limits.MaxWatches
+	all := c.own.Watches + e.Watches
 	tolerated := allowed
 	if round < c.strictUntil {
 		// Tolerate 5% more, because several hosts can fill the last free slots at the same time. Ending
@@ -76,7 +77,8 @@ func (c *client) settle(round int) (end int) {
 	case c.excessFor == excessRounds:
 		// Each host ends its share of the excess, and then waits for the other hosts' new counts.
 		end = int(math.Ceil(float64(all-allowed) * float64(c.own.Watches) / float64(all)))
-		c.excessFor, c.strictUntil = 0, round+strictRounds
+		c.excessFor = 0
+		c.strictUntil = round + strictRounds
 	case round >= c.strictUntil:
 		e.Watches = 0
 	case c.own.Refused:

@@ -53,7 +53,10 @@ func merge(all, more gossip.Moves) gossip.Moves {
 func (m *Moves) take() (own, heard gossip.Moves) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	own, heard, m.own, m.heard = m.own, m.heard, nil, nil
+	own = m.own
+	heard = m.heard
+	m.own = nil
+	m.heard = nil
 	return own, heard
 }
 

@@ -98,7 +98,8 @@ func (r *rounds) next() {
 // refresh reads all limiters, and returns the clients by their IDs.
 func (r *rounds) refresh() map[string]*client {
 	limiters := r.options.Limiters()
-	byName, byID := make(map[string]*client, len(limiters)), make(map[string]*client, len(limiters))
+	byName := make(map[string]*client, len(limiters))
+	byID := make(map[string]*client, len(limiters))
 	for name, l := range limiters {
 		c := r.clients[name]
 		if c == nil || c.limiter != l {
@@ -106,7 +107,8 @@ func (r *rounds) refresh() map[string]*client {
 		}
 		c.own = l.Report()
 		c.unsent += c.own.Requests
-		byName[name], byID[c.id] = c, c
+		byName[name] = c
+		byID[c.id] = c
 	}
 	r.clients = byName
 	return byID

@@ -65,7 +65,8 @@ const lookupTimeout = 500 * time.Millisecond
 // matchable returns an error if the configuration shows that no caller or approver can have the name. A
 // name that is already revoked always passes, so that its end time can be changed.
 func (s *Service) matchable(ctx context.Context, name string) error {
-	known, access := s.o.Aliases(), s.o.Access.Load()
+	known := s.o.Aliases()
+	access := s.o.Access.Load()
 	d := access.Directory
 	if _, revoked := access.Revoked[name]; revoked {
 		return nil

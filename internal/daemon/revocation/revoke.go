@@ -56,7 +56,8 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 		addEffect(&done, further)
 		err = errors.Join(err, failed)
 	}
-	if done.Also = strings.Join(names[1:], ", "); !o.Lift {
+	done.Also = strings.Join(names[1:], ", ")
+	if !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
 	}
 	if doubt := resolver.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
@@ -82,7 +83,9 @@ func addEffect(done *admin.Revoked, further admin.Revoked) {
 		}
 		more := further.Hosts.Applied[i]
 		h.Ended += more.Ended
-		h.Used, h.Unknown, h.Unsaved = h.Used || more.Used, h.Unknown || more.Unknown, h.Unsaved || more.Unsaved
+		h.Used = h.Used || more.Used
+		h.Unknown = h.Unknown || more.Unknown
+		h.Unsaved = h.Unsaved || more.Unsaved
 		both = append(both, h)
 	}
 	done.Hosts.Applied = both
@@ -117,9 +120,11 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	}
 	done.Cut, done.Hosts = here.Ended, s.enforcer.Peers.Hosts(ctx, gossip.Revoke, gossip.ClientID(done.Client), here)
 	called := here.Used
-	if done.Similar = here.Similar; done.Hosts != nil {
+	done.Similar = here.Similar
+	if done.Hosts != nil {
 		for _, h := range done.Hosts.Applied {
-			called, done.Similar = called || h.Used, cmp.Or(done.Similar, h.Similar)
+			called = called || h.Used
+			done.Similar = cmp.Or(done.Similar, h.Similar)
 		}
 	}
 	done.Unseen = !called && strings.Contains(done.Client, "/") && !identify.IsEvidence(done.Client)

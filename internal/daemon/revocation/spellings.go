@@ -27,7 +27,9 @@ type nameResolver struct {
 }
 
 func (s *Service) newNameResolver(ctx context.Context) *nameResolver {
-	resolver, deadline, known := &nameResolver{Service: s}, time.Now().Add(spellingTimeout), make(map[string][]string)
+	resolver := &nameResolver{Service: s}
+	deadline := time.Now().Add(spellingTimeout)
+	known := make(map[string][]string)
 	resolver.lookUp = func(user string) []string {
 		if _, asked := known[user]; !asked {
 			ctx, cancel := context.WithDeadline(ctx, deadline)
@@ -98,7 +100,8 @@ func (s *nameResolver) unverified(names []string) error {
 // PersonName returns a person's name with its prefix. For a Unix user, it uses the system's spelling. If
 // client is not empty, only that client's people count.
 func (s *Service) PersonName(ctx context.Context, client, person string) (string, error) {
-	resolver, clients := s.newNameResolver(ctx), s.o.Aliases().Clients()
+	resolver := s.newNameResolver(ctx)
+	clients := s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
 		if name := c.Name + "/" + person; (client == "" || client == c.Name) && s.configured(name) == nil {

@@ -26,7 +26,8 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 	if strings.Contains(name, secret.Redacted) {
 		return []string{name}
 	}
-	a, all := s.o.Access.Load(), s.candidatesFor(name, lift)
+	a := s.o.Access.Load()
+	all := s.candidatesFor(name, lift)
 	var names []string
 	if lift {
 		for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
@@ -67,7 +68,8 @@ func (s *Service) covers(revoked []string, name string) bool {
 // candidatesFor returns every client and CLIENT/PERSON that a user name can refer to. With asTyped, it also
 // returns revoked names in the given spelling, even if no caller has that spelling.
 func (s *nameResolver) candidatesFor(user string, asTyped bool) (names []string) {
-	d, clients := s.o.Access.Load().Directory, s.o.Aliases().Clients()
+	d := s.o.Access.Load().Directory
+	clients := s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
 		if c.People == nil {
@@ -84,7 +86,8 @@ func (s *nameResolver) candidatesFor(user string, asTyped bool) (names []string)
 			if d.CheckPerson(c.Name, person) != nil || canName(c, bare) != nil || mistyped && !s.enforcer.HasCalled(name) {
 				continue
 			}
-			if names = append(names, s.person(name)...); asTyped && s.o.Store.IsRevoked(name) {
+			names = append(names, s.person(name)...)
+			if asTyped && s.o.Store.IsRevoked(name) {
 				names = append(names, name)
 			}
 		}

@@ -43,7 +43,9 @@ func (h *History) Run(ctx context.Context, totals func() (requests, failed, fail
 		last = last.Add(passed)
 		r, e, f := totals()
 		h.add(int(passed/interval), r-requests, e-failed, f-failovers)
-		requests, failed, failovers = r, e, f
+		requests = r
+		failed = e
+		failovers = f
 	}
 }
 

@@ -144,10 +144,12 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	case failure.Withheld:
 		c.response.kind = forbidden
 	}
-	r, delay := c.record, failure.RetryAfter
+	r := c.record
+	delay := failure.RetryAfter
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	if r.readFailure = ""; uid == "" && c.response.kind == noResponse {
+	r.readFailure = ""
+	if uid == "" && c.response.kind == noResponse {
 		r.readFailure = failure.Error()
 	}
 	if failure.Unauthenticated {
@@ -164,7 +166,8 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	if awaited && c.response.kind == noResponse {
 		delay = min(delay, readRetryInterval) // the other addresses wait for its second failure
 	}
-	r.nextRead, r.codeAtRead = now.Add(delay), c.probe.Code
+	r.nextRead = now.Add(delay)
+	r.codeAtRead = c.probe.Code
 }
 
 // Effects is what the caller must do after a check.
@@ -181,16 +184,23 @@ type Effects struct {
 // Finish applies the check to the address and the cluster. An error says why the address must not get
 // requests. The effects are valid in either case.
 func (c *Check) Finish(now time.Time) (Effects, error) {
-	r, t := c.record, c.record.tracker
+	r := c.record
+	t := c.record.tracker
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.notify()
-	allowedTestServers, wasPrimary := t.allowsTestServers(), r.primary()
+	allowedTestServers := t.allowsTestServers()
+	wasPrimary := r.primary()
 	r.noteTestServer(c.response)
-	a, oldEpoch, oldUID, wasFailing := r.snapshot(now), t.epoch, t.uid, r.cannotIdentify()
-	c.response.ready, c.response.listedHost = c.probe.Regular && c.probe.Kind == health.Pass, c.probe.ListedHost
+	a := r.snapshot(now)
+	oldEpoch := t.epoch
+	oldUID := t.uid
+	wasFailing := r.cannotIdentify()
+	c.response.ready = c.probe.Regular && c.probe.Kind == health.Pass
+	c.response.listedHost = c.probe.ListedHost
 
-	verified, err := false, c.probe.Mismatch
+	verified := false
+	err := c.probe.Mismatch
 	if err == nil && a.Retained {
 		verified, err = t.evaluateRetained(c.response, a, c.probe.LastResort)
 	} else if err == nil {
@@ -200,7 +210,8 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 		c.markVerified(now)
 	} else {
 		r.expire(now)
-		r.foreign, r.epoch = errors.Is(err, ErrOtherUID) || r.state(now) == Foreign, t.epoch
+		r.foreign = errors.Is(err, ErrOtherUID) || r.state(now) == Foreign
+		r.epoch = t.epoch
 	}
 	c.recordOutcome(err, now)
 
@@ -208,7 +219,8 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	primaryJustFailed := a.Primary && r.cannotIdentify() && !wasFailing || wasPrimary && !a.Primary
 	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified() || t.allowsTestServers() != allowedTestServers
 	if a.namedTestServer && !t.testServers.inUse {
-		e.TestServers, t.testServers.inUse = true, true
+		e.TestServers = true
+		t.testServers.inUse = true
 	}
 	e.NoTestServers = t.testServers.inUse && allowedTestServers && t.testServers.ruledOut
 	if t.uid != "" && t.uid != oldUID {
@@ -216,18 +228,23 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	}
 	// A sole address is never compared with a saved UID, so it only updates one that exists.
 	if t.uid != "" && t.uid != t.savedUID && !t.provisional && (!a.sole || t.savedUID != "") {
-		e.SaveUID, t.savedUID = true, t.uid
+		e.SaveUID = true
+		t.savedUID = t.uid
 	}
 	return e, err
 }
 
 func (c *Check) markVerified(now time.Time) {
-	r, t := c.record, c.record.tracker
+	r := c.record
+	t := c.record.tracker
 	if r.invalidations == c.invalidations && !r.removed() { // otherwise the process that responded may be gone
-		r.verifiedUntil, r.foreign, r.epoch = now.Add(validFor), false, t.epoch
+		r.verifiedUntil = now.Add(validFor)
+		r.foreign = false
+		r.epoch = t.epoch
 	}
 	if c.response.kind == hasUID {
-		t.readWith, t.firstServer = c.response.credential, cmp.Or(t.firstServer, r.address.Server)
+		t.readWith = c.response.credential
+		t.firstServer = cmp.Or(t.firstServer, r.address.Server)
 		t.strictWrites = t.strictWrites || t.firstServer != r.address.Server
 	}
 	t.multiAddress = t.multiAddress || !r.address.Relayed && !r.address.ByName
@@ -235,19 +252,22 @@ func (c *Check) markVerified(now time.Time) {
 
 // recordOutcome stores what later checks and waiting dials need to know about this check.
 func (c *Check) recordOutcome(err error, now time.Time) {
-	r, p := c.record, c.probe
+	r := c.record
+	p := c.probe
 	if c.response.noCredential || c.response.kind != noResponse {
 		r.noCredential = c.response.noCredential
 	}
 	if c.number > r.lastProbe {
-		r.lastProbe, r.lastErr = c.number, err
+		r.lastProbe = c.number
+		r.lastErr = err
 	}
 	if p.Regular && p.Kind != health.Local {
 		startingHost := p.Host != nil && p.Host.Problem == hosts.Unidentified
 		r.failing = p.Mismatch != nil || p.Kind != health.Pass && !startingHost
 	}
 	if c.response.kind != noResponse {
-		r.readsFailSince, r.readsFail = time.Time{}, false
+		r.readsFailSince = time.Time{}
+		r.readsFail = false
 	} else if !c.askedAt.IsZero() {
 		r.readsFailSince = cmp.Or(r.readsFailSince, c.askedAt)
 		r.readsFail = now.Sub(r.readsFailSince) >= primaryGrace

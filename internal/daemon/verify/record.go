@@ -77,7 +77,8 @@ func (r *Record) Invalidate(now time.Time) {
 
 func (r *Record) invalidate(now time.Time) {
 	r.expire(now)
-	r.emptySince, r.nextRead = time.Time{}, time.Time{}
+	r.emptySince = time.Time{}
+	r.nextRead = time.Time{}
 	r.invalidations++
 }
 

@@ -137,7 +137,8 @@ func (t *Tracker) learnUID(resp response, a snapshot) error {
 		t.setUID(resp.uid, t.savedUID == "" || a.primaryPasses) // a primary address that runs may lead to a new cluster
 	case t.hidden && t.uid == "" && (resp.hostReport || a.state == Verified):
 		// The UID can be read at this address, although it is hidden at the others.
-		t.uid, t.provisional = resp.uid, true
+		t.uid = resp.uid
+		t.provisional = true
 	case resp.uid == t.uid && (a.Primary || sameProcess(resp, a)):
 		t.hidden = false // the credential has regained its permission
 	}
@@ -158,7 +159,9 @@ func (t *Tracker) learnHidden(resp response, a snapshot) {
 		t.hidden = true // the credential has lost its permission
 	case a.exempt() && newCredential:
 		// The user has logged in with fewer permissions. Continue as a new process would.
-		t.hidden, t.firstServer, t.strictWrites = t.hidden || resp.ready, "", false
+		t.hidden = t.hidden || resp.ready
+		t.firstServer = ""
+		t.strictWrites = false
 	}
 }
 
@@ -166,7 +169,10 @@ func (t *Tracker) learnHidden(resp response, a snapshot) {
 func (t *Tracker) setUID(uid string, provisional bool) {
 	if !t.identified() || t.uid != uid {
 		t.epoch++
-		t.firstServer, t.strictWrites = "", false
+		t.firstServer = ""
+		t.strictWrites = false
 	}
-	t.uid, t.hidden, t.provisional = uid, uid == "", provisional
+	t.uid = uid
+	t.hidden = uid == ""
+	t.provisional = provisional
 }

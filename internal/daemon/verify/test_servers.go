@@ -41,9 +41,11 @@ func (r *Record) noteTestServer(resp response) {
 	switch {
 	case r.removed():
 	case resp.kind == hasUID, resp.kubernetes, resp.hostReport, resp.noCredential:
-		known.ruledOut, r.testServer = true, false
+		known.ruledOut = true
+		r.testServer = false
 	case resp.kind != noResponse:
-		if r.testServer = resp.generic; r.address.Primary {
+		r.testServer = resp.generic
+		if r.address.Primary {
 			known.primary = resp.generic
 		}
 	}

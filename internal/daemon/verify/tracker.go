@@ -69,7 +69,8 @@ func (t *Tracker) SetAddresses(addresses map[*Record]Address, now time.Time) {
 		if a.Retained && !r.address.Retained {
 			r.invalidate(now)
 		}
-		t.records[r.key], r.address = r, a
+		t.records[r.key] = r
+		r.address = a
 		// A discovered address counts only once it is verified, because it may be unreachable.
 		t.multiAddress = t.multiAddress || a.Configured || a.Primary && !a.ByName
 		if a.Unprobed { // nothing would notice a new process at the address

@@ -47,7 +47,8 @@ func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
 	if remote := nc.RemoteAddr(); remote != nil {
 		c.remote = remote.String()
 	}
-	c.in.conn, c.in.cancel = nc, c.cancel
+	c.in.conn = nc
+	c.in.cancel = c.cancel
 	c.rd.Source, c.writer.c = &c.in, c
 	return c
 }
@@ -86,7 +87,8 @@ func (c *serverConn) open() bool {
 // serveRequest reads a request and calls the handler. It reports whether this goroutine has to serve another
 // one.
 func (c *serverConn) serveRequest() (more bool) {
-	r, w := &c.request, &c.writer
+	r := &c.request
+	w := &c.writer
 	head, err := c.readHeaders()
 	if err == nil {
 		err = parseRequest(c.ctx, r, head)
@@ -100,7 +102,8 @@ func (c *serverConn) serveRequest() (more bool) {
 		return false
 	}
 	c.rd.Shrink()
-	r.RemoteAddr, r.TLS = c.remote, c.tls
+	r.RemoteAddr = c.remote
+	r.TLS = c.tls
 	w.begin(r)
 	if r.ContentLength == 0 {
 		c.in.watchDisconnect()

@@ -42,7 +42,8 @@ type inbound struct {
 // Read must not be called between watchDisconnect and stopWatching.
 func (in *inbound) Read(p []byte) (int, error) {
 	if in.hasAhead && len(p) > 0 {
-		p[0], in.hasAhead = in.ahead[0], false
+		p[0] = in.ahead[0]
+		in.hasAhead = false
 		return 1, nil
 	}
 	return in.conn.Read(p)
@@ -145,7 +146,8 @@ func (in *inbound) readAhead() {
 func (in *inbound) stopWatching() {
 	in.mu.Lock()
 	reading := in.reading
-	in.watching, in.reading = false, nil
+	in.watching = false
+	in.reading = nil
 	if in.timer != nil {
 		in.timer.Stop()
 	}

@@ -79,7 +79,8 @@ func (b *requestBody) Read(p []byte) (int, error) {
 func (b *requestBody) read(p []byte) (n int, err error) {
 	if left := b.left.Load(); left >= 0 {
 		n, err = b.c.rd.Read(p[:min(int64(len(p)), left)])
-		if err = h1wire.UnexpectedEOF(err); b.left.Add(-int64(n)) == 0 {
+		err = h1wire.UnexpectedEOF(err)
+		if b.left.Add(-int64(n)) == 0 {
 			err = io.EOF
 		}
 	} else if n, err = b.chunk.Read(&b.c.rd, p); errors.Is(err, h1wire.ErrMalformed) {

@@ -9,7 +9,8 @@ import (
 // parseRequestFraming decides where the body ends, RFC 9112 §6.
 func parseRequestFraming(r *http.Request) (err error) {
 	h := r.Header
-	codings, lengths := h["Transfer-Encoding"], h["Content-Length"]
+	codings := h["Transfer-Encoding"]
+	lengths := h["Content-Length"]
 	switch {
 	case codings == nil && lengths == nil:
 		return nil
@@ -27,7 +28,8 @@ func parseRequestFraming(r *http.Request) (err error) {
 		return refusal{http.StatusNotImplemented, "unsupported transfer encoding"}
 	}
 	delete(h, "Transfer-Encoding")
-	r.ContentLength, r.TransferEncoding = -1, []string{"chunked"}
+	r.ContentLength = -1
+	r.TransferEncoding = []string{"chunked"}
 	if r.Trailer, err = h1wire.DeclaredTrailer(h); err != nil {
 		return badRequest("malformed Trailer")
 	}

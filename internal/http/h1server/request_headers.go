@@ -43,13 +43,15 @@ const maxEmptyLines = 2
 // readHeaders returns the next request's header block, all of whose lines end in CRLF. It is valid until the
 // next read. An error is a [refusal], or the connection's.
 func (c *serverConn) readHeaders() ([]byte, error) {
-	rd, limit := &c.rd, cmp.Or(c.server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)
+	rd := &c.rd
+	limit := cmp.Or(c.server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)
 	var scan headerScan
 	for skipped := 0; ; {
 		data := rd.Peek()
 		if skipped < maxEmptyLines && bytes.HasPrefix(data, h1wire.CRLF) {
 			rd.Discard(len(h1wire.CRLF))
-			skipped, scan = skipped+1, headerScan{}
+			skipped = skipped + 1
+			scan = headerScan{}
 			continue
 		}
 		end, err := scan.end(data[:min(len(data), limit)])

@@ -54,14 +54,17 @@ type responseState struct {
 
 func (w *responseWriter) begin(r *http.Request) {
 	w.refs.Store(1)
-	w.length, w.head, w.http10 = -1, r.Method == http.MethodHead, r.ProtoMinor == 0
+	w.length = -1
+	w.head = r.Method == http.MethodHead
+	w.http10 = r.ProtoMinor == 0
 	// What follows a CONNECT may be data for the tunnel, and must not be read as a request (RFC 9931 §8).
 	w.last = r.Close || r.Method == http.MethodConnect
 }
 
 // reset forgets a response that was sent.
 func (w *responseWriter) reset() {
-	w.header, w.responseState = clearForReuse(w.header), responseState{}
+	w.header = clearForReuse(w.header)
+	w.responseState = responseState{}
 	w.clearWriteDeadline()
 }
 
@@ -155,7 +158,8 @@ func (w *responseWriter) send(p []byte) error {
 	}
 	if w.pooled != nil {
 		writeBuffers.Put(w.pooled)
-		w.pooled, w.out = nil, nil
+		w.pooled = nil
+		w.out = nil
 	}
 	if w.err != nil {
 		w.c.cancel(nil)

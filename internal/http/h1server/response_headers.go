@@ -42,11 +42,14 @@ func (w *responseWriter) writeHeaders(code int) {
 	if !dated {
 		b = append(time.Now().UTC().AppendFormat(append(b, "Date: "...), http.TimeFormat), h1wire.CRLF...)
 	}
-	w.code, w.out, w.headersEnd = code, b, len(b)
+	w.code = code
+	w.out = b
+	w.headersEnd = len(b)
 }
 
 func (w *responseWriter) appendStatusLine(b []byte, code int) []byte {
-	version, text := "HTTP/1.1 ", http.StatusText(code)
+	version := "HTTP/1.1 "
+	text := http.StatusText(code)
 	if w.http10 {
 		version = "HTTP/1.0 "
 	}
@@ -115,7 +118,8 @@ func (w *responseWriter) endHeaders(whole bool) {
 		b = appendChunkSize(b, held)
 		w.out = append(w.out, h1wire.CRLF...)
 	}
-	w.out, w.headersEnd = slices.Insert(w.out, w.headersEnd, b...), 0
+	w.out = slices.Insert(w.out, w.headersEnd, b...)
+	w.headersEnd = 0
 }
 
 // appendTrailer appends the announced trailers, the fields that have [http.TrailerPrefix], and the end of the

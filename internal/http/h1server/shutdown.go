@@ -32,7 +32,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			over := state == idle
 			switch state {
 			case handshaking:
-				secured[c], over = now, now > shutdownHandshakeWait
+				secured[c] = now
+				over = now > shutdownHandshakeWait
 			case readingHeaders:
 				over = now > secured[c]+shutdownHeaderWait
 			}

@@ -43,7 +43,8 @@ func ParseFieldsInto(h http.Header, s string) (http.Header, error) {
 		}
 		// A capacity of one makes a later append copy, not overwrite.
 		values[0] = value
-		h[name], values = values[:1:1], values[1:]
+		h[name] = values[:1:1]
+		values = values[1:]
 	}
 }
 
@@ -140,11 +141,13 @@ func CutLine(s string) (line, rest string) {
 // Go programs send canonical names, which are not copied.
 func cutName(line string) (name, value string, ok bool) {
 	// wrongCase is 'a' where a canonical name has upper case, and 'A' where it has lower case.
-	canonical, wrongCase := true, byte('a')
+	canonical := true
+	wrongCase := byte('a')
 	for i := range len(line) {
 		c := line[i]
 		if !tokenByte[c] {
-			if name = line[:i]; !canonical {
+			name = line[:i]
+			if !canonical {
 				name = http.CanonicalHeaderKey(name)
 			}
 			return name, line[i+1:], c == ':' && i > 0
@@ -152,7 +155,8 @@ func cutName(line string) (name, value string, ok bool) {
 		if c-wrongCase < 26 {
 			canonical = false
 		}
-		if wrongCase = 'A'; c == '-' {
+		wrongCase = 'A'
+		if c == '-' {
 			wrongCase = 'a'
 		}
 	}

@@ -40,7 +40,8 @@ func (b *Reader) DropBuffer() { b.buf = nil }
 // Fill reads once from the source, growing the buffer when it is full.
 func (b *Reader) Fill() error {
 	if b.r == b.w {
-		b.r, b.w = 0, 0
+		b.r = 0
+		b.w = 0
 	}
 	switch {
 	case b.buf == nil:
@@ -159,5 +160,7 @@ func (b *Reader) Release() {
 	if len(b.buf) == ReadBufferSize {
 		readBuffers.Put((*[ReadBufferSize]byte)(b.buf))
 	}
-	b.buf, b.r, b.w = nil, 0, 0
+	b.buf = nil
+	b.r = 0
+	b.w = 0
 }

@@ -96,7 +96,8 @@ func (b *Body) Await() error {
 	for b.unread.size < enough && b.err == nil {
 		b.changed.Wait()
 	}
-	err, arrived := b.err, b.unread.size >= enough
+	err := b.err
+	arrived := b.unread.size >= enough
 	b.c.unlock()
 	if arrived || err == io.EOF {
 		return nil
@@ -119,7 +120,8 @@ func (b *Body) Ready() bool {
 func (b *Body) OnReady(f func()) {
 	b.c.mu.Lock()
 	defer b.c.unlock()
-	if b.onReady = f; b.ready() {
+	b.onReady = f
+	if b.ready() {
 		b.notify()
 	}
 }

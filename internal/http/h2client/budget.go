@@ -44,7 +44,8 @@ var processBudget = budget{limit: processBytes, byClient: make(map[string]usage)
 func SetMemoryBound(bytes int) (previous int) {
 	processBudget.mu.Lock()
 	defer processBudget.mu.Unlock()
-	previous, processBudget.limit = processBudget.limit, bytes
+	previous = processBudget.limit
+	processBudget.limit = bytes
 	return previous
 }
 
@@ -89,14 +90,16 @@ func (m *budget) charge(b *Body, buffered int) (evictions []func()) {
 	default:
 		m.backlogs[b] = backlog{buffered, w.lastRead}
 	}
-	if m.add(w.client, usage{buffered: buffered - old.bytes}); m.total.buffered <= m.limit {
+	m.add(w.client, usage{buffered: buffered - old.bytes})
+	if m.total.buffered <= m.limit {
 		return nil
 	}
 	for _, victim := range m.evictionOrder() {
 		m.add(victim.body.window.client, usage{buffered: -victim.bytes})
 		m.backlogs[victim.body] = backlog{}
 		// Free a little more than needed, so that the streams are not sorted for each frame.
-		if evictions = append(evictions, victim.body.evict); m.total.buffered <= m.limit-m.limit/32 {
+		evictions = append(evictions, victim.body.evict)
+		if m.total.buffered <= m.limit-m.limit/32 {
 			break
 		}
 	}
@@ -112,7 +115,8 @@ type candidate struct {
 
 // evictionOrder returns the streams whose eviction frees memory, the most expendable first. mu is held.
 func (m *budget) evictionOrder() []candidate {
-	all, now := make([]candidate, 0, len(m.backlogs)), time.Now()
+	all := make([]candidate, 0, len(m.backlogs))
+	now := time.Now()
 	for b, l := range m.backlogs {
 		if l.bytes > 0 {
 			all = append(all, candidate{

@@ -138,7 +138,8 @@ func callAll(funcs []func()) {
 func (c *conn) closeIdle(retire bool) {
 	c.mu.Lock()
 	idle := len(c.streams) == 0
-	c.retired, c.noNewStreams = c.retired || retire, c.noNewStreams || idle
+	c.retired = c.retired || retire
+	c.noNewStreams = c.noNewStreams || idle
 	c.mu.Unlock()
 	if idle {
 		c.closeSocket() // the reader does the rest: the caller may hold a lock
@@ -150,7 +151,8 @@ func (c *conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drained = c.drained || !c.noNewStreams
-	c.noNewStreams, c.retired = true, true
+	c.noNewStreams = true
+	c.retired = true
 }
 
 // resetShort ends the streams of short requests.

@@ -23,15 +23,20 @@ type progress struct {
 
 // noteData counts a DATA frame.
 func (b *Body) noteData(n int) {
-	p, now := &b.progress, b.c.lastFrame
+	p := &b.progress
+	now := b.c.lastFrame
 	switch {
 	case b.short:
 	case now.Sub(p.last) >= Recently:
-		p.bytes, p.period = 0, now
+		p.bytes = 0
+		p.period = now
 	case now.Sub(p.period) >= streamPeriod:
-		p.bytes, p.period = min(max(p.bytes-largeResponse, 0), largeResponse), now
+		p.bytes = min(max(p.bytes-largeResponse, 0), largeResponse)
+		p.period = now
 	}
-	if p.bytes, p.last = p.bytes+int64(n), now; p.bytes > largeResponse {
+	p.bytes = p.bytes + int64(n)
+	p.last = now
+	if p.bytes > largeResponse {
 		b.c.downloads[b.id] = b
 	}
 }

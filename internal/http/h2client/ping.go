@@ -61,7 +61,8 @@ func (c *conn) giveUp() {
 		c.end(ErrUnresponsive)
 		return
 	}
-	c.noNewStreams, c.retired = true, true
+	c.noNewStreams = true
+	c.retired = true
 	c.timer.Reset(left)
 	for _, b := range c.streams {
 		if !b.write && !b.committed.Load() {
@@ -82,7 +83,8 @@ func (c *conn) ping() {
 
 // ensurePing sends a ping unless one is outstanding. mu is held.
 func (c *conn) ensurePing() {
-	if c.wake(); c.pingSent.IsZero() && !c.ended.Load() {
+	c.wake()
+	if c.pingSent.IsZero() && !c.ended.Load() {
 		c.ping()
 	}
 }

@@ -59,6 +59,8 @@ func (q *queue) releaseFirst() {
 	if q.first = c.next; q.first == nil {
 		q.last = nil
 	}
-	c.next, c.from, c.to = nil, 0, 0
+	c.next = nil
+	c.from = 0
+	c.to = 0
 	chunks.Put(c)
 }

@@ -21,7 +21,8 @@ func (c *conn) read() error {
 	in := http2.NewFramer(nil, c.socket) // TLS has a buffer
 	in.SetReuseFrames()
 	in.SetMaxReadFrameSize(frameSize)
-	in.ReadMetaHeaders, in.MaxHeaderListSize = hpack.NewDecoder(tableSize, nil), maxHeaderBytes
+	in.ReadMetaHeaders = hpack.NewDecoder(tableSize, nil)
+	in.MaxHeaderListSize = maxHeaderBytes
 	for {
 		frame, err := in.ReadFrame()
 		if err == nil {
@@ -53,14 +54,18 @@ func (c *conn) receive(frame http2.Frame) (err error) {
 	c.mu.Lock()
 	defer c.unlock()
 	endsWait := !c.timeoutFrom.IsZero() // requests may be waiting for this frame
-	c.lastFrame, c.timeoutFrom, c.waking = time.Now(), time.Time{}, false
+	c.lastFrame = time.Now()
+	c.timeoutFrom = time.Time{}
+	c.waking = false
 	queued := c.out.Len()
 	switch f := frame.(type) {
 	case *http2.SettingsFrame:
 		err = c.settings(f)
 	case *http2.PingFrame:
 		if f.IsAck() {
-			c.pingSent, c.needsAck, endsWait = time.Time{}, false, true
+			c.pingSent = time.Time{}
+			c.needsAck = false
+			endsWait = true
 		} else {
 			_ = c.framer.WritePing(true, f.Data)
 		}
@@ -134,7 +139,8 @@ func (c *conn) settings(f *http2.SettingsFrame) error {
 
 // goAway handles a GOAWAY frame. The streams that the server has accepted continue. mu is held.
 func (c *conn) goAway(accepted uint32) {
-	c.noNewStreams, c.retired = true, true
+	c.noNewStreams = true
+	c.retired = true
 	for id, b := range c.streams {
 		if id > accepted {
 			b.end(ErrRefused)

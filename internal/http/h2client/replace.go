@@ -35,16 +35,19 @@ type ReplaceLimit struct{ last atomic.Pointer[time.Time] }
 // Allow reports whether to replace the connection of a request that was sent at the given time, and has just
 // failed. If so, it counts that replacement.
 func (l *ReplaceLimit) Allow(sent time.Time) bool {
-	now, last := time.Now(), l.last.Load()
+	now := time.Now()
+	last := l.last.Load()
 	due := now.Sub(sent) >= slowFailure && (last == nil || now.Sub(*last) >= replaceInterval)
 	return due && l.last.CompareAndSwap(last, new(now))
 }
 
 // replaceIfSlow is called when a request has ended without a response, or with a 5xx. No lock is held.
 func (b *Body) replaceIfSlow() {
-	c, t := b.c, b.c.t
+	c := b.c
+	t := b.c.t
 	c.mu.Lock()
-	inUse, sent := !c.noNewStreams, b.upload.lastSent
+	inUse := !c.noNewStreams
+	sent := b.upload.lastSent
 	c.mu.Unlock()
 	if !inUse {
 		return
@@ -97,16 +100,19 @@ func (t *Transport) retire(next *conn, replacement bool) {
 func (t *Transport) lingering() (conns []*conn, pinned int) {
 	for _, c := range t.connections() {
 		c.mu.Lock()
-		long, pins := uint32(0), 0
+		long := uint32(0)
+		pins := 0
 		for _, b := range c.streams {
 			if !b.short {
-				if long++; !b.canMove() {
+				long++
+				if !b.canMove() {
 					pins = 1
 				}
 			}
 		}
 		if c.drained && long > 0 && long <= c.maxStreams/2 {
-			conns, pinned = append(conns, c), pinned+pins
+			conns = append(conns, c)
+			pinned = pinned + pins
 		}
 		c.mu.Unlock()
 	}

@@ -130,7 +130,8 @@ func (c *conn) send(r *Request) (*Body, error) {
 	case !c.hasRoom():
 		return nil, errFull
 	}
-	fields, size := r.appendFields(make([]hpack.HeaderField, 0, 16)), uint64(0)
+	fields := r.appendFields(make([]hpack.HeaderField, 0, 16))
+	size := uint64(0)
 	for _, f := range fields {
 		size += uint64(f.Size())
 	}

@@ -133,7 +133,8 @@ func (b *Body) data(f *http2.DataFrame) error {
 // fields handles a header block: a 1xx response, the final response's headers, or its trailers.
 func (b *Body) fields(f *http2.MetaHeadersFrame) error {
 	regular := f.RegularFields()
-	header, values := make(http.Header, len(regular)), make([]string, len(regular))
+	header := make(http.Header, len(regular))
+	values := make([]string, len(regular))
 	for i, field := range regular {
 		b.headerBytes += field.Size()
 		if name := http.CanonicalHeaderKey(field.Name); header[name] == nil {

@@ -67,19 +67,23 @@ func (t *Transport) state(now time.Time, shared bool) (s State) {
 	var replaced *conn
 	t.mu.Lock()
 	conns := t.conns
-	s.DialFailed, s.Changed = t.dialFailed, t.changed
+	s.DialFailed = t.dialFailed
+	s.Changed = t.changed
 	if t.dialing != nil {
-		s.DialBegan, replaced = t.dialing.began, t.dialing.replaces
+		s.DialBegan = t.dialing.began
+		replaced = t.dialing.replaces
 	}
 	t.mu.Unlock()
-	first, open := 0, 0
+	first := 0
+	open := 0
 	if shared {
 		first = max(0, slices.Index(conns, t.preferred.Load()))
 	}
 	for i := range conns {
 		other, downloading := conns[(first+i)%len(conns)].describe(s, now)
 		if other.Liveness == Live && (!shared || !downloading) {
-			s, open = other, 0
+			s = other
+			open = 0
 			break
 		}
 		if other.Liveness != None {
@@ -89,7 +93,8 @@ func (t *Transport) state(now time.Time, shared bool) (s State) {
 			s = other
 		}
 	}
-	if s.Replacing = replaced != nil && replaced == s.Conn.c; s.Liveness == Live {
+	s.Replacing = replaced != nil && replaced == s.Conn.c
+	if s.Liveness == Live {
 		s.Downloading = open
 	}
 	s.LastGoAway = t.LastGoAway() // read last, in case it has just retired a connection
@@ -118,7 +123,11 @@ func (t *Transport) Finishing() (finishing bool) {
 func (c *conn) describe(s State, now time.Time) (_ State, downloading bool) {
 	c.mu.Lock()
 	downloading = c.downloading(now)
-	s.Conn, s.Dialed, s.LastFrame, s.PingSent, s.Busy = Conn{c}, c.dialed, c.lastFrame, c.pingSent, c.short > 0
+	s.Conn = Conn{c}
+	s.Dialed = c.dialed
+	s.LastFrame = c.lastFrame
+	s.PingSent = c.pingSent
+	s.Busy = c.short > 0
 	room, needsAck, idle := c.hasRoom(), c.needsAck, c.waking || c.idleMode && c.timeoutFrom.IsZero()
 	c.mu.Unlock()
 	// Only the wall clock counts a laptop's sleep.

@@ -136,7 +136,8 @@ func (t *Transport) open(ctx context.Context, r *Request) (*Body, error) {
 	t.awaitReplacement(ctx)
 	for ctx.Err() == nil {
 		t.mu.Lock()
-		conns, changed := t.conns, t.changed
+		conns := t.conns
+		changed := t.changed
 		t.mu.Unlock()
 		var responded <-chan struct{}
 		for _, c := range conns {
@@ -223,7 +224,8 @@ func (t *Transport) dialed(d *dial) {
 	if wanted && d.err != nil {
 		t.dialFailed = time.Now()
 	}
-	added, replacement := wanted && d.err == nil && !d.conn.ended.Load(), d.replaces != nil
+	added := wanted && d.err == nil && !d.conn.ended.Load()
+	replacement := d.replaces != nil
 	if added {
 		d.conn.dialed = d.began
 		t.conns = append(slices.Clone(t.conns), d.conn)
@@ -243,7 +245,8 @@ func (t *Transport) await(ctx context.Context, d *dial, r *Request, responded <-
 	defer func() {
 		t.mu.Lock()
 		d.waiting--
-		last, replaced := t.closed && d.waiting == 0, t.dialing != d && d.waiting == 0
+		last := t.closed && d.waiting == 0
+		replaced := t.dialing != d && d.waiting == 0
 		t.mu.Unlock()
 		if replaced {
 			d.cancel()
@@ -312,7 +315,9 @@ func (t *Transport) prune() {
 // which no request waits.
 func (t *Transport) CloseIdle() {
 	t.mu.Lock()
-	conns, closed, d := t.conns, t.closed, t.dialing
+	conns := t.conns
+	closed := t.closed
+	d := t.dialing
 	unwanted := d != nil && d.waiting == 0
 	if unwanted {
 		t.dialing = nil

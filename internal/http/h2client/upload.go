@@ -23,7 +23,8 @@ func grow(window int, by int64) int { return int(min(int64(window)+by, math.MaxI
 // startUpload queues the first frame of a request's body, so that a small body does not queue behind large ones.
 func (b *Body) startUpload(payload []byte) {
 	b.upload = upload{unsent: payload, window: b.c.initialWindow, lastSent: time.Now()}
-	if b.queueData(); len(b.upload.unsent) > 0 {
+	b.queueData()
+	if len(b.upload.unsent) > 0 {
 		b.c.uploads = append(b.c.uploads, b)
 	}
 }
@@ -44,7 +45,9 @@ func (b *Body) queueData() bool {
 		return false
 	}
 	_ = b.c.framer.WriteData(b.id, n == len(u.unsent), u.unsent[:n])
-	u.unsent, u.window, u.lastSent = u.unsent[n:], u.window-n, time.Now()
+	u.unsent = u.unsent[n:]
+	u.window = u.window - n
+	u.lastSent = time.Now()
 	b.c.sendWindow -= n
 	return true
 }
@@ -53,10 +56,12 @@ func (b *Body) queueData() bool {
 func (c *conn) queueUploads() {
 	for blocked := 0; blocked < len(c.uploads) && c.out.Len() < uploadBatch; {
 		b := c.uploads[0]
-		if blocked++; b.queueData() {
+		blocked++
+		if b.queueData() {
 			blocked = 0
 		}
-		if c.uploads = slices.Delete(c.uploads, 0, 1); len(b.upload.unsent) > 0 {
+		c.uploads = slices.Delete(c.uploads, 0, 1)
+		if len(b.upload.unsent) > 0 {
 			c.uploads = append(c.uploads, b)
 		}
 	}

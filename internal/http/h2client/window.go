@@ -51,9 +51,13 @@ type window struct {
 // wanted counts bytes that were just read, and returns the window that suits the reader's speed.
 func (w *window) wanted(now time.Time, read int) int {
 	if age := now.Sub(w.periodStart); age >= 2*period {
-		w.periodStart, w.previous, w.recent = now, 0, 0
+		w.periodStart = now
+		w.previous = 0
+		w.recent = 0
 	} else if age >= period {
-		w.periodStart, w.previous, w.recent = now, w.recent, 0
+		w.periodStart = now
+		w.previous = w.recent
+		w.recent = 0
 	}
 	w.recent += read
 	return periodsAhead * min(max(w.recent, w.previous), largeWindow/periodsAhead)
@@ -71,7 +75,8 @@ func (b *Body) openWindow() {
 func (b *Body) review() {
 	b.c.mu.Lock()
 	defer b.c.unlock()
-	w, now := &b.window, time.Now()
+	w := &b.window
+	now := time.Now()
 	switch wanted := w.wanted(now, 0); {
 	case w.active == nil: // the timer was stopped too late
 	case (b.resp == nil || b.unread.size > 0) && now.Sub(w.lastRead) < stallAfter:
@@ -107,7 +112,8 @@ func (b *Body) arrive(data []byte, length int) error {
 	if length > w.credit {
 		return violation("more data than the stream's window allows")
 	}
-	if w.credit -= length; b.unread.size == 0 {
+	w.credit -= length
+	if b.unread.size == 0 {
 		w.lastRead = b.c.lastFrame
 	}
 	b.unread.write(data)
@@ -122,7 +128,8 @@ func (b *Body) arrive(data []byte, length int) error {
 func (b *Body) consumed(n int) {
 	w := &b.window
 	w.lastRead = time.Now()
-	if b.charge(); b.err != nil {
+	b.charge()
+	if b.err != nil {
 		b.reserveUnread()
 		return
 	}

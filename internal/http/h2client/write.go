@@ -26,7 +26,8 @@ func (c *conn) flush() {
 	if c.writing || c.ended.Load() {
 		return
 	}
-	if c.queueUploads(); c.out.Len() == 0 {
+	c.queueUploads()
+	if c.out.Len() == 0 {
 		return
 	}
 	c.writing = true
@@ -84,7 +85,9 @@ func (c *conn) write() error {
 
 // takeFrames removes and returns all queued frames. The caller holds mu.
 func (c *conn) takeFrames() (frames *[]byte) {
-	frames, c.out.bytes, c.replies = c.out.bytes, nil, 0
+	frames = c.out.bytes
+	c.out.bytes = nil
+	c.replies = 0
 	return frames
 }
 

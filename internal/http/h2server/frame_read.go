@@ -38,7 +38,8 @@ func (c *conn) read(p []byte) (int, error) {
 }
 
 func (c *conn) nextFrame() error {
-	in, h := &c.in, &c.in.header
+	in := &c.in
+	h := &c.in.header
 	if err := c.readFrameHeader(); err != nil {
 		return err
 	}
@@ -63,7 +64,8 @@ func (c *conn) readFrameHeader() error {
 		return err
 	}
 	if !c.identified.fired.Load() {
-		if in.frames++; in.frames > maxUnauthenticatedFrames {
+		in.frames++
+		if in.frames > maxUnauthenticatedFrames {
 			return errFlood
 		}
 	}
@@ -87,7 +89,8 @@ func (c *conn) nextHeaders() error {
 	}
 	id := in.header.stream()
 	block, err := c.readHeaders()
-	if c.headerTimer.Stop(); err != nil {
+	c.headerTimer.Stop()
+	if err != nil {
 		return err
 	}
 	c.requested.fire()

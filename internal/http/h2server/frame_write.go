@@ -87,7 +87,8 @@ func (c *conn) stopWriting() {
 
 // trackSent parses the frame headers in p, which was just sent, to detect GOAWAY and the ends of streams.
 func (c *conn) trackSent(p []byte) {
-	out, h := &c.out, &c.out.header
+	out := &c.out
+	h := &c.out.header
 	for {
 		skipped := min(out.payload, len(p))
 		out.payload -= skipped

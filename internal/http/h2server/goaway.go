@@ -80,7 +80,8 @@ func (c *conn) linger() {
 		// stop a simulated clock.
 		c.in.lock <- struct{}{}
 		_, err := c.Conn.Read(discarded)
-		if <-c.in.lock; err != nil {
+		<-c.in.lock
+		if err != nil {
 			return
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // that net/http accepts, but that cannot be written in HTTP/1.1 or would mean something
 // else there. Source: RFC 9113, sections 8.1.1, 8.2.1 and 8.3.1.
 func normalizeRequest(r *http.Request) error {
-	hosts, lengths := r.Header["Host"], r.Header["Content-Length"]
+	hosts := r.Header["Host"]
+	lengths := r.Header["Content-Length"]
 	if len(lengths) > 1 { // Equal values count as one (RFC 9110 §8.6). Before Go 1.27, net/http keeps them all.
 		lengths = slices.Compact(lengths)
 		r.Header["Content-Length"] = lengths

@@ -27,7 +27,8 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c.addHandlers(1, 0)
 	defer c.addHandlers(-1, c.options.IdleTimeout)
-	a, stream := &responseWriter{ResponseWriter: w, conn: c}, r.Context()
+	a := &responseWriter{ResponseWriter: w, conn: c}
+	stream := r.Context()
 	returned := false
 	serving.Do(func() {
 		defer guard.Aborted()
@@ -103,7 +104,8 @@ func (a *responseWriter) WriteHeader(code int) {
 		a.conn.closing.fire()
 	}
 	delete(h, "Connection")
-	a.begun, a.refusal = code >= http.StatusOK, code >= http.StatusBadRequest
+	a.begun = code >= http.StatusOK
+	a.refusal = code >= http.StatusBadRequest
 	if _, has := h["Content-Length"]; !has && !a.begun {
 		// Only with this field does net/http copy the map of an interim response. Otherwise, if the client
 		// leaves, net/http may still be reading the map when the handler changes it.

@@ -46,7 +46,8 @@ func (q *writeQueue) add(p []byte) bool {
 func (q *writeQueue) take() (taken *bytes.Buffer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	taken, q.bytes = q.bytes, nil
+	taken = q.bytes
+	q.bytes = nil
 	return taken
 }
 

@@ -104,7 +104,8 @@ func (c *Call) run(ctx context.Context) {
 	c.resp, _, err = c.x.run(ctx, &c.request)
 	c.err = nil
 	if err != nil {
-		c.resp, c.err = nil, err
+		c.resp = nil
+		c.err = err
 	}
 }
 

@@ -46,7 +46,10 @@ func (w *waiter) needsNew() bool {
 // endDial ends the request's wait for its dial. result and err apply if c is nil.
 func (w *waiter) endDial(c *conn, result dialState, err *Error) {
 	w.dialing.waiters--
-	w.dialing, w.conn, w.dial, w.err = nil, c, result, err
+	w.dialing = nil
+	w.conn = c
+	w.dial = result
+	w.err = err
 	if c != nil {
 		w.dial = dialSucceeded
 	}
@@ -125,7 +128,9 @@ func (x *exchange) checkout(ctx context.Context, r *Request) (*conn, h2client.Co
 // step completes the input, chooses an action, and applies it to the pool, all under one lock. It returns
 // actionNone if the request would have to wait, but must not.
 func (x *exchange) step(in *choiceInput) (action connAction, c *conn) {
-	t, q, w := x.t, &x.t.queue, &x.waiter
+	t := x.t
+	q := &x.t.queue
+	w := &x.waiter
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w.shareable = w.shareable && x.http2Tries < maxHTTP2Tries
@@ -137,7 +142,8 @@ func (x *exchange) step(in *choiceInput) (action connAction, c *conn) {
 	case action == actionUseHTTP2:
 		return action, nil
 	case action == actionReuse, action == actionUseDialed:
-		if c = w.conn; action == actionReuse {
+		c = w.conn
+		if action == actionReuse {
 			c = t.pop()
 		} else {
 			w.conn = nil
@@ -154,7 +160,9 @@ func (x *exchange) step(in *choiceInput) (action connAction, c *conn) {
 		t.beginDial(w.impatient)
 	}
 	if (action == actionDial || action == actionJoinDial) && w.dialing == nil {
-		w.dialing, w.dial, w.err = q.dials[len(q.dials)-1], dialPending, nil
+		w.dialing = q.dials[len(q.dials)-1]
+		w.dial = dialPending
+		w.err = nil
 		w.dialing.waiters++
 	}
 	return action, nil
@@ -175,7 +183,9 @@ func (t *Transport) poolState(now time.Time, afterFailure bool) poolState {
 		p.idleSince = t.idle[n-1].idleAt
 	}
 	if n := len(q.dials); n > 0 {
-		p.oldestDial, p.newestDial, p.newestImpatient = q.dials[0].began, q.dials[n-1].began, q.dials[n-1].impatient
+		p.oldestDial = q.dials[0].began
+		p.newestDial = q.dials[n-1].began
+		p.newestImpatient = q.dials[n-1].impatient
 	}
 	return p
 }
@@ -207,7 +217,9 @@ func (t *Transport) leave(ctx context.Context, w *waiter) {
 		return
 	}
 	t.mu.Lock()
-	q, d, unused := &t.queue, w.dialing, w.conn
+	q := &t.queue
+	d := w.dialing
+	unused := w.conn
 	q.waiters = slices.DeleteFunc(q.waiters, func(other *waiter) bool { return other == w })
 	if len(t.idle) > 0 {
 		q.wakeFirst()

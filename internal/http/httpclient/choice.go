@@ -120,7 +120,8 @@ func chooseConn(in *choiceInput) connAction {
 
 // preferHTTP2 has the rules that come before the pool.
 func (in *choiceInput) preferHTTP2() connAction {
-	r, h2 := &in.request, &in.http2
+	r := &in.request
+	h2 := &in.http2
 	if !r.http2Write() {
 		alone := !h2.Busy && !r.bulk && in.pool.reads < underLoad
 		if in.http2Usable() && !r.fresh && h2.Downloading == 0 && (alone || in.health.SlowToConnect()) {
@@ -167,7 +168,8 @@ func (in *choiceInput) useBestHTTP2() connAction {
 
 // usePool returns the step that a request would take if there were no HTTP/2.
 func (in *choiceInput) usePool() connAction {
-	r, p := &in.request, &in.pool
+	r := &in.request
+	p := &in.pool
 	progressing := in.within(progressWithin, p.lastReturned) || in.within(progressWithin, p.lastConnected)
 	mayQueue := p.canQueue && !in.mustDial() && r.dial != dialFailed && (progressing || !in.canFailOver())
 	seemsDown := p.lastDialFailed || in.health.Down && !in.within(joinDialWithin, p.lastConnected)
@@ -200,7 +202,9 @@ func (in *choiceInput) usePool() connAction {
 // fallBackToHTTP2 replaces the pool's step if that would delay or fail a request that kubectl could send
 // over its one open connection.
 func (in *choiceInput) fallBackToHTTP2(step connAction) connAction {
-	r, p, h2 := &in.request, &in.pool, &in.http2
+	r := &in.request
+	p := &in.pool
+	h2 := &in.http2
 	if h2.Liveness == h2client.None || step == actionReuse || step == actionUseDialed {
 		return step
 	}
@@ -255,7 +259,8 @@ func (in *choiceInput) http2Responded() bool { return !in.http2.LastFrame.Before
 // idleUsable reports whether the request may take the newest idle connection. HTTP/1.1 has no ping. So a
 // request that would not survive a dead connection relies on the pings of an older HTTP/2 connection.
 func (in *choiceInput) idleUsable() bool {
-	r, used := &in.request, in.pool.idleSince
+	r := &in.request
+	used := in.pool.idleSince
 	switch {
 	case used.IsZero(), r.fresh, in.mustDial():
 		return false

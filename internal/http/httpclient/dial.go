@@ -30,7 +30,8 @@ var connecting = guard.At("connection to an API server")
 func (t *Transport) beginDial(impatient bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &dialing{began: time.Now(), impatient: impatient, cancel: cancel}
-	t.queue.dials, t.queue.lastDial = append(t.queue.dials, d), d.began
+	t.queue.dials = append(t.queue.dials, d)
+	t.queue.lastDial = d.began
 	var c *conn
 	err := &Error{Phase: PhaseDial, Addr: t.o.Address, Err: guard.ErrPanicked}
 	connecting.Go(func() { c, err = t.dial(ctx, impatient) }, func() { t.dialed(d, c, err, ctx.Err() != nil) }, cancel)

@@ -188,7 +188,9 @@ func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgr
 		x.resp.Body = http.NoBody
 		x.finish(true)
 	} else {
-		x.body.x, x.body.how, x.body.left = x, how, x.resp.ContentLength
+		x.body.x = x
+		x.body.how = how
+		x.body.left = x.resp.ContentLength
 		x.resp.Body = &x.body
 	}
 	return &x.resp, nil, nil

@@ -50,7 +50,8 @@ func (t *Transport) dialHTTP2(ctx context.Context) (net.Conn, error) {
 		return nil, t.http2DialError(ctx, PhaseDial, err)
 	}
 	config := t.o.TLS.Clone()
-	config.NextProtos, config.ClientSessionCache = []string{"h2", "http/1.1"}, nil
+	config.NextProtos = []string{"h2", "http/1.1"}
+	config.ClientSessionCache = nil
 	secure := tls.Client(newHTTP2Socket(conn), config)
 	if err := t.o.Evidence.Handshake(ctx, secure, t.o.HandshakeTimeout); err != nil {
 		conn.Close()

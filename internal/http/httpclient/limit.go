@@ -35,7 +35,8 @@ func classifyDial(err *Error) dialState {
 
 // setLimit keeps the number of connections below what it is now. t.mu is held.
 func (t *Transport) setLimit() {
-	t.queue.limit, t.queue.limited = max(1, len(t.conns)-headroom), time.Now()
+	t.queue.limit = max(1, len(t.conns)-headroom)
+	t.queue.limited = time.Now()
 }
 
 // allowed returns how many connections there may be, if the upstream has refused one. The limit

@@ -26,7 +26,8 @@ var ErrMismatched = errors.New("the answer belongs to another request")
 // responses themselves. But last is then true: the connection must not be reused. echoes records that the
 // connection has returned a value.
 func (t *Transport) matchesRequest(r *Request, resp *http.Response, echoes *atomic.Bool) (ok, last bool) {
-	sent, got := r.Header[r.Echo], resp.Header[r.Echo]
+	sent := r.Header[r.Echo]
+	got := resp.Header[r.Echo]
 	switch {
 	case len(sent) == 0:
 		return true, false

@@ -41,7 +41,8 @@ func (t *Transport) countRead(c *conn, counted bool) {
 	if c.counted {
 		t.reads--
 	}
-	if c.counted = counted; counted {
+	c.counted = counted
+	if counted {
 		t.reads++
 	}
 }
@@ -63,7 +64,8 @@ func (t *Transport) put(c *conn, surplus bool) {
 		}
 		at := len(t.idle)
 		if surplus && at > 0 {
-			at, c.idleAt = 0, t.idle[0].idleAt
+			at = 0
+			c.idleAt = t.idle[0].idleAt
 		}
 		t.idle = slices.Insert(t.idle, at, c)
 		t.queue.wakeFirst()

@@ -43,7 +43,9 @@ var sending = guard.At("request body")
 
 func startSender(x *exchange, r *Request, timeout time.Duration) *sender {
 	s := &sender{x: x, timeout: timeout, done: make(chan struct{})}
-	payload, body, length := r.Payload, r.Body, r.ContentLength
+	payload := r.Payload
+	body := r.Body
+	length := r.ContentLength
 	s.err = guard.ErrPanicked // until the sender ends in another way
 	sending.Go(func() {
 		switch {
@@ -114,7 +116,8 @@ func (s *sender) sendChunks(body io.Reader) error {
 	defer sendBuffers.Put(buf)
 	for {
 		n, err := body.Read((*buf)[sendSlack : sendSlack+sendBuffer])
-		start, end := sendSlack, sendSlack+n
+		start := sendSlack
+		end := sendSlack + n
 		if n > 0 {
 			var size [sendSlack]byte
 			line := append(strconv.AppendInt(size[:0], int64(n), 16), h1wire.CRLF...)

@@ -45,7 +45,8 @@ func parseStatusLine(resp *http.Response, line string) error {
 		return h1wire.Malformed("status line", line)
 	}
 	resp.Proto = line[:8]
-	resp.ProtoMajor, resp.ProtoMinor = 1, int(line[7]-'0')
+	resp.ProtoMajor = 1
+	resp.ProtoMinor = int(line[7] - '0')
 	resp.Status = line[len(proto):]
 	code := 0
 	for i := range 3 {

@@ -113,7 +113,8 @@ func (b *body) await() error {
 	if b.how != byLength && b.how != byChunks {
 		return nil // such a body cannot be cut short
 	}
-	c, enough := b.x.c, 1
+	c := b.x.c
+	enough := 1
 	if b.how == byLength && b.left <= h1wire.ReadBufferSize {
 		enough = int(b.left)
 	}
@@ -181,7 +182,8 @@ func (b *body) fill(p []byte) (n int, err error) {
 		n += m
 	}
 	if err == h1wire.ErrWouldBlock {
-		b.exhausted, err = true, nil
+		b.exhausted = true
+		err = nil
 	}
 	return n, err
 }

@@ -67,7 +67,8 @@ func Parse(docs ...[]byte) (*Discovery, error) {
 			}
 			g, ok := d.groups[name]
 			if !ok {
-				if total++; total > maxResources {
+				total++
+				if total > maxResources {
 					continue
 				}
 				g = &group{name: name, resources: map[string]string{}, clusterWide: map[string]bool{}}
@@ -81,7 +82,8 @@ func Parse(docs ...[]byte) (*Discovery, error) {
 					if _, known := g.resources[r.Resource]; known || !validName(r.Resource) {
 						continue
 					}
-					if total++; total > maxResources {
+					total++
+					if total > maxResources {
 						continue
 					}
 					g.resources[r.Resource] = r.Resource

@@ -61,7 +61,8 @@ func (t *Table) refreshAggregated(ctx context.Context, get Get) error {
 	if err != nil {
 		return err
 	}
-	if t.unlisted.Store(!ok); !ok {
+	t.unlisted.Store(!ok)
+	if !ok {
 		return nil
 	}
 	s, err := ParseAPIServices(doc)
@@ -109,7 +110,8 @@ func (t *Table) begin() (done chan struct{}) {
 	case <-t.wanted:
 	default:
 	}
-	done, t.next = t.next, make(chan struct{})
+	done = t.next
+	t.next = make(chan struct{})
 	return done
 }
 

@@ -182,7 +182,9 @@ func (t *Table) SetAggregated(s *APIServices) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := *t.view.Load()
-	next.aggregated, next.own, next.learned = s.aggregated, s.own, 0
+	next.aggregated = s.aggregated
+	next.own = s.own
+	next.learned = 0
 	t.view.Store(&next)
 }
 

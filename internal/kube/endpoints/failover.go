@@ -75,7 +75,8 @@ func (f Failover) Redundancy() (usable, total int) {
 	named := func(a Address) bool { return !a.Discovered }
 	for _, counts := range []func(Address) bool{listed, named} {
 		if n := f.count(func(a Address) bool { return counts(a) && (a.Works || a.Expected) }); n > total {
-			usable, total = f.count(func(a Address) bool { return counts(a) && a.Works }), n
+			usable = f.count(func(a Address) bool { return counts(a) && a.Works })
+			total = n
 		}
 	}
 	return usable, total

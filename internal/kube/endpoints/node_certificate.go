@@ -38,7 +38,8 @@ func AcceptNodeCertificate(c *tls.Config, address string, verified func(perNode 
 	if err != nil || c.RootCAs == nil || c.InsecureSkipVerify {
 		return
 	}
-	roots, serverName := c.RootCAs, c.ServerName
+	roots := c.RootCAs
+	serverName := c.ServerName
 	c.InsecureSkipVerify = true // crypto/tls can verify only the SNI name; VerifyConnection replaces that
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		chain := state.PeerCertificates // never empty at a client

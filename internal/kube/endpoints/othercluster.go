@@ -64,7 +64,8 @@ const (
 
 func (s Server) examine(ctx context.Context, address string) certificateMatch {
 	config := s.TLS.Clone()
-	config.Certificates, config.GetClientCertificate = nil, nil
+	config.Certificates = nil
+	config.GetClientCertificate = nil
 	if config.ServerName == "" {
 		config.ServerName = s.URL.Hostname()
 	}

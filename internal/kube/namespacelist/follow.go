@@ -41,7 +41,8 @@ func (s *Selection) NeedsFollowing() bool { return len(s.patterns) > 0 }
 // one that was deleted before the lookup and that the client may still have. It returns
 // [ErrUnknown] if it cannot watch, and the error of ctx when that ends.
 func (s *Selection) Follow(ctx context.Context) error {
-	position, pause := s.from, minPause
+	position := s.from
+	pause := minPause
 	var failingSince time.Time
 	for {
 		began := time.Now()
@@ -58,7 +59,8 @@ func (s *Selection) Follow(ctx context.Context) error {
 		}
 		switch {
 		case err == nil:
-			failingSince, pause = time.Time{}, minPause
+			failingSince = time.Time{}
+			pause = minPause
 		case failingSince.IsZero():
 			failingSince = time.Now()
 		case time.Since(failingSince) >= giveUpAfter:

@@ -91,16 +91,20 @@ func Select(ctx context.Context, get Get, allowed []string, rawQuery string, wat
 // later version, the list could omit a namespace created since the lookup, and a watch from that version
 // would never report it.
 func (s *Selection) expand(ctx context.Context, query url.Values, watch bool) error {
-	asked, pin := query.Get("resourceVersion"), !watch && query.Get("continue") == ""
+	asked := query.Get("resourceVersion")
+	pin := !watch && query.Get("continue") == ""
 	at := url.Values{}
 	if pin && asked != "" && asked != "0" {
-		at["resourceVersion"], at["resourceVersionMatch"] = query["resourceVersion"], query["resourceVersionMatch"]
+		at["resourceVersion"] = query["resourceVersion"]
+		at["resourceVersionMatch"] = query["resourceVersionMatch"]
 	}
 	found, version, err := s.lookUp(ctx, at)
 	if err != nil {
 		return err
 	}
-	s.names, s.version, s.from = append(s.names, found...), version, version
+	s.names = append(s.names, found...)
+	s.version = version
+	s.from = version
 	if pin {
 		query.Set("resourceVersion", strconv.FormatUint(version, 10))
 		query.Set("resourceVersionMatch", "Exact")

@@ -70,7 +70,9 @@ func (c *Cluster) Load(ctx context.Context) (*rest.Config, error) {
 			return nil, c.stay(next.endpoint.Origin, &elsewhereError{reason, []string{config.BearerTokenFile}})
 		}
 	}
-	c.inUse, c.identityCheck, c.warned = next, nil, ""
+	c.inUse = next
+	c.identityCheck = nil
+	c.warned = ""
 	return rest.CopyConfig(next.config), nil
 }
 
@@ -86,7 +88,9 @@ func (c *Cluster) stay(subject string, err *elsewhereError) error {
 // mismatch returns why a kubeconfig with another server or CA may lead to another cluster; "" if
 // its server is verified to belong to the same cluster.
 func (c *Cluster) mismatch(ctx context.Context, next *kubeconfig) string {
-	inUse, uid, server := c.inUse, c.uid, next.endpoint.URL.String()
+	inUse := c.inUse
+	uid := c.uid
+	server := next.endpoint.URL.String()
 	// Only the cluster that issued a token or a certificate accepts it. But clusters can share static
 	// credentials, so an accepted credential identifies the cluster only if the URL is unchanged.
 	byCredential := inUse.sameURL(next) && inUse.sameCredential(next)

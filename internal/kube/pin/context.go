@@ -71,7 +71,8 @@ func (p *Context) apply(k *api.Config, overrides *clientcmd.ConfigOverrides) (lo
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.loaded {
-		p.loaded, p.name = true, cmp.Or(overrides.CurrentContext, k.CurrentContext)
+		p.loaded = true
+		p.name = cmp.Or(overrides.CurrentContext, k.CurrentContext)
 		p.replaced = replacedByFlags(k, k.Contexts[p.name], overrides)
 	}
 	entry := k.Contexts[p.name]
@@ -90,7 +91,9 @@ func (p *Context) apply(k *api.Config, overrides *clientcmd.ConfigOverrides) (lo
 	if k.CurrentContext != p.current && k.CurrentContext != p.name && overrides.CurrentContext == "" {
 		log = p.log
 	}
-	p.entry, p.current, k.CurrentContext = entry.DeepCopy(), k.CurrentContext, p.name
+	p.entry = entry.DeepCopy()
+	p.current = k.CurrentContext
+	k.CurrentContext = p.name
 	return log, ""
 }
 
@@ -101,7 +104,8 @@ func replacedByFlags(k *api.Config, context *api.Context, overrides *clientcmd.C
 	if context != nil {
 		name = cmp.Or(name, context.Cluster)
 	}
-	cluster, flags := k.Clusters[name], overrides.ClusterInfo
+	cluster := k.Clusters[name]
+	flags := overrides.ClusterInfo
 	if cluster == nil {
 		return ""
 	}

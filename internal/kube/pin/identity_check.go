@@ -54,7 +54,8 @@ func (q *identityCheck) result(ctx context.Context, o *Options) response {
 		return q.last
 	}
 	if q.endpoint == nil && q.authenticate(ctx, o.UserAgent) != nil {
-		q.last, q.final = response{err: errNoCredential}, true
+		q.last = response{err: errNoCredential}
+		q.final = true
 		return q.last
 	}
 	var retryAfter time.Duration

@@ -64,7 +64,8 @@ func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 	if w.OnlyAsDryRun() {
 		body, err := w.checkDryRun(body)
 		dry := *w
-		if dry.Policy = w.Policy.ForDryRuns(); err != nil || !dry.Needed() {
+		dry.Policy = w.Policy.ForDryRuns()
+		if err != nil || !dry.Needed() {
 			return body, err
 		}
 		return dry.Check(body, ask)
@@ -114,7 +115,8 @@ func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 // dryRun returns the object as it would be after the write.
 func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err error) {
 	code, response, err := ask(w.Method, strings.TrimSuffix(w.Path+"?dryRun=All&"+w.Query, "&"), body)
-	switch created = code == http.StatusCreated; {
+	created = code == http.StatusCreated
+	switch {
 	case err != nil:
 		return nil, false, err
 	case code >= http.StatusBadRequest && json.Valid(response):

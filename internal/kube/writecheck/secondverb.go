@@ -128,8 +128,10 @@ var bind = &secondaryCheck{
 			permission("bind", rbac, "clusterroles", ""))
 	},
 	check: func(w *Write, binding *object, ask Ask) error {
-		namespace, name := w.Info.Namespace, binding.RoleRef.Name
-		resource, path := "clusterroles", "/apis/"+rbac+"/v1/"
+		namespace := w.Info.Namespace
+		name := binding.RoleRef.Name
+		resource := "clusterroles"
+		path := "/apis/" + rbac + "/v1/"
 		if binding.RoleRef.Kind == "Role" {
 			resource, path = "roles", path+"namespaces/"+url.PathEscape(namespace)+"/"
 		}

@@ -51,7 +51,8 @@ func (s *Streams) begin() bool {
 func (s *Streams) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.requests--; s.requests > 0 {
+	s.requests--
+	if s.requests > 0 {
 		s.m.limiter.extraStreams.Add(-1)
 	} else {
 		s.m.end(false)

@@ -111,7 +111,8 @@ func (m *tracked) received(n int) {
 // headersGrow counts n more bytes of a header block, and evicts connections if the header limits are
 // exceeded.
 func (m *tracked) headersGrow(n int) {
-	head, all := m.head.Add(int64(n)), m.limiter.heads.Add(int64(n))
+	head := m.head.Add(int64(n))
+	all := m.limiter.heads.Add(int64(n))
 	if m.state.Load() == closed { // nothing else would subtract them again
 		m.headersEnded()
 		return

@@ -48,7 +48,8 @@ func discardWhile(c net.Conn, more func(unsent int) bool) {
 			return
 		}
 		if n := Unsent(c); n != unsent {
-			unsent, progress = n, time.Now()
+			unsent = n
+			progress = time.Now()
 		}
 	}
 }

@@ -48,7 +48,8 @@ func betweenSockets(from, to net.Conn, arrived func()) mover {
 	if s.from == nil || s.to == nil {
 		return nil
 	}
-	s.receive, s.send = s.tryRead, s.tryWrite
+	s.receive = s.tryRead
+	s.send = s.tryWrite
 	return s.move
 }
 
@@ -63,7 +64,8 @@ func rawOf(c net.Conn) syscall.RawConn {
 
 func (s *sockets) move() (int, error) {
 	defer s.release()
-	s.read, s.written = 0, 0
+	s.read = 0
+	s.written = 0
 	if err := s.from.Read(s.receive); err != nil || s.err != nil {
 		return 0, cmp.Or(err, s.err)
 	}
@@ -119,7 +121,8 @@ func (s *sockets) release() {
 	if s.pipe != nil {
 		s.pipe.release(s.written == s.read)
 	}
-	s.buffer, s.pipe = nil, nil
+	s.buffer = nil
+	s.pipe = nil
 }
 
 func ignoringEINTR(call func() (int, error)) (int, error) {

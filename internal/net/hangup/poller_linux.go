@@ -91,7 +91,10 @@ func (p *Poller) open() bool {
 		return false
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	p.epoll, p.fd, p.stop, p.watched = epoll, fd, stop, make(map[uint64]func())
+	p.epoll = epoll
+	p.fd = fd
+	p.stop = stop
+	p.watched = make(map[uint64]func())
 	polling.Loop(ctx, &p.running, func() { _ = raw.Read(p.report) }) // until it is closed
 	return true
 }
@@ -115,8 +118,10 @@ func (p *Poller) report(fd uintptr) (done bool) {
 // Close stops watching, and waits for the goroutine to end.
 func (p *Poller) Close() {
 	p.mu.Lock()
-	epoll, stop := p.epoll, p.stop
-	p.epoll, p.closed = nil, true
+	epoll := p.epoll
+	stop := p.stop
+	p.epoll = nil
+	p.closed = true
 	p.mu.Unlock()
 	if epoll != nil {
 		stop()

@@ -92,7 +92,8 @@ func (l *unixListener) keep(ctx context.Context, mode fs.FileMode) (restored boo
 		return false, err
 	}
 	_ = l.socket.Close() // no client can reach it any more
-	l.socket, l.info = socket, info
+	l.socket = socket
+	l.info = info
 	return true, nil
 }
 

@@ -57,7 +57,8 @@ func parseResponse(b []byte, sequence uint32) (socket, error) {
 		return socket{}, fmt.Errorf("a response of %d bytes is too short", len(b))
 	}
 	length := uint64(native.Uint32(b[0:]))
-	kind, flags := native.Uint16(b[4:]), native.Uint16(b[6:])
+	kind := native.Uint16(b[4:])
+	flags := native.Uint16(b[6:])
 	switch {
 	case length < headerLen || length > uint64(len(b)):
 		return socket{}, fmt.Errorf("a response of %d bytes claims to have %d", len(b), length)

@@ -49,7 +49,8 @@ func (n *netlink) connect() error {
 	if err := unix.Connect(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return errors.Join(fmt.Errorf("connect a netlink socket: %w", err), unix.Close(fd))
 	}
-	n.fd, n.open = fd, true
+	n.fd = fd
+	n.open = true
 	return nil
 }
 

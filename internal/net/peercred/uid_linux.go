@@ -32,7 +32,8 @@ func ofUnix(fd int) Peer {
 	case unmapped(cred.Uid):
 		p.Why = whyUnmapped(cred.Uid)
 	default:
-		p.UID, p.Known = cred.Uid, true
+		p.UID = cred.Uid
+		p.Known = true
 	}
 	return p
 }
@@ -73,7 +74,8 @@ func ofTCP(fd int, sockname unix.Sockaddr, d *diag) Peer {
 		p.Why = err.Error()
 		return p
 	}
-	p.UID, p.Known = uid, true
+	p.UID = uid
+	p.Known = true
 	return p
 }
 

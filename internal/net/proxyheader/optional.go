@@ -41,7 +41,8 @@ func (c *ignoringConn) Read(b []byte) (int, error) {
 		c.rest = c.Conn
 		_, c.err = Read(c.Conn)
 		if missing, ok := errors.AsType[*MissingError](c.err); ok {
-			c.rest, c.err = io.MultiReader(bytes.NewReader(missing.Start[:]), c.Conn), nil
+			c.rest = io.MultiReader(bytes.NewReader(missing.Start[:]), c.Conn)
+			c.err = nil
 		} else if errors.Is(c.err, ErrLeft) || errors.Is(c.err, os.ErrDeadlineExceeded) {
 			c.err = io.EOF // net/http would respond to these errors with 400
 		}

@@ -56,7 +56,8 @@ func Read(r io.Reader) (source *net.TCPAddr, err error) {
 	}
 	raw := start[:]
 	more := func(n int) {
-		if raw = append(raw, make([]byte, n)...); err == nil {
+		raw = append(raw, make([]byte, n)...)
+		if err == nil {
 			_, err = io.ReadFull(r, raw[len(raw)-n:])
 		}
 	}

@@ -43,13 +43,17 @@ type transfer struct {
 
 var transfers = sync.Pool{New: func() any {
 	t := new(transfer)
-	t.read, t.write = t.receive, t.send
+	t.read = t.receive
+	t.write = t.send
 	return t
 }}
 
 func begin(p []byte, wait bool) *transfer {
 	t := transfers.Get().(*transfer)
-	t.p, t.n, t.err, t.wait = p, 0, nil, wait
+	t.p = p
+	t.n = 0
+	t.err = nil
+	t.wait = wait
 	return t
 }
 
@@ -71,7 +75,8 @@ func (t *transfer) send(fd uintptr) (done bool) {
 
 // end returns the result of a transfer. waited is the error of the wait for the socket.
 func (s *socket) end(op string, t *transfer, waited error) (int, error) {
-	n, err := t.n, t.err
+	n := t.n
+	err := t.err
 	t.p = nil
 	transfers.Put(t)
 	switch {

@@ -36,7 +36,8 @@ func (s *Reads) NoteProbe(timedOut, responded bool) (lost bool) {
 		s.timeouts++
 		return false
 	}
-	lost, s.timeouts = responded && s.timeouts == 1, 0
+	lost = responded && s.timeouts == 1
+	s.timeouts = 0
 	if lost {
 		s.lostAt = time.Now()
 	}
@@ -79,7 +80,8 @@ func (s *Reads) Slow() bool {
 func (s *Reads) NoteSlowFor(client string) {
 	s.mu.Lock()
 	confirmed := client != s.client && time.Since(s.retriedAt) < slowTTL
-	s.client, s.retriedAt = client, time.Now()
+	s.client = client
+	s.retriedAt = time.Now()
 	s.mu.Unlock()
 	if confirmed {
 		s.NoteSlow()

@@ -124,7 +124,8 @@ func (w *pathWalk) step(dir, name string) (string, error) {
 		return "", refuse(path, "is a symlink of another user, who could point it elsewhere: run chown -h root %s, or configure its target",
 			message.ShellWord(path))
 	}
-	if w.links++; w.links > maxLinks {
+	w.links++
+	if w.links > maxLinks {
 		return "", refuse(path, "is in a loop of symlinks")
 	}
 	target, err := os.Readlink(path)
@@ -141,7 +142,8 @@ func (w *pathWalk) step(dir, name string) (string, error) {
 // sticky one, such as /tmp, they cannot.
 func writable(dir fs.FileInfo) bool {
 	group, known := groupOf(dir)
-	mode, isUserGroup := dir.Mode(), group >= firstUserGroup || group == usersGroup
+	mode := dir.Mode()
+	isUserGroup := group >= firstUserGroup || group == usersGroup
 	if !known || mode&fs.ModeSticky != 0 {
 		return false
 	}

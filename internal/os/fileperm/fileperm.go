@@ -67,7 +67,9 @@ const ServiceUser = "kuberelay"
 // never suggests a chown that would take the file from [ServiceUser], or leave it unreadable for reader.
 func wrongOwnerError(path string, mode fs.FileMode, uid int, owner, reader string) error {
 	const root, asRoot = "root", "who could make kuberelay run programs as root: run kuberelay as that user"
-	newOwner, word, owned := reader, message.ShellWord(path), fmt.Sprintf("is owned by user ID %d", uid)
+	newOwner := reader
+	word := message.ShellWord(path)
+	owned := fmt.Sprintf("is owned by user ID %d", uid)
 	if mode&0o004 != 0 && !mode.IsDir() {
 		newOwner = root
 	}

@@ -24,11 +24,15 @@ func hasPrivateGroup(path string, info fs.FileInfo) bool {
 	if _, err := unix.Getxattr(path, "system.posix_acl_access", nil); gid == 0 || !errors.Is(err, unix.ENODATA) {
 		return false
 	}
-	users, groups := entriesWithGID("passwd", 3, gid), entriesWithGID("group", 2, gid)
+	users := entriesWithGID("passwd", 3, gid)
+	groups := entriesWithGID("group", 2, gid)
 	if len(users) != 1 || len(groups) != 1 {
 		return false
 	}
-	name, id, group, members := users[0][0], users[0][2], groups[0][0], groups[0][3]
+	name := users[0][0]
+	id := users[0][2]
+	group := groups[0][0]
+	members := groups[0][3]
 	return id == strconv.Itoa(uid) && group == name && (members == "" || members == name)
 }
 

@@ -59,7 +59,8 @@ func (k *Keeper) Round(files []Kept) {
 		id := key{f.What, f.Path}
 		i, listed := index[id] // several listeners may have one certificate
 		if !listed {
-			i, index[id] = len(reports), len(reports)
+			i = len(reports)
+			index[id] = len(reports)
 			reports = append(reports, Report{What: f.What, Path: f.Path, Restored: before[id].Restored})
 		}
 		restored, err := f.Keep()
@@ -77,7 +78,8 @@ func (k *Keeper) Round(files []Kept) {
 }
 
 func (k *Keeper) announce(before, now Report) {
-	name, log := now.What+" "+now.Path, k.Log.With(zap.String("what", now.What), zap.String("path", now.Path))
+	name := now.What + " " + now.Path
+	log := k.Log.With(zap.String("what", now.What), zap.String("path", now.Path))
 	switch {
 	case now.Err != nil && before.Err == nil:
 		if !errors.As(now.Err, new(Logged)) {

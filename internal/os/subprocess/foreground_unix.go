@@ -80,8 +80,12 @@ func (w *witness) start() {
 	}
 	defer stdout.Close()
 	cat := exec.CommandContext(context.Background(), "cat", "-u") // ends with its input, also if this process is killed
-	cat.Stdin, cat.Stdout, cat.Dir = stdin, stdout, "/"
-	if w.in, w.out = in, out; cat.Start() == nil {
+	cat.Stdin = stdin
+	cat.Stdout = stdout
+	cat.Dir = "/"
+	w.in = in
+	w.out = out
+	if cat.Start() == nil {
 		w.cat = cat
 	}
 }

@@ -23,8 +23,10 @@ func BeginPrompt() (end func()) {
 func endPrompt() {
 	var due []func()
 	prompts.mu.Lock()
-	if prompts.open--; prompts.open == 0 {
-		due, prompts.deferred = prompts.deferred, nil
+	prompts.open--
+	if prompts.open == 0 {
+		due = prompts.deferred
+		prompts.deferred = nil
 	}
 	prompts.mu.Unlock()
 	for _, write := range due {

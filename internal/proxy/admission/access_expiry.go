@@ -91,7 +91,8 @@ func (c *usedCredentials) use(
 		c.all = append(c.all, usedCredential{credentialKey: key, due: end.Add(-expiry.Notice(start, end)), end: end})
 		current = &c.all[len(c.all)-1]
 	}
-	current.identity, current.used = *who, now
+	current.identity = *who
+	current.used = now
 	if warn = mayWarn && !now.Before(current.due) && now.Sub(current.warned) >= warningInterval; warn {
 		current.warned = now
 	}

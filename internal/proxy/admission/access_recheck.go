@@ -48,7 +48,8 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 		return nil, ended
 	}
 	next := *c
-	next.Access, next.Client = a, client
+	next.Access = a
+	next.Client = client
 	if c.Grant == nil { // the request is for one of kuberelay's own endpoints
 		return &next, nil
 	}
@@ -74,7 +75,8 @@ func (a *Access) renew(c *Caller, now time.Time) (*Caller, *flight.EndedError) {
 	if !decision.Allowed {
 		return nil, &flight.EndedError{Reason: flight.ClosePolicy, Message: "the policy no longer allows the request"}
 	}
-	next.Grant, next.Rule = grant, decision.Rule
+	next.Grant = grant
+	next.Rule = decision.Rule
 	return &next, nil
 }
 

@@ -105,7 +105,8 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 	given := r.Failure.Answer
 	switch {
 	case given.Code != 0: // record the client's message, not the cause, which belongs in kuberelay's log only
-		e.Reason, e.Message = string(given.Reason), given.Message
+		e.Reason = string(given.Reason)
+		e.Message = given.Message
 	case r.Err() != nil:
 		e.Message = messageOf(r.Err())
 	}

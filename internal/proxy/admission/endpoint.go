@@ -71,7 +71,8 @@ func (in *incoming) decodeBody(into any, typed ...*string) *answer.Status {
 	}
 	a := answer.BadRequest("the request is invalid: " + in.access.Directory.Scrub(err.Error()))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		a.Code, a.Reason = http.StatusRequestEntityTooLarge, metav1.StatusReasonRequestEntityTooLarge
+		a.Code = http.StatusRequestEntityTooLarge
+		a.Reason = metav1.StatusReasonRequestEntityTooLarge
 		a.Message = fmt.Sprintf("the request is larger than %d bytes: shorten the reason", maxGrantRequest)
 	}
 	return &a

@@ -112,7 +112,8 @@ func grantErrorStatus(err error) answer.Status {
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, Cause: "Grant", Message: err.Error(),
 	}
 	if refused, ok := errors.AsType[*GrantError](err); ok {
-		a.Code, a.Reason = refused.Code, refused.Reason
+		a.Code = refused.Code
+		a.Reason = refused.Reason
 	}
 	return a
 }

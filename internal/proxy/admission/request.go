@@ -40,16 +40,21 @@ var requests = sync.Pool{New: func() any { return new(Request) }}
 
 func (l *Listener) newRequest(admitted *forward.Request) *Request {
 	r := requests.Get().(*Request)
-	r.Request, r.listener = *admitted, l
-	r.Listener, r.Flight = &l.Listener, &r.flight
+	r.Request = *admitted
+	r.listener = l
+	r.Listener = &l.Listener
+	r.Flight = &r.flight
 	return r
 }
 
 // begin adds the request to the registry, through which it can be ended from now on.
 func (r *Request) begin() {
 	f := &r.flight
-	f.Kind, f.Moves = r.StreamKind(), r.Resumable
-	f.Listener, f.Cluster, f.Caller = r.listener.Owner, r.Cluster, r.Caller
+	f.Kind = r.StreamKind()
+	f.Moves = r.Resumable
+	f.Listener = r.listener.Owner
+	f.Cluster = r.Cluster
+	f.Caller = r.Caller
 	f.Watch = r.Target.Verb == "watch"
 	r.listener.Registry.Add(f)
 	r.begun = true

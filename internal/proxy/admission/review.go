@@ -96,7 +96,10 @@ func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 		return nil, &forward.Failure{Answer: IgnoredImpersonation, Cause: errors.New(IgnoredImpersonation.Message)}
 	}
 	caller := *s.Caller
-	caller.Grant, caller.Granted, caller.As, caller.AskedAs = to.Grant, to.granted, as, as != own
+	caller.Grant = to.Grant
+	caller.Granted = to.granted
+	caller.As = as
+	caller.AskedAs = as != own
 	caller.Rule = to.Policy.Decide(&s.Caller.Request).Rule
 	if to.Caller {
 		caller.token = clientTokenOf(s.HTTP)

@@ -29,7 +29,8 @@ func clusterWide(ctx context.Context, on *forward.Cluster, r *policy.Request) bo
 // correctScope removes the namespace from an access review about a cluster-wide custom resource, if
 // that changes a grant's decision. kubectl auth can-i sends a namespace with every review.
 func (s shared) correctScope(asked *policy.Request) {
-	without, matters := asked.WithoutNamespace(), false
+	without := asked.WithoutNamespace()
+	matters := false
 	s.Caller.Access.activeGrants(s.Caller.Client, s.Caller.Cluster, time.Now(), func(g activeGrant) bool {
 		matters = g.Policy.Decide(asked).Allowed != g.Policy.Decide(without).Allowed
 		return !matters

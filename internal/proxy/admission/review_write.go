@@ -86,7 +86,9 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	case refusal.Code == http.StatusUnauthorized && !c.Grant.Caller && !c.Grant.KubeconfigUser:
 		return s.refusedCredentialOf(c)
 	case refusal.Status != nil:
-		a.Reason, a.Cause, a.Document = metav1.StatusReasonUnknown, "DryRun", refusal.Status
+		a.Reason = metav1.StatusReasonUnknown
+		a.Cause = "DryRun"
+		a.Document = refusal.Status
 		if a.Code == http.StatusTooManyRequests {
 			a.RetryAfter = 1
 		}

@@ -17,9 +17,15 @@ type shared struct{ *Request }
 func newShared(l *Listener, admitted *forward.Request, c *Caller) *Request {
 	r := l.newRequest(admitted)
 	s := shared{r}
-	r.Permit, r.Sender, r.Reviewer, r.Rules, r.Observer = s, s, s, s, s
+	r.Permit = s
+	r.Sender = s
+	r.Reviewer = s
+	r.Rules = s
+	r.Observer = s
 	ctx, end := cancelable.WithCause(r.HTTP.Context())
-	r.HTTP, r.flight.End, r.limiter = r.HTTP.WithContext(ctx), end, c.Client.Limiter
+	r.HTTP = r.HTTP.WithContext(ctx)
+	r.flight.End = end
+	r.limiter = c.Client.Limiter
 	s.setCaller(c)
 	if c.Rule == policy.OwnNamespaces {
 		s.selectNamespaces()

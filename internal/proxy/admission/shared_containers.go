@@ -64,7 +64,8 @@ func (s shared) readContainers() *forward.Failure {
 
 // rememberContainers tells the recorder about the containers once the cluster has accepted them.
 func (s shared) rememberContainers() {
-	n, c := s.tunnel.starts, s.Caller
+	n := s.tunnel.starts
+	c := s.Caller
 	if n == nil || n.unreadable || c.Access.Shells == nil {
 		return
 	}

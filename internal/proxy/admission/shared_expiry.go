@@ -43,7 +43,9 @@ func (s shared) noteExpiries(h http.Header) {
 		}
 	}
 	if s.Lease != nil && c.usesStoredCredential() {
-		key, start, end := credentialKey{"stored", c.Grant.Credential}, time.Time{}, s.Lease.Expiry()
+		key := credentialKey{"stored", c.Grant.Credential}
+		start := time.Time{}
+		end := s.Lease.Expiry()
 		if !end.IsZero() && !c.Client.Seen.credentials().has(key, end) { // parse a token only once
 			start = s.leaseStart()
 		}

@@ -47,10 +47,13 @@ func (a *Access) chooseForNamespaces(
 		case next.Rule == policy.OwnNamespaces:
 			chosen, d, all = g, next, append(all, g.Policy.Namespaces()...)
 		case next.Allowed:
-			chosen, d, all = g, next, nil
+			chosen = g
+			d = next
+			all = nil
 			return false
 		case !d.Allowed:
-			chosen, d = g, next
+			chosen = g
+			d = next
 		}
 		return true
 	})
@@ -69,7 +72,8 @@ func (a *Access) namespacesChanged(c *Caller, client *Client, now time.Time) boo
 	if !d.Allowed {
 		return false
 	}
-	filtered, wasFiltered := d.Rule == policy.OwnNamespaces, c.Rule == policy.OwnNamespaces
+	filtered := d.Rule == policy.OwnNamespaces
+	wasFiltered := c.Rule == policy.OwnNamespaces
 	if filtered != wasFiltered || namespaces != c.namespaces {
 		return true
 	}
@@ -88,7 +92,8 @@ var errNamespacesChanged = outdated(namespacelist.ErrChanged)
 // --as is kept, so that the cluster decides about that user.
 func (c *Caller) callAsCredential() {
 	if !c.AskedAs {
-		c.As, c.asCredential = nil, true
+		c.As = nil
+		c.asCredential = true
 	}
 }
 
@@ -113,13 +118,15 @@ func (s shared) selectNamespaces() {
 		return
 	}
 	target.RawQuery = selection.Query
-	s.HTTP.URL, s.namespaces.selection = &target, selection
+	s.HTTP.URL = &target
+	s.namespaces.selection = selection
 }
 
 // namespaceGetter returns the func that sends lookups as the caller. The func may outlive the
 // request, and so refers to no part of it that is reused.
 func (s shared) namespaceGetter() namespacelist.Get {
-	c, cluster := s.Caller, s.Cluster
+	c := s.Caller
+	cluster := s.Cluster
 	return func(ctx context.Context, target, accept string, stream func(io.Reader)) (int, []byte, error) {
 		got, err := forward.Call{
 			Method: http.MethodGet, Path: target, Key: c.Client.Name, Claim: &c.Grant.Retries, Stream: stream,

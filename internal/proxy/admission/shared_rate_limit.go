@@ -86,9 +86,12 @@ func (s *Surplus) take() (e audit.Event, write func(*audit.Event)) {
 		return e, nil
 	}
 	s.due.Stop()
-	e, write = s.first, s.write
+	e = s.first
+	write = s.write
 	e.Timestamp = time.Now()
 	e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationRequests, Value: strconv.Itoa(s.n)})
-	s.n, s.first, s.write = 0, audit.Event{}, nil
+	s.n = 0
+	s.first = audit.Event{}
+	s.write = nil
 	return e, write
 }

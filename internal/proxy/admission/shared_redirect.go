@@ -121,7 +121,8 @@ func localise(u *url.URL, serverPath, prefix string) (*url.URL, error) {
 	if err != nil {
 		return nil, err
 	}
-	to.RawQuery, to.Fragment = u.RawQuery, u.Fragment
+	to.RawQuery = u.RawQuery
+	to.Fragment = u.Fragment
 	return to, nil
 }
 

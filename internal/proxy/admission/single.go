@@ -24,7 +24,10 @@ type single struct{ *Request }
 func newSingle(l *Listener, admitted *forward.Request) *Request {
 	r := l.newRequest(admitted)
 	s := single{r}
-	r.Permit, r.Sender, r.Rules, r.Observer = s, s, s, s
+	r.Permit = s
+	r.Sender = s
+	r.Rules = s
+	r.Observer = s
 	// The balancer sees one identity for everyone who uses the listener's credential, and
 	// another for each credential that a client has brought.
 	r.Account.Key = l.Name

@@ -101,7 +101,8 @@ func Limit(err error) Status {
 		Cause: "Limit", Message: err.Error(), RetryAfter: 1,
 	}
 	if exceeded, ok := errors.AsType[*limit.Exceeded](err); ok {
-		a.Cause, a.RetryAfter = metav1.CauseType(exceeded.Limit), exceeded.RetryAfter
+		a.Cause = metav1.CauseType(exceeded.Limit)
+		a.RetryAfter = exceeded.RetryAfter
 	}
 	return a
 }
@@ -112,9 +113,11 @@ func Ended(e *flight.EndedError) Status {
 	a := Forbidden(metav1.CauseType(e.Reason), e.Error())
 	switch e.Reason {
 	case flight.CloseExpired, flight.CloseRevoked, flight.CloseRemoved:
-		a.Code, a.Reason = http.StatusUnauthorized, metav1.StatusReasonUnauthorized
+		a.Code = http.StatusUnauthorized
+		a.Reason = metav1.StatusReasonUnauthorized
 	case flight.CloseNamespaces:
-		a.Code, a.Reason = http.StatusGone, metav1.StatusReasonExpired
+		a.Code = http.StatusGone
+		a.Reason = metav1.StatusReasonExpired
 	case flight.CloseLimit:
 		return Limit(e)
 	case flight.CloseReload: // the client is not at fault

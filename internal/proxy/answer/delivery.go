@@ -44,7 +44,8 @@ func (a Status) To(r *http.Request) Status {
 	switch {
 	case a.Warning != "", a.Code < http.StatusBadRequest, a.Message == "", !dropsBody(r):
 	case lastingFailure && ToTerminal(r) && isDiscovery(r.URL.Path) && !hosts.AttemptOf(r.Header).FailsOver:
-		a.Code, a.plain = http.StatusBadGateway, true
+		a.Code = http.StatusBadGateway
+		a.plain = true
 	default:
 		a.Warning = "kuberelay: " + a.Message
 	}
@@ -108,7 +109,8 @@ func WatchRefused(code int) Status {
 	a := Forbidden("WatchRefused", "the watch cannot continue: the server now returns "+
 		strconv.Itoa(code)+" "+http.StatusText(code)+"; start it again to see why")
 	if code == http.StatusUnauthorized {
-		a.Code, a.Reason = code, metav1.StatusReasonUnauthorized
+		a.Code = code
+		a.Reason = metav1.StatusReasonUnauthorized
 	}
 	return a
 }

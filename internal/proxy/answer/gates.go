@@ -91,12 +91,15 @@ func CrossSite(r *http.Request) Status {
 
 // Filter is for a request that breaks a rule of kubectl proxy's filter. See [ToTerminal].
 func Filter(r *http.Request, rule filter.Rule) Status {
-	what, setting := "path "+r.URL.Path, "--reject-paths and --accept-paths"
+	what := "path " + r.URL.Path
+	setting := "--reject-paths and --accept-paths"
 	switch rule {
 	case filter.Method:
-		what, setting = "method "+r.Method, "--reject-methods"
+		what = "method " + r.Method
+		setting = "--reject-methods"
 	case filter.Host:
-		what, setting = "host name "+r.Host, "--accept-hosts"
+		what = "host name " + r.Host
+		setting = "--accept-hosts"
 	case filter.Path:
 	}
 	return Forbidden("Filter", fmt.Sprintf("the proxy's filter refuses the %s; use a kubeconfig that does not lead through the proxy, "+

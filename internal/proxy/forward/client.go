@@ -58,10 +58,12 @@ func (r *Request) Fail(f Failure) {
 		r.HangUp()
 		return
 	}
-	r.Result.Failure.Cause, r.Result.Failure.Refused = f.Cause, f.Refused
+	r.Result.Failure.Cause = f.Cause
+	r.Result.Failure.Refused = f.Refused
 	sent := f.Answer.To(r.HTTP)
 	if !r.clientLeft() {
-		r.Result.Code, r.Result.Failure.Answer = sent.Code, f.Answer
+		r.Result.Code = sent.Code
+		r.Result.Failure.Answer = f.Answer
 	} // write it even if the client has left: otherwise the HTTP server would send 200
 	r.unblocker.beginWrite()
 	defer r.unblocker.endWrite()

@@ -182,7 +182,8 @@ func (c *Cluster) outlook() (why string, wait, retry bool) {
 	if c.Hooks.Outlook == nil {
 		return "", true, true
 	}
-	if why, wait, retry = c.Hooks.Outlook(); c.Pool.Eligible() > 0 {
+	why, wait, retry = c.Hooks.Outlook()
+	if c.Pool.Eligible() > 0 {
 		return "", true, retry
 	}
 	return why, wait, retry

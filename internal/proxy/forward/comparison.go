@@ -53,13 +53,15 @@ type comparison struct {
 }
 
 func (r *Request) steeringRequest() steering.Request {
-	t, s := &r.Target, steering.Request{Client: r.Account.Key}
+	t := &r.Target
+	s := steering.Request{Client: r.Account.Key}
 	if !t.IsResource {
 		s.Kind.Path = r.Path
 		return s
 	}
 	s.Kind = steering.Kind{Verb: t.Verb, Group: t.Group, Version: t.Version, Resource: t.Resource, Subresource: t.Subresource}
-	if s.Scope.Namespace = t.Namespace; t.ReachesBeyond() {
+	s.Scope.Namespace = t.Namespace
+	if t.ReachesBeyond() {
 		s.Kind.Verb, s.Scope.Pod = "get", r.Path // an exec is a GET over WebSocket, and a POST over SPDY
 	}
 	return s
@@ -72,10 +74,12 @@ func (x *exchange) beginComparison() {
 }
 
 func (x *exchange) avoidFailures() {
-	r, avoid := x.steeringRequest(), &x.retry.avoid
+	r := x.steeringRequest()
+	avoid := &x.retry.avoid
 	avoid.forget(failedKind | failedScope)
 	for _, f := range x.Cluster.comparisons.Failed(r) {
-		if avoid.add(failedKind, f.Upstream); f.Scope == r.Scope {
+		avoid.add(failedKind, f.Upstream)
+		if f.Scope == r.Scope {
 			avoid.add(failedScope, f.Upstream)
 		}
 	}
@@ -106,7 +110,9 @@ func (s *retryState) steer(c *choice) {
 
 func (c *comparison) setFirst(a balancer.Attempt[*upstream.Upstream], counted bool) {
 	if !c.compared {
-		c.first, c.compared, c.counted = a, true, counted
+		c.first = a
+		c.compared = true
+		c.counted = counted
 	}
 }
 
@@ -160,8 +166,10 @@ func (x *exchange) compareAttempt() {
 }
 
 func (x *exchange) noteError(e steering.ServerError) {
-	s, at := &x.retry, &x.at
-	if s.avoid.add(failedRequest, at.ID()); x.responseBegun() && at.tunnel == nil {
+	s := &x.retry
+	at := &x.at
+	s.avoid.add(failedRequest, at.ID())
+	if x.responseBegun() && at.tunnel == nil {
 		return // package resume has its own search for a server
 	}
 	repeated := x.Account.Client != nil && at.Value().FailedLast(*x.Account.Client)
@@ -240,7 +248,8 @@ func (x *exchange) noteResult(succeeded, refused bool) {
 
 // countRescue reports a rescued read to the breaker of the server that has failed it.
 func (x *exchange) countRescue(e steering.ServerError) {
-	pool, first := x.Cluster.Pool, x.retry.first
+	pool := x.Cluster.Pool
+	first := x.retry.first
 	if !x.retry.counted {
 		failed := pool.Again(first, x.Kind)
 		failed.Report(balancer.Failure)

@@ -93,7 +93,8 @@ func (r *Request) collectionOf() (escaped, selector string) {
 	if strings.Count(rest, "/")%2 == 1 { // [namespaces/NAMESPACE/]RESOURCE/NAME
 		parent, name := path.Split(rest)
 		name, _ = url.PathUnescape(name) // cannot fail: the listener has already decoded the path
-		rest, selector = strings.TrimSuffix(parent, "/"), "metadata.name="+name
+		rest = strings.TrimSuffix(parent, "/")
+		selector = "metadata.name=" + name
 	}
 	return root + version + rest, selector
 }

@@ -63,7 +63,8 @@ func peekBody(resp *http.Response) []byte {
 			break // the body is a stream, so do not wait for more than its first piece
 		}
 	}
-	p.unread, p.seen = buf[:n], buf[:n]
+	p.unread = buf[:n]
+	p.seen = buf[:n]
 	resp.Body = p
 	return p.seen
 }

@@ -92,7 +92,8 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		if x.Resumable {
 			limitEncoding(header, out.query)
 		}
-		out.scheme, out.request.Header = u.URL.Scheme, header
+		out.scheme = u.URL.Scheme
+		out.request.Header = header
 	}
 	x.announceAttempt(u)
 	out.base = x.serverPath(u)
@@ -111,9 +112,12 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.Movable = x.Target.Verb == "watch" && !x.MayBeAggregated()
 	out.request.Client, out.request.Write = x.Account.Key, !x.safe()
 	if x.after.set { // behind a load balancer, an open connection may lead to the server that has failed
-		out.request.Write, out.request.Fresh, out.request.Close = true, true, true
+		out.request.Write = true
+		out.request.Fresh = true
+		out.request.Close = true
 	}
-	out.request.Bulk, out.request.MultiClient = x.isBulk(), x.Account.Client != nil
+	out.request.Bulk = x.isBulk()
+	out.request.MultiClient = x.Account.Client != nil
 	if x.Protocol == "" {
 		out.request.Interim = x.interim
 	}

@@ -19,7 +19,8 @@ var ErrNoUpstream = errors.New("all are down")
 // finalFailure returns the failure of a request whose last attempt has no response that the client
 // may get. It returns nil if there is such a response.
 func (x *exchange) finalFailure() *Failure {
-	o, err := x.at.outcome, x.at.err
+	o := x.at.outcome
+	err := x.at.err
 	var refused *Failure
 	switch {
 	case x.retry.rejectedBySecondary(&x.at): // 503, after which clients retry a read

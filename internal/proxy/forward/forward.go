@@ -126,7 +126,8 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 			return x.Sender.NoCredential(err, x.retry.maybeProcessed)
 		}
 		if lease != x.Lease {
-			x.Lease, x.out.scheme = lease, ""
+			x.Lease = lease
+			x.out.scheme = ""
 		}
 		x.prepare(next.Value())
 		if chosen := next.ID(); x.shared.join(x, &next) {

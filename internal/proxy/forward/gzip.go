@@ -51,7 +51,9 @@ func decompress(resp *http.Response) {
 	delete(resp.Header, "Content-Encoding")
 	delete(resp.Header, "Content-Length")
 	body := &gzipBody{from: resp.Body}
-	resp.Body, resp.ContentLength, resp.Uncompressed = body, -1, true
+	resp.Body = body
+	resp.ContentLength = -1
+	resp.Uncompressed = true
 	if from, ok := body.from.(notifier); ok {
 		resp.Body = notifyingGzipBody{body, from}
 	}
@@ -96,7 +98,8 @@ func (b *gzipBody) Read(p []byte) (int, error) {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	defer b.endRead()
-	if b.advance(true); len(b.unread) == 0 {
+	b.advance(true)
+	if len(b.unread) == 0 {
 		return 0, b.err
 	}
 	n := copy(p, b.unread)
@@ -146,7 +149,8 @@ func (b *gzipBody) advance(wait bool) bool {
 		}
 		var running bool
 		if b.unread, running = b.next(); !running {
-			b.next, b.stop = nil, nil
+			b.next = nil
+			b.stop = nil
 		} else if len(b.unread) == 0 {
 			return false
 		}

@@ -64,7 +64,8 @@ func (x *exchange) do(ctx context.Context, conns *upstream.Connections) (resp *h
 func (r *Request) hedgeDelays() (all *sharedDelay, own *hedge.Delay) {
 	var gets, lists *hedge.Delay
 	if l := r.Account.Latencies; l != nil {
-		gets, lists = &l.gets, &l.lists
+		gets = &l.gets
+		lists = &l.lists
 	}
 	switch {
 	case !r.isConsistentRead() || !r.Body.empty() || r.Cluster.Hedge == nil:
@@ -183,9 +184,13 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 		won = second.usable() &&
 			(!second.isClientError() || same && !endsBefore(first.call, first.sent.Add(deadConnAfter)))
 	}
-	winner, loser, result := first, second, hedgeLost
+	winner := first
+	loser := second
+	result := hedgeLost
 	if won {
-		winner, loser, result = second, first, hedgeWon
+		winner = second
+		loser = first
+		result = hedgeWon
 	}
 	x.Cluster.hedged(result)
 	if won && !same {

@@ -77,7 +77,8 @@ func (l hedgeLoser) wait() {
 	if reportsTimeouts {
 		defer u.Rest()
 	}
-	grace, tick := time.NewTimer(loserGrace), time.NewTicker(unresponsiveInterval)
+	grace := time.NewTimer(loserGrace)
+	tick := time.NewTicker(unresponsiveInterval)
 	defer grace.Stop()
 	defer tick.Stop()
 	var ticks <-chan time.Time

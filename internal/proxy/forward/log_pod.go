@@ -15,7 +15,8 @@ func (s *Source) Pod(pod any) (bool, error) {
 	x := &s.x
 	ctx, cancel := context.WithTimeout(x.at.ctx, ResumeTimeout)
 	defer cancel()
-	u, path := x.at.Value(), strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
+	u := x.at.Value()
+	path := strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
 	request := newGet(u, x.out.base+path, x.out.request.Header)
 	request.Header["Accept"] = []string{"application/json"}
 	resp, err := x.Cluster.sendOwn(ctx, x.Account.Claim, u, x.Sender.Connections(u), request)

@@ -69,7 +69,8 @@ func (w *Write) AwaitResponse() {
 		return
 	}
 	at.outcome = w.deadlineOf(at.sent).ignoreClientTimeout(classifyError(at.ctx, err))
-	if w.Cluster.observe(at.Value(), at.outcome, err); at.outcome.lostResponse() {
+	w.Cluster.observe(at.Value(), at.outcome, err)
+	if at.outcome.lostResponse() {
 		w.Cluster.failed(at.ID())
 	}
 	w.dropResponse()
@@ -142,7 +143,8 @@ func (w *Write) Repeat(body []byte) {
 	x := w.x
 	if body != nil {
 		x.Body.release()
-		x.Body.Payload, x.out.scheme = body, ""
+		x.Body.Payload = body
+		x.out.scheme = ""
 		x.HTTP.Header.Set("Content-Type", "application/json")
 	}
 	if w.Failure = x.roundTrip(time.Now()); w.Failure != nil {

@@ -119,7 +119,8 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 	q.suspect = true
 	if newer, refused := with.Refused(ctx, lease); refused == nil { // otherwise the log says why there is none
 		lease = newer
-		if send(); got.Status != http.StatusUnauthorized {
+		send()
+		if got.Status != http.StatusUnauthorized {
 			return got, err
 		}
 	}
@@ -132,7 +133,8 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 func (q Call) balancerRequest(tried []string) balancer.Request {
 	r := balancer.Request{Key: cmp.Or(q.Key, "kuberelay"), Tried: tried, Own: q.background, Auxiliary: true, Claim: q.Claim}
 	if q.Stream != nil {
-		r.Kind, r.Own = balancer.Watch, true
+		r.Kind = balancer.Watch
+		r.Own = true
 	}
 	return r
 }

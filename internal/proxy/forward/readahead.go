@@ -28,7 +28,8 @@ func (x *exchange) awaitBody() {
 		resp.Body, err = readAhead(body)
 	}
 	if err != nil {
-		x.at.resp, x.at.err = nil, err
+		x.at.resp = nil
+		x.at.err = err
 	}
 }
 
@@ -60,7 +61,8 @@ func readAhead(body awaitable) (io.ReadCloser, error) {
 	a.buffer, _ = tunnelBuffers.Get().(*[]byte)
 	for buf := *a.buffer; len(a.unread) < len(buf) && !a.ended; {
 		n, err := body.Read(buf[len(a.unread):])
-		a.unread, a.ended = buf[:len(a.unread)+n], err == io.EOF
+		a.unread = buf[:len(a.unread)+n]
+		a.ended = err == io.EOF
 		if err != nil && !a.ended {
 			_ = a.Close()
 			return nil, err
@@ -85,7 +87,8 @@ func (a *aheadBody) Ready() bool { return len(a.unread) > 0 || a.awaitable.Ready
 func (a *aheadBody) Close() error {
 	if a.buffer != nil {
 		tunnelBuffers.Put(a.buffer)
-		a.buffer, a.unread = nil, nil
+		a.buffer = nil
+		a.unread = nil
 	}
 	return a.awaitable.Close()
 }

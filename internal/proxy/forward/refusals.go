@@ -181,7 +181,8 @@ func (c *Cluster) pickAccepting(ctx context.Context, with Credentials, refuser s
 // askServers tries a credential at each READY server but one, if that is due. The caller has the check's turn.
 func (c *Cluster) askServers(check *credentialCheck, with Credentials, except string) {
 	r := balancer.Request{Own: true, Claim: &c.configured}
-	servers, before := c.alternatives(except, r), check.result.Load()
+	servers := c.alternatives(except, r)
+	before := check.result.Load()
 	if len(servers) == 0 || !before.due() {
 		return
 	}

@@ -54,7 +54,8 @@ func (x *exchange) renewLease() bool {
 		x.Debug("the API server refuses the credential and there is no newer one", zap.Error(err))
 		return false
 	}
-	x.Lease, x.out.scheme = lease, ""
+	x.Lease = lease
+	x.out.scheme = ""
 	return true
 }
 
@@ -78,7 +79,8 @@ func (x *exchange) expectsRefusal(u *upstream.Upstream) bool {
 // retryRefused chooses a server that accepts the credential that the current attempt's server has refused. A
 // request of any method may go there, because it was not processed.
 func (x *exchange) retryRefused() (next choice, more bool) {
-	s, from := &x.retry, x.at.ID()
+	s := &x.retry
+	from := x.at.ID()
 	if x.at.outcome != outcomeUnauthorized || !x.Body.rewindable() {
 		return choice{}, false
 	}

@@ -85,7 +85,9 @@ func (r *Request) Classify() {
 
 // UpgradeTo lets the client switch to a protocol.
 func (r *Request) UpgradeTo(protocol string) {
-	r.Protocol, r.Kind, r.LongRunning = protocol, balancer.Upgrade, true
+	r.Protocol = protocol
+	r.Kind = balancer.Upgrade
+	r.LongRunning = true
 }
 
 // WebSocket reports whether the request is an upgrade to WebSocket.

@@ -30,7 +30,8 @@ func (b *Body) rewindable() bool { return b.stream == nil || b.stream.Rewindable
 func (b *Body) release() {
 	if b.stream != nil {
 		b.stream.Release()
-		b.stream, b.buffered = nil, nil
+		b.stream = nil
+		b.buffered = nil
 	}
 }
 
@@ -61,7 +62,8 @@ func (r *Request) readBody() *Failure {
 	case r.Protocol != "":
 		return &Failure{Answer: answer.BadRequest("an upgrade request cannot have a body")}
 	}
-	body, n := r.HTTP.Body, r.HTTP.ContentLength
+	body := r.HTTP.Body
+	n := r.HTTP.ContentLength
 	if n > 0 && n <= PayloadSize || n < 0 && r.Reviewer != nil && r.Reviewer.NeedsPayload() {
 		payload, f := r.readInTime(body, n, PayloadSize)
 		if f != nil {

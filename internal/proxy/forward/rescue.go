@@ -40,7 +40,8 @@ func (x *exchange) rescueOnce() *Failure {
 	x.Cluster.retried(outcomeServerError.label)
 	x.Debug("failed read goes to another API server", zap.String("upstream", x.at.ID()))
 
-	unused, firstOut := x.at, x.out
+	unused := x.at
+	firstOut := x.out
 	x.prepare(next.Value())
 	x.shared.join(x, &next)
 	if x.Tracer != nil {
@@ -80,7 +81,8 @@ func limitRescue(cancel context.CancelCauseFunc) (stop func()) {
 // awaitAlternative chooses a server that has not failed the request's kind, if the request may have another
 // attempt. In a process that has just started, it waits for servers that are still being verified.
 func (x *exchange) awaitAlternative() choice {
-	ctx, id := x.HTTP.Context(), x.at.ID()
+	ctx := x.HTTP.Context()
+	id := x.at.ID()
 	// The first probe may show that the upstream is a host.
 	for x.retry.hasAttemptsLeft(x.maxRetries(), false) && ctx.Err() == nil && !x.Cluster.Hosts.Is(id) {
 		var until time.Time
@@ -105,7 +107,8 @@ func (x *exchange) awaitAlternative() choice {
 // Two addresses may lead to one server, so one repeat is not enough; but a further one follows only quick errors.
 // The budget is not charged, because Helm's parallel writes all fail at once. Call it after [Write.AwaitResponse].
 func (w *Write) RepeatAfterWebhookError() bool {
-	x, repeats := w.x, 0
+	x := w.x
+	repeats := 0
 	for quick := true; w.Failure == nil && x.retry.resend && repeats < x.maxRetries(); repeats++ {
 		if quick = quick && x.at.latency < rescueTimeout; !quick && repeats > 0 {
 			break

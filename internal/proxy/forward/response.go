@@ -64,7 +64,8 @@ func (r reply) serve() {
 	case r.MayBeAggregated(): // the API server aborts when the aggregated API server does
 		r.at.Report(balancer.Neutral)
 	default:
-		u, o := r.at.Value(), r.deadlineOf(r.at.sent).ignoreClientTimeout(outcomeReset)
+		u := r.at.Value()
+		o := r.deadlineOf(r.at.sent).ignoreClientTimeout(outcomeReset)
 		r.Cluster.observe(u, r.Account.deferToProbe(u, o), lost)
 		r.at.Report(r.Account.breakerOutcome(u, o))
 	}
@@ -121,7 +122,8 @@ func (r reply) writeHeader(continued bool) bool {
 // copyBody passes the body on. Everything that can be read without blocking is sent before the next
 // blocking read.
 func (r reply) copyBody() error {
-	body, length := r.at.resp.Body, r.at.resp.ContentLength
+	body := r.at.resp.Body
+	length := r.at.resp.ContentLength
 	buffers := &largeBuffers
 	if length >= 0 && length <= smallCopy {
 		buffers = &smallBuffers

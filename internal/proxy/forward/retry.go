@@ -12,7 +12,8 @@ import (
 // nextAttempt applies [decideRetry] to the current attempt. If another attempt follows, it discards the
 // response and returns true. next may be empty even then, and the caller has to wait for an upstream.
 func (x *exchange) nextAttempt() (next choice, more bool) {
-	s, o := &x.retry, x.at.outcome
+	s := &x.retry
+	o := x.at.outcome
 	if o == outcomeOK && s.primary == "" { // the fast path: decideRetry would stop, too
 		return choice{}, false
 	}
@@ -54,7 +55,8 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 }
 
 func (x *exchange) retryInput() retryInput {
-	at, now := &x.at, time.Now()
+	at := &x.at
+	now := time.Now()
 	return retryInput{
 		outcome: at.outcome, upstream: at.ID(), sent: at.sent, now: now,
 		responded: at.resp != nil, fallback: at.fallback, lostWrite: now.Before(x.after.until),

@@ -124,7 +124,8 @@ func decideRetry(in retryInput, h retryHistory) (action retryAction, reason stri
 
 // restart begins a new retry window, with new fallbacks and a new hold.
 func (h *retryHistory) restart(now time.Time) {
-	h.since, h.holdUntil = now, time.Time{}
+	h.since = now
+	h.holdUntil = time.Time{}
 }
 
 // hasAttemptsLeft reports whether the limits on attempts allow another one. A free attempt is allowed

@@ -28,19 +28,22 @@ func containsAny(body []byte, texts []string) bool {
 
 // comparableError returns the current attempt's error, if it is worth comparing with another server's response.
 func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
-	o, resp := x.at.outcome, x.at.resp
+	o := x.at.outcome
+	resp := x.at.resp
 	if o != outcomeServerError && o != outcomeUnavailable && o != outcomeColdCache ||
 		!x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
 		return e, false
 	}
-	timeout, expired := resp.StatusCode == http.StatusGatewayTimeout, x.deadlineOf(x.at.sent).passed()
+	timeout := resp.StatusCode == http.StatusGatewayTimeout
+	expired := x.deadlineOf(x.at.sent).passed()
 	if timeout && (x.HTTP.Method == http.MethodHead || expired) {
 		return e, false
 	}
 	cancel := x.at.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	body := peekBody(resp)
-	switch e = newServerError(resp.StatusCode, body); {
+	e = newServerError(resp.StatusCode, body)
+	switch {
 	case !failedAdmission(e) && (expired || fromEtcd.MatchString(e.Message)),
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
 		timeout && isRequestTimeout(body),

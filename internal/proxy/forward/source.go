@@ -88,7 +88,8 @@ func (s *Source) Canceler() context.CancelCauseFunc { return s.x.at.cancel }
 
 // Drained reports whether an operator has drained the upstream since the attempt began.
 func (s *Source) Drained() bool {
-	c, at := s.x.Cluster, s.x.at.Attempt
+	c := s.x.Cluster
+	at := s.x.at.Attempt
 	return c.Pool.DrainedSince(at) && (c.keepsStreams == nil || !c.keepsStreams(at.ID()))
 }
 
@@ -122,7 +123,10 @@ func (s *Source) Broken() {
 }
 
 // Trim frees the memory of the request that was sent. [Source.Reopen] makes a new one.
-func (s *Source) Trim() { s.x.out, s.x.at.resp.Header = outgoing{}, nil }
+func (s *Source) Trim() {
+	s.x.out = outgoing{}
+	s.x.at.resp.Header = nil
+}
 
 // Leave ends the current attempt, if there is one.
 func (s *Source) Leave() {

@@ -54,7 +54,8 @@ var (
 // tunnel joins the two connections until either side ends. If the server ends first, the client's
 // connection outlives the request until the client has read everything.
 func (r reply) tunnel(tap Tap) {
-	ctx, server := r.at.ctx, r.at.tunnel
+	ctx := r.at.ctx
+	server := r.at.tunnel
 	defer server.Close()
 	client, buffered, err := http.NewResponseController(r.Writer).Hijack()
 	if err != nil {
@@ -63,7 +64,8 @@ func (r reply) tunnel(tap Tap) {
 	}
 	closeClient := func() { client.Close() }
 	defer func() { closeClient() }()
-	r.Result.Code, r.Result.streamed = http.StatusSwitchingProtocols, true
+	r.Result.Code = http.StatusSwitchingProtocols
+	r.Result.streamed = true
 	r.Observer.Answered()
 	silence.KeepAlive(server, r.Listener.KeepAlive)
 
@@ -88,8 +90,10 @@ func (r reply) tunnel(tap Tap) {
 		up.dst, down.dst = interceptPings(r.WebSocket(), up.dst, down.dst)
 	}
 	var directions sync.WaitGroup
-	fromServer, fromClient := make(chan error, 1), make(chan error, 1)
-	upErr, downErr := guard.ErrPanicked, guard.ErrPanicked
+	fromServer := make(chan error, 1)
+	fromClient := make(chan error, 1)
+	upErr := guard.ErrPanicked
+	downErr := guard.ErrPanicked
 	passingDown.Join(&directions, func() { downErr = down.pass(ctx) }, func() { fromServer <- downErr })
 	passingUp.Join(&directions, func() { upErr = up.pass(ctx) }, func() { fromClient <- upErr })
 	var first error
@@ -116,7 +120,9 @@ func (r reply) tunnel(tap Tap) {
 	}
 	server.Close()
 	directions.Wait() // the deadline, or closing the connections, ends the other direction
-	r.Result.Bytes, r.Result.BytesIn, r.at.tunnelError = down.bytes, up.bytes, down.execError
+	r.Result.Bytes = down.bytes
+	r.Result.BytesIn = up.bytes
+	r.at.tunnelError = down.execError
 	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 

@@ -77,7 +77,8 @@ func (p *pings) clientBusy() bool {
 func (p *pings) pongLocally(ping []byte) bool {
 	pong := ping
 	if p.webSocket {
-		mask, payload := ping[2:6], ping[6:]
+		mask := ping[2:6]
+		payload := ping[6:]
 		pong = []byte{webSocketPong, byte(len(payload))}
 		for i, b := range payload {
 			pong = append(pong, b^mask[i%len(mask)])
@@ -85,7 +86,8 @@ func (p *pings) pongLocally(ping []byte) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.pong = pong; !p.writing {
+	p.pong = pong
+	if !p.writing {
 		wait := time.Until(p.bulkUntil)
 		p.mu.Unlock()
 		time.Sleep(wait)
@@ -104,7 +106,8 @@ func (p *pings) next(atBoundary, more, bulk bool) (pong []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if atBoundary {
-		pong, p.pong = p.pong, nil
+		pong = p.pong
+		p.pong = nil
 	}
 	if p.writing = more || pong != nil; bulk && !p.writing {
 		p.bulkUntil = time.Now().Add(bulkPause)
@@ -145,7 +148,8 @@ func (f *pingFilter) Write(p []byte) (int, error) {
 // hold adds a piece to the held frame, and returns the bytes that the server has to get after all.
 func (f *pingFilter) hold(piece []byte) (pass []byte) {
 	f.held = append(f.held, piece...)
-	pass, f.held = f.held, nil
+	pass = f.held
+	f.held = nil
 	switch {
 	case !f.mayBePing(pass):
 	case !f.frames.Boundary():

@@ -85,7 +85,8 @@ func (c *watchCaches) add(user *cacheUser, ready func() []ReadyServer) (remove f
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.watches == nil {
-		c.watches, c.lists = map[groupResource]map[*cacheUser]struct{}{}, map[versionKey]cacheList{}
+		c.watches = map[groupResource]map[*cacheUser]struct{}{}
+		c.lists = map[versionKey]cacheList{}
 	}
 	if len(c.watches) == 0 {
 		var ctx context.Context
@@ -103,7 +104,8 @@ func (c *watchCaches) remove(user *cacheUser) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	users := c.watches[user.groupResource]
-	if delete(users, user); len(users) == 0 {
+	delete(users, user)
+	if len(users) == 0 {
 		delete(c.watches, user.groupResource)
 	}
 	if len(c.watches) == 0 {

@@ -66,7 +66,9 @@ func (e *gzipEncoder) encode(last []byte) []byte {
 	var first []byte
 	if e.batch != nil {
 		defer batchBuffers.Put(e.batch)
-		first, e.batch, e.batched = e.batch[:e.batched], nil, 0
+		first = e.batch[:e.batched]
+		e.batch = nil
+		e.batched = 0
 	}
 	size := len(first) + len(last)
 	if size == 0 {
@@ -74,7 +76,10 @@ func (e *gzipEncoder) encode(last []byte) []byte {
 	}
 	var out []byte
 	if !e.started || e.memberPerBatch {
-		out, e.started, e.checksum, e.length = []byte(gzipHeader), true, 0, 0
+		out = []byte(gzipHeader)
+		e.started = true
+		e.checksum = 0
+		e.length = 0
 	}
 	e.checksum = crc32.Update(crc32.Update(e.checksum, crc32.IEEETable, first), crc32.IEEETable, last)
 	e.length += uint32(size)

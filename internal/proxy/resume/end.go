@@ -47,7 +47,9 @@ func (s *Stream) endWithoutFollower(err error) state {
 
 // giveUp ends a stream that has a follower but cannot be resumed.
 func (s *Stream) giveUp(l *loss) state {
-	err, cause, whole := l.err, l.cause, s.reader.follower.Whole()
+	err := l.err
+	cause := l.cause
+	whole := s.reader.follower.Whole()
 	switch why := flight.Ended(s.client.HTTP.Context()); {
 	case why != nil:
 		cause = why

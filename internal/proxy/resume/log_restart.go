@@ -71,7 +71,8 @@ func (p *pod) instanceAt(at time.Time, name string) (previous, known bool) {
 	if i < 0 || p.Metadata.CreationTimestamp.After(at) {
 		return false, false
 	}
-	current, last := all[i].State.Running, all[i].LastState.Terminated
+	current := all[i].State.Running
+	last := all[i].LastState.Terminated
 	if current == nil {
 		current = all[i].State.Terminated
 	}

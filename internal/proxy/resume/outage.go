@@ -66,12 +66,14 @@ func (r *outages) begin(l *loss) {
 	if r.current == nil {
 		r.current = &outage{loss: l, began: time.Now(), from: r.source.Upstream()}
 	}
-	r.current.accepted, r.current.timer = time.Time{}, nil
+	r.current.accepted = time.Time{}
+	r.current.timer = nil
 }
 
 // awaitConfirmation notes that an API server has accepted the stream.
 func (r *outages) awaitConfirmation(replaying bool) {
-	o, report := r.current, r.client.Cluster.Hooks.Resumed
+	o := r.current
+	report := r.client.Cluster.Hooks.Resumed
 	o.accepted = time.Now()
 	if !replaying { // a log is confirmed at the end of its replay instead
 		gap := o.accepted.Sub(o.began)
@@ -82,7 +84,8 @@ func (r *outages) awaitConfirmation(replaying bool) {
 // confirm ends the outage, if there is one, as a success: the API server that accepted the stream
 // really continues it.
 func (r *outages) confirm() {
-	o, result := r.current, &r.client.Result
+	o := r.current
+	result := &r.client.Result
 	if o == nil || o.accepted.IsZero() {
 		return
 	}
@@ -99,8 +102,10 @@ func (r *outages) confirm() {
 // end ends the outage of a stream that is not resumed. The outage is not counted if the client has
 // left meanwhile, or if kuberelay has ended the stream, as after a revocation.
 func (r *outages) end(result string) {
-	o, c := r.current, r.client
-	r.current, c.Result.Upstream = nil, o.from
+	o := r.current
+	c := r.client
+	r.current = nil
+	c.Result.Upstream = o.from
 	if c.HTTP.Context().Err() == nil && c.control.Ending() == nil {
 		o.count(c.Cluster.Hooks.Resumed, result, time.Since(o.began))
 	}

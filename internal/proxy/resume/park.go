@@ -75,7 +75,8 @@ func (p *parking) end() {
 // when the watch has ended.
 func (s *Stream) detach() {
 	over := s.parking.begin(s.client.Writer, func() { s.parking.queue.add(s) })
-	if s.park(); over != nil {
+	s.park()
+	if over != nil {
 		<-over
 	}
 }
@@ -96,7 +97,8 @@ func (s *Stream) unpark() {
 	defer s.closeUnless(&handedOver)
 	returned := woken.Do(func() {
 		s.state = reading
-		if s.run(); s.state == parked {
+		s.run()
+		if s.state == parked {
 			s.park()
 			handedOver = true
 		}

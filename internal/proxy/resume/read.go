@@ -104,7 +104,8 @@ func (r *reader) passBytes(buf []byte) error {
 
 // attach starts reading from the accepted response, for a stream that has a follower.
 func (r *reader) attach() error {
-	r.since, r.bytesAtStart = time.Now(), r.client.Result.Bytes
+	r.since = time.Now()
+	r.bytesAtStart = r.client.Result.Bytes
 	r.resumable = false
 	r.markResumable()
 	r.client.register(r.source, r.follower.Whole(), r.follower.Resumable())

@@ -152,7 +152,8 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 		q.client.Debug("stream finds no API server", zap.Error(f.Cause))
 		return resumeFailed
 	}
-	resp, at := q.source.Response(), q.source.Upstream()
+	resp := q.source.Response()
+	at := q.source.Upstream()
 	var err error
 	mayBeRestored := q.mayHaveRestarted() || at != q.from || time.Since(q.began) > forward.VersionAge
 	if resp.StatusCode == http.StatusOK && mayBeRestored {
@@ -189,7 +190,8 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 
 // reject discards a response that does not continue the stream.
 func (q *search) reject(ctx context.Context, resp *http.Response) {
-	code, at := resp.StatusCode, q.source.Upstream()
+	code := resp.StatusCode
+	at := q.source.Upstream()
 	q.client.Debug("API server refused to resume the stream", zap.String("upstream", at), zap.Int("code", code))
 	// The balancer keeps the stream away from a paused server. A Retry-After that concerns only
 	// one resource, such as that of a watch cache that is starting, pauses no server, so this

@@ -94,7 +94,8 @@ func (l *Listener) Open(r *forward.Request) *Stream {
 func (s *Stream) Serve() {
 	handedOver := false
 	defer s.closeUnless(&handedOver)
-	if s.run(); s.state == parked {
+	s.run()
+	if s.state == parked {
 		handedOver = true
 		s.detach()
 	}

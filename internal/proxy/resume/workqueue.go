@@ -87,7 +87,9 @@ func (w *workQueue) take(spare bool) *Stream {
 		w.spare = false
 	}
 	s := w.first
-	if w.first, s.parking.next = s.parking.next, nil; w.first == nil {
+	w.first = s.parking.next
+	s.parking.next = nil
+	if w.first == nil {
 		w.last = nil
 	} else {
 		w.keepSpare()

@@ -45,7 +45,11 @@ type Failure struct {
 	steers, steersNext, steersNextInScope bool
 }
 
-func (f *Failure) setSteering(on bool) { f.steers, f.steersNext, f.steersNextInScope = on, on, on }
+func (f *Failure) setSteering(on bool) {
+	f.steers = on
+	f.steersNext = on
+	f.steersNextInScope = on
+}
 
 // refutedBy reports whether another server's success for a path shows that the request was not the cause.
 func (f *Failure) refutedBy(path string) bool { return f.Object == "" || f.Object == path }
@@ -85,7 +89,8 @@ func (h *history) paused(s Scope) bool {
 
 // add records a failure, or pauses its scope if the other servers have just failed that too.
 func (h *history) add(f Failure, others []string) {
-	if h.errorAt[f.Upstream] = f.at; h.paused(f.Scope) {
+	h.errorAt[f.Upstream] = f.at
+	if h.paused(f.Scope) {
 		return
 	}
 	h.failures = slices.DeleteFunc(h.failures, func(old Failure) bool {
@@ -125,7 +130,8 @@ func (h *history) steer(s Scope, c Choice, now time.Time) bool {
 	case slices.ContainsFunc(h.failures, steers), v.confirmed && now.Before(v.trialAt), v.rescues > 0 && !c.CanRescue:
 		return true
 	case v.confirmed:
-		if v.trialAt = now.Add(retryAfter); c.Write {
+		v.trialAt = now.Add(retryAfter)
+		if c.Write {
 			v.backoff = backoff.Next(v.backoff, 2*retryAfter, errorMemory)
 		}
 		h.verdicts[c.Upstream] = v
@@ -161,10 +167,12 @@ func (h *history) end(s Scope, r Result, mayMove bool, now time.Time) (do Action
 	}
 	for i := range h.failures {
 		f := &h.failures[i]
-		steered, failed := f.Upstream == r.SteeredFrom, slices.Contains(r.FailedAt, f.Upstream)
+		steered := f.Upstream == r.SteeredFrom
+		failed := slices.Contains(r.FailedAt, f.Upstream)
 		switch {
 		case steered && (r.Succeeded || r.Refused): // a 404 may be right, as for each new object of an apply
-			f.steersNext, f.steersNextInScope = false, f.steersNextInScope && f.Scope != s
+			f.steersNext = false
+			f.steersNextInScope = f.steersNextInScope && f.Scope != s
 		case steered && r.FailedAt == nil: // after a 429 or a timeout, the other server may be the worse one
 			f.setSteering(false)
 		case failed && !r.Succeeded && f.Scope == s:
@@ -188,12 +196,14 @@ func (h *history) end(s Scope, r Result, mayMove bool, now time.Time) (do Action
 // confirm records that another server has served what an upstream has failed, and reports whether the client
 // should move. Other policies than sticky bind no client, so their move is only reported, and only once.
 func (h *history) confirm(upstream string, r Result) (move bool) {
-	v, steered := h.verdicts[upstream], upstream == r.SteeredFrom
+	v := h.verdicts[upstream]
+	steered := upstream == r.SteeredFrom
 	if !steered {
 		v.rescues++
 	}
 	if steered || v.rescues >= rescuesToConfirm {
-		move, v.confirmed = !r.OtherVersion && (r.Sticky || !v.confirmed), true
+		move = !r.OtherVersion && (r.Sticky || !v.confirmed)
+		v.confirmed = true
 	}
 	h.verdicts[upstream] = v
 	return move

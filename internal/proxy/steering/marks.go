@@ -37,7 +37,8 @@ func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 
 // weighEvidence may mark a server after a rescue or a move, by a request for a path. t.mu is held.
 func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) {
-	rescued, moved := do.Rescued && rescues >= rescuesToConfirm, do.Move && do.refutedBy(path)
+	rescued := do.Rescued && rescues >= rescuesToConfirm
+	moved := do.Move && do.refutedBy(path)
 	if !moved && !rescued || t.failedElsewhere(r.Kind, do.Upstream, now) {
 		return
 	}
@@ -51,7 +52,8 @@ func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, n
 func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	rescues, now := 0, time.Now()
+	rescues := 0
+	now := time.Now()
 	for _, c := range t.clients.Range {
 		for _, seen := range *c.(*client).kinds.Load() {
 			if now.Sub(seen.errorAt[upstream]) < errorMemory {

@@ -95,7 +95,9 @@ func (t *Table) AddError(r Request, f Failure, others []string) (compare bool) {
 	c, h, now := t.history(r)
 	defer c.store(h, now)
 	t.withdrawMarks(r.Kind, f.Upstream)
-	f.Scope, f.Object, f.at = r.Scope.clone(), strings.Clone(f.Object), now
+	f.Scope = r.Scope.clone()
+	f.Object = strings.Clone(f.Object)
+	f.at = now
 	h.add(f, others)
 	return c != nil && !h.paused(r.Scope)
 }
@@ -124,7 +126,8 @@ func (t *Table) Repaired(upstream string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.marks, upstream)
-	there, now := func(f Failure) bool { return f.Upstream == upstream }, time.Now()
+	there := func(f Failure) bool { return f.Upstream == upstream }
+	now := time.Now()
 	for _, c := range t.clients.Range {
 		for _, e := range *c.(*client).kinds.Load() {
 			if slices.ContainsFunc(e.failed, there) {
@@ -155,7 +158,8 @@ func (c *client) store(h *history, now time.Time) {
 	if c == nil {
 		return
 	}
-	judged, expiry := false, now.Add(errorMemory)
+	judged := false
+	expiry := now.Add(errorMemory)
 	for _, v := range h.verdicts {
 		judged = judged || v.confirmed || v.rescues > 0
 	}

@@ -40,12 +40,14 @@ func Retry(admit Admit) func(*forward.Write) {
 			return
 		}
 		w.AwaitResponse()
-		failedAt, request := w.Result.Upstream, w.HTTP.Method+" "+covered.path
+		failedAt := w.Result.Upstream
+		request := w.HTTP.Method + " " + covered.path
 		var warning, logged string
 		switch lost := w.Lost(); {
 		case lost != nil && w.BeginRetry():
 			result := retry(w, covered, admit, lost)
-			warning, logged = "the response to "+request+" was lost; "+result, "a write has lost its response; "+result
+			warning = "the response to " + request + " was lost; " + result
+			logged = "a write has lost its response; " + result
 		case w.RepeatAfterWebhookError():
 			warning = "an API server could not call a webhook for " + request + "; it was sent again"
 			logged = "an API server could not call a webhook for a write; it was sent again"
@@ -70,7 +72,8 @@ func retry(w *forward.Write, covered *write, admit Admit, lost *forward.Failure)
 		switch decide(known) {
 		case stepRepeat:
 			w.Repeat(covered.repeatBody(read))
-			known.repeated, known.object = true, objectUnread
+			known.repeated = true
+			known.object = objectUnread
 			known.accepted = w.Failure == nil && w.ResponseCode() < http.StatusMultipleChoices
 		case stepRead:
 			read = send(w, admit, covered.request(w.HTTP, http.MethodGet, covered.encoding, nil))
@@ -97,7 +100,10 @@ func retry(w *forward.Write, covered *write, admit Admit, lost *forward.Failure)
 // request returns a request of the same client for the written object.
 func (w *write) request(original *http.Request, method, accept string, body []byte) *http.Request {
 	r := original.Clone(original.Context())
-	r.Method, r.Body, r.ContentLength, r.URL.RawQuery = method, http.NoBody, int64(len(body)), ""
+	r.Method = method
+	r.Body = http.NoBody
+	r.ContentLength = int64(len(body))
+	r.URL.RawQuery = ""
 	if body != nil {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}

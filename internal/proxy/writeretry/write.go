@@ -70,7 +70,8 @@ func (w *write) parseCreate(mediaType string, body []byte) (covered bool) {
 	if w.sent = decode(mediaType, body); w.sent == nil || mediaType == runtime.ContentTypeCBOR {
 		return false
 	}
-	w.body, w.mediaType = body, mediaType
+	w.body = body
+	w.mediaType = mediaType
 	w.kind, w.name, w.path = kindCreate, w.sent.metadata("name"), path.Join(w.path, w.sent.metadata("name"))
 	if w.target.Group == "coordination.k8s.io" && w.target.Resource == "leases" {
 		w.kind = kindCreateLease
@@ -86,7 +87,8 @@ func (w *write) parseCreate(mediaType string, body []byte) (covered bool) {
 //
 // Source: k8s.io/apiserver, pkg/endpoints/handlers/delete.go.
 func (w *write) parseDelete(mediaType string, body []byte, query url.Values) (covered bool) {
-	w.kind, w.options = kindDelete, new(metav1.DeleteOptions)
+	w.kind = kindDelete
+	w.options = new(metav1.DeleteOptions)
 	var err error
 	if len(body) == 0 {
 		err = metav1.Convert_url_Values_To_v1_DeleteOptions(&query, w.options, nil)

@@ -58,7 +58,8 @@ func (d *dependent) register() {
 	s.mu.Lock()
 	cause := s.cause
 	if cause == nil {
-		if d.next, s.first = s.first, d; d.next != nil {
+		d.next, s.first = s.first, d
+		if d.next != nil {
 			d.next.prev = d
 		}
 	}
@@ -84,7 +85,8 @@ func (d *dependent) unregister() bool {
 	if d.next != nil {
 		d.next.prev = d.prev
 	}
-	d.prev, d.next = nil, nil
+	d.prev = nil
+	d.next = nil
 	return true
 }
 
@@ -105,7 +107,9 @@ func (s *scope) cancel(cause error) {
 		s.cause = cause
 		s.ended.Store(true)
 	}
-	cause, first, standard := s.cause, s.first, s.standard
+	cause = s.cause
+	first := s.first
+	standard := s.standard
 	s.first = nil
 	s.mu.Unlock()
 	if standard != nil {
@@ -134,7 +138,8 @@ func (s *scope) asStandard(needed bool) *standard {
 		s.standard = new(standard)
 		s.standard.Context, s.standard.cancel = context.WithCancelCause(context.WithoutCancel(s.Context))
 	}
-	cause, standard := s.cause, s.standard
+	cause := s.cause
+	standard := s.standard
 	s.mu.Unlock()
 	if cause != nil {
 		standard.cancel(cause)

@@ -38,7 +38,8 @@ func (t *Throttle) Due(about string, now time.Time) (skipped int, due bool) {
 			return 0, false
 		}
 		skipped = l.skipped
-		l.at, l.skipped = now, 0
+		l.at = now
+		l.skipped = 0
 		return skipped, true
 	}
 	if t.Max > 0 && len(t.last) >= t.Max {

@@ -38,7 +38,9 @@ func (g *Gate) set(resting bool) (running map[*stopper]struct{}) {
 	switch {
 	case g.resting.Swap(resting) == resting, g.Watched:
 	case resting:
-		running, g.running, g.woken = g.running, nil, make(chan struct{})
+		running = g.running
+		g.running = nil
+		g.woken = make(chan struct{})
 	default:
 		close(g.woken)
 		g.woken = nil

@@ -143,7 +143,8 @@ func firstFailingLine(data []byte, err error) int {
 // lineOf returns a line of data, counted from 1, nil if there is none.
 func lineOf(data []byte, number int) []byte {
 	for line := range bytes.Lines(data) {
-		if number--; number == 0 {
+		number--
+		if number == 0 {
 			return line
 		}
 	}

@@ -21,7 +21,8 @@ func (d *Document) Position(path string) (line, column int) {
 		return 0, 0
 	}
 	node := d.root
-	line, column = node.Line, node.Column
+	line = node.Line
+	column = node.Column
 	for path != "" {
 		var key string
 		var index int
@@ -31,7 +32,8 @@ func (d *Document) Position(path string) (line, column int) {
 			break
 		}
 		node = value
-		line, column = at.Line, at.Column
+		line = at.Line
+		column = at.Column
 	}
 	return line, column
 }

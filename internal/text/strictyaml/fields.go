@@ -80,13 +80,15 @@ func HasSiblingTag(f reflect.StructField) bool { return f.Tag.Get("strict") == "
 // SuggestSpelling returns the most similar of names to a misspelt one, or "" if none is
 // similar.
 func SuggestSpelling(name string, names []string) string {
-	best, bestDistance := "", max(1, len(name)/3)
+	best := ""
+	bestDistance := max(1, len(name)/3)
 	for _, candidate := range names {
 		if strings.EqualFold(candidate, name) {
 			return candidate
 		}
 		if d := distance(name, candidate, bestDistance); d < bestDistance || d == bestDistance && best == "" {
-			best, bestDistance = candidate, d
+			best = candidate
+			bestDistance = d
 		}
 	}
 	return best
@@ -99,8 +101,11 @@ func distance(a, b string, limit int) int {
 	if len(a)-len(b) > limit || len(b)-len(a) > limit {
 		return limit + 1
 	}
-	a, b = strings.ToLower(a), strings.ToLower(b)
-	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	a = strings.ToLower(a)
+	b = strings.ToLower(b)
+	before := make([]int, len(b)+1)
+	last := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range last {
 		last[j] = j
 	}

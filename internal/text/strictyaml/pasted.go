@@ -22,19 +22,26 @@ func describePasted(r rune) string {
 	case r <= unicode.MaxASCII:
 		return ""
 	case unicode.In(r, unicode.Pi, unicode.Pf) || strings.ContainsRune("\u201a\u201e\u2032\u2033", r):
-		kind, advice = "a typographic quote", `type " or ' in its place`
+		kind = "a typographic quote"
+		advice = `type " or ' in its place`
 	case unicode.Is(unicode.Pd, r) || r == '\u2212':
-		kind, advice = "a typographic dash", "type - in its place"
+		kind = "a typographic dash"
+		advice = "type - in its place"
 	case r == '\u2026':
-		kind, advice = "an ellipsis", "write the value out"
+		kind = "an ellipsis"
+		advice = "write the value out"
 	case r == '\u00a0' || r == '\u202f':
-		kind, advice = "a no-break space", "delete it, or type a space in its place"
+		kind = "a no-break space"
+		advice = "delete it, or type a space in its place"
 	case unicode.IsSpace(r):
-		kind, advice = "an unusual space", "delete it, or type a space in its place"
+		kind = "an unusual space"
+		advice = "delete it, or type a space in its place"
 	case unicode.In(r, unicode.Cf, unicode.Cc, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector):
-		kind, advice = "an invisible character", "delete it"
+		kind = "an invisible character"
+		advice = "delete it"
 	case r >= '\uff01' && r <= '\uff5e':
-		kind, advice = "a full-width character", "type "+string(r-'\uff01'+'!')+" in its place"
+		kind = "a full-width character"
+		advice = "type " + string(r-'\uff01'+'!') + " in its place"
 	default:
 		return ""
 	}

@@ -29,7 +29,8 @@ type valueContext struct {
 
 func (d *decoder) fail(n *yaml.Node, err error) {
 	if len(d.problems) == maxProblems {
-		if d.omitted++; d.omitted == 1 {
+		d.omitted++
+		if d.omitted == 1 {
 			d.firstOmitted = n
 		}
 		return
@@ -115,7 +116,8 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, p valueContext) {
 	}
 	var seen keys
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
+		key := n.Content[i]
+		value := n.Content[i+1]
 		if !d.key(n, i, &seen) {
 			continue
 		}

@@ -71,9 +71,11 @@ func (f *Filter) character(r rune) {
 	case r == '\n' && f.KeepColumn && f.last != '\r':
 		f.out = append(f.out, esc, 'D')
 	case r == 0x0e || r == 0x0f: // SO and SI, for line drawing
-		f.out, f.sequences = append(f.out, byte(r)), true
+		f.out = append(f.out, byte(r))
+		f.sequences = true
 	case r >= ' ' || r >= '\b' && r <= '\r':
-		f.out, f.midLine = utf8.AppendRune(f.out, r), r != '\n'
+		f.out = utf8.AppendRune(f.out, r)
+		f.midLine = r != '\n'
 	default:
 		return
 	}
@@ -144,7 +146,8 @@ func (f *Filter) mode(n int, final byte) {
 	case 6:
 		f.origin = final == 'h'
 	case 47, 1047, 1049:
-		if f.alternate = n; final == 'l' {
+		f.alternate = n
+		if final == 'l' {
 			f.alternate = 0
 		}
 	default:
@@ -155,6 +158,7 @@ func (f *Filter) mode(n int, final byte) {
 
 func (f *Filter) sequence(introducer string, body []byte, final byte) {
 	f.out = append(append(append(f.out, introducer...), body...), final)
-	f.last, f.sequences = 0, true
+	f.last = 0
+	f.sequences = true
 	f.midLine = f.midLine || final != 'm'
 }

@@ -40,7 +40,8 @@ func (m *Margin) ascii(run string) {
 }
 
 func (m *Margin) character(r rune) {
-	s, before := &m.screen, m.screen.x
+	s := &m.screen
+	before := m.screen.x
 	switch n := Columns(r); {
 	case r < ' ' || !m.wider() || s.x+n <= s.width:
 	case s.noWrap:
@@ -66,7 +67,8 @@ func (m *Margin) escape(intermediates []byte, final byte) {
 }
 
 func (m *Margin) control(body []byte, final byte) {
-	s, before := &m.screen, m.screen.x
+	s := &m.screen
+	before := m.screen.x
 	m.out = append(append(append(m.out, esc, '['), body...), final)
 	s.control(body, final)
 	switch final {

@@ -95,7 +95,11 @@ func (p *parser) asciiPrefix(text string) (n int) {
 	return n
 }
 
-func (p *parser) begin(s state) { p.state, p.body, p.tooLong = s, p.body[:0], false }
+func (p *parser) begin(s state) {
+	p.state = s
+	p.body = p.body[:0]
+	p.tooLong = false
+}
 
 // skip drops a character of a payload. Unlike in a terminal, a line feed ends the payload:
 // otherwise two bytes could hide the rest of a recording from its reader.
@@ -123,7 +127,8 @@ func (p *parser) finish(final byte, h handler) {
 		p.begin(control)
 	case final == ']' || final == 'P' || final == '_' || final == '^' || final == 'X' || final == 'k':
 		// OSC, DCS, APC, PM and SOS. ESC k sets the title in screen and tmux.
-		p.state, p.osc = payload, final == ']' || final == 'k'
+		p.state = payload
+		p.osc = final == ']' || final == 'k'
 	default:
 		h.escape(nil, final)
 	}
@@ -142,7 +147,8 @@ func numbers(to []int, body []byte) (_ []int, ok bool) {
 	for _, b := range body {
 		switch {
 		case b == ';':
-			to, n = append(to, n), 0
+			to = append(to, n)
+			n = 0
 		case b >= '0' && b <= '9':
 			n = min(n*10+int(b-'0'), maxParameter)
 		default:

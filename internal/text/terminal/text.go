@@ -88,7 +88,8 @@ func (t *Text) resize(width, height int) {
 	if t.rows == nil {
 		t.credit = maxCredit
 	}
-	t.top, t.bottom = 0, len(t.rows)
+	t.top = 0
+	t.bottom = len(t.rows)
 	for ; t.y >= height; t.y-- {
 		t.scrollOff()
 	}
@@ -98,7 +99,10 @@ func (t *Text) resize(width, height int) {
 	for len(t.rows) < height {
 		t.rows = append(t.rows, new(row))
 	}
-	t.rows, t.bottom, t.width, t.x = t.rows[:height], height, width, min(t.x, width)
+	t.rows = t.rows[:height]
+	t.bottom = height
+	t.width = width
+	t.x = min(t.x, width)
 }
 
 // Flush reports the lines that are still unreported.
@@ -116,7 +120,8 @@ func (t *Text) reportAbove(end int) {
 
 // reportLine reports the line that a row belongs to, if the line has changed.
 func (t *Text) reportLine(y int) {
-	first, last := y, y
+	first := y
+	last := y
 	for t.credit > 0 && first > 0 && t.rows[first-1].wrapAt > 0 {
 		first--
 	}
@@ -139,9 +144,12 @@ func (t *Text) reportLine(y int) {
 		if i+1 < len(rows) {
 			next = rows[i+1]
 		}
-		line.Text, line.At, r.changed = r.appendText(line.Text, next), max(line.At, r.at), false
+		line.Text = r.appendText(line.Text, next)
+		line.At = max(line.At, r.at)
+		r.changed = false
 	}
-	t.buffer, t.credit = line.Text, t.credit-len(line.Text)
+	t.buffer = line.Text
+	t.credit = t.credit - len(line.Text)
 	line.Text = bytes.TrimRight(line.Text, " ")
 	if hash := maphash.Bytes(lineSeed, line.Text); len(line.Text) > 0 && hash != rows[0].reported {
 		rows[0].reported = hash
@@ -168,7 +176,10 @@ func (t *Text) edit(from int) *row {
 	if from < len(r.cells) {
 		t.reportBeforeOverwrite(t.y)
 	}
-	r.used, r.changed, r.at, r.jumps = true, true, t.Now, t.jumps
+	r.used = true
+	r.changed = true
+	r.at = t.Now
+	r.jumps = t.jumps
 	t.unchangedRows = min(t.unchangedRows, t.y)
 	return r
 }
@@ -177,13 +188,16 @@ func (t *Text) edit(from int) *row {
 // that a line editor has used.
 func (t *Text) lineFeed() {
 	from := t.rows[t.y]
-	empty, ends, typed := !from.used, from.wrapAt == 0, from.typed
+	empty := !from.used
+	ends := from.wrapAt == 0
+	typed := from.typed
 	t.down()
 	if !ends && typed {
 		t.rows[t.y].typed = true
 	}
 	if ends && !t.rows[t.y].used {
-		if t.reportAbove(t.y); empty {
+		t.reportAbove(t.y)
+		if empty {
 			t.report(Line{At: t.Now})
 		}
 	}
@@ -202,15 +216,18 @@ func (t *Text) down() {
 
 // scrollOff scrolls the first row off the screen. If its line continues, head keeps the row's text.
 func (t *Text) scrollOff() {
-	gone, next := t.rows[0], t.rows[1]
+	gone := t.rows[0]
+	next := t.rows[1]
 	if gone.wrapAt == 0 {
 		t.reportLine(0)
 		t.head = t.head[:0]
 	} else {
 		t.head = gone.appendText(t.head, next)
-		next.at, next.reported = max(next.at, gone.at), gone.reported
+		next.at = max(next.at, gone.at)
+		next.reported = gone.reported
 		if gone.changed {
-			next.changed, t.unchangedRows = true, 0
+			next.changed = true
+			t.unchangedRows = 0
 		}
 		if len(t.head) >= maxLine {
 			t.report(Line{Text: t.head, At: next.at, Broken: true})

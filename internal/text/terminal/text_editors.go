@@ -15,10 +15,12 @@ const assumedWidth = 80
 //
 // Source: BusyBox, libbb/lineedit.c, put_cur_glyph_and_inc_cursor.
 func (t *Text) joinAtMargin() {
-	r, endsInCRCRLF := t.rows[t.y], t.returns == 2 && t.textEnd > 0
+	r := t.rows[t.y]
+	endsInCRCRLF := t.returns == 2 && t.textEnd > 0
 	atMargin := t.textEnd == t.width || t.textEnd == assumedWidth
 	if endsInCRCRLF && !t.fullScreen && (r.typed || atMargin && !t.dosLines && r.hasPrompt()) {
-		r.typed, r.wrapAt = true, t.textEnd
+		r.typed = true
+		r.wrapAt = t.textEnd
 		return
 	}
 	t.dosLines = endsInCRCRLF

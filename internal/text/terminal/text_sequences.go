@@ -27,7 +27,8 @@ func (t *Text) character(r rune) {
 		t.joinAtMargin()
 		t.textEnd = 0
 		// Only a full-screen program has its terminal in raw mode, where no carriage return is added.
-		if t.x = min(t.x, t.width-1); !t.fullScreen || !t.sized {
+		t.x = min(t.x, t.width-1)
+		if !t.fullScreen || !t.sized {
 			t.x = 0
 		}
 		t.lineFeed()
@@ -55,12 +56,14 @@ func (t *Text) put(r rune) {
 	t.wrap(n)
 	cells := t.place(n)
 	cells[n-1] = rightHalf
-	cells[0], t.last = cell(Visible(r)), r
+	cells[0] = cell(Visible(r))
+	t.last = r
 }
 
 // combine adds a mark to the character before the cursor, unless that has two marks already.
 func (t *Text) combine(mark rune) {
-	cells, x := t.edit(t.x).cells, t.x-1
+	cells := t.edit(t.x).cells
+	x := t.x - 1
 	if x > 0 && cells[x] == rightHalf {
 		x--
 	}
@@ -83,7 +86,8 @@ func (t *Text) wrap(n int) {
 			r.cells = r.cells[:t.x]
 		}
 		typed := r.typed
-		r.wrapAt, t.x = t.x, 0
+		r.wrapAt = t.x
+		t.x = 0
 		t.down()
 		t.rows[t.y].typed = typed
 	}
@@ -94,7 +98,9 @@ func (t *Text) place(n int) []cell {
 	if t.insert {
 		t.insertBlanks(n)
 	}
-	r, start, end := t.edit(t.x), t.x, t.x+n
+	r := t.edit(t.x)
+	start := t.x
+	end := t.x + n
 	r.pad(start)
 	// A wide character does not survive the loss of one half.
 	if start > 0 && start < len(r.cells) && r.cells[start] == rightHalf && Columns(r.cells[start-1].base()) == 2 {
@@ -105,7 +111,9 @@ func (t *Text) place(n int) []cell {
 	} else if r.cells[end] == rightHalf {
 		r.cells[end] = blank
 	}
-	t.x, t.textEnd, t.returns = end, end, 0
+	t.x = end
+	t.textEnd = end
+	t.returns = 0
 	return r.cells[start:end]
 }
 
@@ -114,13 +122,15 @@ func (t *Text) insertBlanks(n int) {
 		return
 	}
 	r := t.edit(t.x)
-	n, before := min(n, t.width-t.x), len(r.cells)
+	n = min(n, t.width-t.x)
+	before := len(r.cells)
 	r.pad(before + n)
 	copy(r.cells[t.x+n:], r.cells[t.x:before])
 	t.erase(t.x, t.x+n)
 	// A line editor that pushes text over the margin writes that text in the next row, without wrapping.
 	if len(r.cells) > t.width {
-		r.cells, r.wrapAt = r.cells[:t.width], t.width
+		r.cells = r.cells[:t.width]
+		r.wrapAt = t.width
 	}
 }
 
@@ -146,7 +156,8 @@ func (t *Text) erase(from, to int) {
 }
 
 func (t *Text) moveTo(x, y int) {
-	t.x, t.y = min(max(x, 0), t.width-1), min(max(y, 0), len(t.rows)-1)
+	t.x = min(max(x, 0), t.width-1)
+	t.y = min(max(y, 0), len(t.rows)-1)
 }
 
 // jumpTo is a move to an absolute row.
@@ -160,7 +171,11 @@ func (t *Text) jumpTo(x, y int) {
 func (t *Text) newScreen() {
 	t.Flush()
 	t.clearRows(0, len(t.rows))
-	t.x, t.y, t.top, t.bottom, t.fullScreen = 0, 0, 0, len(t.rows), false
+	t.x = 0
+	t.y = 0
+	t.top = 0
+	t.bottom = len(t.rows)
+	t.fullScreen = false
 }
 
 func (t *Text) escape(intermediates []byte, final byte) {
@@ -169,7 +184,8 @@ func (t *Text) escape(intermediates []byte, final byte) {
 	}
 	switch final {
 	case '7':
-		t.savedX, t.savedY = t.x, t.y
+		t.savedX = t.x
+		t.savedY = t.y
 	case '8':
 		t.moveTo(t.savedX, t.savedY)
 	case 'D':
@@ -185,13 +201,15 @@ func (t *Text) escape(intermediates []byte, final byte) {
 			t.moveTo(t.x, t.y-1)
 		}
 	case 'c':
-		t.insert, t.noWrap = false, false
+		t.insert = false
+		t.noWrap = false
 		t.newScreen()
 	}
 }
 
 func (t *Text) control(body []byte, final byte) {
-	if t.textEnd = 0; final == 'm' {
+	t.textEnd = 0
+	if final == 'm' {
 		return
 	}
 	if final == 'n' && string(body) == "6" {
@@ -230,7 +248,8 @@ func (t *Text) mode(private bool, n int, set bool) {
 
 // move executes the control sequences that move the cursor, and ignores all others.
 func (t *Text) move(final byte, first, second int) {
-	n, x := max(first, 1), min(t.x, t.width-1)
+	n := max(first, 1)
+	x := min(t.x, t.width-1)
 	switch final {
 	case 'A':
 		t.moveTo(x, t.y-n)
@@ -263,7 +282,8 @@ func (t *Text) move(final byte, first, second int) {
 			second = len(t.rows)
 		}
 		if n < second {
-			t.top, t.bottom = n-1, second
+			t.top = n - 1
+			t.bottom = second
 			t.jumpTo(0, 0)
 		}
 	}

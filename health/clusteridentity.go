@@ -77,7 +77,8 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 		if uid, ok := namespaceUID(res.body); ok {
 			return uid, nil
 		}
-		e.Withheld, e.reason = true, fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), clusteruid.Path)
+		e.Withheld = true
+		e.reason = fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), clusteruid.Path)
 	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
 		e.ServerError = res.code != http.StatusTooManyRequests
 		if seconds, err := strconv.ParseUint(res.retryAfter, 10, 32); err == nil {

@@ -13,7 +13,8 @@ const AllSlow = "no API server answers in time"
 // group. It returns "" if a target passes, if the problems differ, if no target responds, or if only
 // one of several does.
 func commonProblem(check string, responses []probeResponse, total int) string {
-	if len(responses) == 0 || len(responses) == 1 && total > 1 {
+	onlyOneOfSeveral := len(responses) == 1 && total > 1
+	if len(responses) == 0 || onlyOneOfSeveral {
 		return ""
 	}
 	who := "all API servers"

@@ -29,9 +29,11 @@ type etcdFailure struct {
 
 // record updates the series with the adjusted result of a probe.
 func (f *etcdFailure) record(r Result, alive bool, started, now time.Time) {
+	if r.Kind == Local {
+		return
+	}
 	confirms := r.Kind == NotReady && (alive || slices.ContainsFunc(r.FailedChecks, isEtcdCheck))
 	switch {
-	case r.Kind == Local:
 	case !confirms && r.Kind != Timeout:
 		*f = etcdFailure{}
 	case f.since.IsZero():
@@ -65,7 +67,8 @@ func (d *outlierDetector) detectLostEtcd(w *worker, since time.Time) {
 		if !other.fast || !other.ready || other.servingSince.IsZero() || other.server == w.target.server() {
 			continue
 		}
-		outlier = outlier || !other.servingSince.After(since) && !other.started.Before(since)
+		servedThroughout := !other.servingSince.After(since) && !other.started.Before(since)
+		outlier = outlier || servedThroughout
 		healthyFor := min(other.started.Sub(other.servingSince), other.started.Sub(other.readySince))
 		stale = stale || min(other.started.Sub(since), healthyFor) >= etcdGrace
 	}

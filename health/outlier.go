@@ -60,7 +60,8 @@ func (d *outlierDetector) probeSlowTargets(now time.Time) {
 
 // detect checks every target, and reports the outliers.
 func (d *outlierDetector) detect(now time.Time) {
-	g, targets := d.group, d.group.targetSet.Load()
+	g := d.group
+	targets := g.targetSet.Load()
 	maps.DeleteFunc(d.replaced, func(w *worker, _ time.Time) bool { return targets.byID[w.target.ID] != w })
 	for _, w := range targets.list {
 		switch p := w.reported.Load(); {
@@ -75,6 +76,7 @@ func (d *outlierDetector) detect(now time.Time) {
 		case p.etcd.confirmed && p.status.State == Degraded:
 			d.detectLostEtcd(w, p.etcd.since)
 		case !p.status.State.usable() || !w.isOutlier(p.overdue, now):
+			continue
 		case p.status.State == Ready:
 			// Have the worker mark the target SUSPECT first, so that moved requests do not return to it.
 			// That transition triggers detect again.

@@ -48,18 +48,19 @@ func (g *Group) ObserveAlive(id string, now int64) {
 
 func (g *Group) observe(id string, o ResultKind, reason string) {
 	w := g.targetSet.Load().byID[id]
-	switch {
-	case w == nil || o >= resultKinds:
-	case o == Pass:
-		w.recordRequestSuccess(time.Now().UnixNano())
-	default:
-		w.post(func(in *inbox) {
-			if in.kinds&(1<<o) == 0 {
-				in.kinds |= 1 << o
-				in.reasons[o] = cmp.Or(reason, observedReasons[o])
-			}
-		})
+	if w == nil || o >= resultKinds {
+		return
 	}
+	if o == Pass {
+		w.recordRequestSuccess(time.Now().UnixNano())
+		return
+	}
+	w.post(func(in *inbox) {
+		if in.kinds&(1<<o) == 0 {
+			in.kinds |= 1 << o
+			in.reasons[o] = cmp.Or(reason, observedReasons[o])
+		}
+	})
 }
 
 // recordRequestSuccess may be called from any goroutine.

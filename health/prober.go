@@ -94,7 +94,8 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	r.CredentialErr = res.credentialErr
 	r.Reconnected = res.reconnected
 	r.connectTime = res.connectTime
-	r.Host, r.Revoked = hosts.ParseReport(res.body), hosts.IsRevocation(res.code, res.body)
+	r.Host = hosts.ParseReport(res.body)
+	r.Revoked = hosts.IsRevocation(res.code, res.body)
 	return r
 }
 
@@ -146,7 +147,9 @@ func (p *HTTPProber) get(ctx context.Context, t Target, path, accept string, lim
 			credentialErr = err
 		}
 	}
-	res.credential, res.credentialErr, res.connectTime = credential, credentialErr, tr.typicalConnectTime()
+	res.credential = credential
+	res.credentialErr = credentialErr
+	res.connectTime = tr.typicalConnectTime()
 	return res
 }
 

@@ -65,7 +65,8 @@ func (w *worker) reserveProbe() time.Duration {
 	var gap time.Duration
 	switch {
 	case p.idle:
-		gap, targets = idleGap, len(g.targetSet.Load().list)
+		gap = idleGap
+		targets = len(g.targetSet.Load().list)
 	case standby: // it has its own backoff, and must not delay the probes of the others
 		return 0
 	case w.requested && w.throttled:

@@ -62,7 +62,9 @@ func (g *Group) siblingsOf(self *worker) siblings {
 			continue
 		}
 		p := w.reported.Load()
-		others.usable = others.usable || p.status.State.usable() && !p.lastResort
+		if p.status.State.usable() && !p.lastResort {
+			others.usable = true
+		}
 		if p.lastResponse.kind != Unprobed {
 			others.responses = append(others.responses, p.lastResponse)
 		}

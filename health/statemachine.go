@@ -90,7 +90,11 @@ func (m *stateMachine) setState(to State, cause ResultKind, reason string, now t
 	m.since = now
 	m.cause = cause
 	m.transitioned = true
-	m.trusted = to.usable() || m.trusted && cause != Certificate && cause != WrongCluster
+	if to.usable() {
+		m.trusted = true
+	} else if cause == Certificate || cause == WrongCluster {
+		m.trusted = false
+	}
 	m.backoff = backoffFirst
 }
 

@@ -143,7 +143,9 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) scheduleNext(now time.Time) {
 	wait := w.machine.nextDelay(now, w.group.options.Random())
 	w.due = now.Add(wait)
-	if earliest := w.started.Add(minProbeGap); wait == 0 || w.requested && earliest.Before(w.due) {
+	earliest := w.started.Add(minProbeGap)
+	requestedSooner := w.requested && earliest.Before(w.due)
+	if wait == 0 || requestedSooner {
 		w.due = earliest
 	}
 	if wait > passthroughInterval {

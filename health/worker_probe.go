@@ -45,7 +45,8 @@ type probeSuccessKey struct{}
 // startProbe requests the configured path in a new goroutine, and sends the result to outcomes.
 func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 	w.machine.config = *w.group.config.Load()
-	path, timeout := w.machine.config.Path, w.timeout()
+	path := w.machine.config.Path
+	timeout := w.timeout()
 	fresh := w.fresh || w.probes%freshEvery == 0
 	w.fresh = false
 	w.requested = false
@@ -88,7 +89,10 @@ func (w *worker) pingDelay(timeout time.Duration) (delay time.Duration, ping boo
 	if w.timedOut {
 		return 0, true
 	}
-	return timeout / 2, w.etcd.confirmed || w.machine.state.usable() && w.group.siblingsOf(w).usable
+	if w.etcd.confirmed {
+		return timeout / 2, true
+	}
+	return timeout / 2, w.machine.state.usable() && w.group.siblingsOf(w).usable
 }
 
 // startLivenessProbe is like startProbe for /livez. It follows a NotReady response.

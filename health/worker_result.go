@@ -34,7 +34,9 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 	if w.group.options.OnProbe != nil {
 		w.group.options.OnProbe(w.target.ID, o.result)
 	}
-	o.alive = o.alive || w.timedOut && w.requestsSucceed(now)
+	if w.timedOut && w.requestsSucceed(now) {
+		o.alive = true
+	}
 	w.recordForbidden(o.result, now)
 	r := w.adjustResult(o, now)
 	w.etcd.record(r, o.alive, w.started, now)
@@ -54,7 +56,8 @@ func (w *worker) handleOutcome(ctx context.Context, o probeOutcome, outcomes cha
 
 // handleLiveness applies the result of a /livez probe.
 func (w *worker) handleLiveness(r Result, now time.Time) {
-	if errors.Is(r.Err, guard.ErrPanicked) || w.etcd.confirmed && w.machine.state != Down { // /livez checks etcd too
+	explainedByEtcd := w.etcd.confirmed && w.machine.state != Down // /livez checks etcd too
+	if errors.Is(r.Err, guard.ErrPanicked) || explainedByEtcd {
 		return
 	}
 	w.machine.sampleLiveness(r.Kind == Pass, r.Reason(livezPath), now, w.group.siblingsOf(w))
@@ -78,9 +81,11 @@ func (w *worker) record(o probeOutcome, r Result) (reason string) {
 		readySince = w.lastResponse.readySince
 	}
 	w.lastResponse = probeResponse{}
-	switch {
-	case r.Kind != o.result.Kind && (!o.alive || r.Kind == Pass): // this says nothing about the server's checks
-	case r.Kind == Pass, r.Kind == NotReady, r.Kind == Credential:
+	adjusted := r.Kind != o.result.Kind
+	if adjusted && (!o.alive || r.Kind == Pass) { // this says nothing about the server's checks
+		return reason
+	}
+	if r.Kind == Pass || r.Kind == NotReady || r.Kind == Credential {
 		took := time.Unix(0, w.lastProbeSuccess.Load()).Sub(w.started)
 		w.lastResponse = probeResponse{
 			server: w.target.server(), started: w.started, kind: r.Kind, checks: r.FailedChecks,
@@ -97,7 +102,9 @@ func (w *worker) sample(o probeOutcome, r Result, reason string, now time.Time) 
 		w.recoveredAt = now
 	}
 	w.machine.sample(r.Kind, r.FailedChecks, reason, w.started, now, w.group.siblingsOf(w))
-	if r.Kind == Pass && w.machine.state == Ready || r.inconclusive() && w.machine.last == Unprobed {
+	healthy := r.Kind == Pass && w.machine.state == Ready
+	stillUnknown := r.inconclusive() && w.machine.last == Unprobed
+	if healthy || stillUnknown {
 		w.machine.reason = reason
 	}
 	if r.Kind == NotReady && o.alive {
@@ -110,6 +117,7 @@ func (w *worker) sample(o probeOutcome, r Result, reason string, now time.Time) 
 // failure while client requests that need etcd succeed.
 func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 	r := o.result
+	connectTimedOut := r.Kind == Timeout && r.Unconnected
 	switch {
 	case w.throttled && r.Kind == Pass && (w.machine.state == Degraded || w.machine.last == Reset):
 		r.Kind = Local // a 429 shows that connections work, but not that the check has recovered
@@ -118,7 +126,7 @@ func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 		r.FailedChecks = []string{authorizerCheck}
 		r.Err = fmt.Errorf("forbids %s, as an API server does while it starts", w.machine.config.Path)
 	case r.Kind == Timeout && inPassWindow(&w.lastEtcdSuccess, now),
-		(r.Kind == Unresolved || r.Kind == Timeout && r.Unconnected) && w.requestsSucceed(now):
+		(r.Kind == Unresolved || connectTimedOut) && w.requestsSucceed(now):
 		r.Kind = Pass
 		r.Err = nil
 		r.Note = "probe without response, but requests pass"

@@ -58,7 +58,8 @@ func (w *worker) publish() {
 	s.Cause = m.cause
 	s.Starting = m.notReady > 0 && m.starting(time.Now())
 	resp := w.lastResponse
-	if m.state == Ready || m.state == Degraded && resp.kind == NotReady {
+	degradedButResponding := m.state == Degraded && resp.kind == NotReady
+	if m.state == Ready || degradedButResponding {
 		resp.servingSince = m.since
 		if w.recoveredAt.After(m.since) { // timeouts do not reset m.since for a DEGRADED target
 			resp.servingSince = w.recoveredAt

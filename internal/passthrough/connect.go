@@ -57,8 +57,9 @@ func readConnect(c net.Conn) (target string, early []byte, refused *refusal) {
 
 func targetOf(requestLine string) (string, *refusal) {
 	words := strings.Fields(requestLine)
+	isHTTP1 := len(words) == 3 && (words[2] == "HTTP/1.1" || words[2] == "HTTP/1.0")
 	switch {
-	case len(words) != 3 || words[2] != "HTTP/1.1" && words[2] != "HTTP/1.0":
+	case !isHTTP1:
 		return "", malformed
 	case words[0] != http.MethodConnect:
 		return "", notConnect

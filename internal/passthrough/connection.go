@@ -116,7 +116,11 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	counters := c.settings.Metrics.of(c.settings.Listener)
 	counters.passed.Inc()
-	if !c.settings.Connect || writeWithTimeout(c.client, []byte(established)) && writeWithTimeout(server, early) {
+	ready := true
+	if c.settings.Connect {
+		ready = writeWithTimeout(c.client, []byte(established)) && writeWithTimeout(server, early)
+	}
+	if ready {
 		c.join(server, len(early), counters.toServer, counters.toClient)
 	}
 	c.record(nil)
@@ -172,7 +176,7 @@ func (c *connection) drain(why error) {
 		ctx, cancel := context.WithTimeout(c.ctx, c.settings.DrainLimit)
 		defer cancel()
 		var idle time.Duration
-		for before := c.bytes(); idle < pause || c.awaitsResponse.Load() && idle < responsePause; {
+		for before := c.bytes(); !c.isPause(idle); {
 			select {
 			case <-ctx.Done():
 				return
@@ -185,6 +189,14 @@ func (c *connection) drain(why error) {
 			}
 		}
 	}, func() { c.end(why) })
+}
+
+// isPause reports whether the connection has been idle for long enough that a drain may end it.
+func (c *connection) isPause(idle time.Duration) bool {
+	if idle < pause {
+		return false
+	}
+	return !c.awaitsResponse.Load() || idle >= responsePause
 }
 
 func (c *connection) bytes() int64 { return c.toServer.Load() + c.toClient.Load() }

@@ -189,8 +189,10 @@ func (s *Server) admit(c *connection, from net.Addr, limit int) (refused *refusa
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.settings = s.settings.Load()
+	if c.settings == nil {
+		return nil, s.draining
+	}
 	switch {
-	case c.settings == nil:
 	case !c.settings.allows(from):
 		refused = notAllowed
 	case s.byPeer[c.peer] >= c.settings.PerAddress:

@@ -72,8 +72,11 @@ func (c *usedCredentials) use(
 	defer c.mu.Unlock()
 	var current *usedCredential
 	for i := range c.all {
-		switch u := &c.all[i]; {
-		case u.credentialKey != key:
+		u := &c.all[i]
+		if u.credentialKey != key {
+			continue
+		}
+		switch {
 		case u.end.Equal(end):
 			current = u
 		case u.replaced.IsZero() && (end.IsZero() || end.After(u.end)):

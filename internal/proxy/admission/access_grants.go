@@ -65,8 +65,12 @@ func (a *Access) choose(
 		return chosen, d
 	}
 	a.activeGrants(c, cluster, now, func(r activeGrant) bool {
-		chosen, d = r, r.Policy.Decide(request)
-		return !d.Allowed || r.granted != (Granted{}) && (isAccessReview(request) || isRulesReview(request))
+		chosen = r
+		d = r.Policy.Decide(request)
+		if !d.Allowed {
+			return true
+		}
+		return r.granted != (Granted{}) && (isAccessReview(request) || isRulesReview(request))
 	})
 	return chosen, d
 }

@@ -52,7 +52,8 @@ func (in *incoming) event(a answer.Status) audit.Event {
 			audit.Annotation{Key: annotationAuthID, Value: in.identity.ID()})
 	}
 	if in.request != nil {
-		e.Verb, e.Object = in.request.Info.Verb, objectOf(in.request)
+		e.Verb = in.request.Info.Verb
+		e.Object = objectOf(in.request)
 		e.Annotations = append(e.Annotations, commandOf(in.request, in.r))
 	} else {
 		e.Verb = strings.ToLower(in.r.Method)
@@ -69,7 +70,8 @@ func (s shared) auditLog() *audit.Log { return s.listener.Shared.Access.Load().A
 // request is refused.
 func (s shared) auditReceived() *forward.Failure {
 	log := s.auditLog()
-	if !log.Blocks() || !s.mutates() && !log.BlocksReads() {
+	mustRecord := log.Blocks() && (s.mutates() || log.BlocksReads())
+	if !mustRecord {
 		return nil
 	}
 	e := s.event(audit.StageRequestReceived)

@@ -66,7 +66,8 @@ func (r *Request) begin() {
 func (r *Request) finish() bool {
 	if r.begun {
 		r.flight.Done()
-		r.Duration, r.ClosedBy = time.Since(r.Start), r.CloseReason()
+		r.Duration = time.Since(r.Start)
+		r.ClosedBy = r.CloseReason()
 	}
 	return r.begun
 }

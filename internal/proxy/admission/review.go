@@ -47,7 +47,8 @@ func (s shared) Review() (refused *forward.Failure) {
 	}
 	var by activeGrant
 	c.Access.activeGrants(c.Client, c.Cluster, time.Now(), func(r activeGrant) bool {
-		by, refused = r, asked.refuse(r.Policy)
+		by = r
+		refused = asked.refuse(r.Policy)
 		return refused != nil
 	})
 	if refused != nil || by.Grant == nil || by.Grant == c.Grant {

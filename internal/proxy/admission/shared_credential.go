@@ -37,7 +37,9 @@ func (s shared) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease,
 	if err != nil {
 		return nil, err
 	}
-	switch own, b := s.Caller.Grant.KubeconfigUser, lease.Bound(); {
+	own := s.Caller.Grant.KubeconfigUser
+	b := lease.Bound()
+	switch {
 	case own && lease.EndpointGeneration() != u.Generation, b.Cluster == u.Cluster && b.Generation != u.Generation:
 		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
 	case !own && u.URL.Scheme == "http" && lease.Confidential():

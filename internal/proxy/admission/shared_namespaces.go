@@ -45,7 +45,9 @@ func (a *Access) chooseForNamespaces(
 	a.activeGrants(c, cluster, now, func(g activeGrant) bool {
 		switch next := g.Policy.Decide(request); {
 		case next.Rule == policy.OwnNamespaces:
-			chosen, d, all = g, next, append(all, g.Policy.Namespaces()...)
+			chosen = g
+			d = next
+			all = append(all, g.Policy.Namespaces()...)
 		case next.Allowed:
 			chosen = g
 			d = next
@@ -187,7 +189,8 @@ func (l *namespaceList) amend(s shared, resp *http.Response) {
 		// The status is not checked: after a 400, the watch may be repeated with another query.
 		ctx, stop := context.WithCancel(auth.Unattended(context.Background()))
 		l.stop = stop
-		end, why := s.flight.End, namespacelist.ErrUnknown // why keeps this value if Follow panics
+		end := s.flight.End
+		why := namespacelist.ErrUnknown // why keeps this value if Follow panics
 		followingNamespaces.Go(func() { why = selection.Follow(ctx) }, func() {
 			if ctx.Err() == nil {
 				end(outdated(why))

@@ -21,7 +21,10 @@ import (
 func (in *incoming) checkNotBrowser(escaped string) bool {
 	r := in.r
 	fromSite := slices.ContainsFunc(r.Header["Sec-Fetch-Site"], func(site string) bool { return site != "none" })
-	fromPage := fromSite || len(r.Header["Origin"]) > 0 && !originIsFromProgram(r)
+	fromPage := fromSite
+	if !fromSite && len(r.Header["Origin"]) > 0 {
+		fromPage = !originIsFromProgram(r)
+	}
 	// A graphical client's request must not reach a proxy subresource even if Sec-Fetch-Site is none, as it
 	// is for a typed address or a link in another program.
 	viaGraphicalClient := in.listener.Shared.GraphicalClients &&

@@ -64,7 +64,8 @@ func (s *Surplus) add(event func() audit.Event, write func(*audit.Event)) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.n == 0 {
-		s.first, s.write = event(), write // if event panics, nothing is counted
+		s.first = event() // if event panics, nothing is counted
+		s.write = write
 		s.due = recordingSurplus.After(surplusPeriod, s.Flush)
 	}
 	s.n++

@@ -85,7 +85,10 @@ func parseLocation(location string) (u *url.URL, ok bool) {
 		}
 	}
 	u, err := url.Parse(location)
-	if err != nil || u.Opaque != "" || u.Scheme != "" && u.Host == "" {
+	if err != nil || u.Opaque != "" {
+		return nil, false
+	}
+	if u.Scheme != "" && u.Host == "" {
 		return nil, false
 	}
 	for segment := range strings.SplitSeq(u.EscapedPath(), "/") {
@@ -99,7 +102,10 @@ func parseLocation(location string) (u *url.URL, ok bool) {
 // sameOrigin reports whether a Location stays at the server with the given scheme and host. A
 // Location without a host always does.
 func sameOrigin(u *url.URL, scheme, host string) bool {
-	return u.Host == "" || u.Host == host && (u.Scheme == "" || u.Scheme == scheme)
+	if u.Host == "" {
+		return true
+	}
+	return u.Host == host && (u.Scheme == "" || u.Scheme == scheme)
 }
 
 // localise removes the origin from a Location at the API server. In an absolute path, it replaces

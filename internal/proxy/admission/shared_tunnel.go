@@ -40,7 +40,10 @@ func isExecSession(r *policy.Request) bool {
 // command even if the client never gets the 101.
 func (t *tunnel) begin(s shared) *forward.Failure {
 	c := s.Caller
-	if !isExecSession(&c.Request) || c.Access.Shells == nil && !c.Grant.Record {
+	if !isExecSession(&c.Request) {
+		return nil
+	}
+	if c.Access.Shells == nil && !c.Grant.Record {
 		return nil
 	}
 	info := c.Request.Info

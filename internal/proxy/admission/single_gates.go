@@ -22,7 +22,8 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 		l.deny(w, r, admin.DeniedLoop, answer.Loop())
 		return nil
 	}
-	if r.URL.Path == "*" || r.URL.Path == "" && r.Method == http.MethodConnect {
+	connectsToHost := r.URL.Path == "" && r.Method == http.MethodConnect
+	if r.URL.Path == "*" || connectsToHost {
 		// OPTIONS * does not get here, because the HTTP server handles it.
 		l.deny(w, r, admin.DeniedMethod, answer.Form(w.Header(), r))
 		return nil

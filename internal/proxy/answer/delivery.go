@@ -40,13 +40,14 @@ func isDiscovery(path string) bool {
 //
 // Source: k8s.io/apimachinery, pkg/api/errors, NewGenericServerResponse.
 func (a Status) To(r *http.Request) Status {
+	if a.Warning != "" || a.Code < http.StatusBadRequest || a.Message == "" || !dropsBody(r) {
+		return a
+	}
 	lastingFailure := a.Code >= http.StatusBadGateway && a.RetryAfter == 0
-	switch {
-	case a.Warning != "", a.Code < http.StatusBadRequest, a.Message == "", !dropsBody(r):
-	case lastingFailure && ToTerminal(r) && isDiscovery(r.URL.Path) && !hosts.AttemptOf(r.Header).FailsOver:
+	if lastingFailure && ToTerminal(r) && isDiscovery(r.URL.Path) && !hosts.AttemptOf(r.Header).FailsOver {
 		a.Code = http.StatusBadGateway
 		a.plain = true
-	default:
+	} else {
 		a.Warning = "kuberelay: " + a.Message
 	}
 	return a
@@ -55,9 +56,10 @@ func (a Status) To(r *http.Request) Status {
 // dropsBody reports whether kubectl or Helm would drop the body of an error. They do during
 // discovery and in kubectl auth whoami. kubectl 1.29 also does when a watch is refused.
 func dropsBody(r *http.Request) bool {
-	return isDiscovery(r.URL.Path) ||
-		strings.HasSuffix(r.URL.Path, "/selfsubjectreviews") ||
-		ToTerminal(r) && r.URL.Query().Has("watch")
+	if isDiscovery(r.URL.Path) || strings.HasSuffix(r.URL.Path, "/selfsubjectreviews") {
+		return true
+	}
+	return ToTerminal(r) && r.URL.Query().Has("watch")
 }
 
 // ToTerminal reports whether r comes from kubectl or Helm, which show the response to a person. They

@@ -23,13 +23,15 @@ func (x *exchange) recordOutcome() {
 		x.at.outcome = x.classifyResponse(x.at.resp)
 		x.noteRefusal()
 	}
-	if u, o := x.at.Value(), x.at.outcome; o != outcomeSharedWatch {
+	u := x.at.Value()
+	if o := x.at.outcome; o != outcomeSharedWatch {
 		if o.observe == ObservePass && !x.neededEtcd(x.at.resp) {
 			o.observe = ObserveAlive
 		}
 		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.at.err, x.at.latency)
 	}
-	if x.at.outcome.lostResponse() || x.at.resp != nil && Transient(x.at.resp.StatusCode) {
+	transientError := x.at.resp != nil && Transient(x.at.resp.StatusCode)
+	if x.at.outcome.lostResponse() || transientError {
 		x.Cluster.failed(x.at.ID())
 	}
 	x.trace(&x.at, x.at.outcome, x.at.resp)
@@ -41,8 +43,10 @@ func (r *Request) neededEtcd(resp *http.Response) bool {
 	if resp.StatusCode/100 != 2 || !r.Target.IsResource || r.Target.ReachesBeyond() || r.MayBeAggregated() {
 		return false
 	}
-	return r.Kind == balancer.Write && !r.safe() ||
-		r.Kind == balancer.QuorumRead && !strings.Contains(r.HTTP.URL.RawQuery, "continue=")
+	if r.Kind == balancer.Write {
+		return !r.safe()
+	}
+	return r.Kind == balancer.QuorumRead && !strings.Contains(r.HTTP.URL.RawQuery, "continue=")
 }
 
 // classifyResponse returns the outcome of a response. It handles the cases that depend on the

@@ -150,11 +150,17 @@ type Hooks struct {
 // LastTry begins a fallback attempt: one at the kubeconfig's server, whatever its health, for a
 // request that the balancer cannot place. ok is false if the request must not go there.
 func (c *Cluster) LastTry(r balancer.Request) (a balancer.Attempt[*upstream.Upstream], ok bool) {
-	if c.Hooks.LastTry == nil || r.Own && c.Pool.AllPausedFor(r.Claim) {
+	if c.Hooks.LastTry == nil {
+		return a, false
+	}
+	if r.Own && c.Pool.AllPausedFor(r.Claim) {
 		return a, false
 	}
 	u := c.Hooks.LastTry(r.Tried)
-	if u == nil || r.Own && c.Pool.PausedFor(u.ID, r.Claim) {
+	if u == nil {
+		return a, false
+	}
+	if r.Own && c.Pool.PausedFor(u.ID, r.Claim) {
 		return a, false
 	}
 	return c.Pool.Force(u.ID, u, r.Kind), true

@@ -62,7 +62,8 @@ func (r *Request) steeringRequest() steering.Request {
 	s.Kind = steering.Kind{Verb: t.Verb, Group: t.Group, Version: t.Version, Resource: t.Resource, Subresource: t.Subresource}
 	s.Scope.Namespace = t.Namespace
 	if t.ReachesBeyond() {
-		s.Kind.Verb, s.Scope.Pod = "get", r.Path // an exec is a GET over WebSocket, and a POST over SPDY
+		s.Kind.Verb = "get" // an exec is a GET over WebSocket, and a POST over SPDY
+		s.Scope.Pod = r.Path
 	}
 	return s
 }
@@ -137,7 +138,10 @@ func (c *Cluster) pickAlternative(id string, r balancer.Request) choice {
 func (s *retryState) pickAlternative(id string) (c choice) {
 	for _, anyVersion := range []bool{false, true} {
 		for _, avoid := range []avoidReason{byComparison, byComparison &^ failedKind} {
-			if anyVersion && !s.goesToKubelet() || !s.avoid.has(id, avoid) {
+			if anyVersion && !s.goesToKubelet() {
+				continue
+			}
+			if !s.avoid.has(id, avoid) {
 				continue
 			}
 			r := s.balancerRequest(avoid)
@@ -195,13 +199,17 @@ func (a *attempt) succeeded() bool {
 
 // endComparison records the result of the request's last attempt.
 func (x *exchange) endComparison() {
-	switch succeeded := x.at.succeeded(); {
-	case succeeded && x.responseBegun():
-		x.retry.avoid.forget(failedRequest, x.at.ID())
-	case x.responseBegun(), succeeded && x.isWebSocketExec():
-	default:
-		x.noteResult(succeeded, x.at.err == nil && clientError(x.at.resp))
+	succeeded := x.at.succeeded()
+	if x.responseBegun() {
+		if succeeded {
+			x.retry.avoid.forget(failedRequest, x.at.ID())
+		}
+		return
 	}
+	if succeeded && x.isWebSocketExec() {
+		return // endExecComparison records the result
+	}
+	x.noteResult(succeeded, x.at.err == nil && clientError(x.at.resp))
 }
 
 // isWebSocketExec reports whether the request's 101 does not show that it has succeeded: see [execError].
@@ -211,8 +219,10 @@ func (r *Request) isWebSocketExec() bool {
 
 // endExecComparison is endComparison for such a request, after its tunnel has ended.
 func (x *exchange) endExecComparison() {
+	if x.at.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) {
+		return
+	}
 	switch {
-	case x.at.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()):
 	case x.at.tunnelError != nil:
 		if kubeletFailure.MatchString(x.at.tunnelError.Message) {
 			x.noteError(*x.at.tunnelError)

@@ -164,13 +164,13 @@ func (c *currentVersions) get(
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		}
-		switch {
-		case r.began.Before(since):
-		case r.version > 0:
-			return r.version, nil
-		default: // the other caller's identity may lack permission to list
-			return ask()
+		if r.began.Before(since) {
+			continue
 		}
+		if r.version > 0 {
+			return r.version, nil
+		}
+		return ask() // the other caller's identity may lack permission to list
 	}
 }
 

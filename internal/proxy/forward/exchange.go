@@ -108,9 +108,11 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	} else if asked := x.clientTimeout(); asked > defaultServerTimeout {
 		out.request.HeaderTimeout = asked + asked/8 // so that the API server's own 504 comes first
 	}
-	out.request.Impatient, out.request.Shareable = x.downstreamAttempt().Others, out.injected && !x.expectsRefusal(u)
+	out.request.Impatient = x.downstreamAttempt().Others
+	out.request.Shareable = out.injected && !x.expectsRefusal(u)
 	out.request.Movable = x.Target.Verb == "watch" && !x.MayBeAggregated()
-	out.request.Client, out.request.Write = x.Account.Key, !x.safe()
+	out.request.Client = x.Account.Key
+	out.request.Write = !x.safe()
 	if x.after.set { // behind a load balancer, an open connection may lead to the server that has failed
 		out.request.Write = true
 		out.request.Fresh = true

@@ -7,13 +7,15 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/run/cancelable"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Serve forwards a request: it obtains the credential, makes the attempts, and passes the response
 // on.
 func Serve(r *Request) {
 	x := exchanges.Get().(*exchange)
-	x.Request, x.retry.Request = r, r
+	x.Request = r
+	x.retry.Request = r
 	defer func() { // deferred, because the HTTP server survives a panic
 		x.end()
 		avoid := x.retry.avoid[:0] // reused, because a client's requests fill it for minutes after an error
@@ -159,7 +161,7 @@ func (x *exchange) send(c *choice) *Failure {
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
 	x.at = attempt{Attempt: c.Attempt, open: true, fallback: c.fallback, ctx: ctx, cancel: cancel, latency: -1}
 	c.ok = false
-	if x.Result.Code != 0 && u.Origin != x.origin || x.after.set && u.Origin != x.after.origin {
+	if x.wouldChangeCluster(u) {
 		x.at.Report(balancer.Neutral)
 		return &Failure{Cause: ErrOtherCluster}
 	}
@@ -194,6 +196,15 @@ func (x *exchange) send(c *choice) *Failure {
 		}
 	}
 	return nil
+}
+
+// wouldChangeCluster reports whether u belongs to another cluster than the one that began the
+// response, or that got the lost write.
+func (x *exchange) wouldChangeCluster(u *upstream.Upstream) bool {
+	if x.responseBegun() && u.Origin != x.origin {
+		return true
+	}
+	return x.after.set && u.Origin != x.after.origin
 }
 
 // endAttempt ends the current attempt, if there is one.

@@ -181,8 +181,10 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 		}
 	case <-second.call.Done():
 		// A secondary's 4xx never wins. One from the same upstream wins if the first connection stays idle.
-		won = second.usable() &&
-			(!second.isClientError() || same && !endsBefore(first.call, first.sent.Add(deadConnAfter)))
+		won = second.usable()
+		if won && second.isClientError() {
+			won = same && !endsBefore(first.call, first.sent.Add(deadConnAfter))
+		}
 	}
 	winner := first
 	loser := second
@@ -201,7 +203,9 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 		// A loser with a usable response remains available for a retry.
 		x.retry.avoid.add(wasTried, loser.ID())
 	}
-	x.at, x.out, x.Result.Upstream = winner.attempt, winner.out, winner.ID()
+	x.at = winner.attempt
+	x.out = winner.out
+	x.Result.Upstream = winner.ID()
 	x.Flight.Attempt(winner.Value(), x.retry.mayAbandon(), winner.cancel)
 	if cause := context.Cause(first.ctx); endsRequest(cause) {
 		cancel(cause) // ending the request cancelled only the attempt in the registry, which is the first

@@ -114,7 +114,8 @@ func lostAtHost(resp *http.Response) *Failure {
 		return nil
 	}
 	cause := s.Details.Causes[0].Type
-	if cause != answer.CauseLost && cause != answer.CauseTimeout || !transportError.MatchString(s.Message) {
+	lostOrTimedOut := cause == answer.CauseLost || cause == answer.CauseTimeout
+	if !lostOrTimedOut || !transportError.MatchString(s.Message) {
 		return nil
 	}
 	return &Failure{Answer: answer.Status{Code: resp.StatusCode, Reason: s.Reason, Cause: cause, Message: s.Message}}

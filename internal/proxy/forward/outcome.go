@@ -203,6 +203,7 @@ func classifyStatus(t target.Target, aggregated bool, resp *http.Response) outco
 	case code < 500:
 		return outcomeOK
 	case aggregated, t.ReachesBeyond(), !t.IsResource: // the error need not be the API server's
+		return outcomeServerError
 	case code == http.StatusBadGateway, code == http.StatusServiceUnavailable,
 		code == http.StatusGatewayTimeout && !isRequestTimeout(peekBody(resp)):
 		return outcomeUnavailable
@@ -237,7 +238,8 @@ func isRequestTimeout(body []byte) bool {
 // HTTP/2 has no such header, so there the text is also trusted for a log request, whose error
 // responses never come from a pod.
 func classifyUnprocessed(t target.Target, aggregated bool, resp *http.Response) (o outcome, ok bool) {
-	own := resp.Close || resp.ProtoMajor == 2 && t.Subresource == "log"
+	logOverHTTP2 := resp.ProtoMajor == 2 && t.Subresource == "log"
+	own := resp.Close || logOverHTTP2
 	if t.ReachesBeyond() && !own {
 		return outcome{}, false
 	}

@@ -104,7 +104,8 @@ func (q Call) Send(ctx context.Context, c *Cluster, with Credentials) (source.An
 	if err != nil {
 		return source.Answer{}, err
 	}
-	q.refusing, q.suspect = c.serversRefusing(with), q.suspect || c.refusals.expected(with, lease)
+	q.refusing = c.serversRefusing(with)
+	q.suspect = q.suspect || c.refusals.expected(with, lease)
 	var got source.Answer
 	var at string
 	send := func() {
@@ -152,7 +153,10 @@ func (c *Cluster) call(ctx context.Context, lease *auth.Lease, q Call) (got sour
 			return got, "", err
 		}
 		got, err = c.callAt(ctx, next.Attempt, lease, q)
-		if err == nil || ctx.Err() != nil || q.Body != nil && classifyError(ctx, err).retry != retryAll {
+		if err == nil || ctx.Err() != nil {
+			return got, next.ID(), err
+		}
+		if q.Body != nil && classifyError(ctx, err).retry != retryAll { // the server may have processed it
 			return got, next.ID(), err
 		}
 		if classifyError(ctx, err).staysReady && !q.fresh {

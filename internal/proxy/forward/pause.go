@@ -59,11 +59,13 @@ func throttlesClient(resp *http.Response) bool {
 // watch cache that is not ready. Such a cache concerns only one resource, and may stay unready for
 // as long as a conversion webhook is down.
 func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.Response) {
-	switch d := RetryAfter(resp); {
-	case d == 0 || coldCache(resp):
-	case throttlesClient(resp):
+	d := RetryAfter(resp)
+	if d == 0 || coldCache(resp) {
+		return
+	}
+	if throttlesClient(resp) {
 		c.Pool.PauseFor(id, client, d)
-	default:
+	} else {
 		c.Pool.Pause(id, d)
 	}
 }

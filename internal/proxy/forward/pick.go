@@ -73,7 +73,9 @@ func (s *retryState) hold() choice {
 	if f := s.Cluster.Hooks.NoUpstream; f != nil {
 		f()
 	}
-	if _, wait, _ := s.Cluster.outlook(); !wait && !s.after.set || s.downstreamAttempt().Others {
+	_, wait, _ := s.Cluster.outlook()
+	worthWaiting := wait || s.after.set
+	if !worthWaiting || s.downstreamAttempt().Others {
 		return choice{}
 	}
 	ctx, cancel := context.WithDeadline(s.HTTP.Context(), s.holdUntil)

@@ -18,8 +18,13 @@ func (x *exchange) awaitBody() {
 	resp := x.at.resp
 	defer h2client.Commit(resp.Body)
 	body, ok := resp.Body.(awaitable)
-	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) ||
-		x.MayBeAggregated() || !x.Target.IsResource && NestsAPI(x.Path) {
+	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) {
+		return
+	}
+	if x.MayBeAggregated() {
+		return
+	}
+	if !x.Target.IsResource && NestsAPI(x.Path) {
 		return
 	}
 	err := body.Await()

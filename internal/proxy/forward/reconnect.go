@@ -86,7 +86,9 @@ func (x *exchange) repeat(late *httpclient.Call) *httpclient.Call {
 	case winner != late:
 		u.CloseUnpinged() // other connections of that age are probably dead too, and a write would hang
 	case late.Ended():
-		if _, err := late.Result(); err == nil || sent && (neterr.IsTimeout(err) || x.HTTP.Context().Err() != nil) {
+		_, err := late.Result()
+		gaveUpOnBoth := err != nil && sent && (neterr.IsTimeout(err) || x.HTTP.Context().Err() != nil)
+		if err == nil || gaveUpOnBoth {
 			u.Silence.NoteSlowFor(x.Account.Key)
 		}
 	}

@@ -69,13 +69,14 @@ type Listener struct {
 // Classify derives the request's kind from its fields HTTP, Target and Cluster.
 func (r *Request) Classify() {
 	method := r.HTTP.Method
-	r.Kind, r.LongRunning = r.Target.Kind(method, r.HTTP.URL.RawQuery, false), r.Target.LongRunning()
+	r.Kind = r.Target.Kind(method, r.HTTP.URL.RawQuery, false)
+	r.LongRunning = r.Target.LongRunning()
 	// A write may take effect in spite of dryRun=All in its query. An aggregated API may not
 	// know the parameter, and the API server ignores the query of a DELETE with a body.
 	//
 	// Source: k8s.io/apiserver, pkg/endpoints/handlers/delete.go.
-	r.mayIgnoreDryRun = method != http.MethodGet &&
-		(method == http.MethodDelete && r.HTTP.ContentLength != 0 || r.MayBeAggregated())
+	deleteWithBody := method == http.MethodDelete && r.HTTP.ContentLength != 0
+	r.mayIgnoreDryRun = method != http.MethodGet && (deleteWithBody || r.MayBeAggregated())
 	// Protocols are switched only at endpoints that support upgrades. Any endpoint of an aggregated
 	// API may do so, as KubeVirt's console and vnc do.
 	if protocol := UpgradeProtocol(r.HTTP); protocol != "" && (r.Target.Upgradable() || r.MayBeAggregated()) {

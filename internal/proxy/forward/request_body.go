@@ -64,7 +64,9 @@ func (r *Request) readBody() *Failure {
 	}
 	body := r.HTTP.Body
 	n := r.HTTP.ContentLength
-	if n > 0 && n <= PayloadSize || n < 0 && r.Reviewer != nil && r.Reviewer.NeedsPayload() {
+	small := n > 0 && n <= PayloadSize
+	unsizedButNeeded := n < 0 && r.Reviewer != nil && r.Reviewer.NeedsPayload()
+	if small || unsizedButNeeded {
 		payload, f := r.readInTime(body, n, PayloadSize)
 		if f != nil {
 			return f

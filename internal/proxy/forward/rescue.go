@@ -61,7 +61,8 @@ func (x *exchange) rescueOnce() *Failure {
 	if !x.at.succeeded() || x.at.ctx.Err() != nil {
 		x.compareAttempt()
 		x.at, unused = unused, x.at
-		x.out, x.Result.Upstream = firstOut, x.at.ID()
+		x.out = firstOut
+		x.Result.Upstream = x.at.ID()
 		x.Flight.Attempt(x.at.Value(), false, x.at.cancel)
 	}
 	return nil

@@ -57,8 +57,10 @@ func (r reply) serve() {
 		r.trace(r.at, outcomeReset, nil)
 		r.Cluster.failed(r.at.ID())
 	}
+	if r.LongRunning { // already reported; the API server is often not the cause of its end
+		return
+	}
 	switch {
-	case r.LongRunning: // already reported; the API server is often not the cause of its end
 	case lost == nil:
 		r.at.Report(r.at.breakerOutcome(r.Account))
 	case r.MayBeAggregated(): // the API server aborts when the aggregated API server does
@@ -92,7 +94,8 @@ func (r reply) respond() (lost error) {
 // writeHeader passes the response's header on, and reports whether a body follows. continued is
 // true if other API servers may add to the body.
 func (r reply) writeHeader(continued bool) bool {
-	resp, h := r.at.resp, r.Writer.Header()
+	resp := r.at.resp
+	h := r.Writer.Header()
 	copyHeader(h, resp.Header)
 	if !r.Rules.Redirect(h, r.from) {
 		dropHeader(h)

@@ -38,7 +38,8 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 		s.avoid.add(wasTried, x.at.ID())
 	}
 	next = s.pick()
-	if !next.ok && action == actionRetryOrStop || !s.chargeRetry(&x.at, firstReset) {
+	nowhereToRetry := !next.ok && action == actionRetryOrStop
+	if nowhereToRetry || !s.chargeRetry(&x.at, firstReset) {
 		next.release()
 		return choice{}, false
 	}

@@ -90,15 +90,19 @@ func decideRetry(in retryInput, h retryHistory) (action retryAction, reason stri
 	}
 
 	unprocessed := o.retry == retryAll
-	retriable := unprocessed || o.retry == retrySafe && in.safe || o.retry == retryReads && in.read
+	retriableAsSafe := o.retry == retrySafe && in.safe
+	retriableAsRead := o.retry == retryReads && in.read
+	retriable := unprocessed || retriableAsSafe || retriableAsRead
 	needsSecondary := o.staysReady && in.responded
-	ignoresAttemptLimit := o.failover || o.free && unprocessed
+	freeAndUnprocessed := o.free && unprocessed
+	ignoresAttemptLimit := o.failover || freeAndUnprocessed
 	// Failed dials must not use up the time for the fallback, unless one of them took about as long as
 	// kubectl waits for an unresponsive server.
-	dialFailed := o == outcomeConnectFailure ||
-		o == outcomeDialTimeout && in.now.Sub(in.sent) < silence.Limit-silence.PingAfter
+	shortDialTimeout := o == outcomeDialTimeout && in.now.Sub(in.sent) < silence.Limit-silence.PingAfter
+	dialFailed := o == outcomeConnectFailure || shortDialTimeout
 	fallbackLeft := h.holdUntil.IsZero() || in.fallback // a fallback by name follows one by address
-	ignoresWindow := o.failover || in.lostWrite || dialFailed && fallbackLeft
+	awaitsFallback := dialFailed && fallbackLeft
+	ignoresWindow := o.failover || in.lostWrite || awaitsFallback
 	switch {
 	case !retriable, o.once && in.upgrade: // an aggregated API server may have acted on an upgrade
 		return actionStop, "not retriable", h
@@ -116,7 +120,8 @@ func decideRetry(in retryInput, h retryHistory) (action retryAction, reason stri
 		h.retriedSame = true
 		return actionRetrySame, o.label, h
 	}
-	if !in.responded || unprocessed && (!o.held || in.lostWrite) {
+	holdsDespiteResponse := unprocessed && (!o.held || in.lostWrite)
+	if !in.responded || holdsDespiteResponse {
 		return actionRetryOrHold, o.label, h
 	}
 	return actionRetryOrStop, o.label, h // an error response now is better than a wait

@@ -30,8 +30,8 @@ func containsAny(body []byte, texts []string) bool {
 func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	o := x.at.outcome
 	resp := x.at.resp
-	if o != outcomeServerError && o != outcomeUnavailable && o != outcomeColdCache ||
-		!x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
+	serverFailed := o == outcomeServerError || o == outcomeUnavailable || o == outcomeColdCache
+	if !serverFailed || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
 		return e, false
 	}
 	timeout := resp.StatusCode == http.StatusGatewayTimeout
@@ -62,8 +62,8 @@ func (r *Request) comparable() bool {
 	t := r.Target
 	first, _, _ := strings.Cut(strings.TrimLeft(r.Path, "/"), "/")
 	ofOneServer := first == "healthz" || first == "livez" || first == "readyz" || t.Profile
-	proxied := t.Subresource == "proxy" || t.Verb == "proxy" ||
-		!t.IsResource && strings.Contains(r.Path, "/proxy") // below a gateway's path
+	proxiedBelowGateway := !t.IsResource && strings.Contains(r.Path, "/proxy")
+	proxied := t.Subresource == "proxy" || t.Verb == "proxy" || proxiedBelowGateway
 	return !ofOneServer && !proxied && len(r.Path) <= maxComparedPath
 }
 

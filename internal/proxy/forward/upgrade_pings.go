@@ -60,7 +60,10 @@ func (p *pings) newTracker() frameTracker {
 // mayBePing reports whether the beginning of a client's frame is that of a ping.
 func (p *pings) mayBePing(b []byte) bool {
 	if p.webSocket {
-		return b[0] == webSocketPing && (len(b) == 1 || b[1] >= masked && b[1] <= masked+125)
+		if b[0] != webSocketPing {
+			return false
+		}
+		return len(b) == 1 || (b[1] >= masked && b[1] <= masked+125)
 	}
 	// An even ID belongs to the pong to a server's ping.
 	return bytes.HasPrefix([]byte(spdyPing), b[:min(len(b), len(spdyPing))]) &&
@@ -134,7 +137,9 @@ func (f *pingFilter) Write(p []byte) (int, error) {
 	for at := 0; at < len(p); {
 		begins := f.frames.Boundary()
 		piece := p[at : at+f.frames.Step(p[at:])]
-		if f.held != nil || begins && f.mayBePing(piece) && f.clientBusy() {
+		holding := f.held != nil
+		startsHolding := !holding && begins && f.mayBePing(piece) && f.clientBusy()
+		if holding || startsHolding {
 			if err := writeAll(f.server, p[done:at], f.hold(piece)); err != nil {
 				return done, err
 			}
@@ -150,12 +155,15 @@ func (f *pingFilter) hold(piece []byte) (pass []byte) {
 	f.held = append(f.held, piece...)
 	pass = f.held
 	f.held = nil
-	switch {
-	case !f.mayBePing(pass):
-	case !f.frames.Boundary():
-		pass, f.held = nil, pass
-	case f.pongLocally(pass):
-		pass = nil
+	if !f.mayBePing(pass) {
+		return pass
+	}
+	if !f.frames.Boundary() {
+		f.held = pass
+		return nil
+	}
+	if f.pongLocally(pass) {
+		return nil
 	}
 	return pass
 }

@@ -89,7 +89,8 @@ func groupsIfUnknown(r *forward.Request) refreshableGroups {
 // mayBeCustom reports whether the target is a custom resource, or may turn out to be one.
 func mayBeCustom(r *forward.Request) bool {
 	groups, ok := r.Cluster.Groups.(refreshableGroups)
-	return ok && groups.Custom(r.Target.Group, r.Target.Version) || groupsIfUnknown(r) != nil
+	knownCustom := ok && groups.Custom(r.Target.Group, r.Target.Version)
+	return knownCustom || groupsIfUnknown(r) != nil
 }
 
 // servedByAPIServer reports whether it is certain that the API servers serve the target themselves.

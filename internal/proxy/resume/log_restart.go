@@ -76,7 +76,8 @@ func (p *pod) instanceAt(at time.Time, name string) (previous, known bool) {
 	if current == nil {
 		current = all[i].State.Terminated
 	}
-	if all[i].RestartCount == 0 || current != nil && !current.StartedAt.After(at) {
+	currentHadStarted := current != nil && !current.StartedAt.After(at)
+	if all[i].RestartCount == 0 || currentHadStarted {
 		return false, true
 	}
 	// While a container waits for its next start, its last instance is served as the current one.

@@ -82,11 +82,11 @@ func (s *Stream) interrupted(err error) state {
 		s.outages.refused = nil
 	}
 	l := newLoss(s.client.Request, err, s.source.Cause())
-	switch {
-	case l.reason == "":
+	if l.reason == "" {
 		return s.giveUp(l)
-	case log != nil && l.replayFailed() && log.TryPrevious():
-	case s.outages.shouldGiveUp(l):
+	}
+	triesPreviousInstance := log != nil && l.replayFailed() && log.TryPrevious()
+	if !triesPreviousInstance && s.outages.shouldGiveUp(l) {
 		s.outages.begin(l)
 		s.outages.end(resumeImpossible)
 		return s.giveUp(l)

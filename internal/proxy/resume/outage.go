@@ -113,7 +113,10 @@ func (r *outages) end(result string) {
 
 // count reports the outage's result once. A routine resumption that succeeded is not reported.
 func (o *outage) count(report func(result, reason string, gap time.Duration), result string, gap time.Duration) {
-	if report == nil || o.routine() && result == resumeDone {
+	if report == nil {
+		return
+	}
+	if o.routine() && result == resumeDone {
 		return
 	}
 	reason := o.reason

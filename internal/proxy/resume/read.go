@@ -193,7 +193,8 @@ func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	wasReplaying := log.replaying()
 	r.endCompression()
 	frames, rest, broken := r.follower.Pass(p, flush)
-	if len(frames) > 0 || wasReplaying && !log.replaying() && broken == nil {
+	replayCompleted := wasReplaying && !log.replaying() && broken == nil
+	if len(frames) > 0 || replayCompleted {
 		r.outages.confirm()
 	}
 	log.resetReplayTimer() // before the write, which may take longer than the timer

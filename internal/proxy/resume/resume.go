@@ -89,7 +89,10 @@ func (q *search) findUpstream(deadline time.Time) (result string) {
 		if !q.client.renew() {
 			return resumeFailed
 		}
-		if !q.source.SameCluster() || q.mayHaveRestarted() && !servedByAPIServer(ctx, q.client.Request) {
+		if !q.source.SameCluster() {
+			return resumeImpossible
+		}
+		if q.mayHaveRestarted() && !servedByAPIServer(ctx, q.client.Request) {
 			return resumeImpossible
 		}
 		if result = q.tryUpstream(ctx); result == resumeDone {

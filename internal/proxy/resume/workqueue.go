@@ -53,12 +53,13 @@ func (w *workQueue) add(s *Stream) {
 
 // keepSpare wakes or starts a spare worker, unless there is one already. The caller holds mu.
 func (w *workQueue) keepSpare() {
-	switch {
-	case w.spare:
-	case w.idle > 0:
+	if w.spare {
+		return
+	}
+	if w.idle > 0 {
 		w.idle--
 		w.call.Signal()
-	default:
+	} else {
 		working.GoLoop(context.Background(), w.work)
 	}
 	w.spare = true

@@ -56,7 +56,9 @@ func (f *Failure) refutedBy(path string) bool { return f.Object == "" || f.Objec
 
 // steersIn reports whether the failure steers a request in a scope.
 func (f *Failure) steersIn(s Scope, now time.Time) bool {
-	return f.steers && now.Sub(f.at) < retryAfter || f.steersNext || f.steersNextInScope && f.Scope == s
+	recent := f.steers && now.Sub(f.at) < retryAfter
+	nextInScope := f.steersNextInScope && f.Scope == s
+	return recent || f.steersNext || nextInScope
 }
 
 // verdict is what the comparisons have shown about an upstream, since its last success.
@@ -124,9 +126,11 @@ type Choice struct {
 
 // steer reports whether a request avoids the chosen upstream. Otherwise it may be that upstream's trial.
 func (h *history) steer(s Scope, c Choice, now time.Time) bool {
+	if h.paused(s) {
+		return false
+	}
 	steers := func(f Failure) bool { return f.Upstream == c.Upstream && f.steersIn(s, now) }
 	switch v := h.verdicts[c.Upstream]; {
-	case h.paused(s):
 	case slices.ContainsFunc(h.failures, steers), v.confirmed && now.Before(v.trialAt), v.rescues > 0 && !c.CanRescue:
 		return true
 	case v.confirmed:

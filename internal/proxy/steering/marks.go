@@ -39,10 +39,17 @@ func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) {
 	rescued := do.Rescued && rescues >= rescuesToConfirm
 	moved := do.Move && do.refutedBy(path)
-	if !moved && !rescued || t.failedElsewhere(r.Kind, do.Upstream, now) {
+	if !moved && !rescued {
 		return
 	}
-	if moved && t.addMove(move{Request{r.Client, r.Kind.clone(), do.Scope}, do.Upstream, now}, do.at) >= movesToMark || rescued {
+	if t.failedElsewhere(r.Kind, do.Upstream, now) {
+		return
+	}
+	moves := 0
+	if moved {
+		moves = t.addMove(move{Request{r.Client, r.Kind.clone(), do.Scope}, do.Upstream, now}, do.at)
+	}
+	if moves >= movesToMark || rescued {
 		t.mark(do.Upstream, r, do.Err, now)
 	}
 }

@@ -72,7 +72,9 @@ func (w *write) parseCreate(mediaType string, body []byte) (covered bool) {
 	}
 	w.body = body
 	w.mediaType = mediaType
-	w.kind, w.name, w.path = kindCreate, w.sent.metadata("name"), path.Join(w.path, w.sent.metadata("name"))
+	w.kind = kindCreate
+	w.name = w.sent.metadata("name")
+	w.path = path.Join(w.path, w.name)
 	if w.target.Group == "coordination.k8s.io" && w.target.Resource == "leases" {
 		w.kind = kindCreateLease
 	}
@@ -116,6 +118,7 @@ func (w *write) judge(read *readResponse, elapsed time.Duration) objectState {
 	case now.Sub(created) >= elapsed+time.Second:
 		return objectOlder
 	case w.sent == nil || stored.metadata("deletionTimestamp") != "":
+		return objectNew
 	case stored.contains(w.sent):
 		return objectAsSent
 	case w.dryRunCanJudge(stored):

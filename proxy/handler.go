@@ -112,13 +112,14 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // begin admits a request, and returns its stream if it is a watch or a followed log. Any other
 // request is over when begin returns.
 func (h *Handler) begin(w http.ResponseWriter, r *http.Request) *resume.Stream {
-	switch admitted := h.admit(w, r); {
-	case admitted == nil:
-	case admitted.Kind == balancer.Watch:
-		return h.streams.Open(admitted)
-	default:
-		forward.Serve(admitted)
+	admitted := h.admit(w, r)
+	if admitted == nil {
+		return nil
 	}
+	if admitted.Kind == balancer.Watch {
+		return h.streams.Open(admitted)
+	}
+	forward.Serve(admitted)
 	return nil
 }
 

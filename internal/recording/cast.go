@@ -91,7 +91,8 @@ func (c *cast) addData(e *events, p piece) {
 		switch {
 		case bytes.IndexByte(data[:min(int64(len(data)), sniffSize-before)], 0) >= 0:
 			e.add(codeMarker, []byte(name+" is binary"))
-			data, before = append(s.head, data...), 0 // record from the start again: the text form may have lost bytes
+			data = append(s.head, data...) // record from the start again: the text form may have lost bytes
+			before = 0
 			s.digest = sha256.New()
 			s.head = nil
 			s.partial = nil
@@ -104,8 +105,10 @@ func (c *cast) addData(e *events, p piece) {
 	if s.digest != nil {
 		s.digest.Write(data)
 	}
+	if p.channel == stdin && !c.input {
+		return
+	}
 	switch {
-	case p.channel == stdin && !c.input:
 	case s.digest == nil:
 		s.addText(e, codeOf(p.channel), data)
 	case before < maxBinaryRecorded:

@@ -76,7 +76,7 @@ func (p *Pod) readJSONPatch(body []byte) error {
 		switch {
 		case o.Op == "test":
 			continue
-		case path == nil || o.Op != "add" && o.Op != "replace":
+		case path == nil, o.Op != "add" && o.Op != "replace":
 			return errUnknownBody
 		case path[1] != "":
 			list = slices.Concat([]byte("["), list, []byte("]"))

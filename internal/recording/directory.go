@@ -186,7 +186,8 @@ type Notice struct {
 
 // notice queues a notice about the latest index entry.
 func (d *directory) notice(n Notice) {
-	n.Directory, n.Chain = d.path, d.index.head.String()
+	n.Directory = d.path
+	n.Chain = d.index.head.String()
 	d.notices = append(d.notices, n)
 }
 

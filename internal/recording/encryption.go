@@ -26,7 +26,8 @@ func appendEncrypted(b []byte, recipients []age.Recipient, parts ...[]byte) ([]b
 	for _, part := range parts {
 		_, _ = w.Write(part) // writes to a buffer cannot fail
 	}
-	_, _ = w.Close(), digits.Close() // likewise
+	_ = w.Close() // likewise
+	_ = digits.Close()
 	return append(line.Bytes(), '\n'), nil
 }
 

@@ -101,7 +101,8 @@ var errRemoved = errors.New("its file was removed or replaced")
 // still succeed.
 func (f *file) checkPresent() error {
 	now, err := os.Stat(f.f.Name())
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(now, f.info) {
+	replaced := err == nil && !os.SameFile(now, f.info)
+	if errors.Is(err, fs.ErrNotExist) || replaced {
 		return fmt.Errorf("%s: %w", f.f.Name(), errRemoved)
 	}
 	return err
@@ -109,6 +110,7 @@ func (f *file) checkPresent() error {
 
 // close syncs and closes the file, and stores its size and hash in s.
 func (f *file) close(s *Session) error {
-	s.Bytes, s.SHA256 = f.size, hex.EncodeToString(f.digest.Sum(nil))
+	s.Bytes = f.size
+	s.SHA256 = hex.EncodeToString(f.digest.Sum(nil))
 	return errors.Join(f.f.Sync(), f.f.Close())
 }

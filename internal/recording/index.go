@@ -185,7 +185,10 @@ type index struct {
 
 // add puts an entry in the chain. It is on disk once a flush has succeeded.
 func (x *index) add(e entry) {
-	e.Version, e.Number, e.Previous, e.Time = FormatVersion, x.head.number+1, x.head.hash, time.Now().UTC()
+	e.Version = FormatVersion
+	e.Number = x.head.number + 1
+	e.Previous = x.head.hash
+	e.Time = time.Now().UTC()
 	text, _ := json.Marshal(e) // plain data always marshals
 	text = append(terminal.EscapeJSON(nil, text), '\n')
 	x.head = linkOf(e.Number, text)

@@ -87,13 +87,15 @@ func (p *Ports) followSPDY(b []byte) (err error) {
 }
 
 func (p *Ports) add(text string) {
-	switch port, err := strconv.ParseUint(text, 10, 16); {
-	case err != nil, slices.Contains(p.ports, uint16(port)): // kubelets refuse invalid ports
-	case len(p.ports) == maxPorts:
-		p.incomplete = true
-	default:
-		p.ports = append(p.ports, uint16(port))
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || slices.Contains(p.ports, uint16(port)) { // kubelets refuse invalid ports
+		return
 	}
+	if len(p.ports) == maxPorts {
+		p.incomplete = true
+		return
+	}
+	p.ports = append(p.ports, uint16(port))
 }
 
 // String returns the ports in the order of their first use, separated by commas. The list ends with a

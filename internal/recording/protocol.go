@@ -102,11 +102,12 @@ func offers(webSocket bool, h http.Header) (known, unknown []string) {
 	for _, value := range h[protocolField(webSocket)] {
 		for name := range strings.SplitSeq(value, ",") {
 			name = strings.TrimSpace(name)
-			switch _, ok := parseProtocol(webSocket, name); {
-			case strings.HasPrefix(name, header.BearerSubprotocol):
-			case ok:
+			if strings.HasPrefix(name, header.BearerSubprotocol) {
+				continue
+			}
+			if _, ok := parseProtocol(webSocket, name); ok {
 				known = append(known, name)
-			default:
+			} else {
 				unknown = append(unknown, name)
 			}
 		}

@@ -110,7 +110,8 @@ func (s *Shell) record(pieces []piece) error {
 				return err
 			}
 		}
-		mayWait := len(e.lines) == 0 || s.session.Encrypted || s.session.TTY && isKeystroke(pieces)
+		keystroke := s.session.TTY && isKeystroke(pieces)
+		mayWait := len(e.lines) == 0 || s.session.Encrypted || keystroke
 		return s.write(e, !mayWait)
 	}))
 }
@@ -290,8 +291,11 @@ func (s *Shell) finish(e *events, session *Session, message string) (failure err
 	if first := s.failure.Load(); first != nil {
 		failure = *first
 		e.add(codeMarker, fmt.Appendf(nil, "the recording is incomplete: %s", clientReason(failure)))
-	} else if failure = s.file.checkPresent(); message != "" {
-		e.add(codeMarker, []byte("kuberelay has ended the shell: "+message))
+	} else {
+		failure = s.file.checkPresent()
+		if message != "" {
+			e.add(codeMarker, []byte("kuberelay has ended the shell: "+message))
+		}
 	}
 	s.cast.finish(e, session)
 	if marker, disconnected := disconnectMarkers[session.EndedBy]; disconnected && len(s.cast.status) > 0 {

@@ -50,6 +50,7 @@ func (s *spdyChannels) read(pieces []piece, p []byte) (_ []piece, err error) {
 		case part.opened != nil:
 			err = s.streams.open(part.opened)
 		case len(part.data) == 0:
+			continue
 		case !known:
 			err = fmt.Errorf("data on the unknown SPDY stream %d", part.stream)
 		default:

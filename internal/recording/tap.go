@@ -180,7 +180,8 @@ func (c *toClient) send(p []byte) error {
 	if held := c.held; held != nil {
 		defer release(held)
 		held.Write(p)
-		c.held, p = nil, held.Bytes()
+		c.held = nil
+		p = held.Bytes()
 	}
 	_, err := c.client.Write(p)
 	return err

@@ -278,7 +278,8 @@ func hashFile(ctx context.Context, path string) (size int64, hash string, err er
 	digest := sha256.New()
 	for err == nil {
 		n, end := io.CopyN(digest, f, 16<<20)
-		size, err = size+n, cmp.Or(ctx.Err(), end)
+		size += n
+		err = cmp.Or(ctx.Err(), end)
 	}
 	if !errors.Is(err, io.EOF) {
 		return 0, "", err

@@ -43,7 +43,9 @@ func (w *webSocketChannels) read(pieces []piece, p []byte) (_ []piece, err error
 			}
 		}
 		if f.last {
-			if m := &w.message; len(m.digits) > 0 || m.channel == closeSignal && m.rest != 1 {
+			m := &w.message
+			incompleteClose := m.channel == closeSignal && m.rest != 1
+			if len(m.digits) > 0 || incompleteClose {
 				return nil, errors.New("a WebSocket message that ends too early")
 			}
 			w.message = message{}
@@ -64,6 +66,8 @@ func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, e
 	case !m.begun:
 		m.input = first == stdin
 	case !w.frames.fromClient || !f.continues:
+		// Only a client's continuation frame can begin another message.
+
 	// The API server treats each frame as a separate message. Kubernetes' client for .NET relies
 	// on that: all its writes are fragments, each with a channel.
 	case w.protocol.base64 && first == stdin:
@@ -71,21 +75,22 @@ func (w *webSocketChannels) appendData(pieces []piece, f fragment) (_ []piece, e
 	case !w.protocol.base64 && (first == stdin || first == resize || closes):
 		*m = message{input: m.input}
 	}
-	switch {
-	case m.begun:
-	case closes:
+	if !m.begun {
+		switch {
+		case closes:
+			m.channel = closeSignal
+		case first >= channels:
+			return nil, fmt.Errorf("a message on the unknown channel %d", first)
+		default:
+			m.channel = first
+		}
 		m.begun = true
-		m.channel = closeSignal
-		data = data[1:]
-	case first >= channels:
-		return nil, fmt.Errorf("a message on the unknown channel %d", first)
-	default:
-		m.begun = true
-		m.channel = first
 		data = data[1:]
 	}
 	if m.channel == closeSignal {
-		if m.rest += len(data); m.rest > 1 || len(data) > 0 && channel(data[0]) >= channels {
+		m.rest += len(data)
+		unknownChannel := len(data) > 0 && channel(data[0]) >= channels
+		if m.rest > 1 || unknownChannel {
 			return nil, errors.New("a close signal that names no channel")
 		}
 		return pieces, nil
@@ -111,10 +116,13 @@ func (m *message) decode(text []byte) ([]byte, error) {
 	}
 	whole := len(digits) &^ 3
 	data, err := base64.StdEncoding.AppendDecode(nil, digits[:whole])
-	if err != nil || m.padded && whole > 0 {
+	dataAfterPadding := m.padded && whole > 0
+	if err != nil || dataAfterPadding {
 		return nil, errors.New("a message that is not base64")
 	}
-	m.padded = m.padded || whole > 0 && digits[whole-1] == '='
+	if whole > 0 && digits[whole-1] == '=' {
+		m.padded = true
+	}
 	m.digits = append(m.digits[:0], digits[whole:]...)
 	return data, nil
 }

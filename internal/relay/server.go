@@ -73,6 +73,7 @@ func (r *Relay) listen(open func() (net.Listener, error)) net.Listener {
 	case err != nil && first:
 		r.options.Log.Error("the relay cannot listen, so peers cannot go through this host; retrying", zap.Error(err))
 	case err != nil:
+		// Only the first of consecutive failures is logged.
 	case stopping:
 		r.CloseListener()
 	default:

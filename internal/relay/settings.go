@@ -157,7 +157,10 @@ func forServerAndClient(c *x509.Certificate) bool {
 func (s *Settings) allows(from net.Addr) bool {
 	address, err := netip.ParseAddrPort(from.String())
 	contains := func(n netip.Prefix) bool { return n.Contains(address.Addr().Unmap().WithZone("")) }
-	return len(s.networks) == 0 || err == nil && slices.ContainsFunc(s.networks, contains)
+	if len(s.networks) == 0 {
+		return true
+	}
+	return err == nil && slices.ContainsFunc(s.networks, contains)
 }
 
 // serverTLS is for a connection from a peer.

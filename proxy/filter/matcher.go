@@ -45,6 +45,7 @@ func simplify(pattern string) (matcher, bool) {
 	for i, p := range parts {
 		switch {
 		case p.Op == syntax.OpEmptyMatch:
+			continue
 		case p.Op == syntax.OpBeginText && i == 0:
 			m.start = true
 		case p.Op == syntax.OpEndText && i == len(parts)-1:
@@ -110,7 +111,8 @@ func (m *matcher) match(s string) bool {
 	middle := m.literals[1:]
 	last := ""
 	if m.end {
-		middle, last = middle[:len(middle)-1], middle[len(middle)-1]
+		last = middle[len(middle)-1]
+		middle = middle[:len(middle)-1]
 	}
 	// The earliest place of each literal leaves the most room for the next.
 	for _, literal := range middle {

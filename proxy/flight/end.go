@@ -117,7 +117,9 @@ func (f *Flight[C]) ending(how How) (end func(error), stream bool) {
 		return nil, false
 	case v == drain && f.phase != streaming:
 		return nil, false
-	case v == stale && (!stream || !f.Watch && f.Kind != "connection"):
+	case v == stale && !stream:
+		return nil, false
+	case v == stale && !f.Watch && f.Kind != "connection":
 		return nil, false
 	case v == drain, v == stale && f.Watch && f.frames != nil:
 		return f.draining(), true

@@ -125,8 +125,11 @@ func (r *Registry[C]) End(ctx context.Context, which Match, how How) int {
 		if !f.matches(which) {
 			return
 		}
-		switch end, stream := f.ending(how); {
-		case end == nil:
+		end, stream := f.ending(how)
+		if end == nil {
+			return
+		}
+		switch {
 		case stream && how.paced && f.Moves:
 			moving = append(moving, end)
 		case stream && how.paced:

@@ -28,11 +28,12 @@ func (r *Registry[C]) Revoke(judge func(C) error) (n int) {
 	})
 	for _, one := range all {
 		err := judge(one.caller)
-		switch {
-		case err == nil:
-		case one.move != nil && Moves(err):
+		if err == nil {
+			continue
+		}
+		if one.move != nil && Moves(err) {
 			one.move(err)
-		default:
+		} else {
 			one.end(err)
 			n++
 		}

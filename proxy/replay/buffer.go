@@ -40,7 +40,8 @@ func (b *Body) Buffer(ctx context.Context, size int64) []byte {
 	<-ctx.Done()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if int64(len(b.kept)) != size || b.end != nil && b.end != io.EOF {
+	readFailed := b.end != nil && b.end != io.EOF
+	if int64(len(b.kept)) != size || readFailed {
 		return nil
 	}
 	return b.kept

@@ -45,7 +45,9 @@ func (s *Seat) newBody(ctx context.Context) *body {
 
 // attach makes the body read from a feed. topic.mu is held.
 func (b *body) attach(f *feed, next int64, e *effects) {
-	b.feed, b.next, b.seat.feed = f, next, f.id
+	b.feed = f
+	b.next = next
+	b.seat.feed = f.id
 	f.users++
 	e.clients++
 	b.unhook = timing.OnDone(b.ctx, b.interrupt)
@@ -133,7 +135,8 @@ func (b *body) readFeed(p []byte) (n int, err error) {
 		b.changed.Wait()
 	}
 	if len(b.rest) == 0 {
-		b.seat.behind, b.seat.unshareable = errors.Is(b.err, errBehind), errors.Is(b.err, errNotShareable)
+		b.seat.behind = errors.Is(b.err, errBehind)
+		b.seat.unshareable = errors.Is(b.err, errNotShareable)
 		return 0, b.err
 	}
 	for n < len(p) && b.advance() && len(b.rest) > 0 {

@@ -94,5 +94,8 @@ func (f *feed) publish(p []byte, framing stream.Framing) (rest []byte, err error
 
 // follows reports whether an event is new to a reader that has all events up to the version last.
 func follows(version uint64, bookmark bool, last uint64) bool {
-	return version > last || version == last && bookmark
+	if bookmark {
+		return version >= last
+	}
+	return version > last
 }

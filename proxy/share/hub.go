@@ -75,7 +75,8 @@ func (t *topic) feedAt(via Transport) *feed {
 
 // add registers a body, and remove unregisters it. t.mu is held.
 func (t *topic) add(b *body) {
-	b.index, t.bodies = len(t.bodies), append(t.bodies, b)
+	b.index = len(t.bodies)
+	t.bodies = append(t.bodies, b)
 }
 
 func (t *topic) remove(b *body) {

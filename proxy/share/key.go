@@ -62,7 +62,9 @@ func parse(target string, header http.Header, certificate auth.TLSIdentity) (k k
 	}
 	version, err := strconv.ParseUint(query.Get("resourceVersion"), 10, 64)
 	// Without a version, only a watch-list is certain to begin with etcd's current state.
-	s.cached = err == nil && version == 0 || query.Get("resourceVersion") == "" && !query.Has("sendInitialEvents")
+	anyVersion := err == nil && version == 0
+	plainWithoutVersion := query.Get("resourceVersion") == "" && !query.Has("sendInitialEvents")
+	s.cached = anyVersion || plainWithoutVersion
 	if err == nil && !query.Has("sendInitialEvents") && !query.Has("resourceVersionMatch") {
 		s.after = version
 	}

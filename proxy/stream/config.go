@@ -45,4 +45,9 @@ const (
 )
 
 // Applies reports whether watches are shared on a single listener, or on a shared one.
-func (s Sharing) Applies(single bool) bool { return s == ShareOn || single && s != ShareOff }
+func (s Sharing) Applies(single bool) bool {
+	if single {
+		return s != ShareOff
+	}
+	return s == ShareOn
+}

@@ -53,7 +53,8 @@ func NewLog(rawQuery string) *Log {
 	query, err := url.ParseQuery(rawQuery)
 	// If only stdout or stderr is requested, a kubelet still places the time stamps by the line ends
 	// of both.
-	if err != nil || !isTrue(query, "follow") || query.Has("stream") && query.Get("stream") != "All" {
+	oneStream := query.Has("stream") && query.Get("stream") != "All"
+	if err != nil || !isTrue(query, "follow") || oneStream {
 		return nil
 	}
 	l := &Log{
@@ -76,7 +77,8 @@ func NewLog(rawQuery string) *Log {
 func (l *Log) Query(now time.Time) (string, bool) {
 	switch {
 	case l.plain:
-		selectsSameLines := !l.tail && !l.relative || now.Sub(l.start) < relativeQueryAge
+		fixedStart := !l.tail && !l.relative
+		selectsSameLines := fixedStart || now.Sub(l.start) < relativeQueryAge
 		return l.query, !l.opaque && selectsSameLines
 	case !l.responded:
 		l.start = now

@@ -53,6 +53,7 @@ func (m *mark) usable() bool { return m.set() && (m.tail == nil || m.tail.whole)
 func (m *mark) add(p piece, first, tailed bool) bool {
 	switch {
 	case p.stamp == 0:
+		// A piece without a time stamp cannot move the mark.
 	case !m.set():
 		*m = mark{at: p.at, before: p.at, first: first}
 		if tailed && first {

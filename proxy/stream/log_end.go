@@ -34,7 +34,8 @@ func (l *Log) EndQuery(now time.Time, previous bool) (string, bool) {
 		seconds := int64((l.begin.window + now.Sub(l.start)) / time.Second)
 		return rewrite(query, positionParameters, "timestamps=true", lines, "sinceSeconds="+strconv.FormatInt(seconds, 10)), !previous
 	}
-	useful := !previous || !l.previous && !l.Unmarked()
+	markedInCurrent := !l.previous && !l.Unmarked()
+	useful := !previous || markedInCurrent
 	return rewrite(query, positionParameters, "timestamps=true", lines), useful
 }
 
@@ -49,8 +50,11 @@ func (l *Log) HasAll(body []byte, previous bool) bool {
 	if l.lines == 0 {
 		m = &l.begin.after
 	}
+	if m.ends(body) {
+		return true
+	}
 	// Another instance may well end with the same text, so only the current one is compared without a stamp.
-	return m.ends(body) || !previous && !l.previous && m.endsLongLine(body)
+	return !previous && !l.previous && m.endsLongLine(body)
 }
 
 // ends reports whether a response ends with the marked bytes.

@@ -64,6 +64,7 @@ func (l *Log) finalizeBeginning(now time.Time) {
 	b.fixed = true
 	switch {
 	case l.lines > 0:
+		// The lines that the client has already give the position.
 	case b.after.usable():
 		l.mark = b.after
 		l.lines = 2
@@ -87,7 +88,8 @@ func (l *Log) TryPrevious() bool {
 	if l.previous {
 		return false
 	}
-	l.previous, l.query = true, askPrevious(l.query)
+	l.previous = true
+	l.query = askPrevious(l.query)
 	return true
 }
 

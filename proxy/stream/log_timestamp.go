@@ -32,8 +32,10 @@ func startsWithDate(line []byte) bool { return matchLength(line, dateForm) == le
 
 // mayBePartialStamp reports whether p may be an incomplete time stamp.
 func mayBePartialStamp(p []byte) bool {
-	return len(p) < len(utcForm) && matchLength(p, utcForm) == len(p) ||
-		len(p) < len(zoneForm) && matchLength(p, zoneForm) == len(p)
+	if len(p) < len(utcForm) && matchLength(p, utcForm) == len(p) {
+		return true
+	}
+	return len(p) < len(zoneForm) && matchLength(p, zoneForm) == len(p)
 }
 
 // readStamp returns a line's time stamp, and the stamp's length including the space after it. The
@@ -45,7 +47,8 @@ func readStamp(line []byte) (at time.Time, length int) {
 		length = len(utcForm)
 	case matchLength(line, zoneForm) == len(zoneForm):
 		zone := line[len(clockForm):]
-		length, offset = len(zoneForm), number(zone[1:3])*60+number(zone[4:6])
+		length = len(zoneForm)
+		offset = number(zone[1:3])*60 + number(zone[4:6])
 		if zone[0] == '-' {
 			offset = -offset
 		}

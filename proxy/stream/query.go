@@ -19,7 +19,9 @@ func rewrite(raw string, without []string, pairs ...string) string {
 	}
 	for pair := range strings.SplitSeq(raw, "&") {
 		key, _, _ := strings.Cut(pair, "=")
-		if decoded, err := url.QueryUnescape(key); err == nil && slices.Contains(without, decoded) || pair == "" {
+		decoded, err := url.QueryUnescape(key)
+		excluded := err == nil && slices.Contains(without, decoded)
+		if excluded || pair == "" {
 			continue
 		}
 		add(pair)

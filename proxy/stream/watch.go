@@ -41,11 +41,13 @@ func formatOf(contentType, contentEncoding string) format {
 		return noFormat
 	}
 	mediaType, _, err := mime.ParseMediaType(contentType)
-	switch {
-	case err != nil:
-	case mediaType == "application/json":
+	if err != nil {
+		return noFormat
+	}
+	switch mediaType {
+	case "application/json":
 		return jsonLines
-	case mediaType == "application/vnd.kubernetes.protobuf":
+	case "application/vnd.kubernetes.protobuf":
 		return protobufFrames
 	}
 	return noFormat
@@ -131,7 +133,10 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 	if !w.responded {
 		return rewrite(w.query, without, pairs...), true
 	}
-	if !w.Resumable() || !w.end.IsZero() && w.Over(now) {
+	if !w.Resumable() {
+		return "", false
+	}
+	if !w.end.IsZero() && w.Over(now) {
 		return "", false
 	}
 	if !w.end.IsZero() {
@@ -213,7 +218,10 @@ func (w *Watch) Answer(contentType, contentEncoding string) bool {
 	w.responded = true
 	w.format = format
 	w.lost = w.lost || format == noFormat
-	w.inside, w.passed, w.repeats, w.columns = false, 0, w.expectedRepeats(), columns{}
+	w.inside = false
+	w.passed = 0
+	w.repeats = w.expectedRepeats()
+	w.columns = columns{}
 	w.partialFrame.resume()
 	return true
 }

@@ -15,8 +15,9 @@ func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 	if w.format == noFormat {
 		return buf, 0, nil
 	}
-	done, out := 0, 0 // how many bytes of buf are consumed, and how many are to be sent
-	var grown []byte  // replaces buf[:out] if the output outgrows the consumed input
+	done := 0        // how many bytes of buf are consumed
+	out := 0         // how many bytes of buf are to be sent
+	var grown []byte // replaces buf[:out] if the output outgrows the consumed input
 	for done < len(buf) && err == nil {
 		size, last := w.piece(buf[done:], full && done == 0)
 		if size == 0 {
@@ -25,8 +26,10 @@ func (w *Watch) Pass(buf []byte, full bool) (send []byte, rest int, err error) {
 		var p []byte
 		p, err = w.frame(buf[done:done+size], last)
 		done += size
+		if len(p) == 0 {
+			continue
+		}
 		switch {
-		case len(p) == 0:
 		case grown == nil && out+len(p) <= done:
 			if out+len(p) != done || len(p) != size { // earlier bytes were dropped, so p has to move
 				copy(buf[out:], p)

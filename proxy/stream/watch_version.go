@@ -12,7 +12,8 @@ func (w *Watch) take(e event, frame []byte) error {
 	case w.repeats > 0:
 		return w.skipRepeat(e)
 	}
-	inOrder := e.version > w.last || e.version == w.last && e.kind == bookmark
+	bookmarkAtLast := e.version == w.last && e.kind == bookmark
+	inOrder := e.version > w.last || bookmarkAtLast
 	// Objects that expire with one etcd lease are deleted at the same version: see [Watch.Expiring].
 	batchDeletion := w.deletions > 0 && e.kind == deleted && e.version == w.last && (w.expiring || !first)
 	switch {

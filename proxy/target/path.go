@@ -99,7 +99,9 @@ func mayNeedCleaning(p string) bool {
 		if p[i] != '/' {
 			continue
 		}
-		if c := p[i+1]; c == '/' || c == '.' || c == '%' && encodedDot(p[i+1:]) {
+		c := p[i+1]
+		escapedDot := c == '%' && encodedDot(p[i+1:])
+		if c == '/' || c == '.' || escapedDot {
 			return true
 		}
 	}

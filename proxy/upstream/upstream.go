@@ -106,7 +106,8 @@ func New(o Options) *Upstream {
 		o.Evidence = func() silence.Evidence { return silence.Evidence{Alternative: !u.patient.Load()} }
 	}
 	u.open = func(c *tls.Certificate) *Connections { return u.newConnections(&o, withCertificate(o.TLS, c)) }
-	u.own, u.plain = u.newConnections(&o, o.TLS), u.open(nil)
+	u.own = u.newConnections(&o, o.TLS)
+	u.plain = u.open(nil)
 	return u
 }
 

@@ -49,7 +49,8 @@ func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
 	}
 	c.in.conn = nc
 	c.in.cancel = c.cancel
-	c.rd.Source, c.writer.c = &c.in, c
+	c.rd.Source = &c.in
+	c.writer.c = c
 	return c
 }
 

@@ -109,12 +109,12 @@ func (in *inbound) watchDisconnect() {
 	in.mu.Lock()
 	in.watching = true
 	hungUp := in.hungUp
-	switch {
-	case in.forget != nil:
-	case in.timer == nil:
-		in.timer = readingAhead.After(readAheadAfter, in.readAhead)
-	default:
-		in.timer.Reset(readAheadAfter)
+	if in.forget == nil { // the poller does not watch this connection
+		if in.timer == nil {
+			in.timer = readingAhead.After(readAheadAfter, in.readAhead)
+		} else {
+			in.timer.Reset(readAheadAfter)
+		}
 	}
 	in.mu.Unlock()
 	if hungUp {

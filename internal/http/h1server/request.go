@@ -34,8 +34,10 @@ func parseRequest(ctx context.Context, r *http.Request, head []byte) error {
 		h["Cache-Control"] = []string{"no-cache"} // RFC 7234 §5.4, as kubectl proxy does
 	}
 	connection := h["Connection"]
-	r.Close = httpguts.HeaderValuesContainsToken(connection, "close") ||
-		r.ProtoMinor == 0 && !httpguts.HeaderValuesContainsToken(connection, "keep-alive")
+	r.Close = httpguts.HeaderValuesContainsToken(connection, "close")
+	if !r.Close && r.ProtoMinor == 0 {
+		r.Close = !httpguts.HeaderValuesContainsToken(connection, "keep-alive")
+	}
 	if err := parseRequestFraming(r); err != nil {
 		return err
 	}
@@ -84,6 +86,7 @@ func parseHost(r *http.Request) error {
 	case len(hosts) == 0 && r.ProtoMinor > 0 && r.Method != http.MethodConnect:
 		return badRequest("missing required Host header")
 	case len(hosts) == 0:
+		return nil // HTTP/1.0 and CONNECT need no Host header
 	case len(hosts) > 1:
 		return badRequest("more than one Host header")
 	case !httpguts.ValidHostHeader(hosts[0]):

@@ -115,7 +115,10 @@ func (b *requestBody) discardable() bool {
 		return true
 	}
 	left := b.left.Load()
-	return left == 0 || left > 0 && left <= maxDiscard && b.continuePending == nil
+	if left == 0 {
+		return true
+	}
+	return left > 0 && left <= maxDiscard && b.continuePending == nil
 }
 
 // stopAndLock makes later reads fail, and takes readLock. A read in progress may continue until the deadline.

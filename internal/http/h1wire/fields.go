@@ -132,7 +132,8 @@ func MayTrail(name string) bool {
 // CutLine splits s after its first line, whose CRLF or LF is dropped.
 func CutLine(s string) (line, rest string) {
 	if i := strings.IndexByte(s, '\n'); i >= 0 {
-		s, rest = s[:i], s[i+1:]
+		rest = s[i+1:]
+		s = s[:i]
 	}
 	return strings.TrimSuffix(s, "\r"), rest
 }

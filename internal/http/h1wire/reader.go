@@ -151,7 +151,8 @@ func (b *Reader) Shrink() {
 	if len(b.buf) > 4*ReadBufferSize && b.Buffered() <= ReadBufferSize {
 		unread := b.buf[b.r:b.w]
 		b.buf = readBuffers.Get().(*[ReadBufferSize]byte)[:]
-		b.r, b.w = 0, copy(b.buf, unread)
+		b.r = 0
+		b.w = copy(b.buf, unread)
 	}
 }
 

@@ -99,7 +99,8 @@ func newConn(t *Transport, socket net.Conn) *conn {
 		maxStreams: maxStreams, maxHeader: math.MaxUint32, sendWindow: firstWindow, initialWindow: firstWindow,
 		maxFrame: frameSize, lastFrame: now, lastUsed: now,
 	}
-	c.framer, c.encoder = http2.NewFramer(&c.out, nil), hpack.NewEncoder(&c.block)
+	c.framer = http2.NewFramer(&c.out, nil)
+	c.encoder = hpack.NewEncoder(&c.block)
 	c.mu.Lock()
 	defer c.unlock()
 	_, _ = c.out.Write([]byte(http2.ClientPreface))

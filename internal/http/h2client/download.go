@@ -27,6 +27,7 @@ func (b *Body) noteData(n int) {
 	now := b.c.lastFrame
 	switch {
 	case b.short:
+		// A short response is counted as a whole, not by period.
 	case now.Sub(p.last) >= Recently:
 		p.bytes = 0
 		p.period = now

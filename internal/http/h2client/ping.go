@@ -32,8 +32,11 @@ func (c *conn) check() {
 	if c.idleMode = evidence.Resting && len(c.streams) == 0; c.idleMode {
 		pingAfter = silence.RestingPingAfter
 	}
-	switch quiet := time.Since(c.lastFrame); {
-	case c.ended.Load():
+	quiet := time.Since(c.lastFrame)
+	if c.ended.Load() {
+		return
+	}
+	switch {
 	case !c.timeoutFrom.IsZero():
 		// Pings are late in idle mode, which must not extend the limit.
 		if wait := min(evidence.PingWait(c.timeoutFrom), silence.Limit-quiet); wait > 0 {
@@ -118,7 +121,10 @@ func (c *conn) overdue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wake()
-	late := c.needsAck || !c.waking && time.Since(c.lastFrame) >= silence.PingOverdue
+	late := c.needsAck
+	if !late && !c.waking {
+		late = time.Since(c.lastFrame) >= silence.PingOverdue
+	}
 	if late {
 		c.ensurePing()
 	}

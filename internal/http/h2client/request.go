@@ -50,7 +50,8 @@ func (r *Request) check() error {
 	if !strings.HasPrefix(r.Target, "/") || strings.ContainsFunc(r.Target, func(c rune) bool { return c <= ' ' || c == 0x7f }) {
 		return fmt.Errorf("%w: the target %q has to begin with / and cannot hold spaces or control characters", ErrRequest, r.Target)
 	}
-	if r.Method != "" && !httpguts.ValidHeaderFieldName(r.Method) || r.Method == http.MethodConnect {
+	malformedMethod := r.Method != "" && !httpguts.ValidHeaderFieldName(r.Method)
+	if malformedMethod || r.Method == http.MethodConnect {
 		return fmt.Errorf("%w: the method %q is not supported", ErrRequest, r.Method)
 	}
 	if r.Host == "" || !httpguts.ValidHeaderFieldValue(r.Host) {

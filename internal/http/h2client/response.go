@@ -85,9 +85,11 @@ func (b *Body) receive(frame http2.Frame) {
 	)
 	switch f := frame.(type) {
 	case *http2.DataFrame:
-		last, err = f.StreamEnded(), b.data(f)
+		last = f.StreamEnded()
+		err = b.data(f)
 	case *http2.MetaHeadersFrame:
-		last, err = f.StreamEnded(), b.fields(f)
+		last = f.StreamEnded()
+		err = b.fields(f)
 	case *http2.WindowUpdateFrame:
 		b.upload.window = grow(b.upload.window, int64(f.Increment))
 	case *http2.RSTStreamFrame:

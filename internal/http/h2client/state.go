@@ -113,7 +113,9 @@ func (t *Transport) LastGoAway() time.Time {
 func (t *Transport) Finishing() (finishing bool) {
 	for _, c := range t.connections() {
 		c.mu.Lock()
-		finishing = finishing || c.gotGoAway && c.short > 0
+		if c.gotGoAway && c.short > 0 {
+			finishing = true
+		}
 		c.mu.Unlock()
 	}
 	return finishing
@@ -128,7 +130,10 @@ func (c *conn) describe(s State, now time.Time) (_ State, downloading bool) {
 	s.LastFrame = c.lastFrame
 	s.PingSent = c.pingSent
 	s.Busy = c.short > 0
-	room, needsAck, idle := c.hasRoom(), c.needsAck, c.waking || c.idleMode && c.timeoutFrom.IsZero()
+	room := c.hasRoom()
+	needsAck := c.needsAck
+	idleWithoutPing := c.idleMode && c.timeoutFrom.IsZero()
+	idle := c.waking || idleWithoutPing
 	c.mu.Unlock()
 	// Only the wall clock counts a laptop's sleep.
 	switch quiet := max(now.Sub(s.LastFrame), now.Sub(s.LastFrame.Round(0))); {

@@ -66,7 +66,8 @@ func (w *window) wanted(now time.Time, read int) int {
 // openWindow gives a new stream its first window.
 func (b *Body) openWindow() {
 	w := &b.window
-	w.lastRead, w.active = time.Now(), reviewing.After(period, b.review)
+	w.lastRead = time.Now()
+	w.active = reviewing.After(period, b.review)
 	w.size = processBudget.reserve(b, largeWindow, 0, newStreamShare)
 	b.updateWindow()
 }
@@ -77,8 +78,11 @@ func (b *Body) review() {
 	defer b.c.unlock()
 	w := &b.window
 	now := time.Now()
-	switch wanted := w.wanted(now, 0); {
-	case w.active == nil: // the timer was stopped too late
+	wanted := w.wanted(now, 0)
+	if w.active == nil { // the timer was stopped too late
+		return
+	}
+	switch {
 	case (b.resp == nil || b.unread.size > 0) && now.Sub(w.lastRead) < stallAfter:
 		w.active.Reset(period) // the window may be about to fill up
 	case wanted >= quietWindow:
@@ -93,7 +97,8 @@ func (b *Body) review() {
 func (b *Body) deactivate() {
 	if w := &b.window; w.active != nil {
 		w.active.Stop()
-		w.active, w.size = nil, processBudget.reserve(b, 0, 0, readStreamShare)
+		w.active = nil
+		w.size = processBudget.reserve(b, 0, 0, readStreamShare)
 	}
 }
 

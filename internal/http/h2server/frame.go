@@ -35,7 +35,10 @@ func (h *frameHeader) continued() bool {
 }
 
 func (h *frameHeader) endsStream() bool {
-	return h.kind() == frameReset || (h.kind() == frameData || h.kind() == frameHeaders) && h.has(flagEndStream)
+	if h.kind() == frameReset {
+		return true
+	}
+	return (h.kind() == frameData || h.kind() == frameHeaders) && h.has(flagEndStream)
 }
 
 // advances reports whether the frame makes progress on a request or a response.

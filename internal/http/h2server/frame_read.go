@@ -54,7 +54,8 @@ func (c *conn) nextFrame() error {
 	case h.kind() == frameGoAway: // net/http begins a graceful shutdown
 		c.out.queue.disable()
 	}
-	in.ready, in.unread = h[:], h.length()
+	in.ready = h[:]
+	in.unread = h.length()
 	return nil
 }
 

@@ -45,8 +45,10 @@ func (c *conn) flush(p []byte) (err error) {
 		err = c.send(p)
 	}
 	midFrame := out.partial > 0 || out.payload > 0 || out.header.continued()
+	if err != nil || out.closed.Load() || !c.started.fired.Load() || midFrame {
+		return err
+	}
 	switch {
-	case err != nil, out.closed.Load(), !c.started.fired.Load(), midFrame:
 	case c.goAwaySent.fired.Load():
 		if c.streams.count() == 0 { // net/http would wait a second for the client to close
 			out.closed.Store(true)
@@ -96,7 +98,9 @@ func (c *conn) trackSent(p []byte) {
 		if out.partial += n; out.partial < len(h) {
 			return
 		}
-		p, out.partial, out.payload = p[skipped+n:], 0, h.length()
+		p = p[skipped+n:]
+		out.partial = 0
+		out.payload = h.length()
 		switch h.kind() {
 		case frameGoAway:
 			c.goAwaySent.fire()

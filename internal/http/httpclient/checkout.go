@@ -67,14 +67,18 @@ func (w *waiter) signal() {
 // connection with its deadline set, or else an HTTP/2 connection. An exchange with a headerWait does not wait
 // for a connection, and gets errLate instead.
 func (x *exchange) checkout(ctx context.Context, r *Request) (*conn, h2client.Conn, *Error) {
-	t, w, timeout := x.t, &x.waiter, x.timeout(r)
+	t := x.t
+	w := &x.waiter
+	timeout := x.timeout(r)
 	*w = waiter{requestState: requestState{
 		began: time.Now(), shareable: r.Shareable && !x.single && !r.Close && !r.hasReader(),
 		write: r.Write, bulk: r.Bulk, multiClient: r.MultiClient, longRunning: r.HeaderTimeout < 0,
 		fresh: r.Fresh, upgrade: x.upgrade, impatient: r.Impatient,
 	}}
 	defer t.leave(ctx, w)
-	if w.shareable || !w.fresh && !w.upgrade && (w.write || w.longRunning) {
+	mayReuse := !w.fresh && !w.upgrade
+	reliesOnPings := mayReuse && (w.write || w.longRunning)
+	if w.shareable || reliesOnPings {
 		t.noteRequest(w.began)
 	}
 	for now := w.began; ; now = time.Now() {
@@ -135,9 +139,12 @@ func (x *exchange) step(in *choiceInput) (action connAction, c *conn) {
 	defer t.mu.Unlock()
 	w.shareable = w.shareable && x.http2Tries < maxHTTP2Tries
 	w.fresh = w.fresh || x.echoUsed
-	in.request, in.pool, in.offered = w.requestState, t.poolState(in.now, w.err != nil), in.offered && !t.retired
+	in.request = w.requestState
+	in.pool = t.poolState(in.now, w.err != nil)
+	in.offered = in.offered && !t.retired
 	action = chooseConn(in)
-	w.awaitsIdle = action == actionQueue || action == actionWait && !w.fresh && !in.mustDial()
+	waitsForAnyConn := action == actionWait && !w.fresh && !in.mustDial()
+	w.awaitsIdle = action == actionQueue || waitsForAnyConn
 	switch {
 	case action == actionUseHTTP2:
 		return action, nil

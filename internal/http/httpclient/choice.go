@@ -158,6 +158,7 @@ func (in *choiceInput) useBestHTTP2() connAction {
 	case h2.Replacing && in.within(h2client.ReplacementWait, h2.DialBegan):
 		return actionAwaitHTTP2
 	case h2.Downloading == 0:
+		return actionUseHTTP2
 	case in.within(downloadWait, h2.DialBegan):
 		return actionAwaitHTTP2
 	case mayDial && h2.Downloading < maxDownloading:
@@ -172,7 +173,8 @@ func (in *choiceInput) usePool() connAction {
 	p := &in.pool
 	progressing := in.within(progressWithin, p.lastReturned) || in.within(progressWithin, p.lastConnected)
 	mayQueue := p.canQueue && !in.mustDial() && r.dial != dialFailed && (progressing || !in.canFailOver())
-	seemsDown := p.lastDialFailed || in.health.Down && !in.within(joinDialWithin, p.lastConnected)
+	stillUnhealthy := in.health.Down && !in.within(joinDialWithin, p.lastConnected)
+	seemsDown := p.lastDialFailed || stillUnhealthy
 	switch {
 	case in.idleUsable():
 		return actionReuse
@@ -189,7 +191,8 @@ func (in *choiceInput) usePool() connAction {
 	case r.dial != dialNone && !mayQueue:
 		return actionFail
 	case p.atLimit && mayQueue:
-		if p.idleSince.IsZero() || r.fresh && p.idleSince.Before(r.began) {
+		idleTooOld := r.fresh && p.idleSince.Before(r.began)
+		if p.idleSince.IsZero() || idleTooOld {
 			return actionQueue
 		}
 		return actionReuse
@@ -250,7 +253,10 @@ func (in *choiceInput) http2Usable() bool {
 	if in.request.fresh && !in.http2Responded() {
 		return false
 	}
-	return in.http2.Liveness == h2client.Live || in.http2.Liveness == h2client.Idle && !in.request.write
+	if in.http2.Liveness == h2client.Live {
+		return true
+	}
+	return in.http2.Liveness == h2client.Idle && !in.request.write
 }
 
 // http2Responded reports whether the HTTP/2 connection has received a frame since the request began.
@@ -273,7 +279,10 @@ func (in *choiceInput) idleUsable() bool {
 // mustDial reports whether the request may take no pooled connection, even at a connection limit. After a
 // GOAWAY, only a new connection shows that a write will not be lost to the server's shutdown.
 func (in *choiceInput) mustDial() bool {
-	return in.request.upgrade || in.request.http2Write() && in.within(shutdownWindow, in.http2.LastGoAway)
+	if in.request.upgrade {
+		return true
+	}
+	return in.request.http2Write() && in.within(shutdownWindow, in.http2.LastGoAway)
 }
 
 // canFailOver reports whether another server or host could take the request.

@@ -59,11 +59,12 @@ func (t *Transport) dialed(d *dialing, c *conn, err *Error, canceled bool) {
 		t.setLimit()
 	}
 	for _, w := range q.waiters {
-		switch {
-		case w.dialing != d:
-		case beforeGoAway && w.http2Write():
+		if w.dialing != d {
+			continue
+		}
+		if beforeGoAway && w.http2Write() {
 			w.endDial(nil, result, err)
-		default:
+		} else {
 			w.endDial(c, result, err)
 			c = nil
 		}

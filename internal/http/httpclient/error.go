@@ -102,8 +102,11 @@ func (e *Error) Unwrap() error { return e.Err }
 // Timeout reports whether a time limit of this package, or the context's
 // deadline, was the cause.
 func (e *Error) Timeout() bool {
+	if errors.Is(e.Err, ErrHeaderTimeout) {
+		return true
+	}
 	var ne net.Error
-	return errors.Is(e.Err, ErrHeaderTimeout) || errors.As(e.Err, &ne) && ne.Timeout()
+	return errors.As(e.Err, &ne) && ne.Timeout()
 }
 
 // NothingWritten reports whether the upstream has provably seen no byte of

@@ -302,12 +302,16 @@ func (x *exchange) fail(phase Phase, err error) *Error {
 	if phase == PhaseHeader && errors.Is(err, os.ErrDeadlineExceeded) {
 		err = ErrHeaderTimeout
 	}
+	received := x.received
+	if !received && phase < PhaseBody {
+		received = x.c.rd.Buffered() > 0
+	}
 	return &Error{
 		Phase:    phase,
 		Addr:     x.t.o.Address,
 		Reused:   x.c.reused,
 		Written:  x.c.sock.written.Load(),
-		Received: x.received || phase < PhaseBody && x.c.rd.Buffered() > 0,
+		Received: received,
 		Err:      err,
 	}
 }

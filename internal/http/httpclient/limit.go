@@ -57,7 +57,11 @@ func (t *Transport) allowed(now time.Time) (n int, limited bool) {
 // isSurplus reports whether a connection that has become idle would keep others out. t.mu is held.
 func (t *Transport) isSurplus(now time.Time) bool {
 	allowed, limited := t.allowed(now)
-	return limited && (len(t.conns) > allowed && t.returning() > 1 || len(t.idle) > len(t.queue.waiters))
+	if !limited {
+		return false
+	}
+	overLimit := len(t.conns) > allowed && t.returning() > 1
+	return overLimit || len(t.idle) > len(t.queue.waiters)
 }
 
 // returning counts the connections that are idle, or will be in a bounded time. t.mu is held.

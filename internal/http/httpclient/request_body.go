@@ -102,6 +102,7 @@ func (s *sender) sendLength(body io.Reader, length int64) error {
 		}
 		switch {
 		case left == 0:
+			return nil
 		case err == io.EOF:
 			return fmt.Errorf("%w: it ended %d bytes before its Content-Length of %d", ErrRequestBody, left, length)
 		case err != nil:

@@ -41,7 +41,10 @@ func parseResponse(resp *http.Response, head []byte, method string) (framing, er
 
 func parseStatusLine(resp *http.Response, line string) error {
 	const proto = "HTTP/1.x "
-	if len(line) < len(proto)+3 || line[:7] != proto[:7] || line[8] != ' ' || line[7] != '0' && line[7] != '1' {
+	if len(line) < len(proto)+3 || line[:7] != proto[:7] || line[8] != ' ' {
+		return h1wire.Malformed("status line", line)
+	}
+	if line[7] != '0' && line[7] != '1' {
 		return h1wire.Malformed("status line", line)
 	}
 	resp.Proto = line[:8]
@@ -56,7 +59,8 @@ func parseStatusLine(resp *http.Response, line string) error {
 		}
 		code = code*10 + int(c-'0')
 	}
-	if code < 100 || len(resp.Status) > 3 && resp.Status[3] != ' ' || !h1wire.IsFieldValue(resp.Status) {
+	codeTooLong := len(resp.Status) > 3 && resp.Status[3] != ' '
+	if code < 100 || codeTooLong || !h1wire.IsFieldValue(resp.Status) {
 		return h1wire.Malformed("status code", line)
 	}
 	resp.StatusCode = code

@@ -43,7 +43,8 @@ func (s *upgradedConn) Write(p []byte) (int, error) {
 
 // explain names the cause when the connection was killed.
 func (s *upgradedConn) explain(err error) error {
-	if err == nil || err == io.EOF && s.c.cause.Load() == nil {
+	endedCleanly := err == io.EOF && s.c.cause.Load() == nil
+	if err == nil || endedCleanly {
 		return err
 	}
 	if cause := s.c.cause.Load(); cause != nil {

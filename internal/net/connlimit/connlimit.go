@@ -84,7 +84,10 @@ func (b *budget) newLimiter(capacity, limit int, refused func(Reason, Peer)) *Li
 		refused = func(Reason, Peer) {}
 	}
 	c := &Limiter{capacity: int64(capacity), refused: refused, peers: make(map[Peer]*peerConns)}
-	c.n.all, c.busy.all, c.extraStreams.all, c.pending.all = &b.conns, &b.requests, &b.requests, &b.pending
+	c.n.all = &b.conns
+	c.busy.all = &b.requests
+	c.extraStreams.all = &b.requests
+	c.pending.all = &b.pending
 	c.SetLimit(limit)
 	return c
 }

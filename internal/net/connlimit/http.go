@@ -31,7 +31,13 @@ func (c *Limiter) Handler(h, full http.Handler) http.Handler {
 			return
 		}
 		streams := m.streams.Load()
-		if streams == nil && !m.begin() || streams != nil && !streams.begin() {
+		var begun bool
+		if streams != nil {
+			begun = streams.begin()
+		} else {
+			begun = m.begin()
+		}
+		if !begun {
 			m.close() // already evicted; close it now, or the server would send an empty 200
 			return
 		}

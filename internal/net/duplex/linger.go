@@ -42,7 +42,9 @@ func awaitDelivery(c net.Conn) { discardWhile(c, func(unsent int) bool { return 
 
 // discardWhile reads until the connection ends, the peer exceeds [LingerTimeout], or more is false.
 func discardWhile(c net.Conn, more func(unsent int) bool) {
-	for unsent, progress := Unsent(c), time.Now(); more(unsent) && time.Since(progress) < LingerTimeout; {
+	unsent := Unsent(c)
+	progress := time.Now()
+	for more(unsent) && time.Since(progress) < LingerTimeout {
 		_ = c.SetReadDeadline(time.Now().Add(lingerPoll)) // the read fails too
 		if _, err := io.Copy(io.Discard, c); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return

@@ -173,7 +173,8 @@ func (p *pipe) release(empty bool) {
 }
 
 func closePipe(ends [2]int) {
-	_, _ = unix.Close(ends[0]), unix.Close(ends[1]) // nothing is left to do about an error
+	_ = unix.Close(ends[0]) // nothing is left to do about an error
+	_ = unix.Close(ends[1])
 }
 
 // Unsent returns how many bytes the peer's machine has not acknowledged. It returns 0 if the

@@ -55,7 +55,10 @@ func (p *Poller) Watch(c net.Conn, f func()) (forget func()) {
 func (p *Poller) add(socket int, f func()) (key uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || p.epoll == nil && !p.open() {
+	if p.closed {
+		return 0
+	}
+	if p.epoll == nil && !p.open() {
 		return 0
 	}
 	p.last++

@@ -47,9 +47,15 @@ func (in Inherited) adoptOrListen(
 func Is(ctx context.Context, address string, bound net.Addr) bool {
 	if path, unix := strings.CutPrefix(address, "unix:"); unix {
 		socket, ok := bound.(*net.UnixAddr)
+		if !ok {
+			return false
+		}
 		path = strings.TrimPrefix(path, "//")
+		if path == socket.Name {
+			return true
+		}
 		info, err := os.Stat(path) // the path may lead through a symlink, such as /var/run
-		return ok && (path == socket.Name || err == nil && isFile(socket.Name, info))
+		return err == nil && isFile(socket.Name, info)
 	}
 	if !hasPort(ctx, address, bound) {
 		return false

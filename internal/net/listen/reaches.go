@@ -24,7 +24,10 @@ func Reaches(ctx context.Context, target string, bound net.Addr) bool {
 		if ip.IsUnspecified() { // such a connection goes to loopback
 			return tcp.IP.IsUnspecified() || tcp.IP.Equal(net.IPv4(127, 0, 0, 1)) || tcp.IP.Equal(net.IPv6loopback)
 		}
-		return ip.Equal(tcp.IP) || tcp.IP.IsUnspecified() && isLocal(ip)
+		if ip.Equal(tcp.IP) {
+			return true
+		}
+		return tcp.IP.IsUnspecified() && isLocal(ip)
 	})
 }
 

@@ -72,7 +72,10 @@ func Of(err error) Kind { return of(err, runtime.GOOS) }
 func of(err error, system string) Kind {
 	wrapped := func(number syscall.Errno) bool { return errors.Is(err, number) }
 	for _, n := range numbers {
-		if slices.ContainsFunc(n.unix, wrapped) || system == "windows" && slices.ContainsFunc(n.windows, wrapped) {
+		if slices.ContainsFunc(n.unix, wrapped) {
+			return n.kind
+		}
+		if system == "windows" && slices.ContainsFunc(n.windows, wrapped) {
 			return n.kind
 		}
 	}

@@ -88,11 +88,13 @@ func parseResponse(b []byte, sequence uint32) (socket, error) {
 	var local, remote netip.Addr
 	switch b[0] {
 	case unix.AF_INET:
-		local, remote = netip.AddrFrom4([4]byte(b[8:])), netip.AddrFrom4([4]byte(b[24:]))
+		local = netip.AddrFrom4([4]byte(b[8:]))
+		remote = netip.AddrFrom4([4]byte(b[24:]))
 	case unix.AF_INET6:
 		// The addresses may be IPv4-mapped: a socket that is found by its IPv4 addresses is reported with
 		// the family that it was created with.
-		local, remote = netip.AddrFrom16([16]byte(b[8:])).Unmap(), netip.AddrFrom16([16]byte(b[24:])).Unmap()
+		local = netip.AddrFrom16([16]byte(b[8:])).Unmap()
+		remote = netip.AddrFrom16([16]byte(b[24:])).Unmap()
 	default:
 		return socket{}, fmt.Errorf("a socket of address family %d", b[0])
 	}

@@ -92,6 +92,7 @@ func (n *netlink) exchange(request, response []byte) (int, error) {
 func (n *netlink) waitToRetry(err error, events int16, deadline time.Time) error {
 	switch {
 	case errors.Is(err, unix.EINTR):
+		// An interrupted call needs no wait.
 	case errors.Is(err, unix.EAGAIN):
 		wait := time.Until(deadline)
 		if wait <= 0 {

@@ -57,7 +57,8 @@ func NoteLost(s *Reads) {
 func (s *Reads) NoteSlow() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lostAt, s.slowUntil = time.Time{}, time.Now().Add(slowTTL)
+	s.lostAt = time.Time{}
+	s.slowUntil = time.Now().Add(slowTTL)
 }
 
 // LostSince reports whether probes detected dead connections after t, and at least a second ago.
@@ -100,5 +101,6 @@ func (s *Reads) RepeatMayHelp(client string, sent time.Time, cheap bool) bool {
 	s.mu.Unlock()
 	connectionLost := s.LostSince(sent) && s.LostSince(retriedAt)
 	knownSlow := s.Slow() || time.Since(retriedAt) < slowTTL
-	return connectionLost || cheap && !knownSlow
+	worthRetrying := cheap && !knownSlow
+	return connectionLost || worthRetrying
 }

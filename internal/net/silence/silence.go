@@ -126,7 +126,8 @@ func (e Evidence) connectionFailed(began time.Time, grace time.Duration) bool {
 // again. If the result is not positive, the ping has timed out.
 func (e Evidence) PingWait(sent time.Time) time.Duration {
 	// Probes time out later on a slow network, so the other server may only seem to be READY until then.
-	if e.Alternative && time.Since(sent) >= e.Allow(PingAfter) || e.connectionFailed(sent, PingAfter) {
+	shouldFailOver := e.Alternative && time.Since(sent) >= e.Allow(PingAfter)
+	if shouldFailOver || e.connectionFailed(sent, PingAfter) {
 		return 0
 	}
 	return min(pollInterval, time.Until(sent.Add(Limit-PingAfter)))
@@ -173,7 +174,10 @@ func (s Source) Handshake(ctx context.Context, conn *tls.Conn, quick time.Durati
 		// Only the first check considers other servers. If one becomes READY later, the health checks
 		// move the request.
 		canFailOver := deadline.IsZero() && e.Alternative
-		if canFailOver || !e.Direct && e.connectionFailed(began, quick) {
+		if canFailOver {
+			return 0
+		}
+		if !e.Direct && e.connectionFailed(began, quick) {
 			return 0
 		}
 		deadline = later(deadline, began.Add(slowHandshake))

@@ -58,7 +58,8 @@ func (d *dependent) register() {
 	s.mu.Lock()
 	cause := s.cause
 	if cause == nil {
-		d.next, s.first = s.first, d
+		d.next = s.first
+		s.first = d
 		if d.next != nil {
 			d.next.prev = d
 		}

@@ -35,13 +35,15 @@ func (g *Gate) Rest(on bool) {
 func (g *Gate) set(resting bool) (running map[*stopper]struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	switch {
-	case g.resting.Swap(resting) == resting, g.Watched:
-	case resting:
+	wasResting := g.resting.Swap(resting)
+	if wasResting == resting || g.Watched {
+		return nil
+	}
+	if resting {
 		running = g.running
 		g.running = nil
 		g.woken = make(chan struct{})
-	default:
+	} else {
 		close(g.woken)
 		g.woken = nil
 	}

@@ -17,7 +17,10 @@ type Version struct {
 
 // AtLeast reports whether the server has the API of the given version, or a later one.
 func (v Version) AtLeast(major, minor uint) bool {
-	return v.Major > major || v.Major == major && v.Minor >= minor
+	if v.Major != major {
+		return v.Major > major
+	}
+	return v.Minor >= minor
 }
 
 var (
@@ -46,7 +49,8 @@ func Parse(body []byte) Version {
 		if m := minorRelease.FindStringSubmatch(served); m != nil {
 			major, _ := strconv.ParseUint(m[1], 10, 16) // three digits fit
 			minor, _ := strconv.ParseUint(m[2], 10, 16)
-			v.Major, v.Minor = uint(major), uint(minor)
+			v.Major = uint(major)
+			v.Minor = uint(minor)
 			break
 		}
 	}

@@ -86,7 +86,9 @@ func SuggestSpelling(name string, names []string) string {
 		if strings.EqualFold(candidate, name) {
 			return candidate
 		}
-		if d := distance(name, candidate, bestDistance); d < bestDistance || d == bestDistance && best == "" {
+		d := distance(name, candidate, bestDistance)
+		firstAtLimit := d == bestDistance && best == ""
+		if d < bestDistance || firstAtLimit {
 			best = candidate
 			bestDistance = d
 		}

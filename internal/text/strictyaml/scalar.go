@@ -94,7 +94,8 @@ func setScalar(n *yaml.Node, v reflect.Value, secret bool) error {
 	case reflect.Bool:
 		// YAML 1.2 also has True and TRUE, but not yes and on.
 		truth := strings.ToLower(n.Value)
-		if n.Tag != boolTag || truth != "true" && truth != "false" {
+		isBool := truth == "true" || truth == "false"
+		if n.Tag != boolTag || !isBool {
 			return mismatch()
 		}
 		v.SetBool(truth == "true")

@@ -63,7 +63,9 @@ func (f *Filter) reset() {
 }
 
 func (f *Filter) ascii(run string) {
-	f.out, f.midLine, f.last = append(f.out, run...), true, rune(run[len(run)-1])
+	f.out = append(f.out, run...)
+	f.midLine = true
+	f.last = rune(run[len(run)-1])
 }
 
 func (f *Filter) character(r rune) {
@@ -73,7 +75,7 @@ func (f *Filter) character(r rune) {
 	case r == 0x0e || r == 0x0f: // SO and SI, for line drawing
 		f.out = append(f.out, byte(r))
 		f.sequences = true
-	case r >= ' ' || r >= '\b' && r <= '\r':
+	case r >= ' ' || (r >= '\b' && r <= '\r'):
 		f.out = utf8.AppendRune(f.out, r)
 		f.midLine = r != '\n'
 	default:
@@ -103,6 +105,7 @@ func (f *Filter) control(body []byte, final byte) {
 		final == 'q' && len(body) == 2 && body[0] >= '0' && body[0] <= '6' && body[1] == ' ': // the cursor's shape
 		f.sequence(csi, body, final)
 	case !plain:
+		return
 	case final == 'h' || final == 'l':
 		for _, n := range parameters {
 			if private {
@@ -131,7 +134,10 @@ func draws(parameters []int, final byte) bool {
 	case 'H', 'f', 'r', 's': // position; margins, or saving the cursor
 		return len(parameters) <= 2
 	case 'J': // 3 erases the scrollback
-		return len(parameters) == 0 || len(parameters) == 1 && parameters[0] <= 2
+		if len(parameters) == 0 {
+			return true
+		}
+		return len(parameters) == 1 && parameters[0] <= 2
 	case 'u':
 		return len(parameters) == 0
 	}

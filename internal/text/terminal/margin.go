@@ -42,12 +42,12 @@ func (m *Margin) ascii(run string) {
 func (m *Margin) character(r rune) {
 	s := &m.screen
 	before := m.screen.x
-	switch n := Columns(r); {
-	case r < ' ' || !m.wider() || s.x+n <= s.width:
-	case s.noWrap:
-		m.moveTo(s.width - n)
-	default:
-		m.out = append(m.out, "\r\n"...)
+	if n := Columns(r); r >= ' ' && m.wider() && s.x+n > s.width {
+		if s.noWrap {
+			m.moveTo(s.width - n)
+		} else {
+			m.out = append(m.out, "\r\n"...)
+		}
 	}
 	m.out = utf8.AppendRune(m.out, r)
 	s.character(r)

@@ -67,6 +67,7 @@ func (p *parser) parse(text string, h handler) {
 			p.begin(escape)
 			p.finish(byte(r-0x40), h)
 		case r == del:
+			// Terminals ignore DEL.
 		case p.state == payload:
 			p.skip(r, h)
 		case p.state == ground || r < ' ':
@@ -74,7 +75,7 @@ func (p *parser) parse(text string, h handler) {
 		case r > del: // no sequence has such a character
 			p.state = ground
 			h.character(r)
-		case r >= '@' || r >= '0' && p.state == escape:
+		case r >= '@' || (r >= '0' && p.state == escape):
 			p.finish(byte(r), h)
 		case len(p.body) < maxSequence:
 			p.body = append(p.body, byte(r))
@@ -117,8 +118,10 @@ func (p *parser) skip(r rune, h handler) {
 func (p *parser) finish(final byte, h handler) {
 	was := p.state
 	p.state = ground
+	if p.tooLong {
+		return
+	}
 	switch {
-	case p.tooLong:
 	case was == control:
 		h.control(p.body, final)
 	case len(p.body) > 0:

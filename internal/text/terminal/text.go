@@ -236,7 +236,8 @@ func (t *Text) scrollOff() {
 	}
 	gone.reset()
 	copy(t.rows, t.rows[1:t.bottom])
-	t.rows[t.bottom-1], t.unchangedRows = gone, max(t.unchangedRows-1, 0)
+	t.rows[t.bottom-1] = gone
+	t.unchangedRows = max(t.unchangedRows-1, 0)
 }
 
 // scroll moves the rows from top to the end of the scrolling region up by n rows, or down if n is negative.

@@ -18,8 +18,11 @@ func (t *Text) joinAtMargin() {
 	r := t.rows[t.y]
 	endsInCRCRLF := t.returns == 2 && t.textEnd > 0
 	atMargin := t.textEnd == t.width || t.textEnd == assumedWidth
-	if endsInCRCRLF && !t.fullScreen && (r.typed || atMargin && !t.dosLines && r.hasPrompt()) {
-		r.typed = true
+	mayBeWrapped := endsInCRCRLF && !t.fullScreen
+	if mayBeWrapped && atMargin && !t.dosLines && !r.typed {
+		r.typed = r.hasPrompt()
+	}
+	if mayBeWrapped && r.typed {
 		r.wrapAt = t.textEnd
 		return
 	}
@@ -31,7 +34,9 @@ func (t *Text) joinAtMargin() {
 // without that feature.
 func (r *row) hasPrompt() bool {
 	for x := 1; x < len(r.cells); x++ {
-		if c := r.cells[x-1]; r.cells[x] == blank && (c == '#' || c == '$' || c == '>' && x == 1) {
+		c := r.cells[x-1]
+		continuationPrompt := c == '>' && x == 1
+		if r.cells[x] == blank && (c == '#' || c == '$' || continuationPrompt) {
 			return true
 		}
 	}

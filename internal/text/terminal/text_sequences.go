@@ -77,20 +77,22 @@ func (t *Text) combine(mark rune) {
 
 // wrap makes room for a character of n columns.
 func (t *Text) wrap(n int) {
-	switch r := t.rows[t.y]; {
-	case t.x+n <= t.width:
-	case t.noWrap:
-		t.x = t.width - n
-	default:
-		if len(r.cells) == t.width {
-			r.cells = r.cells[:t.x]
-		}
-		typed := r.typed
-		r.wrapAt = t.x
-		t.x = 0
-		t.down()
-		t.rows[t.y].typed = typed
+	if t.x+n <= t.width {
+		return
 	}
+	if t.noWrap {
+		t.x = t.width - n
+		return
+	}
+	r := t.rows[t.y]
+	if len(r.cells) == t.width {
+		r.cells = r.cells[:t.x]
+	}
+	typed := r.typed
+	r.wrapAt = t.x
+	t.x = 0
+	t.down()
+	t.rows[t.y].typed = typed
 }
 
 // place returns the n cells at the cursor, for the caller to fill, and moves the cursor past them.
@@ -143,15 +145,16 @@ func (t *Text) erase(from, to int) {
 	if to >= t.width && from < t.width {
 		r.wrapAt = 0
 	}
-	switch {
-	case from >= len(r.cells):
-	case to >= t.width:
+	if from >= len(r.cells) {
+		return
+	}
+	if to >= t.width {
 		t.edit(from).cells = r.cells[:from]
-	default:
-		t.edit(from)
-		for x := from; x < min(to, len(r.cells)); x++ {
-			r.cells[x] = blank
-		}
+		return
+	}
+	t.edit(from)
+	for x := from; x < min(to, len(r.cells)); x++ {
+		r.cells[x] = blank
 	}
 }
 
@@ -216,8 +219,11 @@ func (t *Text) control(body []byte, final byte) {
 		t.prompted()
 	}
 	body, private := bytes.CutPrefix(body, []byte("?"))
-	switch parameters, plain := numbers(make([]int, 0, 8), body); {
-	case !plain:
+	parameters, plain := numbers(make([]int, 0, 8), body)
+	if !plain {
+		return
+	}
+	switch {
 	case final == 'h' || final == 'l':
 		for _, n := range parameters {
 			t.mode(private, n, final == 'h')
@@ -234,6 +240,7 @@ func (t *Text) mode(private bool, n int, set bool) {
 	case !private && n == 4:
 		t.insert = set
 	case !private:
+		// The remaining cases are private modes.
 	case n == 7:
 		t.noWrap = !set
 	case n == 47 || n == 1047 || n == 1049: // the alternate screen

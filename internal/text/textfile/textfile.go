@@ -16,6 +16,7 @@ import (
 func Clean(text []byte) []byte {
 	switch {
 	case len(text)%2 != 0:
+		// Text of an odd length is not UTF-16.
 	case bytes.HasPrefix(text, []byte{0xff, 0xfe}): // what > writes in Windows PowerShell
 		text = fromUTF16(text, binary.LittleEndian)
 	case bytes.HasPrefix(text, []byte{0xfe, 0xff}):

@@ -201,11 +201,12 @@ func (b *breaker) close() {
 // record reports one outcome to gobreaker. The caller holds the lock.
 func (b *breaker) record(ok bool) {
 	done, err := b.circuit.Allow()
-	switch {
-	case err != nil: // cannot happen while the breaker is closed
-	case ok:
+	if err != nil { // cannot happen while the breaker is closed
+		return
+	}
+	if ok {
 		done(nil)
-	default:
+	} else {
 		done(errFailed)
 	}
 }

@@ -60,7 +60,8 @@ func (p *Pool[T]) Pick(r Request) (Attempt[T], bool) {
 func (p *Pool[T]) begin(e *entry[T], r *Request, now time.Duration) Attempt[T] {
 	a := e.attempt(r.Kind)
 	if r.Kind == Write && p.config.Load().Policy == PolicySticky {
-		a.pool, a.writer = p, p.bindings.hash(r.Key)
+		a.pool = p
+		a.writer = p.bindings.hash(r.Key)
 		p.bindings.countWrites(a.writer, 1, now)
 	}
 	return a

@@ -122,7 +122,8 @@ func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 		if old := find(before, m.ID); old != nil {
 			*e = *old
 		} else {
-			e.member, e.tag = p.newMember(m.ID), p.bindings.tag(m.ID)
+			e.member = p.newMember(m.ID)
+			e.tag = p.bindings.tag(m.ID)
 		}
 		e.value = m.Value
 		e.preferred = m.Preferred

@@ -6,9 +6,11 @@ import "time"
 // begins the first time a member is Ready after being Down, provided that other members are ready to
 // carry the load.
 func (e *entry[T]) setClass(class Class, othersReady bool, now, slowStart time.Duration) (recovered bool) {
+	if class == e.class {
+		return false
+	}
 	recovered = e.class >= Down && class < Down
 	switch {
-	case class == e.class:
 	case class == Down:
 		e.wasDown = true
 		e.slowStartEnd = 0

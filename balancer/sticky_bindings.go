@@ -95,7 +95,9 @@ func (b *bindings) lock(now time.Duration) {
 	}
 	b.now = max(b.now, target) // another goroutine may have read the clock later
 	if b.idle(b.rotatedAt) {
-		b.recent, b.older, b.rotatedAt = map[uint64]binding{}, b.recent, b.now
+		b.older = b.recent
+		b.recent = map[uint64]binding{}
+		b.rotatedAt = b.now
 	}
 }
 

@@ -45,7 +45,8 @@ func (p *Pool[T]) SetVersion(id string, v Version) {
 				newest = other.version
 			}
 		}
-		if p.version == (Version{}) || rolledBack && newest.compare(p.version) < 0 {
+		poolRolledBack := rolledBack && newest.compare(p.version) < 0
+		if p.version == (Version{}) || poolRolledBack {
 			p.version = newest
 		}
 	})

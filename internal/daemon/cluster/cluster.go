@@ -186,7 +186,8 @@ func New(o Options) (*Cluster, error) {
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,
 	})
-	c.route, c.tests.cluster = newRoute(c), c
+	c.route = newRoute(c)
+	c.tests.cluster = c
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetComparisonHooks(c.route, forward.ComparisonHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,

@@ -23,8 +23,13 @@ const startupWait = 2 * time.Second
 func (c *Cluster) sameServer(a, b string) bool {
 	m := c.member(a)
 	n := c.member(b)
-	return m != nil && n != nil &&
-		(m.key == n.key || len(c.discovery.found.load().all()) == 1 && !m.configured() && !n.configured())
+	if m == nil || n == nil {
+		return false
+	}
+	if m.key == n.key {
+		return true
+	}
+	return len(c.discovery.found.load().all()) == 1 && !m.configured() && !n.configured()
 }
 
 // starting implements [forward.ComparisonHooks.Starting].

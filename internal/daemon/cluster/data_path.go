@@ -138,7 +138,9 @@ func (c *Cluster) explainOutage(now time.Time) (why string, wait, retry bool) {
 	for _, s := range servers {
 		misconfigured = misconfigured && s.State == health.Misconfigured
 		everReady = everReady || s.State == health.Ready // onTransition may not have run yet
-		unprobed = unprobed || s.State == health.Down && s.LastProbe.IsZero() && s.LastError == ""
+		if s.State == health.Down && s.LastProbe.IsZero() && s.LastError == "" {
+			unprobed = true
+		}
 		if m := c.member(s.ID); m != nil && !s.LastProbe.IsZero() && !m.probed.Load() {
 			unprobed = true // it was probed before the primary responded, and will be probed again
 		}

@@ -183,7 +183,8 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
 func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
-	c, before := d.cluster, d.found.load()
+	c := d.cluster
+	before := d.found.load()
 	next := serverList{addresses: addresses, primaryListed: before.primaryListed}
 	behind := false
 	same := slices.Equal(addresses, before.addresses)

@@ -155,7 +155,9 @@ func (r *resolver) lookupAddresses(ctx context.Context, server *url.URL, previou
 	}
 	// Many machines can route only one of IPv4 and IPv6. Omit a family that does not work, or its addresses
 	// would be DOWN forever. It is added again as soon as the other family fails.
-	switch works4, works6 := slices.ContainsFunc(v4, r.works), slices.ContainsFunc(v6, r.works); {
+	works4 := slices.ContainsFunc(v4, r.works)
+	works6 := slices.ContainsFunc(v6, r.works)
+	switch {
 	case works4 && !works6:
 		listed = v4
 	case works6 && !works4:
@@ -192,7 +194,10 @@ func (r *resolver) merge(name string, previous []address, listed []string, now t
 		if a.id == name && !slices.ContainsFunc(listed, r.works) {
 			next = append(next, a)
 		}
-		if a.id == name || slices.Contains(listed, a.id) || a.leaving && !r.cluster.busy(a.id) {
+		if a.id == name || slices.Contains(listed, a.id) {
+			continue
+		}
+		if a.leaving && !r.cluster.busy(a.id) {
 			continue
 		}
 		if a.unlistedAt.IsZero() {

@@ -34,7 +34,10 @@ func (c *Cluster) drainStreams(id string) {
 
 // in reports whether a list contains the member's name or address.
 func (m *member) in(upstreams []string) bool {
-	return slices.Contains(upstreams, m.name) || m.address != "" && slices.Contains(upstreams, m.address)
+	if slices.Contains(upstreams, m.name) {
+		return true
+	}
+	return m.address != "" && slices.Contains(upstreams, m.address)
 }
 
 // syncDrained tells the pool which members are drained or leaving. r.mu is held.

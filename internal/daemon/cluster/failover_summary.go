@@ -84,5 +84,8 @@ func (c *Cluster) recordForFailover(m *member, r health.Result) {
 // worksNow reports whether the latest probe has passed, or found the server running but not ready.
 func (m *member) worksNow() bool {
 	kind := m.lastProbe.load().Kind
-	return kind == health.Pass || kind == health.NotReady && !m.onStandby()
+	if kind == health.NotReady {
+		return !m.onStandby()
+	}
+	return kind == health.Pass
 }

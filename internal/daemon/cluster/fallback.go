@@ -35,7 +35,10 @@ func (c *Cluster) fallback(tried []string) *upstream.Upstream {
 		c.probeIfStale(s, fallbackProbeAge, time.Now())
 		m := c.member(s.ID)
 		eligible := m != nil && m.primary() && !isWrongCluster(s) && !slices.Contains(tried, s.ID)
-		if eligible && (m.upstream.Connected() || best == nil && m.verified()) {
+		if !eligible {
+			continue
+		}
+		if m.upstream.Connected() || (best == nil && m.verified()) {
 			best = m.upstream
 		}
 	}
@@ -112,12 +115,14 @@ func (c *Cluster) Connect(ctx context.Context) error {
 	tick := time.NewTicker(connectPoll)
 	defer tick.Stop()
 	responds := func(s health.Status) bool {
-		up := s.State == health.Ready || s.State == health.Degraded && s.Cause != health.Timeout
+		degradedButResponsive := s.State == health.Degraded && s.Cause != health.Timeout
+		up := s.State == health.Ready || degradedButResponsive
 		return up && !c.member(s.ID).onStandby()
 	}
 	undecided := func(s health.Status) bool {
 		m := c.member(s.ID)
-		return s.State == health.Suspect || m != nil && !m.probed.Load()
+		unprobed := m != nil && !m.probed.Load()
+		return s.State == health.Suspect || unprobed
 	}
 	for failed := (time.Time{}); ; {
 		select {

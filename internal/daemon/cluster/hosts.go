@@ -60,7 +60,9 @@ func (f *hostDiscovery) open() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.origin != origin {
-		f.origin, f.hostList, f.saved = origin, hostList, hostList.Memory()
+		f.origin = origin
+		f.hostList = hostList
+		f.saved = hostList.Memory()
 		f.upstreams.Reset()
 		f.serverIsHost.Store(false)
 	}
@@ -182,7 +184,9 @@ func applyHostReport(r health.Result, path string) health.Result {
 		r.Kind = health.Pass
 		r.Err = nil
 	default:
-		r.Kind, r.Err, r.FailedChecks = health.NotReady, errors.New(problem.Describe()), []string{"host"}
+		r.Kind = health.NotReady
+		r.Err = errors.New(problem.Describe())
+		r.FailedChecks = []string{"host"}
 	}
 	return r
 }
@@ -198,6 +202,7 @@ func (f *hostDiscovery) checkClusterName(m *member, r *hosts.Report) error {
 	}
 	switch want := f.hostList.Cluster(r.Cluster, m.source == admin.SourceKubeconfig); {
 	case !m.advertised || r.Cluster == want:
+		return nil
 	case r.Cluster == "":
 		return verify.ForeignError{Err: fmt.Errorf(
 			"does not let this client use the cluster %q: give all hosts the same clients", want)}
@@ -263,7 +268,10 @@ func (f *hostDiscovery) updateList() (changed bool) {
 	}
 	f.mu.Lock()
 	changed = f.hostList.Follow(standings, time.Now())
-	origin, members, memory, saved := f.origin, f.hostList.Members(), f.hostList.Memory(), f.saved
+	origin := f.origin
+	members := f.hostList.Members()
+	memory := f.hostList.Memory()
+	saved := f.saved
 	f.saved = memory
 	f.mu.Unlock()
 	if !bytes.Equal(memory, saved) {

@@ -132,8 +132,11 @@ func (u *usage) keepAliveOnce(ctx context.Context) (again bool, err error) {
 	ctx, cancel := context.WithTimeout(auth.Unattended(ctx), keepAliveTimeout)
 	defer cancel()
 	lease, err := c.kubeconfig.Lease(ctx)
-	if err != nil || !lease.Expiry().IsZero() && time.Now().After(lease.Expiry()) {
+	if err != nil {
 		return false, err
+	}
+	if !lease.Expiry().IsZero() && time.Now().After(lease.Expiry()) {
+		return false, nil
 	}
 	attempt, ok := c.pool.Pick(balancer.Request{Key: u.key, Kind: balancer.CachedRead, Own: true})
 	if !ok {

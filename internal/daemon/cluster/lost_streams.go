@@ -26,7 +26,8 @@ type lostStreams struct {
 func (l *lostStreams) record(result, reason string, gap time.Duration) {
 	l.cluster.metrics.StreamResumed(l.cluster.name, result, reason, gap)
 	continued := result == admin.ResumeDone
-	if continued && reason == admin.ResumeShared || reason == admin.ResumeUnread {
+	continuedShared := continued && reason == admin.ResumeShared
+	if continuedShared || reason == admin.ResumeUnread {
 		return // the stream has not lost its API server
 	}
 	l.mu.Lock()

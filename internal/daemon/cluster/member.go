@@ -161,7 +161,8 @@ func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, a
 		generation: endpoint.Generation,
 	}
 	if at.id != m.name {
-		m.address, u = at.id, withHost(u, at.id)
+		m.address = at.id
+		u = withHost(u, at.id)
 	}
 	m.key = gossip.UpstreamID(u.String(), endpoint.Authority)
 	if u.Scheme == "https" {
@@ -205,7 +206,8 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	verified := c.verifiedDial(m, m.recordTimeouts(dial))
 	evidence := silence.Source(func() silence.Evidence {
 		e := c.group.Evidence(id)
-		e.Resting, e.Woken = c.usage.gate.Closed(), c.usage.justWoken()
+		e.Resting = c.usage.gate.Closed()
+		e.Woken = c.usage.justWoken()
 		if e.Direct = m.byName(); e.Direct && e.Alternative {
 			e.Alternative = c.hasOtherReady(id)
 		}

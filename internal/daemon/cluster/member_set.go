@@ -139,8 +139,10 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 	old := r.withByName()
 	for id, m := range wanted {
 		// A verification survives a new client certificate, but not a new URL or route.
-		m.identity, m.record = identity, identity.Record(fmt.Sprintln(id, m.url, m.through))
-		m.probing, m.activity = new(atomic.Int32), passthrough.NewActivity()
+		m.identity = identity
+		m.record = identity.Record(fmt.Sprintln(id, m.url, m.through))
+		m.probing = new(atomic.Int32)
+		m.activity = passthrough.NewActivity()
 		if before := old[id]; before != nil {
 			m.activity = before.activity
 		}
@@ -153,7 +155,8 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 			}
 		}
 		m.memberState = &memberState{initial: !c.everReady.Load()}
-		m.worked.Store(m.retained || old[id] != nil && old[id].record == m.record && old[id].worked.Load())
+		workedBefore := old[id] != nil && old[id].record == m.record && old[id].worked.Load()
+		m.worked.Store(m.retained || workedBefore)
 		if err = m.open(c, id, endpoint); err != nil {
 			return nil, nil, err
 		}
@@ -180,7 +183,9 @@ func (r *memberSet) fillPool(order []string) {
 	// opts out by naming the primary among them. Hosts are always load-balanced.
 	balanced := func(id string) bool {
 		m := r.all()[id]
-		return m.primary() && m.namedAgain || m.advertised || m.configured() && c.hosts.serverIsHost.Load()
+		optedOut := m.primary() && m.namedAgain
+		configuredHost := m.configured() && c.hosts.serverIsHost.Load()
+		return optedOut || m.advertised || configuredHost
 	}
 	preferPrimary := c.personal && !slices.ContainsFunc(order, balanced)
 	for _, s := range c.group.Snapshot() {

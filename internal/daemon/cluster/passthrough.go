@@ -54,8 +54,12 @@ func (c *Cluster) passthroughActivity(id string) (open bool, received time.Time)
 func (c *Cluster) resetPassthrough(id string) {
 	m := c.member(id)
 	s, _ := c.group.Status(id)
-	stillChosen := !c.otherTakesStreams(id) || s.State == health.Suspect && c.pool.OnlyOlderBeside(id)
-	if m == nil || s.State != health.Down && stillChosen || m.resetting.Swap(true) {
+	stillChosen := !c.otherTakesStreams(id)
+	if !stillChosen && s.State == health.Suspect {
+		stillChosen = c.pool.OnlyOlderBeside(id)
+	}
+	clientsWouldReturn := s.State != health.Down && stillChosen
+	if m == nil || clientsWouldReturn || m.resetting.Swap(true) {
 		return
 	}
 	c.tasks.run(func(ctx context.Context) {

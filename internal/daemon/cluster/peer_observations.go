@@ -56,7 +56,8 @@ func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gos
 	if m := c.member(id); reportedDown && m != nil && m.reportedBy.load() == "" {
 		m.reportedBy.store(seen.Node)
 	}
-	if reportedDown || peer.Up() && local != health.Ready {
+	reportedUp := peer.Up() && local != health.Ready
+	if reportedDown || reportedUp {
 		c.group.ProbeNow(id)
 	}
 	c.assume(id, majority)

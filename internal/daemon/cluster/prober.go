@@ -28,7 +28,9 @@ type prober struct {
 
 // Probe implements health.Prober.
 func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
-	c, m, began := p.cluster, p.cluster.member(t.ID), time.Now()
+	c := p.cluster
+	m := c.member(t.ID)
+	began := time.Now()
 	if m == nil {
 		return health.Result{Kind: health.Local, Err: context.Canceled} // the member has just been removed
 	}
@@ -55,7 +57,8 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		r.Kind = health.Unreachable
 		r.Err = errors.New("this host has no IPv6 address")
 	}
-	regular := path != "/livez" && path != "/livez/ping" || path == c.config.Load().HealthCheck.Path
+	liveness := path == "/livez" || path == "/livez/ping"
+	regular := !liveness || path == c.config.Load().HealthCheck.Path
 	r = p.verify(ctx, m, check, verify.Probe{
 		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
 		KnownHost: c.hosts.upstreams.Is(t.ID), ListedHost: c.isListedHost(m),
@@ -112,10 +115,13 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		r.Kind = health.WrongCluster
 		r.Err = err
 	case err == nil || r.Kind != health.Pass:
+		return r
 	case errors.Is(err, verify.ErrAwaitingPrimary), replaced:
-		r.Kind, r.Err = health.Local, err // this says nothing about the address
+		r.Kind = health.Local // this says nothing about the address
+		r.Err = err
 	case !c.personal && m.record.LacksOnlyCredential():
-		r.Kind, r.Err = health.Credential, err // it stays in the pool for passthrough listeners
+		r.Kind = health.Credential // it stays in the pool for passthrough listeners
+		r.Err = err
 	default:
 		r.Kind = health.Unproved
 		r.Err = err

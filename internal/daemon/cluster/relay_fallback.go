@@ -116,7 +116,8 @@ func (r *router) updateRoutes(now time.Time) {
 			continue
 		}
 		if !old.leaving {
-			old.leaving, left = true, append(left, old.id())
+			old.leaving = true
+			left = append(left, old.id())
 		}
 		next = append(next, old)
 	}

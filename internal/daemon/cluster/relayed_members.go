@@ -51,7 +51,12 @@ func (m *member) maxDials() int {
 
 // verifiesTLS reports whether the connection to the server uses verified TLS, so that a peer could
 // neither read nor forge its data.
-func (m *member) verifiesTLS() bool { return m.perNode || m.tls != nil && !m.tls.InsecureSkipVerify }
+func (m *member) verifiesTLS() bool {
+	if m.perNode {
+		return true
+	}
+	return m.tls != nil && !m.tls.InsecureSkipVerify
+}
 
 // addRelayed adds the routes through peers to the direct members, and returns the order of all
 // members.
@@ -61,7 +66,8 @@ func addRelayed(members map[string]*member, order []string, routes []relayed) []
 			m := *direct
 			m.through = r.peer
 			m.leaving = m.leaving || r.leaving
-			members[r.id()], order = &m, append(order, r.id())
+			members[r.id()] = &m
+			order = append(order, r.id())
 		}
 	}
 	return order

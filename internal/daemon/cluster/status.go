@@ -52,9 +52,12 @@ func (c *Cluster) addMemberStatus(u *admin.UpstreamStatus) {
 	if m == nil {
 		return
 	}
-	u.Source, u.Draining, u.Unlisted = m.source, m.in(c.members.drained), m.unlisted || m.retained
+	u.Source = m.source
+	u.Draining = m.in(c.members.drained)
+	u.Unlisted = m.unlisted || m.retained
 	u.Through = m.through.Name
-	u.Version, u.APIVersion = m.version.Release, apiVersion(m.version).String()
+	u.Version = m.version.Release
+	u.APIVersion = apiVersion(m.version).String()
 	if m.address != "" {
 		u.Name = m.name
 	}

@@ -61,7 +61,8 @@ func (t *serverTests) suspect(id, peer string) {
 		return
 	}
 	t.mu.Lock()
-	wasDue, mayBegin := m.test.due, m.test.mayBegin(false)
+	wasDue := m.test.due
+	mayBegin := m.test.mayBegin(false)
 	m.test.due = true
 	m.test.peer = cmp.Or(peer, m.test.peer)
 	t.mu.Unlock()

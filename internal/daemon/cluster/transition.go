@@ -91,6 +91,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 	switch {
 	case t.To == health.Misconfigured && t.Cause == health.Credential:
+		// Only the credential is refused, so the connections are still usable.
 	case t.To == health.Misconfigured && t.Cause == health.Certificate:
 		// The open connections were verified when they were made, and kubectl proxy keeps them.
 		m.upstream.CloseIdle()
@@ -123,8 +124,11 @@ func (c *Cluster) closeForeign(m *member) {
 // be retried anywhere, so they wait as long as package silence allows.
 func (c *Cluster) onReplaced(id string) {
 	s, _ := c.group.Status(id)
-	switch m := c.member(id); {
-	case m == nil:
+	m := c.member(id)
+	if m == nil {
+		return
+	}
+	switch {
 	case s.Cause == health.Timeout, s.Cause == health.ConnectTimeout, s.Cause == health.Unreachable:
 		c.abortHTTPRequests(m) // resetPassthrough follows if nothing arrives on those connections either
 	case c.stoppingBehindLoadBalancer(m):
@@ -303,7 +307,9 @@ func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
 	fields := []zap.Field{zap.String("upstream", id), zap.String("was", from.String())}
 	if from == balancer.BreakerClosed {
 		cause := c.pool.BreakerCause(id)
-		level, text, fields = zap.WarnLevel, text+": "+cause, append(fields, zap.String("cause", cause))
+		level = zap.WarnLevel
+		text += ": " + cause
+		fields = append(fields, zap.String("cause", cause))
 	} else if to == balancer.BreakerClosed {
 		level = zap.InfoLevel
 	}

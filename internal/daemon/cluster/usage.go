@@ -111,5 +111,6 @@ func (u *usage) isUnused(id string) bool {
 	fromDNS := m != nil && m.address != "" && !m.relayed()
 	defaultInterval := c.config.Load().HealthCheck.Interval == health.DefaultConfig().Interval
 	_, passed := c.group.Contact(id)
-	return (u.rarelyProbed || fromDNS && defaultInterval) && time.Since(passed) > recentUse && !c.busy(id)
+	dnsAtDefaultInterval := fromDNS && defaultInterval
+	return (u.rarelyProbed || dnsAtDefaultInterval) && time.Since(passed) > recentUse && !c.busy(id)
 }

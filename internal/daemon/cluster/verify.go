@@ -60,7 +60,10 @@ func (m *member) foreign() bool  { return m.record.State(time.Now()) == verify.F
 // isListedHost reports whether the user has listed the member as a host, or as a further server of a
 // cluster whose upstreams include hosts.
 func (c *Cluster) isListedHost(m *member) bool {
-	return m.listed || m.source == admin.SourceFlag && c.hosts.upstreams.Any()
+	if m.listed {
+		return true
+	}
+	return m.source == admin.SourceFlag && c.hosts.upstreams.Any()
 }
 
 // readUID requests the cluster's UID from a member. It returns the UID or the reason for the failure,

@@ -43,7 +43,8 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	var succeeded []response
 	for range members {
 		switch r := <-responses; {
-		case r.uid == "": // do not record the failure, or its Retry-After would delay the first probe's check
+		case r.uid == "":
+			continue // do not record the failure, or its Retry-After would delay the first probe's check
 		case r.primary(): // put the kubeconfig's server first, so that the others are compared with it
 			succeeded = slices.Insert(succeeded, 0, r)
 		default:

@@ -30,7 +30,8 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 		switch decision, retryAt, reason := c.mayWrite(m, remote, opened); {
 		case decision == verify.Allow:
 			return nil
-		case decision != verify.Deny: // a check is running
+		case decision != verify.Deny:
+			// A check is running, so wait for its result without a retry timer.
 		case retryAt.IsZero(), !time.Now().Before(deadline), c.hasOtherVerified(m):
 			return httpclient.DeclinedError{Err: errors.New(
 				"no write goes there until it has shown again that it belongs to the cluster: " + reason.Error())}

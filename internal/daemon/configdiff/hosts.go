@@ -51,7 +51,10 @@ func FromPeer(s admin.Status, p admin.PeerStatus, now time.Time) string {
 		return ""
 	}
 	unknown := p.ConfigHash == "" || s.Config == nil || s.Config.Hash == ""
-	if unknown || p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0 {
+	if unknown {
+		return ""
+	}
+	if p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0 {
 		return ""
 	}
 	text := p.Name + " has a different configuration"

@@ -25,7 +25,8 @@ func anonymousAccessOf(c *config.Configuration) (all []anonymousAccess) {
 			o.what = "use the kubeconfig's credential for"
 		}
 		o.what += " cluster " + l.Cluster + " through listener " + l.Name
-		if l.Mode == config.Single || l.Mode.Passes() && len(l.AllowedCIDRs) == 0 {
+		passesAnyone := l.Mode.Passes() && len(l.AllowedCIDRs) == 0
+		if l.Mode == config.Single || passesAnyone {
 			all = append(all, o)
 		}
 		for _, o.network = range l.Allowed() {

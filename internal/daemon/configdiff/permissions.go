@@ -93,6 +93,7 @@ func (of *comparison) client(before, after *config.Client) (changes []string) {
 	for i := range before.Grants {
 		switch g := &before.Grants[i]; {
 		case had[grantKey(g)] == nil:
+			continue
 		case g.OnRequest != nil:
 			changes = append(changes, fmt.Sprintf(mayNoLonger+"request policy %s at cluster %s", g.Policy, g.Cluster))
 		default:
@@ -135,7 +136,9 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	for _, d := range of.policies(before.Policy, after.Policy) {
 		changes = append(changes, fmt.Sprintf("%s %s %s", d.what, at, d.source))
 	}
-	if had, has := listedNamespaces(before, of.before), listedNamespaces(after, of.after); !slices.Equal(had, has) {
+	had := listedNamespaces(before, of.before)
+	has := listedNamespaces(after, of.after)
+	if !slices.Equal(had, has) {
 		if len(has) > 0 {
 			changes = append(changes,
 				fmt.Sprintf(mayNow+"list the namespaces %s %s (listNamespaces)", strings.Join(has, ", "), at))

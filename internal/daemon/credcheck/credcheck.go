@@ -81,7 +81,10 @@ func (m *Monitor) all() []Use {
 // Err returns an error if the latest check has found that the cluster refuses the credential. Missing
 // roles count only for a grant that impersonates.
 func (m *Monitor) Err(use Use, impersonates bool) error {
-	if !slices.Contains(m.all(), use) || !impersonates && m.advice(use) == missingRoles {
+	if !slices.Contains(m.all(), use) {
+		return nil
+	}
+	if !impersonates && m.advice(use) == missingRoles {
 		return nil
 	}
 	return fmt.Errorf("cluster %s refuses the credential %s%s", use.Cluster, use.Credential, m.advice(use))

@@ -80,6 +80,7 @@ func (r *report) peer(s admin.Status, p admin.PeerStatus, gone bool) {
 	r.member(s.Peers, p, gone)
 	switch {
 	case gone, p.Self, p.State == admin.PeerRemoved:
+		// Connectivity matters only for other hosts that are still part of the installation.
 	case p.State != admin.PeerAlive: // a process of an earlier release does not say why
 		r.fail(Notice, "gossip", "is it running with this host's gossip key, and is its gossip port open both ways, TCP and UDP?",
 			"peer %s is %s", p.Name, p.State)
@@ -91,6 +92,7 @@ func (r *report) peer(s admin.Status, p admin.PeerStatus, gone bool) {
 	}
 	switch difference := configdiff.FromPeer(s, p, r.now); {
 	case difference == "":
+		return
 	case len(configdiff.OtherClusters(p)) > 0:
 		r.fail(Warning, "same-cluster", DriftRemedy(s, p), "peer %s", difference)
 	default:
@@ -129,7 +131,9 @@ func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
 	conflict := r.fail
 	r.of = "peer " + p.Name
 	if p.Self {
-		r.of, removal, severity = "gossip", r.fail, Warning // a removed host is not ready
+		r.of = "gossip"
+		removal = r.fail // a removed host is not ready
+		severity = Warning
 	} else if gone {
 		conflict = r.add
 	}
@@ -173,7 +177,8 @@ func (r *report) relay(s admin.Status) {
 		r.fail(Notice, "relay", "free the port, or correct gossip.relay.bindAddress", "the relay does not listen: %s", s.Relay.Error)
 	}
 	switch {
-	case len(s.Relay.Peers) > 0, s.Alone(), s.GossipError != "": // a problem of gossip says why there is no peer
+	case len(s.Relay.Peers) > 0, s.Alone(), s.GossipError != "":
+		// There is a peer, none is expected, or the gossip error already says why there is none.
 	case !slices.ContainsFunc(s.Peers, isLivePeer):
 		r.add(Notice, "relay", "start another host, or check gossip.peers", "no peer is alive, so there is none to go through")
 	default:

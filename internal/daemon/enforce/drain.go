@@ -25,7 +25,8 @@ var ErrStale = &flight.EndedError{Reason: flight.CloseDown, Message: "the API se
 func (e *Enforcer) OrderDrain(ctx context.Context, cluster, upstream string, on bool) (admin.DrainEffect, error) {
 	key := e.o.Store.KeyOf(cluster, upstream)
 	effect, err := e.Drain(cluster, upstream, on)
-	if err != nil || effect.Unchanged && !on {
+	wasNotDrained := effect.Unchanged && !on
+	if err != nil || wasNotDrained {
 		return effect, err
 	}
 	if c := e.cluster(cluster); c != nil {
@@ -70,6 +71,7 @@ func (e *Enforcer) drainKeys(cluster, upstream string, on bool) (keys []string, 
 	case c != nil && c.Keys()[upstream] != "":
 		keys = append(keys, c.Keys()[upstream])
 	case !on && e.o.Store.IsDrained(cluster, upstream):
+		// The upstream is no longer configured, but its drain can still be undone.
 	case c != nil:
 		return nil, &admin.NotFoundError{Kind: "upstream", Name: upstream, In: "cluster " + cluster, Have: c.IDs()}
 	default:

@@ -43,7 +43,8 @@ func (all *effects) take(of decision.Target) decision.Effect {
 func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 	effect := e.effects.take(of)
 	if of.Client != "" {
-		effect.Used, effect.Similar = e.HasCalled(of.Client), e.similar(of.Client)
+		effect.Used = e.HasCalled(of.Client)
+		effect.Similar = e.similar(of.Client)
 	} else if c := e.cluster(of.Upstream.Cluster); c != nil && e.o.Store.IsDrained(of.Upstream.Cluster, of.Upstream.ID) {
 		_, effect.Open = e.atUpstream(c, of.Upstream.ID)
 		effect.Used = !hasAlternative(c, of.Upstream.ID)

@@ -119,7 +119,8 @@ func (c *Certificates) read() (*tlsState, error) {
 		return nil, fmt.Errorf("client CA file %s: contains no PEM certificate", c.files.ClientCAFile)
 	}
 	s.config.ClientAuth = tls.RequestClientCert // see [tlsState.verify]
-	s.caDigest, s.issuers = sha256.Sum256(pem), pemcert.Parse(pem)
+	s.caDigest = sha256.Sum256(pem)
+	s.issuers = pemcert.Parse(pem)
 	return s, nil
 }
 

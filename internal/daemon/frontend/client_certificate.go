@@ -71,7 +71,8 @@ func (l *Listener) Stale(r *http.Request) bool {
 func (l *Listener) withVerifiedCertificate(w http.ResponseWriter, r *http.Request) *http.Request {
 	v := l.verified(r)
 	known, ok := r.Context().Value(connectionKey{}).(*connection)
-	if len(v.VerifiedChains) > 0 || ok && known.caDigest == v.by {
+	sameCAs := ok && known.caDigest == v.by
+	if len(v.VerifiedChains) > 0 || sameCAs {
 		r.TLS = &v.ConnectionState
 		return r
 	}

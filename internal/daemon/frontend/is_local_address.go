@@ -29,7 +29,8 @@ func (h *hostAddresses) has(a net.Addr) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if now := time.Now(); h.known == nil || now.Sub(h.at) > hostAddressesTTL {
-		h.at, h.known = now, h.look()
+		h.at = now
+		h.known = h.look()
 	}
 	return h.known == nil || h.known[tcp.AddrPort().Addr().Unmap().WithZone("")]
 }

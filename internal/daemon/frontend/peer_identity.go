@@ -45,11 +45,15 @@ func (l *Listener) identified(ctx context.Context, c net.Conn) context.Context {
 	} else {
 		ctx = l.limiter.Enter(ctx, c, connlimit.Host(c.RemoteAddr()))
 	}
-	known := &connection{peer: identify.Peer{
-		UID: p.UID, UIDKnown: p.Known, Why: p.Why, Unix: p.Unix,
+	loopback := p.Loopback
+	if !loopback && !p.Unix {
 		// A connection between two of this host's addresses counts as loopback. Its user is unknown, so a
 		// token that is bound to a user must not be accepted on it.
-		Loopback:    p.Loopback || !p.Unix && l.host.has(c.RemoteAddr()),
+		loopback = l.host.has(c.RemoteAddr())
+	}
+	known := &connection{peer: identify.Peer{
+		UID: p.UID, UIDKnown: p.Known, Why: p.Why, Unix: p.Unix,
+		Loopback:    loopback,
 		Revocations: &l.revocations,
 	}}
 	if secure, ok := c.(*tls.Conn); ok {

@@ -76,7 +76,8 @@ func (l *Listener) afterHeader(c *net.TCPConn) (_ net.Conn, ok bool) {
 	_ = c.SetDeadline(time.Now().Add(headerTimeout)) // fails on a closed connection, as the read does
 	source, err := proxyheader.Read(c)
 	missing, isMissing := errors.AsType[*proxyheader.MissingError](err)
-	if isMissing && serveSelfTest(c, missing.Start) || errors.Is(err, proxyheader.ErrLeft) {
+	servedSelfTest := isMissing && serveSelfTest(c, missing.Start)
+	if servedSelfTest || errors.Is(err, proxyheader.ErrLeft) {
 		return nil, false
 	}
 	if err != nil {

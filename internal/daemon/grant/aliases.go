@@ -59,6 +59,7 @@ func (all Aliases) of(name string) []string {
 		case m.TokenSHA256 != "":
 			names = append(names, "token:"+m.TokenSHA256[:8])
 		case m.OIDC == nil:
+			// Only an OIDC match has a subject.
 		case c.People != nil && bySubject(c.People.Claim):
 			subject = all.access.Directory.Unprefixed(name)
 		case c.People == nil && bySubject(m.OIDC.Claim) && m.OIDC.Value != "":
@@ -76,7 +77,10 @@ func (all Aliases) of(name string) []string {
 // concerns reports whether the revocation of a name is about a client or person.
 func (all Aliases) concerns(revoked, name string) bool {
 	uid, user := identify.UIDOf(revoked)
-	return slices.Contains(all.of(name), revoked) || user && slices.Contains(all.access.Directory.NamesOfUser(uid), name)
+	if slices.Contains(all.of(name), revoked) {
+		return true
+	}
+	return user && slices.Contains(all.access.Directory.NamesOfUser(uid), name)
 }
 
 // RevocationOf returns the name under which an approver or operator is revoked; "" if there is none. Any
@@ -101,6 +105,7 @@ func (all Aliases) RevocationOf(a Approver) string {
 		expired := !until.IsZero() && !time.Now().Before(until)
 		switch {
 		case expired, strings.HasPrefix(revoked, "token:"), strings.HasPrefix(revoked, "certificate:"):
+			continue
 		case slices.Contains(names, revoked),
 			!identify.IsEvidence(revoked) && all.access.Directory.MayBe(a.Operator, revoked):
 			return revoked

@@ -35,7 +35,8 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 		var approvedBy []string
 		var earlier []Approver // looked up before the lock is taken, as the user database may be slow
 		if g, err := s.byID(id); err == nil {
-			approvedBy, earlier = g.ApprovedBy, s.approversOf(g).resolve(ctx, s.o.Users, g.ApprovedBy)
+			approvedBy = g.ApprovedBy
+			earlier = s.approversOf(g).resolve(ctx, s.o.Users, g.ApprovedBy)
 		}
 		again = false
 		err = s.o.Decide(ctx, func() error {

@@ -55,7 +55,9 @@ func (g Grant) approve(approver string, needs int, now time.Time) Grant {
 		g.ApprovedBy = append(slices.Clone(g.ApprovedBy), approver)
 	}
 	if len(g.ApprovedBy) >= needs {
-		g.State, g.Until, g.Wanted = Active, now.Add(g.Wanted), 0
+		g.State = Active
+		g.Until = now.Add(g.Wanted)
+		g.Wanted = 0
 	}
 	return g
 }

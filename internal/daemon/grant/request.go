@@ -88,7 +88,8 @@ func choose(offered []terms, cluster, policy string) (t terms, err error) {
 	offered = slices.DeleteFunc(slices.Clone(offered), func(t terms) bool { return t.cluster != cluster })
 	var have []string
 	for _, t := range offered {
-		if t.policy == policy || policy == "" && len(offered) == 1 {
+		implied := policy == "" && len(offered) == 1
+		if t.policy == policy || implied {
 			return t, nil
 		}
 		have = append(have, t.policy)

@@ -28,7 +28,9 @@ func (s *Service) clientView(client string, t terms) admission.GrantState {
 		view.Denied = last.request
 		view.DeniedReason = last.reason
 	case g.State == Pending:
-		view.Request, view.ApprovedBy, view.For = g.ID, g.ApprovedBy, message.Duration(g.Wanted)
+		view.Request = g.ID
+		view.ApprovedBy = g.ApprovedBy
+		view.For = message.Duration(g.Wanted)
 	default:
 		view.Request = g.ID
 		view.ApprovedBy = g.ApprovedBy

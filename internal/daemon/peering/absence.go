@@ -26,11 +26,12 @@ func Explain(s admin.Status, files Files) admin.Status {
 		p := &s.AbsentPeers[i]
 		p.Reason, p.Remedy = files.explain(*p)
 	}
-	switch {
-	case s.GossipError == "":
-	case strings.Contains(s.GossipError, "in use"):
+	if s.GossipError == "" {
+		return s
+	}
+	if strings.Contains(s.GossipError, "in use") {
 		s.GossipRemedy = "stop the process that has the port (see ss -lntup), or choose another in gossip.bindAddress in " + files.Configuration
-	default:
+	} else {
 		s.GossipRemedy = files.correctAddress()
 	}
 	return s

@@ -88,7 +88,9 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	name := g.Snapshot().Node
-	m.gossip, m.observations, m.directory = g, newObservations(g, o), newDirectory(g, name, o)
+	m.gossip = g
+	m.observations = newObservations(g, o)
+	m.directory = newDirectory(g, name, o)
 	m.description = &description{gossip: g, pulse: o.Pulse, self: o.Self, load: o.Load, admin: o.Admin}
 	m.decisions = &decisions{
 		gossip: g, name: name, log: o.Log, pulse: o.Pulse, store: o.Decisions,

@@ -70,7 +70,8 @@ func (m *Mesh) Status() (s admin.Status) {
 	}
 	m.compareConfigurations(s.Peers)
 	if isolated := k.named(snapshot.Isolated); len(isolated) > 0 {
-		s.Isolated, s.IsolatedReason = true, isolatedReason(isolated)
+		s.Isolated = true
+		s.IsolatedReason = isolatedReason(isolated)
 	}
 	s.GossipError = m.gossip.Trouble()
 	return s

@@ -118,7 +118,8 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	if err != nil || done.Unchanged {
 		return done, err
 	}
-	done.Cut, done.Hosts = here.Ended, s.enforcer.Peers.Hosts(ctx, gossip.Revoke, gossip.ClientID(done.Client), here)
+	done.Cut = here.Ended
+	done.Hosts = s.enforcer.Peers.Hosts(ctx, gossip.Revoke, gossip.ClientID(done.Client), here)
 	called := here.Used
 	done.Similar = here.Similar
 	if done.Hosts != nil {

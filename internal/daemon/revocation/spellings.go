@@ -35,7 +35,8 @@ func (s *Service) newNameResolver(ctx context.Context) *nameResolver {
 			ctx, cancel := context.WithDeadline(ctx, deadline)
 			defer cancel()
 			names, err := s.o.Access.Load().Directory.Spellings(ctx, user)
-			known[user], resolver.failed = names, errors.Join(resolver.failed, err)
+			known[user] = names
+			resolver.failed = errors.Join(resolver.failed, err)
 		}
 		return known[user]
 	}

@@ -83,7 +83,10 @@ func (s *nameResolver) candidatesFor(user string, asTyped bool) (names []string)
 			name := c.Name + "/" + person
 			bare := d.Unprefixed(name)
 			mistyped := strings.Contains(bare, "/") || identify.IsEvidence(bare) // more likely a typo than a person's name
-			if d.CheckPerson(c.Name, person) != nil || canName(c, bare) != nil || mistyped && !s.enforcer.HasCalled(name) {
+			if d.CheckPerson(c.Name, person) != nil || canName(c, bare) != nil {
+				continue
+			}
+			if mistyped && !s.enforcer.HasCalled(name) {
 				continue
 			}
 			names = append(names, s.person(name)...)

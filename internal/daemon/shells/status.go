@@ -19,7 +19,8 @@ func Status(recorder *recording.Recorder) (s admin.Status) {
 		FreeBytes: state.FreeBytes, Blocks: state.Blocks,
 	}
 	if state.Err != nil {
-		s.Recording.Error, s.Recording.Cause = state.Err.Error(), recording.Cause(state.Err)
+		s.Recording.Error = state.Err.Error()
+		s.Recording.Cause = recording.Cause(state.Err)
 	}
 	return s
 }

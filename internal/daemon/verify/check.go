@@ -70,15 +70,18 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	r := c.record
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	c.probe, c.before = p, r.snapshot(now)
+	c.probe = p
+	c.before = r.snapshot(now)
 	if p.Host == nil { // the UID is yet to be requested, so earlier invalidations do not matter
 		c.invalidations = r.invalidations
 	}
 	if p.Code == http.StatusTooManyRequests {
 		c.askedAt = now
 	}
+	if p.Mismatch != nil {
+		return false, false
+	}
 	switch {
-	case p.Mismatch != nil:
 	case p.Host != nil:
 		c.response = r.readReport(p.Host, now)
 	case p.Kind == health.Credential && !r.needsUIDDespiteRefusal(p, c.before, now), p.Code != 0 && p.CredentialErr != nil:
@@ -157,6 +160,7 @@ func (c *Check) SetUID(uid string, failure health.IdentityError, credential sour
 	}
 	switch mayBeStarting := r.codeAtRead != c.probe.Code; {
 	case uid != "", mayBeStarting && !failure.Throttled:
+		// No extra delay: the request succeeded, or may succeed as soon as the server has started.
 	case failure.Unfamiliar && c.before.exempt() && !r.tracker.testServers.inUse:
 		delay = time.Minute // a gateway's error page is unlikely to change
 	case failure.Throttled, c.before.exempt(), c.before.state == Verified && !failure.Withheld:
@@ -216,8 +220,10 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.recordOutcome(err, now)
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
-	primaryJustFailed := a.Primary && r.cannotIdentify() && !wasFailing || wasPrimary && !a.Primary
-	e.ProbeOthers = t.epoch != oldEpoch || primaryJustFailed && !t.identified() || t.allowsTestServers() != allowedTestServers
+	beganFailing := a.Primary && r.cannotIdentify() && !wasFailing
+	noLongerPrimary := wasPrimary && !a.Primary
+	othersMustIdentify := (beganFailing || noLongerPrimary) && !t.identified()
+	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || t.allowsTestServers() != allowedTestServers
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers = true
 		t.testServers.inUse = true
@@ -247,7 +253,9 @@ func (c *Check) markVerified(now time.Time) {
 		t.firstServer = cmp.Or(t.firstServer, r.address.Server)
 		t.strictWrites = t.strictWrites || t.firstServer != r.address.Server
 	}
-	t.multiAddress = t.multiAddress || !r.address.Relayed && !r.address.ByName
+	if !r.address.Relayed && !r.address.ByName {
+		t.multiAddress = true
+	}
 }
 
 // recordOutcome stores what later checks and waiting dials need to know about this check.
@@ -263,7 +271,8 @@ func (c *Check) recordOutcome(err error, now time.Time) {
 	}
 	if p.Regular && p.Kind != health.Local {
 		startingHost := p.Host != nil && p.Host.Problem == hosts.Unidentified
-		r.failing = p.Mismatch != nil || p.Kind != health.Pass && !startingHost
+		probeFailed := p.Kind != health.Pass && !startingHost
+		r.failing = p.Mismatch != nil || probeFailed
 	}
 	if c.response.kind != noResponse {
 		r.readsFailSince = time.Time{}

@@ -60,6 +60,7 @@ func (r *Record) State(now time.Time) State {
 func (r *Record) state(now time.Time) State {
 	switch {
 	case r.epoch != r.tracker.epoch:
+		return Unverified
 	case r.foreign:
 		return Foreign
 	case now.Before(r.verifiedUntil):
@@ -138,8 +139,12 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
 			s.primariesFail = s.primariesFail && (!other.primary() || other.cannotIdentify())
-			s.primaryPasses = s.primaryPasses || other.primary() && !other.failing
-			s.otherVerified = s.otherVerified || other != r && !other.down && other.state(now) == Verified
+			if other.primary() && !other.failing {
+				s.primaryPasses = true
+			}
+			if other != r && !other.down && other.state(now) == Verified {
+				s.otherVerified = true
+			}
 		}
 	}
 	return s
@@ -148,5 +153,9 @@ func (r *Record) snapshot(now time.Time) snapshot {
 // exempt reports whether the address gets connections without being Verified: it is primary, and no
 // address is known to be better, or it is a test server.
 func (s snapshot) exempt() bool {
-	return s.Primary && s.state != Foreign && (s.sole || !s.otherVerified) || s.namedTestServer
+	if s.namedTestServer {
+		return true
+	}
+	noneBetter := s.sole || !s.otherVerified
+	return s.Primary && s.state != Foreign && noneBetter
 }

@@ -88,8 +88,10 @@ var errRetained = errors.New("the cluster no longer lists it, and it has not ret
 func (t *Tracker) evaluateRetained(resp response, a snapshot, lastResort bool) (verified bool, err error) {
 	switch uid := cmp.Or(t.uid, t.savedUID); {
 	case uid == "":
-		plausible := resp.kind == forbidden || resp.kind == hasUID && !t.hidden
-		verified = lastResort && (plausible || resp.kind == noResponse && sameProcess(resp, a))
+		uidVisible := resp.kind == hasUID && !t.hidden
+		plausible := resp.kind == forbidden || uidVisible
+		unchanged := resp.kind == noResponse && sameProcess(resp, a)
+		verified = lastResort && (plausible || unchanged)
 	case resp.kind != hasUID:
 		verified = resp.kind != notKubernetes && sameProcess(resp, a)
 	case resp.uid != uid:
@@ -149,12 +151,16 @@ func (t *Tracker) learnUID(resp response, a snapshot) error {
 // decide that.
 func (t *Tracker) learnHidden(resp response, a snapshot) {
 	// A primary address may be a gateway that forbids requests with an error page of its own.
-	hides := resp.ready && (resp.kind == forbidden || resp.kind == notKubernetes && a.Primary && (!resp.generic || !a.NamedAgain))
+	gateway := resp.kind == notKubernetes && a.Primary && (!resp.generic || !a.NamedAgain)
+	hides := resp.ready && (resp.kind == forbidden || gateway)
+	decidesForPrimary := t.replacesPrimary(a) && t.savedUID == ""
+	mayDecide := t.definesUID(a) || decidesForPrimary
 	newCredential := t.readWith != source.Identity{} && resp.credential != t.readWith
 	switch {
-	case hides && !t.hidden && (t.definesUID(a) || t.replacesPrimary(a) && t.savedUID == ""):
+	case hides && !t.hidden && mayDecide:
 		t.setUID("", !a.Primary)
 	case resp.kind != forbidden || resp.hostReport:
+		return
 	case resp.ready && a.state == Verified && !resp.listedHost:
 		t.hidden = true // the credential has lost its permission
 	case a.exempt() && newCredential:

@@ -37,9 +37,11 @@ func (r *Record) primary() bool {
 
 // noteTestServer records whether a response is a test server's. An error leaves that as it was.
 func (r *Record) noteTestServer(resp response) {
+	if r.removed() {
+		return
+	}
 	known := &r.tracker.testServers
 	switch {
-	case r.removed():
 	case resp.kind == hasUID, resp.kubernetes, resp.hostReport, resp.noCredential:
 		known.ruledOut = true
 		r.testServer = false

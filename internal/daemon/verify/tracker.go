@@ -72,7 +72,8 @@ func (t *Tracker) SetAddresses(addresses map[*Record]Address, now time.Time) {
 		t.records[r.key] = r
 		r.address = a
 		// A discovered address counts only once it is verified, because it may be unreachable.
-		t.multiAddress = t.multiAddress || a.Configured || a.Primary && !a.ByName
+		resolvedPrimary := a.Primary && !a.ByName
+		t.multiAddress = t.multiAddress || a.Configured || resolvedPrimary
 		if a.Unprobed { // nothing would notice a new process at the address
 			r.invalidate(now)
 		}

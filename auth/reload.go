@@ -99,6 +99,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	k.mu.Unlock()
 	switch {
 	case old == nil:
+		// This is the first load, so there is nothing to compare with.
 	case old.source.Identity != l.source.Identity || old.source.Kind != l.source.Kind:
 		k.log.Info("loaded a new credential", zap.String("source", l.source.Kind))
 		if l.source.Fetch == nil {

@@ -25,8 +25,11 @@ func (u User) Unconstrainable() string {
 		return "a group without a name"
 	}
 	for _, key := range slices.Sorted(maps.Keys(u.Extra)) {
-		switch values := u.Extra[key]; {
-		case len(values) == 0: // no header is sent
+		values := u.Extra[key]
+		if len(values) == 0 {
+			continue // no header is sent
+		}
+		switch {
 		case len(validation.IsDomainPrefixedPath(field.NewPath("extra"), strings.ToLower(key))) > 0: // header names ignore case
 			return fmt.Sprintf("the extra %q, whose key is not of the form example.org/name", key)
 		case slices.Contains(values, ""):

@@ -55,7 +55,8 @@ func (c *Credential) As() *As { return c.impersonation.as() }
 // Confidential reports whether a part of the credential must not be sent in clear text. A request
 // to an http:// server would lack that part, and be anonymous.
 func (c *Credential) Confidential() bool {
-	return c.certificate || len(c.authorization) > 0 && !c.plainHTTP
+	headerNeedsTLS := len(c.authorization) > 0 && !c.plainHTTP
+	return c.certificate || headerNeedsTLS
 }
 
 // Format prints nothing of c, for every verb.

@@ -87,13 +87,13 @@ func classifyAnyCase(name string) headerKind {
 			continue
 		}
 		matches, underscore := matchAnyCase(name, s.name)
-		switch {
-		case !matches:
-		case underscore:
-			return headerDropped
-		default:
-			return s.kind
+		if !matches {
+			continue
 		}
+		if underscore {
+			return headerDropped
+		}
+		return s.kind
 	}
 	return headerPlain
 }
@@ -101,7 +101,10 @@ func classifyAnyCase(name string) headerKind {
 // matchAnyCase compares name with want, ignoring case and reading "_" as "-". want is in lower
 // case, and is a prefix if it ends in "-". underscore is true if the match depends on a "_".
 func matchAnyCase(name, want string) (matches, underscore bool) {
-	if len(name) < len(want) || len(name) > len(want) && want[len(want)-1] != '-' {
+	if len(name) < len(want) {
+		return false, false
+	}
+	if len(name) > len(want) && want[len(want)-1] != '-' {
 		return false, false
 	}
 	for i := range len(want) {

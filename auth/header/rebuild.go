@@ -174,7 +174,8 @@ func (c *clientHeaders) authorize(dst http.Header, configured *Credential, plain
 		dst["Authorization"] = c.authorization.values
 		return false
 	}
-	if configured.authorization == nil || plainHTTP && !configured.plainHTTP {
+	wouldLeak := plainHTTP && !configured.plainHTTP
+	if configured.authorization == nil || wouldLeak {
 		return false
 	}
 	dst["Authorization"] = configured.authorization

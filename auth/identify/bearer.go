@@ -38,13 +38,14 @@ func (h *tokenHeaders) read(from http.Header) {
 }
 
 func gather(into *[]string, name, want string, values []string) {
-	switch {
-	case !strings.EqualFold(name, want):
-	case *into == nil:
-		*into = values
-	default:
-		*into = append((*into)[:len(*into):len(*into)], values...)
+	if !strings.EqualFold(name, want) {
+		return
 	}
+	if *into == nil {
+		*into = values
+		return
+	}
+	*into = append((*into)[:len(*into):len(*into)], values...)
 }
 
 // TokenOf returns the bearer token that authenticated a request, or "" if it has none.

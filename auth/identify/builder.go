@@ -78,7 +78,8 @@ func (b *builder) add(n int) {
 		b.d.names[c.Name] = n
 	}
 	if c.People != nil {
-		b.d.people[c.Name], b.d.namings[c.Name] = c.People, namingsOf(c, b.issuers)
+		b.d.people[c.Name] = c.People
+		b.d.namings[c.Name] = namingsOf(c, b.issuers)
 		b.people(itself, c)
 	}
 	if c.PassesGroups != nil {
@@ -179,14 +180,15 @@ func (b *builder) uid(at owner, field, client string, uid uint32) {
 func (b *builder) unixUser(at owner, client, name string) {
 	uid, err := b.lookupUser(name)
 	b.d.users = append(b.d.users, userMatch{client, name, uid, err})
-	switch {
-	case err != nil: // the user may be created later
-	case uid == 0, uid == overflowUID:
+	if err != nil {
+		return // the user may be created later
+	}
+	if uid == 0 || uid == overflowUID {
 		// The kernel also reports these two for users that it does not know.
 		b.problem(at, "unixUser", "user %q has uid %d, which must be configured by number: use uid: %d if you mean it", name, uid, uid)
-	default:
-		b.uid(at, "unixUser", client, uid)
+		return
 	}
+	b.uid(at, "unixUser", client, uid)
 }
 
 func (b *builder) token(at owner, client, sum string, expires time.Time) {

@@ -155,7 +155,9 @@ func CheckClaim(name string) error {
 	pathSyntax := strings.HasPrefix(name, "$.") || strings.HasPrefix(name, "/") || strings.ContainsAny(name, `[]*"\`)
 	malformed := emptySegment || pathSyntax
 	// Auth0 and others name claims by URLs, which may contain any of these characters.
-	if malformed && !strings.Contains(name, "://") || strings.TrimSpace(name) != name {
+	isURL := strings.Contains(name, "://")
+	padded := strings.TrimSpace(name) != name
+	if padded || (malformed && !isURL) {
 		return fmt.Errorf("%.80q is not a claim's name: join the names of nested claims by single dots, without brackets or quotes, as in realm_access.roles", name)
 	}
 	return nil

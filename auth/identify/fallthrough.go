@@ -31,8 +31,10 @@ func (d *Directory) For(ctx context.Context, i Identity, purpose string) Identit
 
 // needsGroupNames reports whether the Unix group names of a client's people have to be looked up.
 func (d *Directory) needsGroupNames(client string) bool {
-	passes, set := d.passesGroups[client]
-	return passes || !set && d.people[client] != nil
+	if passes, set := d.passesGroups[client]; set {
+		return passes
+	}
+	return d.people[client] != nil
 }
 
 func (d *Directory) lookUpGroupNames(ctx context.Context, i *Identity) {
@@ -70,7 +72,8 @@ func (d *Directory) next(i *Identity, now time.Time) (agreed subject) {
 			break
 		}
 		who, _, refusal := e.resolve(d, now, i.purpose)
-		if refusal != nil || n > 0 && who != agreed {
+		disagrees := n > 0 && who != agreed
+		if refusal != nil || disagrees {
 			return subject{}
 		}
 		agreed = who
@@ -101,7 +104,9 @@ func (m *Match) MayOverlap(other *Match, issuers []IssuerConfig) bool {
 	case m.OIDC == nil || other.OIDC == nil:
 		return false
 	}
-	if a, b := m.OIDC.Settings(issuers), other.OIDC.Settings(issuers); a.URL != b.URL || a.Audience != b.Audience {
+	ours := m.OIDC.Settings(issuers)
+	theirs := other.OIDC.Settings(issuers)
+	if ours.URL != theirs.URL || ours.Audience != theirs.Audience {
 		return false
 	}
 	for _, a := range m.OIDC.conditions() {

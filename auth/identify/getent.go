@@ -159,7 +159,8 @@ func withGroupNames(ctx context.Context, m, last member) (member, error) {
 		return member{}, errLookupTimeout
 	}
 	slices.Sort(m.groups)
-	m.groups, m.reuseUntil = slices.Compact(m.groups), start.Add(namesReuse*time.Since(start))
+	m.groups = slices.Compact(m.groups)
+	m.reuseUntil = start.Add(namesReuse * time.Since(start))
 	return m, nil
 }
 

@@ -161,7 +161,9 @@ func (i *Issuer) State() IssuerState {
 	defer i.mu.Unlock()
 	s := IssuerState{URL: i.url, Err: i.err}
 	if keys := i.keys.Load(); keys != nil {
-		s.Fetched, s.Expires, s.Ahead = keys.fetched, keys.fetched.Add(maxKeyAge), keys.ahead
+		s.Fetched = keys.fetched
+		s.Expires = keys.fetched.Add(maxKeyAge)
+		s.Ahead = keys.ahead
 		if keys.usable(i.all.now()) {
 			s.Keys = len(keys.keys)
 		}

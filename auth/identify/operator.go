@@ -45,7 +45,8 @@ func (d *Directory) MayBe(o Operator, name string) bool {
 	}
 	authenticatesAs := slices.ContainsFunc(o.calls, func(own string) bool {
 		_, ownPerson, _ := strings.Cut(own, "/")
-		return own == name || many && ownPerson == person
+		samePerson := many && ownPerson == person
+		return own == name || samePerson
 	})
 	if authenticatesAs || SamePerson(bare, o.Name) {
 		return true

@@ -57,7 +57,9 @@ func (d *Directory) subjectOf(client, name, from string) (subject, *Refusal) {
 // or program wins over one with many people. Of two with many people, the first in the configuration
 // wins. ok is false if both are single.
 func (d *Directory) prefer(a, b string) (client string, ok bool) {
-	switch manyA, manyB := d.people[a] != nil, d.people[b] != nil; {
+	manyA := d.people[a] != nil
+	manyB := d.people[b] != nil
+	switch {
 	case a == b, a == "":
 		return b, true
 	case b == "":

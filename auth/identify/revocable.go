@@ -87,7 +87,10 @@ func (d *Directory) CheckPresentable(name string) error {
 			return errors.New("no client has this token, and no configured issuer has made it")
 		}
 	case "uid":
-		if uid, ok := UIDOf(name); !ok || d.uids[uid] == nil && (len(d.unixGroups) == 0 || d.excludedFromGroups(uid)) {
+		uid, ok := UIDOf(name)
+		matchesUser := ok && d.uids[uid] != nil
+		mayMatchGroup := ok && !matchesUser && len(d.unixGroups) > 0 && !d.excludedFromGroups(uid)
+		if !matchesUser && !mayMatchGroup {
 			return errors.New("no client has this user ID")
 		}
 	case "certificate":

@@ -28,7 +28,8 @@ func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
 	for _, m := range c.Match {
 		n := naming{source: fromUsers, prefix: c.People.Prefix}
 		if m.OIDC != nil {
-			n.source, n.claim = m.OIDC.Settings(issuers).URL, c.People.claim()
+			n.source = m.OIDC.Settings(issuers).URL
+			n.claim = c.People.claim()
 		} else if m.Certificate != nil {
 			n.source = fromCertificates
 		}
@@ -73,12 +74,14 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	for name := range revoked {
 		client, person, isPerson := strings.Cut(name, "/")
 		_, configured := d.names[client]
-		switch {
-		case IsEvidence(name), configured && !isPerson:
-		case !isPerson:
-			r.addEverywhere(client, name)
-		default:
+		isClient := configured && !isPerson
+		if IsEvidence(name) || isClient {
+			continue
+		}
+		if isPerson {
 			r.addPerson(client, person, name, namings)
+		} else {
+			r.addEverywhere(client, name)
 		}
 	}
 	for _, u := range d.users { // index these users by uid, because their requests cause no name lookup

@@ -19,7 +19,10 @@ type condition struct {
 }
 
 func (c condition) allows(value string) bool {
-	return c.value == value || c.pattern && wildcard.Match(c.value, value)
+	if c.value == value {
+		return true
+	}
+	return c.pattern && wildcard.Match(c.value, value)
 }
 
 func (c condition) holds(t *idToken) bool {
@@ -88,7 +91,8 @@ func (s *rules) add(r *rule) {
 			s.byValue[c.claim] = make(map[string][]*rule)
 			s.claims = append(s.claims, c.claim)
 		}
-		if isList(c.claim) || r.lists && len(r.conditions) == 1 {
+		declaredList := r.lists && len(r.conditions) == 1
+		if isList(c.claim) || declaredList {
 			s.lists[c.claim] = true
 		}
 		if !c.pattern && (rarest == nil || len(s.byValue[c.claim][c.value]) < len(s.byValue[rarest.claim][rarest.value])) {
@@ -142,8 +146,10 @@ func (s *rules) checkRule(r *rule, t *idToken) *Refusal {
 			"log in with the client ID that is configured here, or ask an administrator to add that application to the issuer's authorizedParties")
 	}
 	for _, c := range r.conditions {
+		if t.claims[c.claim].kind != aList || s.lists[c.claim] {
+			continue
+		}
 		switch {
-		case t.claims[c.claim].kind != aList || s.lists[c.claim]:
 		case isSingle(c.claim):
 			return refuse(ReasonUnknownClient, "the ID token's claim "+c.claim+" is a list, so it identifies nobody; ask the issuer's administrator to send one value")
 		case !r.lists:
@@ -211,7 +217,8 @@ func (all matches) client(d *Directory) (client string, refusal *Refusal) {
 	}
 	for _, m := range all {
 		first, unique := d.prefer(client, m.client)
-		changesClient := client == "" || unique && first != client
+		takesPrecedence := unique && first != client
+		changesClient := client == "" || takesPrecedence
 		if m.doubt != nil && changesClient {
 			return "", m.doubt
 		}
@@ -280,7 +287,8 @@ func (s *rules) nearest(t *idToken) (text string) {
 		}
 		if met > most && met < len(r.conditions) {
 			lacks := slices.DeleteFunc(slices.Clone(r.conditions), func(c condition) bool { return c.holds(t) })
-			most, text = met, fmt.Sprintf("; client %q needs %s", r.client, allOf(lacks))
+			most = met
+			text = fmt.Sprintf("; client %q needs %s", r.client, allOf(lacks))
 		}
 	}
 	return text

@@ -64,12 +64,13 @@ func (d *Directory) uidCredential(ctx context.Context, uid uint32) (*uidEntry, e
 		return nil, nil
 	}
 	m, err := d.system.members.of(ctx, uid)
-	switch {
-	case entry != nil: // no other name takes precedence
-	case err == nil:
-		err = d.awaitNames(ctx, uid, m)
-	case len(d.unixGroups) == 0: // an unknown user has none of the unresolved names
-		err = nil
+	if entry == nil { // otherwise no other name takes precedence
+		switch {
+		case err == nil:
+			err = d.awaitNames(ctx, uid, m)
+		case len(d.unixGroups) == 0: // an unknown user has none of the unresolved names
+			err = nil
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -100,7 +100,8 @@ func (m *memberships) find(uid uint32) (*membership, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	k := m.known[uid]
-	if k == nil || k.failed() && time.Since(k.asked) > failedLookupTTL {
+	retryDue := k != nil && k.failed() && time.Since(k.asked) > failedLookupTTL
+	if k == nil || retryDue {
 		if len(m.known) >= m.room {
 			m.prune()
 		}
@@ -151,7 +152,10 @@ func (m *memberships) hasStaleGroup(gid uint32) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, k := range m.known {
-		if _, retained := k.retained[gid]; retained || k.err != nil && slices.Contains(k.gids, gid) {
+		if _, retained := k.retained[gid]; retained {
+			return true
+		}
+		if k.err != nil && slices.Contains(k.gids, gid) {
 			return true
 		}
 	}
@@ -211,7 +215,10 @@ func (m *memberships) refresh(ctx context.Context) {
 	defer cancel()
 	m.mu.Lock()
 	maps.DeleteFunc(m.known, func(_ uint32, k *membership) bool {
-		return k.failed() || !k.seen.IsZero() && time.Since(k.used) > staleLookupTTL
+		if k.failed() {
+			return true
+		}
+		return !k.seen.IsZero() && time.Since(k.used) > staleLookupTTL
 	})
 	all := maps.Clone(m.known)
 	seen := make(map[uint32]time.Time, len(all))

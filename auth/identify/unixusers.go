@@ -51,7 +51,8 @@ func NewUsers() *Users {
 		groups:  nameCache{kind: "gid", find: findGroup, nameOf: groupName, known: make(map[string]resolution)},
 		members: newMemberships(userMember, lookupTimeout),
 	}
-	u.users.inUse, u.groups.inUse = u.members.hasStaleUser, u.members.hasStaleGroup
+	u.users.inUse = u.members.hasStaleUser
+	u.groups.inUse = u.members.hasStaleGroup
 	u.named = newMemberships(func(ctx context.Context, uid uint32, last member) (member, error) {
 		m, err := u.members.of(ctx, uid)
 		if err != nil {

@@ -59,7 +59,9 @@ func (u *Users) retry(names unixNames) <-chan struct{} {
 	if u.nextRetry != nil {
 		return u.nextRetry
 	}
-	done, previous, due := make(chan struct{}), u.lastRetry, u.retried.Add(retryInterval)
+	done := make(chan struct{})
+	previous := u.lastRetry
+	due := u.retried.Add(retryInterval)
 	u.nextRetry = done
 	u.lastRetry = done
 	lookingUp.Go(func() {

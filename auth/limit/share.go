@@ -81,10 +81,12 @@ func (l *Limiter) Report() Report {
 		MaxUpgrades: int(l.limits[Upgrade].Load()),
 	}}
 	if r := l.rate.Load(); r != nil {
-		report.Limits.RequestsPerSecond, report.Limits.Burst = float64(r.Limit()), r.Burst()
+		report.Limits.RequestsPerSecond = float64(r.Limit())
+		report.Limits.Burst = r.Burst()
 	}
 	if s := l.shared.Load(); s != nil {
-		report.Requests, report.Refused = int(s.requests.Swap(0)), s.refused.Swap(false)
+		report.Requests = int(s.requests.Swap(0))
+		report.Refused = s.refused.Swap(false)
 	}
 	return report
 }

@@ -154,11 +154,13 @@ type segment struct {
 
 func (s *segment) add(c byte) {
 	s.len++
-	switch {
-	case s.semi:
-	case c == ';':
+	if s.semi {
+		return
+	}
+	switch c {
+	case ';':
 		s.semi = true
-	case c == '.':
+	case '.':
 		s.points++
 	default:
 		s.other = true

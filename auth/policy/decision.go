@@ -60,7 +60,8 @@ func (d Decision) Reason() string {
 // exceptingRule returns the first rule that would allow the missing verb if it had no exceptions, or -1
 // if there is none.
 func (d Decision) exceptingRule() int {
-	info, bit := d.request.Info, verbBit(d.Verb)
+	info := d.request.Info
+	bit := verbBit(d.Verb)
 	return slices.IndexFunc(d.policy.rules, func(r rule) bool {
 		return r.verbs&bit == bit && r.matchesResource(info) && r.excepts(info, d.Verb)
 	})

@@ -33,8 +33,12 @@ func excepted(exceptions []Exception, verb, group, resource string) (some, all b
 		someVerbs, allVerbs := compareField(e.Verbs, verb, same)
 		someGroups, allGroups := compareField(e.APIGroups, group, same)
 		someResources, allResources := compareField(e.Resources, resource, overlap)
-		some = some || someVerbs && someGroups && someResources
-		all = all || allVerbs && allGroups && allResources
+		if someVerbs && someGroups && someResources {
+			some = true
+		}
+		if allVerbs && allGroups && allResources {
+			all = true
+		}
 	}
 	return some, all
 }
@@ -92,8 +96,10 @@ func (r Rule) withoutExceptions(narrower bool) (parts []Rule, exact bool) {
 		}
 		for _, verb := range asked {
 			some, all := excepted(exceptions, verb, group, resource)
-			partly = partly || some && !all
-			if !some || !all && !narrower {
+			partlyExcepted := some && !all
+			partly = partly || partlyExcepted
+			keptAnyway := partlyExcepted && !narrower
+			if !some || keptAnyway {
 				verbs = append(verbs, verb)
 			}
 		}
@@ -103,16 +109,17 @@ func (r Rule) withoutExceptions(narrower bool) (parts []Rule, exact bool) {
 				add(usual[0], usual[1])
 			}
 		}
+		if len(verbs) == 0 {
+			return
+		}
 		i := slices.IndexFunc(parts, func(p Rule) bool { return p.APIGroups[0] == group && slices.Equal(p.Verbs, verbs) })
-		switch {
-		case len(verbs) == 0:
-		case i < 0:
+		if i < 0 {
 			part := r
 			part.Verbs = verbs
 			part.APIGroups = []string{group}
 			part.Resources = []string{resource}
 			parts = append(parts, part)
-		default:
+		} else {
 			parts[i].Resources = union(parts[i].Resources, []string{resource})
 		}
 	}
@@ -208,7 +215,8 @@ func checkResourceInGroups(groups []string, resource string) error {
 	}
 	mayHaveResource := func(group string) bool {
 		has, known := apigroups.Usual(group, name)
-		return has || !known && group != every
+		mayBeCustom := !known && group != every
+		return has || mayBeCustom
 	}
 	if name == every || len(groups) == 0 || slices.ContainsFunc(groups, mayHaveResource) {
 		return nil

@@ -203,8 +203,12 @@ func (r *Rule) allVerbs() []string {
 func (r *Rule) lacking(others []Rule) (where []string, some bool) {
 	allowed := func(namespace, name string) bool {
 		return slices.ContainsFunc(others, func(o Rule) bool {
-			inNamespace := len(o.Namespaces) == 0 || namespace != "" && covers(o.Namespaces, namespace)
-			return inNamespace && (len(o.ResourceNames) == 0 || name != "" && slices.Contains(o.ResourceNames, name))
+			listsNamespace := namespace != "" && covers(o.Namespaces, namespace)
+			if len(o.Namespaces) > 0 && !listsNamespace {
+				return false
+			}
+			listsName := name != "" && slices.Contains(o.ResourceNames, name)
+			return len(o.ResourceNames) == 0 || listsName
 		})
 	}
 	for _, namespace := range orDefault(r.Namespaces, "") {
@@ -233,7 +237,10 @@ func (r *Rule) hasResource(group, resource string) bool {
 	}
 	name, sub, _ := strings.Cut(resource, "/")
 	return slices.ContainsFunc(r.Resources, func(mine string) bool {
-		return intersectResource(mine, resource) == resource || sub != "" && mine == name+"/*"
+		if intersectResource(mine, resource) == resource {
+			return true
+		}
+		return sub != "" && mine == name+"/*"
 	})
 }
 

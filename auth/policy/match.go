@@ -19,7 +19,10 @@ func (p *Policy) find(info *request.RequestInfo, verb string) int {
 	}
 	for i := range p.rules {
 		r := &p.rules[i]
-		if r.verbs&bit != bit || verb == create && p.source[i].coversOnlyByPattern(info) {
+		if r.verbs&bit != bit {
+			continue
+		}
+		if verb == create && p.source[i].coversOnlyByPattern(info) {
 			continue
 		}
 		matchesResource := info.IsResourceRequest && r.matchesResource(info) && !r.excepts(info, verb)
@@ -92,7 +95,10 @@ func (r *rule) matchesResource(info *request.RequestInfo) bool {
 	if !r.namespaces.none() && (info.Namespace == "" || !r.namespaces.has(info.Namespace)) {
 		return false
 	}
-	return r.names.none() || info.Name != "" && r.names.has(info.Name)
+	if r.names.none() {
+		return true
+	}
+	return info.Name != "" && r.names.has(info.Name)
 }
 
 func (r *rule) matchesURL(path string) bool {

@@ -58,9 +58,11 @@ func (r Rule) rbac(creates func(resource string) bool) (all []Rule) {
 		return []Rule{r}
 	}
 	add := func(resource string, verbs []string) {
+		if len(verbs) == 0 {
+			return
+		}
 		i := slices.IndexFunc(all, func(s Rule) bool { return slices.Equal(s.Verbs, verbs) })
 		switch {
-		case len(verbs) == 0:
 		case i < 0:
 			next := r
 			next.Verbs = verbs

@@ -29,10 +29,18 @@ func (r *Request) serverVerb() string {
 	if info == nil {
 		return ""
 	}
-	if requestVerb(info.Verb, info.IsResourceRequest) || info.IsResourceRequest && SecondVerb(info.Verb) {
+	if knownVerb(info.Verb, info.IsResourceRequest) {
 		return info.Verb
 	}
 	return ""
+}
+
+// knownVerb reports whether the API server authorizes a verb, for resources or for non-resource URLs.
+func knownVerb(verb string, forResources bool) bool {
+	if requestVerb(verb, forResources) {
+		return true
+	}
+	return forResources && SecondVerb(verb)
 }
 
 // needsCreate reports whether a request that stays within the API server needs

@@ -62,7 +62,7 @@ func requestVerb(verb string, forResources bool) bool {
 // verbOf reads a verb of a rule.
 func verbOf(verb string, forResources bool) (verbSet, error) {
 	// For a non-resource URL, create stands for an upgrade.
-	if verb == every || verb == create || requestVerb(verb, forResources) || forResources && SecondVerb(verb) {
+	if verb == every || verb == create || knownVerb(verb, forResources) {
 		return verbBit(verb), nil
 	}
 	lower := strings.ToLower(strings.TrimSpace(verb))

@@ -34,7 +34,8 @@ func ValidFor(now, expiry time.Time) Validity {
 		return Validity{}
 	}
 	// Wall clock only: the monotonic clock stands still while a laptop sleeps.
-	now, expiry = now.Round(0), expiry.Round(0)
+	now = now.Round(0)
+	expiry = expiry.Round(0)
 	lifetime := expiry.Sub(now)
 	part := renewAfter + renewJitter*(2*rand.Float64()-1)
 	return Validity{
@@ -61,7 +62,10 @@ func (v *Validity) Due(now time.Time) bool { return !v.RenewAt.IsZero() && !now.
 
 // Earliest returns the earlier of two times. A zero time means unknown, and is ignored.
 func Earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() {
+		return b
+	}
+	if !b.IsZero() && b.Before(a) {
 		return b
 	}
 	return a

@@ -41,6 +41,7 @@ func (c *Configuration) checkClientApprover(name string, aliases []string, reque
 	case approver.People == nil && approver == requester:
 		return errors.New("could never approve: it is the requesting client, and nobody may approve their own request: list somebody else")
 	case approver.People == nil:
+		return requester.checkApprover(name, aliases)
 	case !hasPerson:
 		return approver.checkAllApprove(aliases, requester, c.Issuers)
 	case person == "*" || person == approver.People.Prefix || !strings.HasPrefix(person, approver.People.Prefix):

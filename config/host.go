@@ -172,6 +172,7 @@ func (h *Host) complete(g *gossip.Config) {
 	g.PeerNames = make(map[string]string, len(h.Peers))
 	for _, peer := range h.Peers {
 		address := net.JoinHostPort(peer.Address, strconv.Itoa(int(port)))
-		g.Peers, g.PeerNames[address] = append(g.Peers, address), (&Host{Name: peer.Name}).Node()
+		g.Peers = append(g.Peers, address)
+		g.PeerNames[address] = (&Host{Name: peer.Name}).Node()
 	}
 }

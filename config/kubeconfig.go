@@ -20,7 +20,8 @@ func KubeconfigConnection(ref auth.KubeconfigRef) Connection {
 // Equal reports whether both clusters are configured the same. Connections are
 // not compared: they follow from the kubeconfigs.
 func (c Cluster) Equal(other Cluster) bool {
-	c.Connection, other.Connection = Connection{}, Connection{}
+	c.Connection = Connection{}
+	other.Connection = Connection{}
 	return reflect.DeepEqual(c, other)
 }
 

@@ -71,6 +71,7 @@ func (o *OnRequest) validateApprovers(field string, requester *Client, cfg *Conf
 	if o.Approvals > 0 && o.Approvals <= maxApprovals {
 		switch persons := o.countDistinct(cfg, o.Approvals); {
 		case persons == o.Approvals:
+			// There are enough different approvers.
 		case len(o.Approvers) < o.Approvals:
 			p.add(field, fmt.Errorf("has %d, but a request needs the approvals of %d", len(o.Approvers), o.Approvals))
 		default:
@@ -139,9 +140,11 @@ func (c *Configuration) validateOnRequest(p *problems) {
 	for i := range c.Clients {
 		for j := range c.Clients[i].Grants {
 			onRequest := c.Clients[i].Grants[j].OnRequest
+			if onRequest == nil {
+				continue
+			}
 			field := fmt.Sprintf("clients[%d].grants[%d].onRequest", i, j)
 			switch {
-			case onRequest == nil:
 			case !c.hasSharedListener():
 				p.add(field, errors.New("cannot be requested: no listener has mode: shared, and others do not authenticate clients"))
 			case onRequest.Approvals > 0 && c.Admin.ControlSocket == "" &&
@@ -149,9 +152,7 @@ func (c *Configuration) validateOnRequest(p *problems) {
 				p.add(field+".approvals",
 					errors.New("nobody could approve a request: set admin.controlSocket, through which Unix users do; or have only clients as approvers, or approvals: 0"))
 			}
-			if onRequest != nil {
-				onRequest.validateApprovers(field+".approvers", &c.Clients[i], c, p)
-			}
+			onRequest.validateApprovers(field+".approvers", &c.Clients[i], c, p)
 		}
 	}
 }

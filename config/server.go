@@ -55,7 +55,8 @@ func kubeconfigServer(c *rest.Config) (*url.URL, error) {
 		return nil, &url.Error{Op: parse.Op, URL: shown, Err: fmt.Errorf("%w ("+what+")", parse.Err, shown)}
 	}
 	u, _, err := rest.DefaultServerUrlFor(c)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" {
+	isHTTP := err == nil && (u.Scheme == "https" || u.Scheme == "http")
+	if !isHTTP || u.Hostname() == "" {
 		return nil, fmt.Errorf(what, shown)
 	}
 	return u, nil

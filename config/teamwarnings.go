@@ -43,8 +43,11 @@ func (c *Configuration) otherGrantedClusters(l *Listener) (clusters []string) {
 		client := &c.Clients[i]
 		canAuthenticate := slices.ContainsFunc(client.Match, func(m identify.Match) bool {
 			method := methodOf(&m)
+			if l.accepts(method) {
+				return true
+			}
 			// A Unix user can get a bearer token from any listener that accepts uid.
-			return l.accepts(method) || method == identify.UID && l.accepts(identify.Bearer) && c.accepts(identify.UID)
+			return method == identify.UID && l.accepts(identify.Bearer) && c.accepts(identify.UID)
 		})
 		if canAuthenticate {
 			callers = append(callers, client)
@@ -101,14 +104,15 @@ func (c *Configuration) hidingWarnings() (w []string) {
 				advice = "give " + first.Name + " a grant without onRequest there"
 			}
 		}
-		switch {
-		case len(hidden) == 0:
-		case len(w) == message.MaxListed:
-			more = append(more, first.Name)
-		default:
-			w = append(w, fmt.Sprintf("client %s hides clusters from whoever matches another client as well (%s): unless that is meant, %s",
-				first.Name, message.List(hidden), advice))
+		if len(hidden) == 0 {
+			continue
 		}
+		if len(w) == message.MaxListed {
+			more = append(more, first.Name)
+			continue
+		}
+		w = append(w, fmt.Sprintf("client %s hides clusters from whoever matches another client as well (%s): unless that is meant, %s",
+			first.Name, message.List(hidden), advice))
 	}
 	if len(more) > 0 {
 		w = append(w, "further clients that hide others' clusters: "+message.List(more))
@@ -119,10 +123,12 @@ func (c *Configuration) hidingWarnings() (w []string) {
 // hides returns the clusters of later that a caller loses by matching c first.
 func (c *Client) hides(later *Client) (lost []string) {
 	for _, g := range later.Grants {
-		switch {
-		case slices.Contains(lost, g.Cluster):
-		case !c.hasGrant(g.Cluster) && !c.FallThrough,
-			c.hasGrant(g.Cluster) && !c.hasPermanentGrant(g.Cluster) && g.OnRequest == nil:
+		if slices.Contains(lost, g.Cluster) {
+			continue
+		}
+		losesAccess := !c.hasGrant(g.Cluster) && !c.FallThrough
+		losesPermanentAccess := c.hasGrant(g.Cluster) && !c.hasPermanentGrant(g.Cluster) && g.OnRequest == nil
+		if losesAccess || losesPermanentAccess {
 			lost = append(lost, g.Cluster)
 		}
 	}

@@ -22,7 +22,8 @@ func (cs *clients) tryImpersonation(ctx context.Context) {
 	o := credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add}
 	cs.refusals.RunTrials(auth.Unattended(ctx), o, func(ctx context.Context) map[credcheck.Use]credcheck.Trial {
 		if now := cs.current.Load(); now != g {
-			g, users = now, impersonated(now.config)
+			g = now
+			users = impersonated(now.config)
 		}
 		trials := make(map[credcheck.Use]credcheck.Trial, len(users))
 		for use, whom := range users {
@@ -48,7 +49,8 @@ func impersonated(cfg *config.Configuration) map[credcheck.Use][]*header.As {
 }
 
 func newTrial(ctx context.Context, g *generation, use credcheck.Use, users []*header.As) credcheck.Trial {
-	credential, route := g.credentials[use.Credential].live, g.cluster(use.Cluster).Route()
+	credential := g.credentials[use.Credential].live
+	route := g.cluster(use.Cluster).Route()
 	var lease *auth.Lease
 	if _, fromFile := credential.Expiry(); fromFile { // a plugin is not run just to look for a change
 		lease, _ = credential.Lease(ctx) // Try will report the same error

@@ -47,7 +47,8 @@ func (cs *clients) lacksRoles(ctx context.Context, use credcheck.Use) (bool, err
 	}
 	// An authorizer other than RBAC may not list its rules.
 	complete := rules.Status < http.StatusBadRequest && !bytes.Contains(rules.Body, []byte(`"incomplete":true`))
-	if err != nil || !all && !complete || bytes.Contains(rules.Body, []byte(verb)) {
+	inconclusive := !all && !complete
+	if err != nil || inconclusive || bytes.Contains(rules.Body, []byte(verb)) {
 		return false, err
 	}
 	// Try again, in case the earlier attempts were forbidden only because the server was starting.

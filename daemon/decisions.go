@@ -68,7 +68,8 @@ func (d *decisions) newWebhook() *webhook.Notifier {
 		Lost:      func(text string) { d.event(admin.EventGrant, text) },
 	}
 	if d.initial.StateFile != "" {
-		o.Keep, o.Kept = d.store.KeepNotices, d.store.Snapshot().Notices
+		o.Keep = d.store.KeepNotices
+		o.Kept = d.store.Snapshot().Notices
 	}
 	return webhook.New(o)
 }

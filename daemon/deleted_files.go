@@ -59,7 +59,8 @@ func (f *files) pause(ctx context.Context) bool {
 	next := time.After(filePoll)
 	awake := (<-chan struct{})(nil)
 	if rest := f.life.rest; rest.Closed() {
-		next, awake = nil, rest.Opened()
+		next = nil
+		awake = rest.Opened()
 		// Keep checking a Unix socket in idle mode: if it is deleted, no request can arrive to wake the daemon.
 		if strings.HasPrefix(f.initial.Listeners[0].Address, "unix:") {
 			next = time.After(time.Minute)
@@ -146,7 +147,8 @@ func (f *files) named(c *config.Configuration, file string) (all []filestate.Kep
 func ifPresent(check func(string) error) func(string) error {
 	return func(path string) error {
 		info, err := os.Stat(path)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Mode().Type() == fs.ModeNamedPipe {
+		isPipe := err == nil && info.Mode().Type() == fs.ModeNamedPipe
+		if errors.Is(err, fs.ErrNotExist) || isPipe {
 			return nil
 		}
 		return check(path)
@@ -169,7 +171,8 @@ func (f *files) all() (all []admin.FileStatus) {
 // lost state file, and an audit log whose own status has an error.
 func (f *files) failing(log *admin.AuditStatus) []admin.FileStatus {
 	return slices.DeleteFunc(f.all(), func(s admin.FileStatus) bool {
-		reportedElsewhere := s.What == lostState || s.What == auditFile && log != nil && log.Error != ""
+		inAuditStatus := s.What == auditFile && log != nil && log.Error != ""
+		reportedElsewhere := s.What == lostState || inAuditStatus
 		return s.Error == "" || reportedElsewhere
 	})
 }

@@ -114,7 +114,8 @@ func (h *host) report(name string) (r hosts.Report) {
 	switch {
 	case h.life.stopping.Load():
 		r.Problem = hosts.Stopping
-	case r.Problem == hosts.Unidentified: // more specific than Starting
+	case r.Problem == hosts.Unidentified:
+		// Keep this problem, which is more specific than Starting.
 	case h.hasPeers() && h.peers.Uninformed(*h.life.started.Load()):
 		r.Problem = hosts.Starting
 	// CutOff takes precedence over Drained, because it also makes clients move their streams.

@@ -16,7 +16,9 @@ var errHostDrained = errors.New("an operator has drained this host: kuberelay ho
 func (h *host) drain(ctx context.Context, on bool) (admin.HostDrain, error) {
 	changed := false
 	err := h.enforcer.Decide(ctx, func() (err error) {
-		if changed, err = h.store.DrainHost(on); !changed || err != nil && !errors.Is(err, decision.ErrNotSaved) {
+		changed, err = h.store.DrainHost(on)
+		failed := err != nil && !errors.Is(err, decision.ErrNotSaved)
+		if !changed || failed {
 			return err
 		}
 		h.noteDrain()

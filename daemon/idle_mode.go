@@ -23,7 +23,8 @@ func (o *Options) sleeps(c *config.Configuration) bool {
 	}
 	l := &c.Listeners[0]
 	monitored := c.Admin.Address+c.Admin.MetricsAddress+c.Admin.ControlSocket != ""
-	listenerMaySleep := l.Mode == config.Single && l.TLS == nil || l.Name == config.RunName
+	singleWithoutTLS := l.Mode == config.Single && l.TLS == nil
+	listenerMaySleep := singleWithoutTLS || l.Name == config.RunName
 	return !monitored && hasDefaultIntervals(&c.Clusters[0]) && listenerMaySleep
 }
 

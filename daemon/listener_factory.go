@@ -140,7 +140,8 @@ func (f *listenerFactory) addSingleOptions(o *proxy.Options, c config.Listener, 
 func (f *listenerFactory) addHosts(s *admission.SharedOptions, c config.Listener) {
 	own := ""
 	if u, err := hosts.ParseURL(c.AdvertiseURL); err == nil {
-		own, s.Hosts = u.String(), append(s.Hosts, admission.CleanHosts([]string{u.Hostname()})...)
+		own = u.String()
+		s.Hosts = append(s.Hosts, admission.CleanHosts([]string{u.Hostname()})...)
 	}
 	if name := hosts.SharedHost(c.SharedName); name != "" {
 		s.Hosts = append(s.Hosts, name)

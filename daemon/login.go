@@ -52,16 +52,17 @@ func loginsOf(cfg *config.Configuration) hosts.Logins {
 	offered := []hosts.Login{}
 	forPeople := slices.ContainsFunc(all, func(l config.Login) bool { return l.People })
 	for _, l := range all {
-		sameLogin := func(other hosts.Login) bool { return other.Issuer == l.URL && other.ClientID == l.Audience }
-		switch i := slices.IndexFunc(offered, sameLogin); {
-		case l.People != forPeople:
-		case i >= 0: // the same issuer under two names
-			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
-		default:
-			offered = append(offered, hosts.Login{
-				Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: certificatesIn(l.CAFile),
-			})
+		if l.People != forPeople {
+			continue
 		}
+		sameLogin := func(other hosts.Login) bool { return other.Issuer == l.URL && other.ClientID == l.Audience }
+		if i := slices.IndexFunc(offered, sameLogin); i >= 0 { // the same issuer under two names
+			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
+			continue
+		}
+		offered = append(offered, hosts.Login{
+			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: certificatesIn(l.CAFile),
+		})
 	}
 	return hosts.Logins{Logins: offered}
 }

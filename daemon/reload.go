@@ -200,7 +200,9 @@ func (r *reloader) logSwitches(old, next *generation) {
 		}
 	}
 	for _, u := range next.updates {
-		if before, now := u.listener.Config(), u.service.Config; before.Cluster != now.Cluster {
+		before := u.listener.Config()
+		now := u.service.Config
+		if before.Cluster != now.Cluster {
 			r.log.Warn("the listener serves another cluster from now on",
 				zap.String("listener", now.Name), zap.String("cluster", now.Cluster), zap.String("previous", before.Cluster))
 		}

@@ -51,13 +51,20 @@ func (r *statusReporter) connect() {
 	access := &r.clients.access
 	v.inFlight.Read = func() admin.InFlightStatus { return inFlight(&r.registry) }
 	v.inFlight.Beat = p.Beat("requests in flight")
-	v.clients.Read, v.clients.Beat = func() []admin.ClientStatus { return clientsOf(access.Load()) }, p.Beat("clients")
-	v.shells.Read, v.shells.Beat = func() admin.Status { return shells.Status(r.clients.shells) }, p.Beat("shells")
-	v.peers.Read, v.peers.Beat = r.host.peersStatus, p.Beat("peers")
-	v.events.Read, v.events.Beat = r.events.Latest, p.Beat("events")
-	v.credentials.Read, v.credentials.Beat = r.credentials, p.Beat("credentials")
-	v.expiring.Read, v.expiring.Beat = r.expiring, p.Beat("expiring credentials")
-	v.decisions.Read, v.decisions.Beat = r.countDecisions, p.Beat("decisions")
+	v.clients.Read = func() []admin.ClientStatus { return clientsOf(access.Load()) }
+	v.clients.Beat = p.Beat("clients")
+	v.shells.Read = func() admin.Status { return shells.Status(r.clients.shells) }
+	v.shells.Beat = p.Beat("shells")
+	v.peers.Read = r.host.peersStatus
+	v.peers.Beat = p.Beat("peers")
+	v.events.Read = r.events.Latest
+	v.events.Beat = p.Beat("events")
+	v.credentials.Read = r.credentials
+	v.credentials.Beat = p.Beat("credentials")
+	v.expiring.Read = r.expiring
+	v.expiring.Beat = p.Beat("expiring credentials")
+	v.decisions.Read = r.countDecisions
+	v.decisions.Beat = p.Beat("decisions")
 
 	r.metrics.Connections(r.connections)
 	r.metrics.Issuers(r.issuers)
@@ -96,9 +103,11 @@ func (r *statusReporter) report() admin.Status {
 		clusters = append(clusters, c.Status())
 	}
 	s, _ := peers()
-	s.Version, s.StartedAt = r.options.Version, *r.life.started.Load()
+	s.Version = r.options.Version
+	s.StartedAt = *r.life.started.Load()
 	s.UptimeSeconds = int64(time.Since(s.StartedAt).Seconds())
-	s.Draining, s.Stalled = r.life.stopping.Load(), r.faults.Status()
+	s.Draining = r.life.stopping.Load()
+	s.Stalled = r.faults.Status()
 	s.DrainedSince = r.host.drainedSince()
 	s.InFlight, _ = inFlight()
 	s.Traffic = r.traffic.Status()
@@ -128,7 +137,8 @@ func (r *statusReporter) report() admin.Status {
 			s.Audit.Error = err.Error()
 		}
 	}
-	s.Files, s.StateLost = r.files.failing(s.Audit), r.files.stateLoss()
+	s.Files = r.files.failing(s.Audit)
+	s.StateLost = r.files.stateLoss()
 	if r.operators.admin != nil {
 		if err := r.operators.admin.Err(); err != nil {
 			s.AdminError = err.Error()
@@ -222,7 +232,8 @@ func clientsOf(a *admission.Access) []admin.ClientStatus {
 			Requests: c.Seen.Requests(), LastSeen: c.Seen.Last(),
 		}
 		if name := a.RevocationOf(c.Name, now); name != "" {
-			s.Revoked, s.RevokedUntil = true, a.Revoked[name]
+			s.Revoked = true
+			s.RevokedUntil = a.Revoked[name]
 		}
 		clients = append(clients, s)
 	}
@@ -256,7 +267,8 @@ func (r *statusReporter) issuers() (all []admin.IssuerStatus) {
 		s := issuer.State()
 		status := admin.IssuerStatus{URL: s.URL, Keys: s.Keys, FetchedAt: s.Fetched.UTC(), ExpiresAt: s.Expires.UTC()}
 		if s.Err != nil {
-			status.Error, status.Cause = s.Err.Error(), oidcclient.Cause(s.Err)
+			status.Error = s.Err.Error()
+			status.Cause = oidcclient.Cause(s.Err)
 		}
 		all = append(all, status)
 	}

@@ -115,7 +115,11 @@ func (e *expectedPeers) missing() []string {
 		name := (*e.names.Load())[address]
 		p := e.known.peerTable.peers[name]
 		moved := p != nil && p.address.String() != address
-		return e.known.removedAt(address) || name != "" && e.known.removed(name) || moved
+		if e.known.removedAt(address) {
+			return true
+		}
+		removedByName := name != "" && e.known.removed(name)
+		return removedByName || moved
 	})
 }
 

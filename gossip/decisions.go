@@ -54,6 +54,7 @@ func (ds *decisions) decide(i *Intent) (*wire.Decision, error) {
 	i.By = ds.known.name
 	switch {
 	case i.Kind == Grant:
+		// The caller has set the counter, which all steps of one request share.
 	case !i.On:
 		i.Counter++
 	default:
@@ -91,8 +92,11 @@ func (m *Mesh) Import(intents []Intent) error {
 	for _, i := range intents {
 		d := encodeIntent(i)
 		_, err := rawID(i.Target)
+		if err != nil {
+			problems = append(problems, err)
+			continue
+		}
 		switch {
-		case err != nil:
 		case d.GetKind() == 0:
 			err = fmt.Errorf("gossip: %q is not a kind of decision", i.Kind)
 		case !wire.ValidSequence(i.Counter) || wire.CheckName(i.By) != nil:

@@ -50,7 +50,8 @@ func encodeObservation(o Observation) []byte {
 		SinceMs: wire.Milliseconds(o.Since), Reason: wire.Cut(o.Reason, wire.MaxReason),
 	}
 	if o.Via != "" {
-		sent.Via, sent.ViaState = o.Via, enumNumber[State, wire.Observation_State](states, o.State)
+		sent.Via = o.Via
+		sent.ViaState = enumNumber[State, wire.Observation_State](states, o.State)
 	}
 	return wire.Body(sent)
 }
@@ -71,7 +72,8 @@ func observationOf(node string, f *wire.Fact) (_ Observation, ok bool) {
 		Since: wire.Time(o.GetSinceMs()), Reason: o.GetReason(),
 	}
 	if o.GetViaState() != 0 && wire.CheckName(o.GetVia()) == nil {
-		seen.Via, seen.State = o.GetVia(), enumName(states, o.GetViaState())
+		seen.Via = o.GetVia()
+		seen.State = enumName(states, o.GetViaState())
 	}
 	return seen, true
 }

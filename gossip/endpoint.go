@@ -81,7 +81,8 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	c.Label = e.label
 	c.Keyring = e.keys.ring
 	c.Transport = e.transport
-	c.AdvertiseAddr, c.AdvertisePort = a.Advertise.Addr().String(), int(a.Advertise.Port())
+	c.AdvertiseAddr = a.Advertise.Addr().String()
+	c.AdvertisePort = int(a.Advertise.Port())
 	c.BindPort = c.AdvertisePort
 	c.ProbeInterval = e.options.Profile.ProbeInterval
 	c.ProbeTimeout = e.options.Profile.ProbeTimeout

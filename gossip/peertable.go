@@ -111,8 +111,11 @@ func (r *peerTable) leave(name string, state PeerState, now time.Time) *peer {
 
 // present reports whether a node is alive: a peer, or this one.
 func (r *peerTable) present(node string) bool {
+	if node == r.self {
+		return true
+	}
 	p := r.peers[node]
-	return node == r.self || p != nil && p.state == PeerAlive
+	return p != nil && p.state == PeerAlive
 }
 
 // presence reports whether a node is alive and, if not, when it failed or left.

@@ -59,13 +59,14 @@ func observationAbout(upstream string) replica.Subject {
 // set publishes a fact if it has changed; a nil body withdraws it.
 func (a *publisher) set(s replica.Subject, body []byte) {
 	before := a.replica.Fact(a.node, s)
-	switch {
-	case before != nil && bytes.Equal(before.GetBody(), body):
-	case before == nil && len(a.replica.Facts(a.node)) >= replica.MaxUpstreams:
-		a.metrics.ignore(ignoredFull)
-	default:
-		a.publish(s, body, true)
+	if before != nil && bytes.Equal(before.GetBody(), body) {
+		return
 	}
+	if before == nil && len(a.replica.Facts(a.node)) >= replica.MaxUpstreams {
+		a.metrics.ignore(ignoredFull)
+		return
+	}
+	a.publish(s, body, true)
 }
 
 // setAll publishes facts of one kind, and withdraws all others of that kind.

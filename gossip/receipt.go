@@ -62,7 +62,8 @@ func (ds *decisions) receive(r *wire.Receipt) {
 	if all == nil || ds.known.peerTable.peers[r.GetNode()] == nil {
 		return
 	}
-	if all.counter != r.GetCounter() || all.atMs != 0 && all.atMs != r.GetAtMs() {
+	timeDiffers := all.atMs != 0 && all.atMs != r.GetAtMs()
+	if all.counter != r.GetCounter() || timeDiffers {
 		return // The receipt is for another decision about this target.
 	}
 	all.byNode[r.GetNode()] = Receipt{
@@ -119,9 +120,11 @@ func (ds *decisions) collected(
 	for _, p := range ds.known.peers(time.Now()) {
 		expected := len(p.Services) > 0 || slices.Contains(missing, p.Address) // even after it has left
 		missing = slices.DeleteFunc(missing, func(address string) bool { return address == p.Address })
+		if p.Removed {
+			continue
+		}
 		r, confirmed := all.byNode[p.Name]
 		switch {
-		case p.Removed:
 		case confirmed:
 			got = append(got, r)
 		case p.State == PeerAlive:

@@ -77,7 +77,9 @@ func (m *Mesh) Snapshot() Snapshot {
 	defer m.known.mu.Unlock()
 	s.KeyIDs = slices.Clone(m.known.own.keyIDs)
 	s.Rival = m.known.peerTable.nameConflict.recent(now)
-	s.Peers, s.Missing, s.Absent = m.known.peers(now), append([]string{}, m.expected.missing()...), m.expected.absences(now)
+	s.Peers = m.known.peers(now)
+	s.Missing = append([]string{}, m.expected.missing()...)
+	s.Absent = m.expected.absences(now)
 	s.Observations = m.known.observations(func(o Observation) bool { return m.known.configured(o.Upstream) })
 	return s
 }
@@ -92,7 +94,8 @@ type totals struct {
 func (m *Mesh) totals() totals {
 	t := totals{queued: m.outbox.len(), isolated: len(m.Isolated())}
 	if members := m.endpoint.members.Load(); members != nil {
-		t.running, t.health = 1, members.GetHealthScore()
+		t.running = 1
+		t.health = members.GetHealthScore()
 	}
 	m.known.mu.Lock()
 	defer m.known.mu.Unlock()

@@ -64,7 +64,8 @@ func (s *meshState) peer(name string, now time.Time) (Peer, bool) {
 		out.ClockOffset = 0
 	}
 	if facts, ok := s.nodeInfo(name); ok {
-		out.Particulars, out.Leaving = particularsOf(facts), facts.GetLeaving()
+		out.Particulars = particularsOf(facts)
+		out.Leaving = facts.GetLeaving()
 		out.KeyIDs = append(out.KeyIDs, facts.GetKeyIds()...)
 	}
 	return out, true

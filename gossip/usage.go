@@ -90,7 +90,8 @@ func (w *reports) first(epoch, seq uint64) bool {
 	case epoch < w.epoch:
 		return false
 	case seq > w.seq:
-		w.seq, w.seen = seq, w.seen<<(seq-w.seq)
+		w.seen <<= seq - w.seq
+		w.seq = seq
 	}
 	bit := uint64(1) << (w.seq - seq) // 0 beyond the window
 	first := bit&^w.seen != 0

@@ -304,11 +304,17 @@ func (r *rounds) join(ctx context.Context, addresses []netip.AddrPort, peers Pee
 		seen[address] = true
 	}
 	for _, address := range addresses {
-		before, succeeded := r.succeeded[address]
-		if seen[address] || succeeded && r.found(before, peers) || !r.Reachable(address) {
+		if seen[address] {
 			continue
 		}
-		seen[address], r.sought[address.String()], missing = true, true, true
+		before, succeeded := r.succeeded[address]
+		alreadyFound := succeeded && r.found(before, peers)
+		if alreadyFound || !r.Reachable(address) {
+			continue
+		}
+		seen[address] = true
+		r.sought[address.String()] = true
+		missing = true
 		if r.joining[address] || len(r.joining) >= maxAddresses {
 			continue
 		}

@@ -35,7 +35,10 @@ func Over(d *wire.Decision, now time.Time) bool {
 	if kind := d.GetKind(); kind == wire.Decision_REVOKE || kind == wire.Decision_REMOVE {
 		keep = keepLifted
 	}
-	return err != nil || ended(v, now.Add(-keepEnded)) || !v.GetOn() && now.Sub(wire.Time(v.GetAtMs())) >= keep
+	if err != nil || ended(v, now.Add(-keepEnded)) {
+		return true
+	}
+	return !v.GetOn() && now.Sub(wire.Time(v.GetAtMs())) >= keep
 }
 
 func ended(v *wire.Verdict, now time.Time) bool {

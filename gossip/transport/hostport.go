@@ -40,6 +40,9 @@ func isHostName(host string) bool {
 
 // Unspecified reports whether host stands for every address: "", 0.0.0.0 or ::.
 func Unspecified(host string) bool {
+	if host == "" {
+		return true
+	}
 	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	return err == nil && ip.IsUnspecified()
 }

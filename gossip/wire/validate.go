@@ -46,7 +46,9 @@ func ValidRelayAddress(address string) bool {
 
 // NameCharacter reports whether c may be in the name of a node or a host.
 func NameCharacter(c rune) bool {
-	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_'
+	letter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+	digit := c >= '0' && c <= '9'
+	return letter || digit || c == '.' || c == '-' || c == '_'
 }
 
 // ValidSequence reports whether n can be an epoch, a sequence or a counter.

@@ -96,7 +96,8 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 	for _, i := range s.decided(gossip.Grant, latest) {
 		client, _, _ := strings.Cut(i.Name, "/")
 		old := before[subjectOf(i)].Counter == i.Counter
-		if s.Refuses(i.Name, now) || old && (missed(client) || missed(i.Name)) {
+		missedRevocation := old && (missed(client) || missed(i.Name))
+		if s.Refuses(i.Name, now) || missedRevocation {
 			s.endGrant(i.Name, i.Target)
 		}
 	}
@@ -114,5 +115,6 @@ func (s *State) forgetOver() {
 // that is dated in the future. The peers may still know the grants.
 func (s *State) forgetGrants() {
 	grant := func(i gossip.Intent) bool { return i.Kind == gossip.Grant && i.On }
-	s.Mesh, s.Pending = slices.DeleteFunc(s.Mesh, grant), slices.DeleteFunc(s.Pending, grant)
+	s.Mesh = slices.DeleteFunc(s.Mesh, grant)
+	s.Pending = slices.DeleteFunc(s.Pending, grant)
 }

@@ -119,7 +119,8 @@ func (s *State) forgetExpired(now time.Time) {
 	s.Revoked = slices.DeleteFunc(s.Revoked, func(r Revocation) bool { return r.expired(now) })
 	s.Pending = slices.DeleteFunc(s.Pending, func(p gossip.Intent) bool {
 		_, known := s.atPeers(subjectOf(p))
-		return p.Expired(now) && (p.Counter == 0 || p.Kind == gossip.Grant && !known)
+		unsharedGrant := p.Kind == gossip.Grant && !known
+		return p.Expired(now) && (p.Counter == 0 || unsharedGrant)
 	})
 }
 

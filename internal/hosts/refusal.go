@@ -25,8 +25,11 @@ func isRevocation(code int, body []byte, byCause bool) bool {
 		return false
 	}
 	message, causes := parseStatus(body)
+	if message == RevokedMessage {
+		return true
+	}
 	hasCause := slices.Contains(causes, cause{"revoked"}) || slices.Contains(causes, cause{"revoked_certificate"})
-	return message == RevokedMessage || byCause && hasCause
+	return byCause && hasCause
 }
 
 // StreamHeader, in a GET of [Path], has the request target of a stream that the host has ended. If the client

@@ -38,7 +38,9 @@ func NewService(seeds []string, remembered []byte) *Service {
 	s := &Service{seeds: Clean(seeds), learned: map[string]bool{}, reports: map[string]Report{}}
 	var m savedState
 	if json.Unmarshal(remembered, &m) == nil {
-		s.cluster, s.away, s.removed = m.Cluster, m.Away, Clean(m.Removed)
+		s.cluster = m.Cluster
+		s.away = m.Away
+		s.removed = Clean(m.Removed)
 		for _, u := range Clean(m.URLs) {
 			s.learned[u] = false
 		}

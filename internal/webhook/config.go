@@ -67,8 +67,9 @@ func (c Config) Address() (string, error) {
 
 func check(address string) error {
 	u, err := url.Parse(address)
+	isHTTP := err == nil && (u.Scheme == "https" || u.Scheme == "http")
 	switch { // no error quotes the URL: chats put a secret into its path
-	case err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http":
+	case !isHTTP || u.Host == "":
 		return errors.New("want https://HOST/PATH")
 	case u.User != nil:
 		return errors.New("must not have a user or password: let a local program add them")
@@ -85,6 +86,9 @@ func (c Config) Exposed() bool {
 }
 
 func loopback(host string) bool {
+	if host == "localhost" {
+		return true
+	}
 	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return ip != nil && ip.IsLoopback()
 }

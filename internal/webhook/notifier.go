@@ -103,7 +103,12 @@ func (n *Notifier) Send(notice Notice) {
 	}
 	room := false
 	n.updateQueue(func(queue []waiting) []waiting {
-		if room = len(queue) < maxQueued || notice.Event == Granted && len(queue) < maxQueued+reservedForGranted; room {
+		capacity := maxQueued
+		if notice.Event == Granted {
+			capacity += reservedForGranted
+		}
+		room = len(queue) < capacity
+		if room {
 			return append(queue, waiting{Notice: notice})
 		}
 		return queue
@@ -200,7 +205,8 @@ func (n *Notifier) deliver(ctx context.Context, w *waiting) error {
 		err := n.post(ctx, &w.Notice)
 		n.recordAttempt(err)
 		refused, responded := errors.AsType[*refusal](err)
-		permanent := errors.Is(err, errDisabled) || responded && refused.final()
+		finalRefusal := responded && refused.final()
+		permanent := errors.Is(err, errDisabled) || finalRefusal
 		if err == nil || permanent || ctx.Err() != nil || !time.Now().Before(giveUp) {
 			return err
 		}

@@ -131,11 +131,12 @@ func (a *Authority) Listener(names []string, lifetime time.Duration) (Pair, erro
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for i, name := range names {
-		switch ip := net.ParseIP(name); {
-		case slices.Contains(names[:i], name):
-		case ip != nil:
+		if slices.Contains(names[:i], name) {
+			continue
+		}
+		if ip := net.ParseIP(name); ip != nil {
 			role.IPAddresses = append(role.IPAddresses, ip)
-		default:
+		} else {
 			role.DNSNames = append(role.DNSNames, name)
 		}
 	}

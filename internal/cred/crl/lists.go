@@ -61,8 +61,10 @@ func (l *Lists) listOf(authority *x509.Certificate) *List {
 func (l *Lists) findRevokedCAs(authorities []*x509.Certificate) error {
 	for _, a := range authorities {
 		for _, list := range l.All {
+			if !bytes.Equal(a.RawIssuer, list.authority.RawSubject) || a.CheckSignatureFrom(list.authority) != nil {
+				continue
+			}
 			switch {
-			case !bytes.Equal(a.RawIssuer, list.authority.RawSubject) || a.CheckSignatureFrom(list.authority) != nil:
 			case list.revokes(a):
 				l.revokedCAs = append(l.revokedCAs, a)
 			case !list.scope.covers(a) && l.listOf(a) != list:
@@ -143,7 +145,10 @@ func (l *List) precedes(other *List) bool {
 	if l.number != nil && other.number != nil {
 		order = l.number.Cmp(other.number)
 	}
-	return l.Issued.Before(other.Issued) && order <= 0 || l.Issued.Equal(other.Issued) && order < 0
+	if l.Issued.Equal(other.Issued) {
+		return order < 0
+	}
+	return l.Issued.Before(other.Issued) && order <= 0
 }
 
 func (l *List) edition() string {

@@ -18,7 +18,8 @@ func parseList(der []byte) (*x509.RevocationList, error) {
 	}
 	signed := list.Signed.FullBytes
 	version2 := []byte{asn1.TagInteger, 1, 1}
-	list.Signed.FullBytes, list.Signed.Bytes = nil, slices.Concat(version2, list.Signed.Bytes)
+	list.Signed.FullBytes = nil
+	list.Signed.Bytes = slices.Concat(version2, list.Signed.Bytes)
 	der, err = asn1.Marshal(list)
 	if err != nil {
 		return nil, err

@@ -34,11 +34,12 @@ func ParseAPIServices(doc []byte) (*APIServices, error) {
 	s := &APIServices{aggregated: map[groupVersion]struct{}{}, own: map[groupVersion]struct{}{}}
 	for _, item := range list.Items {
 		gv := groupVersion{item.Spec.Group, item.Spec.Version}
-		switch {
-		case !validName(gv.group) || !validName(gv.version) || len(s.aggregated)+len(s.own) >= maxResources:
-		case item.Spec.Service == nil:
+		if !validName(gv.group) || !validName(gv.version) || len(s.aggregated)+len(s.own) >= maxResources {
+			continue
+		}
+		if item.Spec.Service == nil {
 			s.own[gv] = struct{}{}
-		default:
+		} else {
 			addAggregated(s.aggregated, gv)
 		}
 	}

@@ -150,7 +150,8 @@ func (t *Table) Run(ctx context.Context, get Get, interval time.Duration, onErro
 		case err == nil:
 			retry = min(firstRetry, interval)
 		default:
-			wait, retry = retry, backoff.Next(retry, firstRetry, interval)
+			wait = retry
+			retry = backoff.Next(retry, firstRetry, interval)
 			if onError != nil {
 				onError(err)
 			}

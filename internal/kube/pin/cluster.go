@@ -62,6 +62,7 @@ func (c *Cluster) Load(ctx context.Context) (*rest.Config, error) {
 	}
 	switch {
 	case c.inUse == nil || c.inUse.sameServer(next):
+		// The server has not changed, so there is nothing to verify.
 	case c.options.Follow:
 		c.options.Log.Warn("the cluster's kubeconfig names another server or CA; requests go there from now on",
 			zap.Stringer("server", next.endpoint.URL), zap.Stringer("previous", c.inUse.endpoint.URL))

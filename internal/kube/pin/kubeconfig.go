@@ -30,7 +30,9 @@ func describe(ctx context.Context, config *rest.Config, userAgent string) (*kube
 	defer opened.Close()
 	k := &kubeconfig{config: rest.CopyConfig(config), endpoint: opened.Endpoint()}
 	k.config.CAData = k.endpoint.Authority // the file may change again before the caller reads it
-	if config.BearerToken != "" || config.BearerTokenFile != "" || config.ExecProvider == nil && config.AuthProvider == nil {
+	hasToken := config.BearerToken != "" || config.BearerTokenFile != ""
+	hasPlugin := config.ExecProvider != nil || config.AuthProvider != nil
+	if hasToken || !hasPlugin {
 		k.lease, err = opened.Lease(ctx)
 	}
 	return k, err
@@ -89,7 +91,13 @@ func (k *kubeconfig) sameToken(other *kubeconfig) bool {
 // sameCredential reports whether both hold the same token, password or client certificate. An
 // exec plugin does not count: many clusters may accept its tokens.
 func (k *kubeconfig) sameCredential(other *kubeconfig) bool {
-	return k.sameLease(other) && (k.sameToken(other) || k.lease != nil && !k.lease.TLSIdentity().IsZero())
+	if !k.sameLease(other) {
+		return false
+	}
+	if k.sameToken(other) {
+		return true
+	}
+	return k.lease != nil && !k.lease.TLSIdentity().IsZero()
 }
 
 func (k *kubeconfig) sameLease(other *kubeconfig) bool {

@@ -56,13 +56,14 @@ func userIn(code int, body []byte) (string, error) {
 	}
 	_ = json.Unmarshal(body, &response) // a refusal's status is a string, which is skipped
 	name := response.Status.UserInfo.Username
-	switch refusal := forbidden.FindStringSubmatch(response.Message); {
-	case code == http.StatusUnauthorized:
+	if code == http.StatusUnauthorized {
 		return "", ErrRefused
-	case code != http.StatusForbidden || refusal == nil:
-	case refusal[2] == "impersonate":
-		return "", ErrForbidden
-	default:
+	}
+	refusal := forbidden.FindStringSubmatch(response.Message)
+	if code == http.StatusForbidden && refusal != nil {
+		if refusal[2] == "impersonate" {
+			return "", ErrForbidden
+		}
 		name, _ = strconv.Unquote(refusal[1]) // empty after an error
 	}
 	if name == "" {

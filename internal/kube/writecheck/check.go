@@ -124,7 +124,9 @@ func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err 
 	case code != http.StatusOK && !created:
 		return nil, false, fmt.Errorf("a dry run returned HTTP %d", code)
 	}
-	if result = objectOf(response, w.requiredCheck() != nil); result == nil || !created && result.Metadata.UID == "" {
+	result = objectOf(response, w.requiredCheck() != nil)
+	showsObject := result != nil && (created || result.Metadata.UID != "")
+	if !showsObject {
 		return nil, false, forbid("the cluster's response to a dry run does not show what the request would do to %s", w.subject())
 	}
 	return result, created, nil
@@ -142,8 +144,11 @@ func (w *Write) lacksCreate() bool {
 	if info.Verb != "update" && !isApply {
 		return false
 	}
-	mayCreate := info.Subresource == "" || info.APIGroup == "" && w.resource() == "services/status"
-	return mayCreate && !w.allows("create")
+	if info.Subresource == "" {
+		return !w.allows("create")
+	}
+	isServiceStatus := info.APIGroup == "" && w.resource() == "services/status"
+	return isServiceStatus && !w.allows("create")
 }
 
 // lacksAnyNamespace reports whether the write is the POST of a namespace, and the policy allows

@@ -133,7 +133,8 @@ var bind = &secondaryCheck{
 		resource := "clusterroles"
 		path := "/apis/" + rbac + "/v1/"
 		if binding.RoleRef.Kind == "Role" {
-			resource, path = "roles", path+"namespaces/"+url.PathEscape(namespace)+"/"
+			resource = "roles"
+			path += "namespaces/" + url.PathEscape(namespace) + "/"
 		}
 		if w.Policy.Holds(namespace, permission("bind", rbac, resource, name)) {
 			return nil
@@ -157,7 +158,8 @@ func signer(verb string) *secondaryCheck {
 		check: func(w *Write, o *object, _ Ask) error {
 			name := o.Spec.SignerName
 			domain, _, _ := strings.Cut(name, "/")
-			if name == "" && verb == "attest" || allows(w, name) || allows(w, domain+"/*") {
+			nothingToAttest := name == "" && verb == "attest"
+			if nothingToAttest || allows(w, name) || allows(w, domain+"/*") {
 				return nil
 			}
 			return forbid("%s needs the verb %s on signers.%s %.200q, and no rule of the policy allows it",

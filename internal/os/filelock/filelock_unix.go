@@ -15,6 +15,7 @@ func Try(f *os.File) error {
 	for {
 		switch err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
 		case errors.Is(err, unix.EINTR):
+			continue
 		case errors.Is(err, unix.EWOULDBLOCK):
 			return ErrLocked
 		default:

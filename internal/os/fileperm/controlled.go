@@ -31,9 +31,12 @@ func ControlledBy(path string, owner int) error {
 	if info, err := os.Stat(path); err == nil && descriptorPath.MatchString(path) {
 		// See proc_pid_fd(5). Other systems have no symlinks there.
 		target, err := os.Readlink(strings.Replace(path, "stdin", "fd/0", 1))
-		pipe := strings.HasPrefix(target, "pipe:") || err != nil && info.Mode()&fs.ModeNamedPipe != 0
+		pipeByMode := err != nil && info.Mode()&fs.ModeNamedPipe != 0
+		if strings.HasPrefix(target, "pipe:") || pipeByMode {
+			return ErrInherited
+		}
 		deleted := strings.HasSuffix(target, " (deleted)")
-		if pipe || deleted && checkOwnedBy(path, info, owner) == nil && !othersCanWrite(path, info) {
+		if deleted && checkOwnedBy(path, info, owner) == nil && !othersCanWrite(path, info) {
 			return ErrInherited
 		}
 	}

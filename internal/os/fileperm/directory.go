@@ -148,7 +148,11 @@ func writable(dir fs.FileInfo) bool {
 		return false
 	}
 	worldWritable := mode&0o002 != 0
-	return worldWritable || mode&Others(dir)&0o020 != 0 && isUserGroup
+	if worldWritable {
+		return true
+	}
+	groupWritable := mode&Others(dir)&0o020 != 0
+	return groupWritable && isUserGroup
 }
 
 // reachable reports whether other users can enter all directories above a path that has

@@ -32,5 +32,10 @@ func Exclusive(path string, owner int) bool {
 // othersCouldCreate reports whether a user other than a directory's owner could have put an entry there.
 func othersCouldCreate(dir string, entry fs.FileInfo) bool {
 	info, err := os.Stat(dir)
-	return err != nil || info.Mode()&0o022 != 0 && (info.Mode()&fs.ModeSticky == 0 || !entry.IsDir())
+	if err != nil {
+		return true
+	}
+	writableByOthers := info.Mode()&0o022 != 0
+	sticky := info.Mode()&fs.ModeSticky != 0
+	return writableByOthers && (!sticky || !entry.IsDir())
 }

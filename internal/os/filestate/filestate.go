@@ -103,6 +103,7 @@ func (s *State) Same(next *State) bool {
 		case !ok || (before == nil) != (after == nil):
 			return false
 		case before == nil:
+			continue
 		case !os.SameFile(before, after) || before.Size() != after.Size() || !before.ModTime().Equal(after.ModTime()),
 			before.Mode() != after.Mode() || !fileperm.SameOwner(before, after):
 			return false

@@ -73,7 +73,8 @@ func operation[Request loggedRequest](
 		if err != nil {
 			refused := request // a copy, because a timed-out operation may still be reading request
 			scrub := scrubRefused(&refused)
-			o.Fields, o.Err = withLogin(r, refused.fields()), errors.New(scrub(err.Error()))
+			o.Fields = withLogin(r, refused.fields())
+			o.Err = errors.New(scrub(err.Error()))
 			if o.Err.Error() == err.Error() {
 				o.Err = err
 			}

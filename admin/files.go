@@ -43,7 +43,8 @@ func (f *files) Describe(to chan<- *prometheus.Desc) {
 func (f *files) Collect(to chan<- prometheus.Metric) {
 	collecting.Do(func() {
 		for _, s := range f.read() {
-			failing, path := 0.0, strings.ToValidUTF8(s.Path, "?") // not truncated, so that labels stay unique
+			path := strings.ToValidUTF8(s.Path, "?") // not truncated, so that labels stay unique
+			failing := 0.0
 			if s.Error != "" {
 				failing = 1
 			}

@@ -18,7 +18,10 @@ import (
 // [Options.Names].
 func guard(names []string, o Options, next http.Handler) http.Handler {
 	known := func(host string) bool {
-		return hostAllowed(host, names) || o.Names != nil && hostAllowed(host, namesOf("", "", o.Names()))
+		if hostAllowed(host, names) {
+			return true
+		}
+		return o.Names != nil && hostAllowed(host, namesOf("", "", o.Names()))
 	}
 	strict := guardAt(known, o.hostAdvice(), next)
 	if !o.MetricsOnly {

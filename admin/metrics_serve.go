@@ -90,7 +90,8 @@ func newServeMetrics() serveMetrics {
 	for _, p := range guarded.Places() {
 		s.panicVec.WithLabelValues(p.Name())
 	}
-	s.cut, s.audit = bindAll(s.cutVec, cutReasons), bindAll(s.auditVec, auditStages)
+	s.cut = bindAll(s.cutVec, cutReasons)
+	s.audit = bindAll(s.auditVec, auditStages)
 	return s
 }
 

@@ -190,11 +190,12 @@ func (u *UpstreamMetrics) Breaker(state string) {
 
 // Failing sets whether the upstream's status has [UpstreamStatus.Failing].
 func (u *UpstreamMetrics) Failing(failing bool) {
-	switch {
-	case u == nil:
-	case failing:
+	if u == nil {
+		return
+	}
+	if failing {
 		u.failing.Set(1)
-	default:
+	} else {
 		u.failing.Set(0)
 	}
 }

@@ -142,7 +142,8 @@ func (c *Control) sessions(w http.ResponseWriter, r *http.Request, request Sessi
 	// Clear the deadlines: a player reads at the recording's pace, and a pager may stop reading. This
 	// fails only on a closed connection.
 	rc := http.NewResponseController(w)
-	_, _ = rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{})
+	_ = rc.SetReadDeadline(time.Time{})
+	_ = rc.SetWriteDeadline(time.Time{})
 	_, _ = io.Copy(w, body) // on an error, the client sees a truncated response
 }
 

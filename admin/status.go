@@ -207,7 +207,9 @@ func (s Status) tidy() Status {
 		for j := range upstreams {
 			u := &upstreams[j]
 			u.URL = withoutUser(u.URL)
-			u.Since, u.LastProbe, u.LastErrorAt = u.Since.UTC(), u.LastProbe.UTC(), u.LastErrorAt.UTC()
+			u.Since = u.Since.UTC()
+			u.LastProbe = u.LastProbe.UTC()
+			u.LastErrorAt = u.LastErrorAt.UTC()
 			u.Latency = append([]float64{}, u.Latency...)
 		}
 		s.Clusters[i].Upstreams = upstreams

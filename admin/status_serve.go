@@ -75,7 +75,8 @@ type AuditStatus struct {
 func (s Status) tidyServe() Status {
 	if s.Config != nil {
 		c := *s.Config
-		c.LoadedAt, c.ChangedAt = c.LoadedAt.UTC(), c.ChangedAt.UTC()
+		c.LoadedAt = c.LoadedAt.UTC()
+		c.ChangedAt = c.ChangedAt.UTC()
 		if c.LastReload != nil {
 			r := *c.LastReload
 			r.At = r.At.UTC()
@@ -93,11 +94,13 @@ func (s Status) tidyServe() Status {
 	s.Expiring = s.Expiring[:min(len(s.Expiring), maxClients)]
 	for i := range s.Clients {
 		c := &s.Clients[i]
-		c.RevokedUntil, c.LastSeen = c.RevokedUntil.UTC(), c.LastSeen.UTC()
+		c.RevokedUntil = c.RevokedUntil.UTC()
+		c.LastSeen = c.LastSeen.UTC()
 	}
 	s.Grants = append([]GrantStatus{}, s.Grants...)
 	for i := range s.Grants {
-		s.Grants[i].Since, s.Grants[i].Until = s.Grants[i].Since.UTC(), s.Grants[i].Until.UTC()
+		s.Grants[i].Since = s.Grants[i].Since.UTC()
+		s.Grants[i].Until = s.Grants[i].Until.UTC()
 	}
 	s.Credentials = append([]CredentialStatus{}, s.Credentials...)
 	for i := range s.Credentials {

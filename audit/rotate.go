@@ -133,7 +133,8 @@ const (
 func (l *Log) recordGap() (deleted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.file == nil || l.gap.lost == 0 && !l.gap.deleted {
+	hasGap := l.gap.lost != 0 || l.gap.deleted
+	if l.file == nil || !hasGap {
 		return false
 	}
 	now := time.Now()

@@ -50,7 +50,10 @@ func (l *Log) recordResult(err error) error {
 // and recoveries are logged in order.
 func (l *Log) failed(err error) {
 	l.failure.Store(&failure{err})
-	if l.reported || !l.reportedAt.IsZero() && time.Since(l.reportedAt) < reportInterval {
+	if l.reported {
+		return
+	}
+	if !l.reportedAt.IsZero() && time.Since(l.reportedAt) < reportInterval {
 		return
 	}
 	l.reported = true

@@ -159,7 +159,8 @@ func allAutostart(ctx context.Context, s streams, user autostart.User, request a
 	}
 	each := removeAutostart
 	if !remove {
-		each, request.Lazy = installAutostart, true // start on first use, or every exec plugin might open a browser tab
+		each = installAutostart
+		request.Lazy = true // start on first use, or every exec plugin might open a browser tab
 		if err := user.Reachable(ctx); err != nil {
 			return err
 		}
@@ -182,17 +183,18 @@ func allAutostart(ctx context.Context, s streams, user autostart.User, request a
 
 func removeAutostart(ctx context.Context, s streams, user autostart.User, request autostart.Request) error {
 	p, err := user.Remove(ctx, request)
-	switch {
-	case err != nil:
-	case p.Kubeconfig == "":
+	if err != nil {
+		return err
+	}
+	if p.Kubeconfig == "" {
 		_, err = fmt.Fprintf(s.out, "Nothing is set up: context %q of this kubeconfig has no proxy; --list shows all.\n",
 			p.Original)
-	default:
-		if p.Warning != "" {
-			fmt.Fprintln(s.err, "warning:", message.OneLine(p.Warning))
-		}
-		_, err = fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
+		return err
 	}
+	if p.Warning != "" {
+		fmt.Fprintln(s.err, "warning:", message.OneLine(p.Warning))
+	}
+	_, err = fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
 	return err
 }
 

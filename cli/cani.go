@@ -148,10 +148,11 @@ func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*con
 			clusters = append(clusters, cluster)
 		}
 	}
+	clusterImplied := f.cluster == "" && len(clusters) == 1
 	for _, onRequest := range []bool{false, true} {
 		for j := range c.Grants {
 			g := &c.Grants[j]
-			forCluster := g.Cluster == f.cluster || f.cluster == "" && len(clusters) == 1
+			forCluster := g.Cluster == f.cluster || clusterImplied
 			if (g.OnRequest != nil) == onRequest && forCluster {
 				all = append(all, g)
 			}

@@ -82,7 +82,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 			if err != nil {
 				return &usageError{cmd, err}
 			}
-			o.Name, o.Admin = args[0], adminKubeconfig(kubeconfig, o.Context)
+			o.Name = args[0]
+			o.Admin = adminKubeconfig(kubeconfig, o.Context)
 			return addCluster(cmd, s, o)
 		},
 	}
@@ -118,7 +119,8 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 	defer restore()
 	ctx, stop := untilSignal(cmd.Context())
 	defer stop()
-	o.ForClients, o.Print = localKubeconfig(ctx), printTo(s.out)
+	o.ForClients = localKubeconfig(ctx)
+	o.Print = printTo(s.out)
 	r, err := setup.AddCluster(ctx, o)
 	if err != nil {
 		return err

@@ -42,7 +42,8 @@ kuberelay hosts add --replace bastion-2.example.org |
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := untilSignal(cmd.Context())
 			defer stop()
-			o.Name, o.ForClients = args[0], localKubeconfig(ctx)
+			o.Name = args[0]
+			o.ForClients = localKubeconfig(ctx)
 			r, err := setup.RemoveCluster(ctx, o)
 			if err != nil {
 				return err

@@ -59,7 +59,8 @@ func (c *connection) explain(err error) unusableError {
 	if loadErr == nil {
 		name = cmp.Or(name, k.CurrentContext)
 	}
-	gone := loadErr == nil && k.Contexts[name] == nil || errors.Is(loadErr, fs.ErrNotExist)
+	contextMissing := loadErr == nil && k.Contexts[name] == nil
+	gone := contextMissing || errors.Is(loadErr, fs.ErrNotExist)
 	if !gone || name == "" {
 		return unusableError{err, "the kubeconfig cannot be used; to see why, run: " + c.login()}
 	}

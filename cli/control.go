@@ -88,7 +88,8 @@ func controlSocketOf(path string) (string, error) {
 	socket := file.Admin.ControlSocket
 	address := file.Admin.Address
 	if host, err := config.ReadHost(file.HostFile, path); file.HostFile != "" && err == nil {
-		socket, address = string(host.Expand([]byte(socket))), string(host.Expand([]byte(address)))
+		socket = string(host.Expand([]byte(socket)))
+		address = string(host.Expand([]byte(address)))
 	}
 	if socket == "" {
 		return "", noControlSocketError{path, address}

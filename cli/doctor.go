@@ -169,7 +169,9 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	connects := false
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		group := flag.Annotations[groupOf]
-		connects = connects || len(group) > 0 && strings.HasSuffix(group[0], "without a configuration file")
+		if len(group) > 0 && strings.HasSuffix(group[0], "without a configuration file") {
+			connects = true
+		}
 	})
 	_, err := os.Stat(f.file)
 	switch chosen := cmd.Flags().Changed("config") || cmd.Flags().Changed("token-file"); {
@@ -178,7 +180,8 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	case chosen, !connects && !errors.Is(err, os.ErrNotExist):
 		return o, nil
 	}
-	o.File, o.CacheDirectory = "", cacheDirectory()
+	o.File = ""
+	o.CacheDirectory = cacheDirectory()
 	// Check the original context, because going through autostart's proxy would hide the cause of a problem.
 	if k, err := f.conn.loader().Load(); err == nil {
 		name := cmp.Or(f.conn.overrides.CurrentContext, k.CurrentContext)

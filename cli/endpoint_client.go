@@ -110,7 +110,8 @@ func (f *endpointClient) choose(ctx context.Context) error {
 			choosingHost.Go(func() {
 				r.err = h.send(ctx, http.MethodGet, hosts.Path, nil, new(hosts.List))
 			}, func() { results <- r })
-			asked, next = asked+1, time.After(nextHostAfter)
+			asked++
+			next = time.After(nextHostAfter)
 		}
 		select {
 		case <-next:

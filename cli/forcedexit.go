@@ -72,7 +72,8 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 					case 1:
 						begin()
 					case 2: // leave a moment for an orderly exit
-						late, code = time.After(finalLogTimeout), interrupted{s}.code()
+						late = time.After(finalLogTimeout)
+						code = interrupted{s}.code()
 					}
 				}
 				select {

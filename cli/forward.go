@@ -51,7 +51,9 @@ var endingForward = guard.At("forward: signals")
 func newForward(s streams) *cobra.Command {
 	flags := config.DefaultProxyFlags()
 	flags.AppendServerPath = true
-	flags.LogLevel, flags.LogFormat = "warn", "console" // scripts read the first line, also after 2>&1
+	// Scripts read the first line, also after 2>&1.
+	flags.LogLevel = "warn"
+	flags.LogFormat = "console"
 	var conn connection
 	var ignored ignoredFlags
 	var selector string
@@ -155,7 +157,8 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 		return err
 	}
 	if err = d.Start(ctx); err == nil {
-		o.Dial, o.UserAgent = pipe.Dial, "kuberelay/"+version()
+		o.Dial = pipe.Dial
+		o.UserAgent = "kuberelay/" + version()
 		o.Say = func(line string) { log.Warn(line) }
 		o.Inform = func(line string) { // shown at this command's default level, warn
 			if entry := log.Check(zap.WarnLevel, line); entry != nil {

@@ -141,8 +141,10 @@ func groups(cmd *cobra.Command) []OptionGroup {
 	var gs []OptionGroup
 	var rest []*pflag.Flag
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" {
+			return
+		}
 		switch heading := f.Annotations[groupOf]; {
-		case f.Hidden || f.Name == "help":
 		case len(heading) == 0:
 			rest = append(rest, f)
 		case len(gs) > 0 && gs[len(gs)-1].Heading == heading[0]:

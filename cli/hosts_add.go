@@ -37,7 +37,8 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			}
 			ctx, stop := untilSignal(cmd.Context())
 			defer stop()
-			o.Name, o.Known = args[0], knownMembers(ctx, o.Config)
+			o.Name = args[0]
+			o.Known = knownMembers(ctx, o.Config)
 			o.Print = func(bundle []byte) error { return writeSecret(s.out, bundle) }
 			r, err := setup.Add(ctx, o)
 			if err != nil {

@@ -53,7 +53,8 @@ func hostsTable(s admin.Status, now time.Time) string {
 	}
 	var rows [][]any
 	for _, p := range s.Peers {
-		name, urls := p.Name, slices.Collect(maps.Values(p.Services))
+		name := p.Name
+		urls := slices.Collect(maps.Values(p.Services))
 		if p.Self {
 			name += " (this one)"
 			for _, l := range s.Listeners {

@@ -65,8 +65,11 @@ func (c *control) configuration(cmd *cobra.Command) (_ *config.Configuration, pa
 	path = cmp.Or(c.config, defaultConfig)
 	text, _ := strictyaml.ReadFile(path) // an operator may have only the socket
 	cfg, err := config.Parse(text, path)
+	if err != nil {
+		return nil, ""
+	}
 	socketFromFlag := c.config == "" || cmd.Flags().Changed("control-socket")
-	if err != nil || socketFromFlag && !sameSocket(cfg.Admin.ControlSocket, c.socket) {
+	if socketFromFlag && !sameSocket(cfg.Admin.ControlSocket, c.socket) {
 		return nil, ""
 	}
 	return cfg, path
@@ -74,9 +77,12 @@ func (c *control) configuration(cmd *cobra.Command) (_ *config.Configuration, pa
 
 // sameSocket reports whether two paths lead to one socket, as those in /run and /var/run do.
 func sameSocket(a, b string) bool {
+	if a == b {
+		return true
+	}
 	infoA, errA := os.Stat(a)
 	infoB, errB := os.Stat(b)
-	return a == b || errA == nil && errB == nil && os.SameFile(infoA, infoB)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.

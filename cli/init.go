@@ -182,8 +182,11 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 }
 
 func isReservedUser(name string) bool {
+	if name == "root" || strings.HasPrefix(name, "system:") {
+		return true
+	}
 	u, err := user.Lookup(name) // a client cannot match root's and nobody's IDs by a name
-	return name == "root" || strings.HasPrefix(name, "system:") || err == nil && (u.Uid == "0" || u.Uid == "65534")
+	return err == nil && (u.Uid == "0" || u.Uid == "65534")
 }
 
 // splitAccount splits the value of --service-account.
@@ -225,7 +228,9 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	if err := f.checkIssuer(ctx); err != nil {
 		return err
 	}
-	f.Admin, f.ForClients, f.Print = adminKubeconfig(f.kubeconfig, f.Context), localKubeconfig(ctx), printTo(s.out)
+	f.Admin = adminKubeconfig(f.kubeconfig, f.Context)
+	f.ForClients = localKubeconfig(ctx)
+	f.Print = printTo(s.out)
 	r, err := setup.Run(ctx, f.Options)
 	if err != nil {
 		return err

@@ -83,7 +83,8 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 			if several(client, w.certificate+w.socket+w.issuer+strings.Join(w.loginArgs, "")) {
 				return &usageError{cmd, errors.New("--client cannot be combined with --socket, --client-certificate or --issuer")}
 			}
-			if lifetime <= 0 || client == "" && cmd.Flags().Changed("valid-for") {
+			lacksClient := client == "" && cmd.Flags().Changed("valid-for")
+			if lifetime <= 0 || lacksClient {
 				return &usageError{cmd, errors.New("--valid-for needs --client, and must be more than zero")}
 			}
 			if strings.ContainsFunc(w.prefix, func(c rune) bool { return c == ' ' || !unicode.IsPrint(c) }) {

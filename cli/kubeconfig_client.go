@@ -28,7 +28,8 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		return err
 	}
 	i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool {
-		if l.TLS == nil || w.listener != "" && w.listener != l.Name {
+		selected := w.listener == "" || w.listener == l.Name
+		if l.TLS == nil || !selected {
 			return false
 		}
 		trusted, _ := authority.ReadChain(l.TLS.ClientCAFile) // without the file, it trusts none

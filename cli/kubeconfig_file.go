@@ -212,9 +212,11 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 			return nil, nil, fmt.Errorf("%s: listener %s does not authenticate by oidc over TLS", flag, l.Name)
 		}
 		return w.oidcUser(c, l)
-	case l.TLS == nil && (l.Mode == config.Single || accepts(identify.UID) && isLoopback(l.Address)):
-		return nil, nil, nil // over TLS, kubectl would prompt for a user name and password
 	case l.TLS == nil:
+		byLoopbackUID := accepts(identify.UID) && isLoopback(l.Address)
+		if l.Mode == config.Single || byLoopbackUID {
+			return nil, nil, nil // over TLS, kubectl would prompt for a user name and password
+		}
 		return nil, nil, fmt.Errorf("listener %s has no TLS, so kubectl sends it neither token nor certificate: use a listener with TLS, or one on 127.0.0.1 that authenticates by uid", l.Name)
 	case accepts(identify.Bearer) && uidSocket(c) != "":
 		user.Exec = w.plugin(uidSocket(c))

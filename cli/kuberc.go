@@ -37,7 +37,8 @@ type preference struct {
 // explicitly.
 func pluginPolicy(path string) (api.PluginPolicy, error) {
 	variable := os.Getenv("KUBERC")
-	if path == "" && variable == "off" || os.Getenv("KUBECTL_KUBERC") == "false" {
+	turnedOff := path == "" && variable == "off"
+	if turnedOff || os.Getenv("KUBECTL_KUBERC") == "false" {
 		return api.PluginPolicy{}, nil
 	}
 	named := cmp.Or(path, variable)

@@ -101,7 +101,8 @@ func (o *loginOptions) run(ctx context.Context, s streams) error {
 		switch {
 		case err == nil:
 			return json.NewEncoder(s.out).Encode(credential{t.Value.Reveal(), t.Expires}.execCredential(version))
-		case manual && needsLogin(err): // no terminal, as in an editor, ssh or a container: log in below
+		case manual && needsLogin(err):
+			// There is no terminal, as in an editor, ssh or a container. Log in below.
 		case errors.As(err, new(*login.NobodyError)):
 			return fmt.Errorf("%w: %s, then try again", err, o.howToLogIn())
 		default:

@@ -33,6 +33,7 @@ func loginContext(k *api.Config) string {
 	for _, name := range slices.Sorted(maps.Keys(k.Contexts)) {
 		switch args := loginArgs(k, name); {
 		case args == nil:
+			continue
 		case only == k.CurrentContext:
 			only = name
 		case !slices.Equal(args, loginArgs(k, only)):
@@ -47,13 +48,13 @@ func loginContext(k *api.Config) string {
 func (o *loginOptions) howToLogIn() string {
 	if k, err := o.kubeconfig.rules().Load(); err == nil {
 		for i, name := range append([]string{loginContext(k)}, slices.Sorted(maps.Keys(k.Contexts))...) {
-			switch {
-			case !o.isLoginOf(loginArgs(k, name)):
-			case i == 0:
-				return "run kuberelay login in a terminal"
-			default:
-				return "run kuberelay login --context=" + shellWord(name) + " in a terminal"
+			if !o.isLoginOf(loginArgs(k, name)) {
+				continue
 			}
+			if i == 0 {
+				return "run kuberelay login in a terminal"
+			}
+			return "run kuberelay login --context=" + shellWord(name) + " in a terminal"
 		}
 	}
 	return "run kuberelay login in a terminal, with this program's --kubeconfig and --context"

@@ -254,6 +254,7 @@ func (o *loginOptions) fromKubeconfig(s streams) error {
 			_ = fs.Set(f.Name, f.Value.String()) // the value has already been parsed once
 		}
 	})
-	o.loginFlags, o.browserAsked = configured, fs.Changed("browser")
+	o.loginFlags = configured
+	o.browserAsked = fs.Changed("browser")
 	return nil
 }

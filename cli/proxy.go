@@ -110,7 +110,8 @@ func newProxy(s streams) *cobra.Command {
 func followsKubeconfig(fs *pflag.FlagSet) bool {
 	on := func(name string) bool { return fs.Lookup(name).Value.String() == "true" }
 	fromAutostart := on("socket-activation") && fs.Changed("context")
-	return on("follow-kubeconfig") || fromAutostart && !fs.Changed("follow-kubeconfig")
+	onByDefault := fromAutostart && !fs.Changed("follow-kubeconfig")
+	return on("follow-kubeconfig") || onByDefault
 }
 
 func addServingFlags(fs *pflag.FlagSet, f *config.ProxyFlags) {

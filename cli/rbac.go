@@ -212,7 +212,8 @@ func (f *rbacFlags) render(
 			cluster.Name, lookupErr)
 	}
 	printed, notes = f.printed(cfg, cluster.Name, b.who.Users)
-	constrained := f.impersonation == "constrained" || f.impersonation == "auto" && b.who.Constrained
+	detectedConstrained := f.impersonation == "auto" && b.who.Constrained
+	constrained := f.impersonation == "constrained" || detectedConstrained
 	roles = f.roles(printed, cluster.Name, constrained)
 	direct := rbac.DirectPermissions(printed, cluster.Name)
 	var documents [][]byte

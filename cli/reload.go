@@ -72,7 +72,8 @@ func driftWarnings(s admin.Status, now time.Time) (warnings []string) {
 	remedy := ""
 	for _, p := range s.Peers {
 		if text := configdiff.FromPeer(s, p, now); text != "" {
-			warnings, remedy = append(warnings, text), diagnosis.DriftRemedy(s, p)
+			warnings = append(warnings, text)
+			remedy = diagnosis.DriftRemedy(s, p)
 		}
 	}
 	if remedy != "" {

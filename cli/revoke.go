@@ -172,6 +172,7 @@ func otherNamesNote(names string) string {
 func tokenOwnerNote(typed, revoked string) string {
 	switch {
 	case identify.CleanName(typed) == revoked:
+		return ""
 	case strings.HasPrefix(revoked, "oidc:"):
 		return "That is an ID token, so its subject is revoked, with every token.\n"
 	case strings.HasPrefix(revoked, "uid:"):

@@ -65,7 +65,9 @@ type runOptions struct {
 func newRun(s streams) *cobra.Command {
 	o := &runOptions{proxy: config.DefaultProxyFlags()}
 	o.proxy.AppendServerPath = true
-	o.proxy.LogLevel, o.proxy.LogFormat = config.LevelError, config.FormatConsole // leave the terminal to the command
+	// Leave the terminal to the command.
+	o.proxy.LogLevel = config.LevelError
+	o.proxy.LogFormat = config.FormatConsole
 	cmd := &cobra.Command{
 		Use:     "run [--read-only] [--only-namespaces=NAMES] [options] [-- COMMAND ARG...]",
 		Short:   "Run a command with failover and optional access restrictions",
@@ -79,7 +81,8 @@ func newRun(s streams) *cobra.Command {
 			if flag := misplacedFlag(cmd.Flags(), args); flag != "" {
 				fmt.Fprintf(s.err, "warning: %s stands after the command's name, so kuberelay does not apply it; if that is meant, put -- before the command\n", flag)
 			}
-			o.limits, o.shell = describeLimits(cmd.Flags()), len(args) == 0 || runfiles.IsShell(args)
+			o.limits = describeLimits(cmd.Flags())
+			o.shell = len(args) == 0 || runfiles.IsShell(args)
 			if o.proxy.AccessLog && !cmd.Flags().Changed("log-level") {
 				o.proxy.LogLevel = config.LevelInfo // the level of the access log's lines
 			}

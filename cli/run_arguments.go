@@ -123,13 +123,14 @@ func hasStrayArguments(fs *pflag.FlagSet, args []string, afterList bool) bool {
 	}
 	firstFlag := slices.IndexFunc(args[:dashes], func(word string) bool { return strings.HasPrefix(word, "-") })
 	switch {
-	case firstFlag < 0: // no flag before --; the programs listed below never run another program
-		return afterList || dashes == 1 && slices.Contains([]string{"test", "true", "false", "yes"}, args[0])
+	case firstFlag < 0: // no flag before --
+		runsNoProgram := dashes == 1 && slices.Contains([]string{"test", "true", "false", "yes"}, args[0])
+		return afterList || runsNoProgram
 	case firstFlag == 1 || afterList:
 		f := flagNamed(fs, args[firstFlag])
 		isRunFlag := f != nil || args[firstFlag] == "-n"
 		isRestriction := f != nil && slices.Contains(restrictionFlags, f.Name)
-		return afterList && isRunFlag || isRestriction
+		return isRestriction || (afterList && isRunFlag)
 	}
 	return false
 }
@@ -158,11 +159,13 @@ func isNullDevice(f *os.File) bool {
 // describeLimits returns the restriction flags that were given, in command-line syntax.
 func describeLimits(fs *pflag.FlagSet) (flags []string) {
 	for _, name := range restrictionFlags {
-		switch f := fs.Lookup(name); {
-		case f.Value.String() == f.DefValue:
-		case f.Value.Type() == "bool":
+		f := fs.Lookup(name)
+		if f.Value.String() == f.DefValue {
+			continue
+		}
+		if f.Value.Type() == "bool" {
 			flags = append(flags, "--"+name)
-		default:
+		} else {
 			flags = append(flags, "--"+name+"="+strings.Join(valuesOf(f), ","))
 		}
 	}

@@ -102,7 +102,8 @@ type searchOutput struct {
 
 func (o *searchOutput) match(m sessions.Match) error {
 	o.clearProgress()
-	h, offset := m.Session, m.Offset.Truncate(time.Second)
+	h := m.Session
+	offset := m.Offset.Truncate(time.Second)
 	at := h.Started.Add(m.Offset)
 	if o.asJSON {
 		document, _ := json.Marshal(struct { // plain data always marshals

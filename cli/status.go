@@ -154,7 +154,9 @@ func (v *viewer) show(ctx context.Context) error {
 	}
 	brief := withoutRepeats(s, shown)
 	for _, p := range diagnosis.Problems(s, v.now()) {
-		if cause, _, _ := strings.Cut(p.Cause, "\n"); p.Severity == diagnosis.Error || v.strict && p.Severity == diagnosis.Warning {
+		strictWarning := v.strict && p.Severity == diagnosis.Warning
+		if p.Severity == diagnosis.Error || strictWarning {
+			cause, _, _ := strings.Cut(p.Cause, "\n")
 			errs = append(errs, &degradedError{errors.New(brief.Replace(cause))})
 		}
 	}

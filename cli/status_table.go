@@ -170,6 +170,7 @@ func latency(ms []float64) string {
 	for _, v := range slices.Backward(ms) {
 		switch {
 		case v <= 0:
+			continue
 		case v < 10:
 			return fmt.Sprintf("%.1fms", v)
 		case v < 1000:
@@ -212,7 +213,8 @@ func advertisedRows(s admin.Status) (rows [][]any) {
 // clientRows lists the clients that have sent requests or are revoked. If all is true, it lists every client.
 func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 	var revokedRows [][]any
-	unused, called := 0, make(map[string]bool) // called: clients in which some person has sent requests
+	unused := 0
+	called := make(map[string]bool) // clients in which some person has sent requests
 	for _, c := range s.Clients {
 		if client, _, person := strings.Cut(c.Name, "/"); person && c.Requests > 0 {
 			called[client] = true
@@ -290,12 +292,11 @@ func peerRows(s admin.Status, now time.Time) (rows [][]any) {
 
 func peerRow(s admin.Status, p admin.PeerStatus, now time.Time) []any {
 	config := ""
-	switch {
-	case p.ConfigHash == "" || s.Config == nil || s.Config.Hash == "":
-	case p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0:
-		config = "same"
-	default:
+	if p.ConfigHash != "" && s.Config != nil && s.Config.Hash != "" {
 		config = "DIFFERS"
+		if p.ConfigHash == s.Config.Hash && len(p.ConfigDiffersIn) == 0 {
+			config = "same"
+		}
 	}
 	return []any{p.Name, hostState(p), age(p.LastHeard, now), p.Version, config, p.UDP}
 }

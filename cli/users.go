@@ -71,7 +71,9 @@ func listUsers(s streams, users []setup.User) error {
 		case user != "":
 			source = "impersonation"
 		case u.Stored != nil:
-			source, user, expires = "own "+u.Stored.Kind(), u.Stored.User, expiryCell(u.Stored.Expires())
+			source = "own " + u.Stored.Kind()
+			user = u.Stored.User
+			expires = expiryCell(u.Stored.Expires())
 		case u.File != "":
 			source = "own (unreadable)"
 		}

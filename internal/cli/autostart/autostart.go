@@ -102,7 +102,8 @@ func (u User) find(r Request) (k kubeconfig, p Proxy, others []Proxy, err error)
 	}
 	all, err := u.List()
 	for _, other := range all {
-		named := other.Original == p.Original || other.Context() == p.Original && k.Contexts[p.Original] == nil
+		namedByProxyContext := other.Context() == p.Original && k.Contexts[p.Original] == nil
+		named := other.Original == p.Original || namedByProxyContext
 		if named && k.has(other.Kubeconfig) {
 			p = other
 		} else {

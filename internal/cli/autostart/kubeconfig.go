@@ -121,7 +121,8 @@ func (k kubeconfig) check(p Proxy) error {
 		return fmt.Errorf("user %q needs a terminal (interactiveMode: Always), which a service does not have: set IfAvailable if %s saves its login, or start a shell with kuberelay run",
 			original.AuthInfo, user.Exec.Command)
 	}
-	context, cluster := k.Contexts[p.Context()], k.Clusters[p.Context()]
+	context := k.Contexts[p.Context()]
+	cluster = k.Clusters[p.Context()]
 	contextTaken := context != nil && originalOf(context.Extensions) != p.Original
 	clusterTaken := cluster != nil && originalOf(cluster.Extensions) != p.Original
 	if contextTaken || clusterTaken {
@@ -199,6 +200,7 @@ func (k kubeconfig) chosenNamespace(p Proxy) (namespace string, chosen bool) {
 		c := k.Contexts[name]
 		switch m := markOf(c.Extensions); {
 		case m.Original != p.Original:
+			continue
 		case name == k.CurrentContext:
 			return c.Namespace, true
 		case m.Namespace != nil && c.Namespace != *m.Namespace:

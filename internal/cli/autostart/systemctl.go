@@ -94,7 +94,9 @@ func (u User) State(ctx context.Context, p Proxy) (string, error) {
 		}
 		return value
 	}
-	switch socket, service := show(p.socket(), "ActiveState"), show(p.service(), "ActiveState"); {
+	socket := show(p.socket(), "ActiveState")
+	service := show(p.service(), "ActiveState")
+	switch {
 	case socket != "active":
 		return "not listening: run kuberelay autostart again", err
 	case service == "inactive":

@@ -25,7 +25,9 @@ func Named(ctx context.Context, name string) (*User, error) {
 		}
 		return all
 	}
-	if uid, groups := ids("-u"), ids("-G"); len(uid) == 1 && len(groups) > 0 {
+	uid := ids("-u")
+	groups := ids("-G")
+	if len(uid) == 1 && len(groups) > 0 {
 		return &User{Name: name, Home: "/", UID: uid[0], GID: groups[0], Groups: groups}, nil
 	}
 	if account, err := lookUpName(name); err == nil {

@@ -113,7 +113,8 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 		s.responsive = responding(servers)
 	}
 	f.list = nil
-	if len(s.responsive) == 0 || s.lease == nil && d.options.Fallback == "" { // refusals would say nothing about the user
+	noCredential := s.lease == nil && d.options.Fallback == "" // refusals would say nothing about the user
+	if len(s.responsive) == 0 || noCredential {
 		return blameRefusingServers(list, servers), s
 	}
 	more := d.discovery(ctx, f, s, servers)

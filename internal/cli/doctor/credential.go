@@ -185,7 +185,10 @@ func needsManualRenewal(c auth.CredentialConfig, expires time.Time) bool {
 	if c.ClientCertificate != nil {
 		path = c.ClientCertificate.CertFile
 	}
-	return path != "" && isLongLived(path, expires) || usercred.IsFile(kubeconfigOf(c))
+	if path != "" && isLongLived(path, expires) {
+		return true
+	}
+	return usercred.IsFile(kubeconfigOf(c))
 }
 
 // needsManualRenewal reports whether nothing renews the credential of the kubeconfig's user.

@@ -30,7 +30,8 @@ func (i *identities) set(credential, cluster, user string) {
 func (i *identities) shared(cfg *config.Configuration, cluster string) []Finding {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	clients, credentials := make(map[string][]string), make(map[string][]string) // by user
+	clients := make(map[string][]string)     // by user
+	credentials := make(map[string][]string) // by user
 	for n := range cfg.Clients {
 		for _, g := range cfg.Clients[n].Grants {
 			user := i.users[credentialAt{g.Credential, cluster}]

@@ -46,7 +46,9 @@ func issuerFindings(s identify.IssuerState) []Finding {
 		return f.list
 	}
 	const do = "synchronise both clocks with NTP (see timedatectl)"
-	switch ahead, by := *s.Ahead, duration.HumanDuration(s.Ahead.Abs()); {
+	ahead := *s.Ahead
+	by := duration.HumanDuration(ahead.Abs())
+	switch {
 	case ahead > oidcclient.ClockSkew:
 		f.fail("clock", do, "its clock is %s ahead of this host's: new tokens with an nbf claim are refused", by)
 	case ahead > skewWarns:

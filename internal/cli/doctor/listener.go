@@ -145,7 +145,10 @@ func clientFacingHost(l *config.Listener) string {
 		return l.Hosts[0]
 	}
 	host, _, err := net.SplitHostPort(l.Address)
-	if ip := net.ParseIP(host); err != nil || host == "systemd" || host == "unix" || ip != nil && ip.IsUnspecified() {
+	if err != nil || host == "systemd" || host == "unix" {
+		return ""
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		return ""
 	}
 	return host

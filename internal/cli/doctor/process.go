@@ -106,7 +106,10 @@ func withoutControlSocket(ctx context.Context, c admin.Config) (s admin.Status, 
 
 // checkConfigInEffect compares the file with the configuration that the process uses.
 func (d *doctor) checkConfigInEffect(f *findings, cfg *config.Configuration, s admin.Status) {
-	if s.Config == nil || s.Config.LastReload != nil && !s.Config.LastReload.OK {
+	if s.Config == nil {
+		return
+	}
+	if s.Config.LastReload != nil && !s.Config.LastReload.OK {
 		return
 	}
 	same := s.Config.Hash == cfg.Hash()

@@ -30,7 +30,8 @@ func (o *credentialSet) checkPermissions(
 		where := u.Cluster
 		do := o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
 		if refusing, accepting := r.disagreeing(ctx, r.lease); refusing != nil && accepting != nil {
-			where, do = where+", at "+refusing.id, compareWith(accepting)
+			where += ", at " + refusing.id
+			do = compareWith(accepting)
 		}
 		f.fail("identity", do, "on cluster %s: %v", where, err)
 		return
@@ -91,7 +92,8 @@ func (r reviewer) checkImpersonation(ctx context.Context, f *findings, u rbac.Ne
 	switch err := r.poster(ctx, r.lease).Try(u.Users()); {
 	case errors.Is(err, whoami.ErrIgnored):
 		f.fail("impersonation", whoami.Remedy, "on cluster %s, %v", u.Cluster, err)
-	case err == nil, len(f.list) > before: // the reviews have said what is missing
+	case err == nil, len(f.list) > before:
+		// Impersonation works, or the reviews have already reported what is missing.
 	case errors.Is(err, whoami.ErrForbidden):
 		f.fail("impersonation", applyRoles(u.Cluster)+"; if the API servers have ConstrainedImpersonation turned off, give kuberelay rbac --impersonation=legacy",
 			"cluster %s has roles that name the users, but refuses a request %v", u.Cluster, err)

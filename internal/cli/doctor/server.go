@@ -46,14 +46,16 @@ func (d *doctor) server(ctx context.Context, s *clusterState, target *server) []
 }
 
 func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target *server) {
-	dialed, host := target.id, target.url.Hostname()
+	dialed := target.id
+	host := target.url.Hostname()
 	via, err := s.endpoint.Proxy(&http.Request{URL: target.url, Header: http.Header{}})
 	if err != nil {
 		f.fail("egress-proxy", "correct proxy-url in the kubeconfig, or HTTPS_PROXY and NO_PROXY", "%v", err)
 		return
 	}
 	if via != nil {
-		dialed, host = hostPort(via), via.Hostname()
+		dialed = hostPort(via)
+		host = via.Hostname()
 		f.ok("egress-proxy", "is %s", via.Redacted())
 	}
 	if target.address != "" {
@@ -183,8 +185,10 @@ func (d *doctor) connect(ctx context.Context, f *findings, address string) bool 
 }
 
 func timedOut(err error) bool {
-	timeout, ok := errors.AsType[net.Error](err)
-	return ok && timeout.Timeout() || errors.Is(err, context.DeadlineExceeded)
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
+		return true
+	}
+	return errors.Is(err, context.DeadlineExceeded)
 }
 
 // reportRequestError explains a request that failed although a TCP connection could be opened.

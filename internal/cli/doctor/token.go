@@ -71,7 +71,8 @@ func refused(f *findings, check string, err error) {
 	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {
 		switch cause := r.Err.Error(); {
 		case r.Reason == identify.ReasonIssuerUnavailable:
-			what, do = cause, diagnosis.IssuerRemedy(oidcclient.Cause(r.Err), cause)
+			what = cause
+			do = diagnosis.IssuerRemedy(oidcclient.Cause(r.Err), cause)
 		case identify.IsEvidence(cause): // the cause begins with the token's identity
 			what = strings.TrimSuffix(cause, "; "+do)
 		}
@@ -103,7 +104,8 @@ func granted(f *findings, g *config.Grant, clients *identify.Directory, who *ide
 			refused(f, "grant", err)
 			return
 		}
-		user, groups = as.User(), as.Groups()
+		user = as.User()
+		groups = as.Groups()
 		if g.Impersonate.GroupsFrom != nil && len(brought) == 0 {
 			f.warn("groups", "if the person has groups, correct groupsFrom.claim, or have the issuer add it to ID tokens, not only to its userinfo endpoint (in oidc-provider: conformIdTokenClaims: false)",
 				"the token has no groups in the claim %s", claim)

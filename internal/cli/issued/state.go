@@ -157,7 +157,13 @@ func clientsByCommonName(cfg *config.Configuration) map[string]*config.Client {
 	for i := range cfg.Clients {
 		c := &cfg.Clients[i]
 		for _, m := range c.Match {
-			if name := CommonName(m); name != "" && (all[name] == nil || all[name].People != nil && c.People == nil) {
+			name := CommonName(m)
+			if name == "" {
+				continue
+			}
+			earlier := all[name]
+			moreSpecific := earlier != nil && earlier.People != nil && c.People == nil
+			if earlier == nil || moreSpecific {
 				all[name] = c
 			}
 		}

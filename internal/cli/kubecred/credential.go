@@ -74,7 +74,10 @@ func (c *Credential) Equal(other *Credential) bool {
 
 // SameUser reports whether both are known to authenticate as one user.
 func (c *Credential) SameUser(other *Credential) bool {
-	return c.Equal(other) || c.User == other.User && c.User != unknownUser
+	if c.Equal(other) {
+		return true
+	}
+	return c.User == other.User && c.User != unknownUser
 }
 
 // String describes the credential, as in: a token of the user "ann", with no known expiry.

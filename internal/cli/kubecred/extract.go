@@ -106,7 +106,8 @@ func readerOfNamedFiles(kubeconfig string) readFunc {
 	read := readFile
 	why := borrowed(kubeconfig)
 	if owner := controllerOf(kubeconfig); owner != nil {
-		read, why = readAs(owner), fileperm.ControlledBy(kubeconfig, owner.UID)
+		read = readAs(owner)
+		why = fileperm.ControlledBy(kubeconfig, owner.UID)
 	}
 	if why == nil || errors.Is(why, fileperm.ErrInherited) {
 		return read
@@ -190,7 +191,9 @@ func checkStatic(u *api.AuthInfo) error {
 // check returns an error if no cluster would accept the credential.
 func (c *Credential) check() error {
 	_, badPair := c.keyPair()
-	switch token, expires := c.token.Reveal(), c.Expires(); {
+	token := c.token.Reveal()
+	expires := c.Expires()
+	switch {
 	case token == "" && c.certificate == "":
 		return errors.New("the context has no credential: " + alternative)
 	case token == "REDACTED":

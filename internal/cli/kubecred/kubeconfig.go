@@ -43,7 +43,9 @@ var loadError = regexp.MustCompile(`error loading config file "(.*?)": (open |re
 // print a Go type or quote a secret.
 func ExplainLoadError(err error) error {
 	for _, match := range loadError.FindAllStringSubmatch(err.Error(), -1) {
-		if path, operation := match[1], match[2]; operation == "" {
+		path := match[1]
+		operation := match[2]
+		if operation == "" {
 			return fmt.Errorf("%s is not a valid kubeconfig, because %s: correct it, or name another file with --kubeconfig",
 				path, parseProblem(err))
 		}

@@ -159,8 +159,9 @@ func (c *callback) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	v := c.current.Load()
 	otherUser, _ := r.Context().Value(otherUserKey{}).(error)
+	knownPath := r.URL.Path == callbackPath || r.URL.Path == "/"
 	switch why := c.mismatch(v, q); {
-	case r.Method != http.MethodGet || r.Host != c.host || r.URL.Path != callbackPath && r.URL.Path != "/":
+	case r.Method != http.MethodGet || r.Host != c.host || !knownPath:
 		http.NotFound(w, r)
 		return
 	case otherUser != nil:

@@ -46,13 +46,13 @@ func (l *Login) userCheck(ctx context.Context, at net.Listener) (func(net.Conn) 
 		found := accepted.RemoteAddr().String() == ours.LocalAddr().String()
 		p := of(accepted)
 		accepted.Close()
-		switch {
-		case !found: // another client connected first, and has to retry
-		case p.Known:
-			return func(c net.Conn) error { return sameUser(of(c)) }, nil
-		default:
+		if !found {
+			continue // another client connected first, and has to retry
+		}
+		if !p.Known {
 			return nil, nil
 		}
+		return func(c net.Conn) error { return sameUser(of(c)) }, nil
 	}
 }
 

@@ -124,6 +124,7 @@ func (i *issuer) poll(ctx context.Context, d *device) (tokens, error) {
 		case err == nil:
 			return got, nil
 		case f.is("authorization_pending"):
+			// The person has not finished logging in. Poll again at the same interval.
 		case f.is("slow_down"):
 			interval += slowDown
 		case f.is("expired_token"):

@@ -119,12 +119,12 @@ func (i *issuer) logIn(ctx context.Context) (entry, error) {
 		e, err := i.byDevice(ctx)
 		switch {
 		case errors.Is(err, errNoDeviceFlow):
+			fmt.Fprintf(i.Terminal, "At %s, %v.\n", i.Issuer, err)
 		case errors.Is(err, errCodeExpired), isRefusal(err):
 			return e, fmt.Errorf("%w; if the issuer does not accept logins with a code, run kuberelay login with --browser", err)
 		default:
 			return e, err
 		}
-		fmt.Fprintf(i.Terminal, "At %s, %v.\n", i.Issuer, err)
 	}
 	return i.byBrowser(ctx)
 }

@@ -54,8 +54,9 @@ func (f *failure) mentions(word string) bool {
 // clientAuthFailed reports whether the issuer could not authenticate the client. RFC 6749 §5.2 has
 // invalid_client for that, but not all issuers use it.
 func (f *failure) clientAuthFailed() bool {
-	return f.is("invalid_client") || f.is("invalid_request") && f.mentions("client") ||
-		f.is("", "unauthorized_client") && f.status == http.StatusUnauthorized
+	blamesClient := f.is("invalid_request") && f.mentions("client")
+	unauthorized := f.is("", "unauthorized_client") && f.status == http.StatusUnauthorized
+	return f.is("invalid_client") || blamesClient || unauthorized
 }
 
 // refusal is a response that cannot be used, and stays the same if the issuer is asked again.
@@ -65,7 +66,10 @@ func (r *refusal) Error() string { return r.text }
 
 // isRefusal reports whether an error is permanent, so that a retry would not help.
 func isRefusal(err error) bool {
-	return errors.As(err, new(*refusal)) || errors.As(err, new(*failure)) && !isTemporary(err)
+	if errors.As(err, new(*refusal)) {
+		return true
+	}
+	return errors.As(err, new(*failure)) && !isTemporary(err)
 }
 
 // isTemporary reports whether a call to the issuer failed in the network, or

@@ -132,7 +132,13 @@ func hasCode(err error, code int) bool {
 
 // isInconclusive reports whether a lookup has failed in a way that says nothing about its target.
 func isInconclusive(err error) bool {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return true
+	}
 	e, ok := errors.AsType[*StatusError](err)
-	return errors.Is(err, context.DeadlineExceeded) ||
-		ok && (e.code == http.StatusUnauthorized || e.code == http.StatusTooManyRequests || e.code >= http.StatusInternalServerError)
+	if !ok {
+		return false
+	}
+	return e.code == http.StatusUnauthorized || e.code == http.StatusTooManyRequests ||
+		e.code >= http.StatusInternalServerError
 }

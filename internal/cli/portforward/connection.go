@@ -51,6 +51,7 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	err = c.run()
 	switch {
 	case f.ctx.Err() != nil:
+		// Forwarding is shutting down, so there is no failure to report.
 	case err == nil:
 		clean = !c.clientGone.Load()
 	case errors.Is(err, errLost) || errors.Is(err, errBlocked):

@@ -141,7 +141,9 @@ func (f *forwarder) await(t *tracker) (*destination, error) {
 		}
 		lost := hasCode(err, http.StatusBadGateway) || hasCode(err, http.StatusServiceUnavailable) ||
 			hasCode(err, http.StatusGatewayTimeout)
-		if waits := errors.Is(err, errNoPod) || hasCode(err, http.StatusTooManyRequests) || began && lost; !waits {
+		lostWhileWaiting := began && lost
+		retryable := errors.Is(err, errNoPod) || hasCode(err, http.StatusTooManyRequests) || lostWhileWaiting
+		if !retryable {
 			return nil, err
 		}
 		if !began {

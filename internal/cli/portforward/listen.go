@@ -55,7 +55,10 @@ func listen(ctx context.Context, addresses []address, port int) (opened []*net.T
 		if tcp, ok := l.(*net.TCPListener); ok {
 			opened = append(opened, tcp)
 			chosen = int(netip.MustParseAddrPort(tcp.Addr().String()).Port())
-		} else if !a.optional || port != 0 && neterr.Of(err) == neterr.AddressInUse {
+			continue
+		}
+		portTaken := port != 0 && neterr.Of(err) == neterr.AddressInUse
+		if !a.optional || portTaken {
 			for _, l := range opened {
 				_ = l.Close()
 			}

@@ -42,8 +42,12 @@ func (o *owner) serving(p *pod) bool {
 // replicas has only been stopped.
 func (o *owner) scaledAway(name string) bool {
 	ordinal, err := strconv.Atoi(name[strings.LastIndex(name, "-")+1:])
+	if err != nil {
+		return true
+	}
 	first := o.Spec.Ordinals.Start
-	return err != nil || o.Spec.Replicas > 0 && (ordinal < first || ordinal >= first+o.Spec.Replicas)
+	outOfRange := ordinal < first || ordinal >= first+o.Spec.Replicas
+	return o.Spec.Replicas > 0 && outOfRange
 }
 
 // A destination is the pod that a target leads to.
@@ -74,14 +78,17 @@ func (a *api) lookup(ctx context.Context, t Target, last destination, waitForRea
 			if err != nil {
 				return nil, err
 			}
-			d.numbers, wanted[i] = append(d.numbers, found.Port), o.targetPort(found)
+			d.numbers = append(d.numbers, found.Port)
+			wanted[i] = o.targetPort(found)
 		}
 	}
 	p, err := a.findPod(ctx, t, &o, last, waitForReady)
 	if err != nil {
 		return nil, err
 	}
-	d.pod, d.uid, d.serving = p.Metadata.Name, p.Metadata.UID, o.serving(p)
+	d.pod = p.Metadata.Name
+	d.uid = p.Metadata.UID
+	d.serving = o.serving(p)
 	if p.terminating() {
 		d.remark = ", which is terminating"
 	} else if !p.ready() {

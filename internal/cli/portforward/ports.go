@@ -69,11 +69,13 @@ func numberOf(want port, declared []declaredPort, kind, name string) (int, error
 // none. A number that is declared for UDP but not for TCP is an error.
 func declaration(number int, declared []declaredPort) (found declaredPort, err error) {
 	for _, d := range declared {
-		switch {
-		case d.number() != number:
-		case d.Protocol == "TCP" || d.Protocol == "":
+		if d.number() != number {
+			continue
+		}
+		switch d.Protocol {
+		case "TCP", "":
 			return d, nil
-		case d.Protocol == "UDP":
+		case "UDP":
 			err = fmt.Errorf("UDP protocol is not supported for %d", number)
 		default:
 			found = d

@@ -75,7 +75,9 @@ func (s *session) await(
 ) (*spdystream.Stream, error) {
 	var stream *spdystream.Stream
 	err := guard.ErrPanicked
-	abandoned, overdue := true, false // the goroutine reads them once returned is closed
+	// The goroutine reads abandoned and overdue once returned is closed.
+	abandoned := true
+	overdue := false
 	done := make(chan struct{})
 	returned := make(chan struct{})
 	defer close(returned)

@@ -48,7 +48,9 @@ type lookupCall struct {
 
 func (t *tracker) destination(ctx context.Context) (*destination, error) {
 	t.mu.Lock()
-	last, age, usable := t.last, time.Since(t.checked), t.usable
+	last := t.last
+	age := time.Since(t.checked)
+	usable := t.usable
 	if age < freshFor {
 		t.mu.Unlock()
 		return last, nil

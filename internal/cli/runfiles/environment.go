@@ -81,7 +81,8 @@ func (d *Directory) Environment(inherited []string, system string, l Limits) *En
 	}
 	for _, entry := range inherited {
 		if name, value, ok := strings.Cut(entry, "="); ok && name != "" {
-			e.values[e.canonical(name)], e.spellings[e.canonical(name)] = value, name
+			e.values[e.canonical(name)] = value
+			e.spellings[e.canonical(name)] = name
 		} else {
 			e.others = append(e.others, entry)
 		}

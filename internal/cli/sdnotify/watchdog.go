@@ -51,7 +51,8 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 			sent = m.sendStatus(w, sent)
 			status = time.After(statusInterval)
 			if w.Awake != nil {
-				status, awake = nil, w.Awake()
+				status = nil
+				awake = w.Awake()
 			}
 		case <-awake:
 			status = time.After(statusInterval)

@@ -92,10 +92,12 @@ func ExportBinary(out io.Writer, c *Cast, stream string) error {
 		}
 		written += len(data)
 	}
+	impliesStdin := stream == "" && slices.Contains(c.notes, "stdin is binary")
+	wantsStdin := stream == "stdin" || impliesStdin
 	switch {
 	case c.err != nil:
 		return c.err
-	case written == 0 && !c.input && (stream == "stdin" || stream == "" && slices.Contains(c.notes, "stdin is binary")):
+	case written == 0 && !c.input && wantsStdin:
 		return errors.New("the input, such as an upload of kubectl cp, was not kept: recording.input was false when the session began")
 	case written == 0 && stream == "":
 		return errors.New("the recording has no binary stream: use --format=text")

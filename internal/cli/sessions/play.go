@@ -83,7 +83,8 @@ func (p Player) Play(ctx context.Context, out io.Writer, c *Cast) error {
 
 // tooSmall returns the note about a size that does not fit the terminal; "" if it does.
 func (p Player) tooSmall(s size) string {
-	if p.Width == 0 || s.width <= p.Width && s.height <= p.Height {
+	fits := s.width <= p.Width && s.height <= p.Height
+	if p.Width == 0 || fits {
 		return ""
 	}
 	return fmt.Sprintf("the recording has up to %dx%d characters, and this terminal %dx%d: enlarge it to see what the client saw",

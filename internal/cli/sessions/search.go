@@ -174,8 +174,10 @@ func (s *searching) search(entry *recording.BundleEntry) {
 	if !opened { // the index has the beginning of the command
 		s.match(InCommand, 0, []byte(visible(strings.Join(s.session.Command, " "))))
 	}
+	if s.failed != nil {
+		return
+	}
 	switch {
-	case s.failed != nil:
 	case err != nil && !opened:
 		s.problem(s.session.ID, "not searched: "+err.Error())
 	case err != nil:

@@ -97,6 +97,7 @@ func (t *inputLines) add(text string, at time.Duration) {
 	for _, r := range text {
 		switch {
 		case r == '\n' && t.last == '\r':
+			// The CR of this CRLF has already ended the line.
 		case r == '\n' || r == '\r':
 			t.end(false)
 		case r < ' ' || r == 0x7f:

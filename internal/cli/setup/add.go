@@ -81,7 +81,8 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err := errors.Join(b.addCertificates(cfg, a, r.Host), b.addFiles(cfg, a)); err != nil {
 		return r, err
 	}
-	r.Warnings, r.Proxies = b.warnings(), EgressProxies(cfg)
+	r.Warnings = b.warnings()
+	r.Proxies = EgressProxies(cfg)
 	if o.Address == "" && o.earlierAddress(cfg.Host) != "" {
 		if now, err := resolveHost(ctx, o.Name, "", false); err == nil && now.Address != r.Host.Address {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s keeps the address %s, although its name now leads to %s: if the host has moved, add --address=%[3]s",
@@ -168,8 +169,10 @@ func (o *AddOptions) otherPeers(own, added *config.Host) ([]config.HostPeer, err
 	var others []config.HostPeer
 	taken := o.Known[added.Node()] || o.Known[added.Name]
 	for _, p := range own.Peers {
+		if o.removed(p) {
+			continue
+		}
 		switch {
-		case o.removed(p):
 		case p.Name == added.Name:
 			taken = true
 		case p.Address == added.Address:
@@ -225,7 +228,10 @@ func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authori
 			if err != nil {
 				return fmt.Errorf("%s: %w", c.certFile, err)
 			}
-			ours = a.Issued(chain[0]) || !c.relay && authority.SelfSigned(chain[0])
+			ours = a.Issued(chain[0])
+			if !ours && !c.relay {
+				ours = authority.SelfSigned(chain[0])
+			}
 		}
 		if !ours {
 			b.Needs = append(b.Needs, slices.Compact([]string{c.certFile, c.keyFile})...)

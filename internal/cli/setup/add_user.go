@@ -68,9 +68,12 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	}
 	defer e.unlock()
 	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name), disk: disk{owner: secretsOwner(e.old)}}
-	a.Config, a.Name, a.Client = e.path, o.Name, clientName(o.Name)
+	a.Config = e.path
+	a.Name = o.Name
+	a.Client = clientName(o.Name)
 	if a.client >= 0 {
-		a.Name, a.Client = unixUserOf(&e.old.Clients[a.client]), e.old.Clients[a.client].Name
+		a.Name = unixUserOf(&e.old.Clients[a.client])
+		a.Client = e.old.Clients[a.client].Name
 	}
 	if path := filepath.Join(e.dir, clientKubeconfig); fileExists(path) {
 		a.ClientKubeconfig = path
@@ -154,7 +157,8 @@ func (a *addition) editGrant() error {
 	case i < 0:
 		return a.addGrant()
 	}
-	a.Grant, a.File = grants[i], storedFile(a.old, grants[i].Credential)
+	a.Grant = grants[i]
+	a.File = storedFile(a.old, grants[i].Credential)
 	switch {
 	case a.File == "":
 		return fmt.Errorf("%s is already a user of the cluster %s, without a stored credential: "+

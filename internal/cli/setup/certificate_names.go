@@ -65,11 +65,12 @@ func (r *renewal) withCurrentNames(c certificate, old *x509.Certificate) *x509.C
 		}
 	}
 	for _, name := range names {
-		switch ip := net.ParseIP(name); {
-		case name == "", next.VerifyHostname(name) == nil:
-		case ip != nil:
+		if name == "" || next.VerifyHostname(name) == nil {
+			continue
+		}
+		if ip := net.ParseIP(name); ip != nil {
 			next.IPAddresses = append(slices.Clip(next.IPAddresses), ip)
-		default:
+		} else {
 			next.DNSNames = append(slices.Clip(next.DNSNames), name)
 		}
 	}

@@ -52,7 +52,8 @@ func (n node) fixEmptyLists() {
 	for i, child := range n.Content {
 		if n.Kind == yaml.MappingNode && i%2 == 1 && child.Kind == yaml.SequenceNode && len(child.Content) == 0 {
 			key := n.Content[i-1]
-			key.LineComment, child.LineComment = "", key.LineComment+child.LineComment
+			child.LineComment = key.LineComment + child.LineComment
+			key.LineComment = ""
 		}
 		node{child}.fixEmptyLists()
 	}
@@ -110,7 +111,8 @@ func (n node) list(key string) node {
 		list.Tag = ""
 		list.Value = ""
 		list.Style = 0
-		name.LineComment, list.LineComment = name.LineComment+list.LineComment, ""
+		name.LineComment += list.LineComment
+		list.LineComment = ""
 	}
 	return list
 }

@@ -42,7 +42,8 @@ type conversion struct {
 // Host and Address. Existing certificates and listeners stay, so every kubeconfig keeps working.
 func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	g := &conversion{paths: o.paths(), disk: &disk{owner: o.Layout.Owner}}
-	g.Config, g.Backup = g.paths.Config, g.paths.Config+".before"
+	g.Config = g.paths.Config
+	g.Backup = g.paths.Config + ".before"
 	e, err := editConfig(ctx, g.Config)
 	if err != nil {
 		return r, err

@@ -58,17 +58,19 @@ func impersonated(cfg *config.Configuration, cluster string) (users, groups []st
 	}
 	for i := range cfg.Clients {
 		for _, g := range cfg.Clients[i].Grants {
-			switch as := g.Impersonate; {
-			case g.Cluster != cluster:
-			case !strings.Contains(as.User, header.PersonMark):
+			if g.Cluster != cluster {
+				continue
+			}
+			as := g.Impersonate
+			if !strings.Contains(as.User, header.PersonMark) {
 				add(&users, as.User)
-			default:
-				for _, group := range as.Groups {
-					add(&groups, group)
-				}
-				for j := 0; as.GroupsFrom != nil && j < len(as.GroupsFrom.Allow); j++ {
-					add(&groups, as.GroupsFrom.Prefix+as.GroupsFrom.Allow[j])
-				}
+				continue
+			}
+			for _, group := range as.Groups {
+				add(&groups, group)
+			}
+			for j := 0; as.GroupsFrom != nil && j < len(as.GroupsFrom.Allow); j++ {
+				add(&groups, as.GroupsFrom.Prefix+as.GroupsFrom.Allow[j])
 			}
 		}
 	}

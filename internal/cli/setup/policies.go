@@ -29,7 +29,8 @@ func PolicyNames(cfg *config.Configuration) []string {
 // builtInPolicy returns a policy of the template.
 func builtInPolicy(name string) (_ node, ok bool) {
 	text, err := render("policy", name)
-	if err != nil || name != readOnly && name != everything {
+	isBuiltIn := name == readOnly || name == everything
+	if err != nil || !isBuiltIn {
 		return node{}, false
 	}
 	return literal(string(text)).item(0), true

@@ -91,7 +91,9 @@ func checkRemovable(cfg *config.Configuration, name, file string) error {
 func withoutCluster(file *document, cfg *config.Configuration, name string) ([]byte, error) {
 	file.root.field("clusters").removeItems(func(i int) bool { return cfg.Clusters[i].Name == name })
 	file.root.field("listeners").removeItems(func(i int) bool { return cfg.Listeners[i].Cluster == name })
-	here, elsewhere := map[string]bool{name: true}, map[string]bool{} // where each credential is used
+	// here and elsewhere record where each credential is used.
+	here := map[string]bool{name: true}
+	elsewhere := map[string]bool{}
 	note := func(credential, cluster string) {
 		if cluster == name {
 			here[credential] = true

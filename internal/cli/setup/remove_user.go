@@ -41,7 +41,9 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 		return r, fmt.Errorf("there is no user %q: kuberelay users list shows the users; "+
 			"to remove another kind of client, edit %s", name, e.path)
 	}
-	r.Config, r.Client, r.Grants = e.path, e.old.Clients[client].Name, grantsOf(e.old, &e.old.Clients[client])
+	r.Config = e.path
+	r.Client = e.old.Clients[client].Name
+	r.Grants = grantsOf(e.old, &e.old.Clients[client])
 	r.CommonNames = []string{r.Grants[0].Name}
 	for _, m := range e.old.Clients[client].Match {
 		if name := issued.CommonName(m); name != "" {

@@ -51,14 +51,17 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 	for _, f := range b.Files {
 		path := filepath.Join(r.dir, f.Name)
 		f, left := bundled[path]
+		if !left {
+			continue
+		}
 		current, _ := os.ReadFile(path) // a file that cannot be read is reported when it is replaced
 		switch {
-		case !left:
 		case !fileExists(path):
 			r.put(f)
 			r.created = append(r.created, replacement{path, f.Content})
 			r.Changes = append(r.Changes, path+" is new")
 		case bytes.Equal(current, f.Content):
+			// The file is up to date.
 		case slices.Contains(tokenFiles(r.cfg), path):
 			r.addToken(path, string(f.Content), false)
 		case r.WithConfig, usercred.IsFile(path):
@@ -126,8 +129,10 @@ func (r *renewal) takeCertificates(bundled map[string]bundleFile, trusted []*x50
 		current, _ := os.ReadFile(c.certFile) // a damaged file is replaced
 		next := leafOf(chain.Content)
 		old := leafOf(current)
+		inBundle := chain.Content != nil && key.Content != nil
+		fromOtherCA := old.Raw != nil && !issuedBy(old, trusted)
 		switch {
-		case chain.Content == nil || key.Content == nil || old.Raw != nil && !issuedBy(old, trusted):
+		case !inBundle || fromOtherCA:
 			r.warn(externalCAWarning, c.certFile, describeExpiry(old.NotAfter))
 		case !r.NewAuthority && (next.Equal(old) || next.NotBefore.Before(old.NotBefore)): // --new-authority may be repeated
 			installed = fmt.Errorf("the bundle is not newer than %s: write a new one with kuberelay hosts add --replace %s",

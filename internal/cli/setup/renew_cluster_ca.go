@@ -76,7 +76,11 @@ func (r *renewal) withCurrentCAs(
 		return stored
 	}
 	unrelated := !sharesCA(stored, given) && !hasAddress(c, kubecred.BaseURL(given.Server))
-	if len(next) == 0 || unrelated && r.verifiesServers(ctx, stored) { // given is a gateway
+	givenIsGateway := len(next) == 0
+	if !givenIsGateway && unrelated {
+		givenIsGateway = r.verifiesServers(ctx, stored)
+	}
+	if givenIsGateway {
 		next = old
 	}
 	if slices.ContainsFunc(published, next.has) {
@@ -120,7 +124,8 @@ func (r *renewal) verifiesServers(ctx context.Context, server *api.Cluster) bool
 	slices.Sort(addresses)
 	return !slices.ContainsFunc(slices.Compact(addresses), func(address string) bool {
 		other := *server
-		other.Server, other.TLSServerName = "https://"+address, cmp.Or(server.TLSServerName, u.Hostname())
+		other.Server = "https://" + address
+		other.TLSServerName = cmp.Or(server.TLSServerName, u.Hostname())
 		_, err := statusWith(ctx, &other, "")
 		if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
 			other.TLSServerName = ""

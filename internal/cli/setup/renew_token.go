@@ -95,7 +95,8 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		}
 		written, same := r.clusterOfToken(c, path)
 		if !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount {
-			issued, c.replaces = true, old.accountUID()
+			issued = true
+			c.replaces = old.accountUID()
 			r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt "+
 				"cluster, apply those of kuberelay rbac --cluster=%s", written.Name)
 		}

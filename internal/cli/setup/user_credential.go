@@ -26,8 +26,10 @@ func (a *addition) store(ctx context.Context) error {
 		return fmt.Errorf("--credential-from=%s: %w", a.options.CredentialFrom, err)
 	}
 	for _, other := range Users(a.old) {
+		if other.Cluster != a.Cluster || other.Stored == nil {
+			continue
+		}
 		switch {
-		case other.Cluster != a.Cluster || other.Stored == nil:
 		case other.File != a.File && other.Stored.SameUser(a.Stored):
 			a.warn("the credential of %s is of the same user, so the cluster cannot tell the two apart", other.Name)
 		case other.File == a.File && other.Stored.User != a.Stored.User:
@@ -90,7 +92,10 @@ func deleteUserCredentials(file string, old *config.Configuration, needed []stri
 			text, _ := os.ReadFile(filepath.Join(dir, sibling)) // an unreadable file refers to nothing
 			return sibling != filepath.Base(file) && bytes.Contains(text, []byte(name))
 		}
-		if slices.ContainsFunc(needed, same) || !slices.ContainsFunc(named, same) && slices.ContainsFunc(siblings, mentions) {
+		if slices.ContainsFunc(needed, same) {
+			continue
+		}
+		if !slices.ContainsFunc(named, same) && slices.ContainsFunc(siblings, mentions) {
 			continue
 		}
 		_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy

@@ -24,7 +24,8 @@ func Resolve(ctx context.Context, c *config.Configuration) *config.Configuration
 	if !slices.ContainsFunc(c.Listeners, IsNamed) {
 		return c
 	}
-	resolved, running := *c, runningListeners(ctx, c.Admin.ControlSocket)
+	resolved := *c
+	running := runningListeners(ctx, c.Admin.ControlSocket)
 	resolved.Listeners = slices.Clone(c.Listeners)
 	for i := range resolved.Listeners {
 		l := &resolved.Listeners[i]

@@ -25,7 +25,8 @@ func listAnnotations(w io.Writer, root string) error {
 			case *ast.ValueSpec:
 				if name := n.Names[0].Name; strings.HasPrefix(strings.ToLower(name), "annotation") && len(n.Values) == 1 {
 					key := stringOf(n.Values[0])
-					keys, described[key] = append(keys, key), strings.TrimSpace(n.Comment.Text())
+					keys = append(keys, key)
+					described[key] = strings.TrimSpace(n.Comment.Text())
 				}
 			case *ast.CompositeLit:
 				if key := fieldOf(n, "Key"); strings.HasPrefix(key, "kuberelay/") {

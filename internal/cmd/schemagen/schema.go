@@ -193,7 +193,8 @@ func (g *generator) value(v reflect.Value) (*schema, error) {
 		values, err := g.value(defaulted(t.Elem()))
 		return &schema{Type: "object", AdditionalProperties: values}, err
 	case reflect.String:
-		s.Type, s.Enum = "string", enums[t.String()]
+		s.Type = "string"
+		s.Enum = enums[t.String()]
 	case reflect.Bool:
 		s.Type = "boolean"
 	case reflect.Float64:

@@ -19,10 +19,11 @@ var notProduct = []string{"bin", "dist", "hack", "test", "internal/cmd", "intern
 func filesWith(root, text string) (files []*ast.File, err error) {
 	source := os.DirFS(root)
 	err = fs.WalkDir(source, ".", func(path string, entry fs.DirEntry, err error) error {
+		hidden := path != "." && strings.HasPrefix(path, ".")
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && (slices.Contains(notProduct, path) || path != "." && path[0] == '.'):
+		case entry.IsDir() && (slices.Contains(notProduct, path) || hidden):
 			return fs.SkipDir
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil

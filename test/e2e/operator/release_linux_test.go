@@ -10,7 +10,7 @@ import (
 
 // v0.3.0 is the first release that has kuberelay join.
 func TestWhatAnEarlierReleaseWroteStillWorks(t *testing.T) {
-	for _, version := range []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0"} {
+	for _, version := range []string{"v0.3.0", "v0.6.0", "v0.7.0", "v0.8.0", "v0.9.0"} {
 		t.Run(version, func(t *testing.T) { upgradeFrom(t, version) })
 	}
 }
@@ -70,7 +70,7 @@ func upgradeFrom(t *testing.T, version string) {
 	allow("alice", true)
 	allow("bob", false)
 
-	// The release has sent only a hash of bob's name. The upgraded host adds the name, which hosts of both
+	// Up to v0.8.0, a release sends only a hash of bob's name. The upgraded host adds the name, which hosts of both
 	// releases need once they have neither his client nor their state.
 	for _, h := range hosts {
 		h.run(`sed -i 's/"bob"/"robert"/g; s/uid: 61242/uid: 61243/' $DIR/config.yaml; kuberelay reload $CONFIG`)

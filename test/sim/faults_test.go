@@ -180,7 +180,7 @@ var mutants = []mutant{
 	},
 	{
 		"requests overflow from a busy server to one that lags",
-		"balancer/policy.go", "\t\treturn bound\n", "\t\tif planted(@) && bound.inFlight.Load() > 0 {\n\t\t\treturn p.lessLoaded(c, false, now)\n\t\t}\n\t\treturn bound\n",
+		"balancer/sticky.go", "\treturn to\n", "\tif planted(@) && to.inFlight.Load() > 0 {\n\t\treturn p.lessLoaded(c, false, now)\n\t}\n\treturn to\n",
 		"one client, one view",
 	},
 	{

@@ -180,8 +180,7 @@ func (b *breaker) probe(ok bool) {
 	b.notify()
 }
 
-// reset closes the breaker of a member that has recovered from being down, because its earlier
-// failures no longer matter.
+// reset closes the breaker of a member that has recovered, because its earlier failures no longer matter.
 func (b *breaker) reset() {
 	b.mu.Lock()
 	if b.state() != BreakerClosed {

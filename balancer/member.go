@@ -35,9 +35,8 @@ type member struct {
 	inFlight atomic.Int64
 	streams  atomic.Int64
 
-	// These times use the pool's clock.
-	readySince   atomic.Int64 // when it entered the best tier, or notReady
-	avoidedUntil atomic.Int64 // see [Pool.Rebind]
+	readySince atomic.Int64 // when it entered the best tier by the pool's clock, or notReady
+	avoidance  avoidance
 
 	pauseMu      sync.Mutex               // guards the deadlines below, which use the pool's clock
 	pausedUntil  time.Duration            // see [Pool.Pause]

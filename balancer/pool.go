@@ -251,6 +251,13 @@ func (p *Pool[T]) OpenBreaker(id, cause string) {
 	}
 }
 
+// CloseBreaker closes the breaker of a member that the caller has found to work, even if it is not half-open yet.
+func (p *Pool[T]) CloseBreaker(id string) {
+	if e := find(p.current.Load().entries, id); e != nil {
+		e.breaker.reset()
+	}
+}
+
 // BreakerCause returns why a member's breaker last opened, or "" if it never has.
 func (p *Pool[T]) BreakerCause(id string) string {
 	if e := find(p.current.Load().entries, id); e != nil {

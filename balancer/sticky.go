@@ -20,9 +20,6 @@ const (
 	stayAfterMove  = time.Minute
 	// readyBeforeMoves is how long a member must have been in the best tier before clients move to it.
 	readyBeforeMoves = 30 * time.Second
-	// avoidAfterRebind is for how long no client moves to a member that one has left after errors. A member
-	// that fails one kind of request loses clients, and so would always have the fewest.
-	avoidAfterRebind = 10 * time.Minute
 
 	// congestionMargin keeps small numbers of requests from counting as congestion: see [uncongested].
 	congestionMargin = 4
@@ -94,7 +91,7 @@ func exceeds(clients, others int, weight float64) bool {
 // place chooses a member for an identity that is not bound to a candidate.
 func (p *Pool[T]) place(c []*entry[T], r *Request, identity uint64, now time.Duration) *entry[T] {
 	var buf [8]*entry[T]
-	open := preferred(c)
+	open := preferred(p.withoutDelayedFailBack(c, r, identity, now))
 	if !r.Passthrough {
 		open = uncongested(buf[:0], open, now)
 	}
@@ -154,9 +151,6 @@ func uncongested[T any](buf, c []*entry[T], now time.Duration) []*entry[T] {
 	return buf
 }
 
-// avoided reports whether a client has recently left the member after errors: see avoidAfterRebind.
-func (m *member) avoided(now time.Duration) bool { return now < time.Duration(m.avoidedUntil.Load()) }
-
 // Rebind moves the sticky binding of a [Request.Key] from a member that has failed its requests to another.
 // It returns false, and changes nothing, unless the key is bound to from. For the next 10 minutes, no client
 // moves to from to even out the load.
@@ -173,36 +167,10 @@ func (p *Pool[T]) Rebind(key, from, to string) bool {
 	if failing == nil || working == nil || old.member != failing.tag {
 		return false
 	}
-	failing.avoidedUntil.Store(int64(now + avoidAfterRebind))
+	failing.avoidance.add(rebound, now)
 	next := b.staying(old, stayAfterMove)
 	next.member = working.tag
 	return b.put(identity, old, next)
-}
-
-// preferred returns the preferred candidates, or all if there are none.
-func preferred[T any](c []*entry[T]) (matches []*entry[T]) {
-	for _, e := range c {
-		if e.preferred {
-			matches = append(matches, e)
-		}
-	}
-	if matches == nil {
-		return c
-	}
-	return matches
-}
-
-// ReturnToPreferred drops the sticky bindings to members that are not preferred. It does nothing if no
-// member is preferred.
-func (p *Pool[T]) ReturnToPreferred() {
-	all := p.current.Load().entries
-	keep := preferred(all)
-	for _, e := range all {
-		if !slices.Contains(keep, e) {
-			// A new tag invalidates all bindings to the member.
-			p.updateEntry(e.id, func(e *entry[T], _ []*entry[T]) { e.tag = max(e.tag+1, 1) })
-		}
-	}
 }
 
 // chooseByHash chooses by rendezvous hashing (Thaler and Ravishankar, 1998), for an identity that does

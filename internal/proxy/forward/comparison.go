@@ -246,34 +246,5 @@ func (x *exchange) noteResult(succeeded, refused bool) {
 	if s.compared {
 		r.First = s.first.ID()
 	}
-	do := x.Cluster.comparisons.End(x.steeringRequest(), r)
-	if do.Move {
-		x.move(r.First, r.Upstream, do.Err)
-	}
-	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not open a breaker.
-	if do.Rescued && x.isRead() && x.isBuiltin() && !x.Target.ReachesBeyond() {
-		x.countRescue(do.Err)
-	}
-}
-
-// countRescue reports a rescued read to the breaker of the server that has failed it.
-func (x *exchange) countRescue(e steering.ServerError) {
-	pool := x.Cluster.Pool
-	first := x.retry.first
-	if !x.retry.counted {
-		failed := pool.Again(first, x.Kind)
-		failed.Report(balancer.Failure)
-		failed.Done()
-	}
-	if state, _ := pool.Breaker(first.ID()); state == balancer.BreakerOpen {
-		x.Cluster.comparisons.BreakerOpened(x.steeringRequest(), first.ID(), e)
-	}
-}
-
-// move binds the client to another upstream, and reports that. It does nothing if the client has already left.
-func (r *Request) move(from, to string, e steering.ServerError) {
-	moved := !r.sticky() || r.Cluster.Pool.Rebind(r.Account.Key, from, to)
-	if f := r.Cluster.comparisonHooks.Moved; moved && f != nil {
-		f(Move{r.Account.name(), from, to, r.steeringRequest().Kind.String(), e.Code, e.Message})
-	}
+	x.applyActions(r, x.Cluster.comparisons.End(x.steeringRequest(), r))
 }

@@ -97,8 +97,9 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 // moveWithCredential moves the client from a server that refuses its credential.
 func (r *Request) moveWithCredential(from, to string) {
 	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.AllowMove(r.Account.Key) {
-		r.move(from, to, steering.ServerError{
+		refusal := steering.ServerError{
 			Code: http.StatusUnauthorized, Message: "the server refuses a credential that another accepts",
-		})
+		}
+		r.move(steering.Failure{Upstream: from, Err: refusal}, to)
 	}
 }

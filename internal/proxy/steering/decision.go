@@ -39,7 +39,8 @@ type Failure struct {
 	Err      ServerError
 	Object   string // the path of a write whose own content may be the cause
 
-	at time.Time
+	at      time.Time
+	rescues int // in a row within the scope, whatever has happened in others
 	// An error that was not rescued steers its kind for retryAfter. So that a client with few requests does not
 	// fail each time, it also steers the next one of its kind, and the next one in its scope, however late.
 	steers, steersNext, steersNextInScope bool
@@ -51,8 +52,14 @@ func (f *Failure) setSteering(on bool) {
 	f.steersNextInScope = on
 }
 
+// MayBeClientsOwn reports whether the content of the client's write may have caused the error.
+func (f *Failure) MayBeClientsOwn() bool { return f.Object != "" }
+
 // refutedBy reports whether another server's success for a path shows that the request was not the cause.
 func (f *Failure) refutedBy(path string) bool { return f.Object == "" || f.Object == path }
+
+// awaitsScope reports whether only a request in its own scope can show that the failure is over.
+func (f *Failure) awaitsScope() bool { return f.steersNextInScope || f.rescues > 0 }
 
 // steersIn reports whether the failure steers a request in a scope.
 func (f *Failure) steersIn(s Scope, now time.Time) bool {
@@ -95,9 +102,11 @@ func (h *history) add(f Failure, others []string) {
 	if h.paused(f.Scope) {
 		return
 	}
-	h.failures = slices.DeleteFunc(h.failures, func(old Failure) bool {
-		return old.Upstream == f.Upstream && old.Scope == f.Scope
-	})
+	previous := slices.IndexFunc(h.failures, func(old Failure) bool { return old.Upstream == f.Upstream && old.Scope == f.Scope })
+	if previous >= 0 {
+		f.rescues = h.failures[previous].rescues
+		h.failures = slices.Delete(h.failures, previous, previous+1)
+	}
 	h.failures = append(h.failures[max(0, len(h.failures)+1-maxFailures):], f)
 	v := h.verdicts[f.Upstream]
 	v.trialAt = f.at.Add(max(retryAfter, v.backoff))
@@ -158,16 +167,17 @@ type Result struct {
 
 // Actions are what follows a [Result].
 type Actions struct {
-	Failure      // of [Result.First]
-	Rescued bool // count a rescue against that upstream
-	Move    bool // move the client from there to the server that has succeeded
+	Failure       // of [Result.First]
+	Rescued  bool // count a rescue against that upstream
+	Move     bool // move the client from there to the server that has succeeded
+	ManyLeft bool // enough clients have left that upstream for this reason to mark it
 }
 
 // end applies a request's result. mayMove is false if the client has just moved.
 func (h *history) end(s Scope, r Result, mayMove bool, now time.Time) (do Actions) {
-	if r.Succeeded { // another scope may still fail there, so a failure that was never compared stays
+	if r.Succeeded {
 		delete(h.verdicts, r.Upstream)
-		h.forget(func(f Failure) bool { return f.Upstream == r.Upstream && (f.Scope == s || !f.steersNextInScope) })
+		h.forget(func(f Failure) bool { return f.Upstream == r.Upstream && (f.Scope == s || !f.awaitsScope()) })
 	}
 	for i := range h.failures {
 		f := &h.failures[i]
@@ -183,10 +193,11 @@ func (h *history) end(s Scope, r Result, mayMove bool, now time.Time) (do Action
 			f.setSteering(true)
 		}
 		if r.Succeeded && f.Scope == s && (steered || failed) {
-			if move := h.confirm(f.Upstream, r); f.Upstream == r.First {
+			move := h.confirm(f, r)
+			if f.Upstream == r.First {
 				// Another object's success may mean nothing. One that fails everywhere would move its client each minute.
 				doubtful := !f.refutedBy(r.Path) && now.Sub(h.movedAt) < errorMemory
-				do = Actions{*f, !steered, move && mayMove && !doubtful}
+				do = Actions{Failure: *f, Rescued: !steered, Move: move && mayMove && !doubtful}
 			}
 		}
 	}
@@ -199,17 +210,18 @@ func (h *history) end(s Scope, r Result, mayMove bool, now time.Time) (do Action
 
 // confirm records that another server has served what an upstream has failed, and reports whether the client
 // should move. Other policies than sticky bind no client, so their move is only reported, and only once.
-func (h *history) confirm(upstream string, r Result) (move bool) {
-	v := h.verdicts[upstream]
-	steered := upstream == r.SteeredFrom
+func (h *history) confirm(f *Failure, r Result) (move bool) {
+	v := h.verdicts[f.Upstream]
+	steered := f.Upstream == r.SteeredFrom
 	if !steered {
+		f.rescues++
 		v.rescues++
 	}
-	if steered || v.rescues >= rescuesToConfirm {
+	if steered || max(v.rescues, f.rescues) >= rescuesToConfirm {
 		move = !r.OtherVersion && (r.Sticky || !v.confirmed)
 		v.confirmed = true
 	}
-	h.verdicts[upstream] = v
+	h.verdicts[f.Upstream] = v
 	return move
 }
 

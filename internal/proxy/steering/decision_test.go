@@ -71,26 +71,29 @@ const fourRescues = "x:a:ab x:a:ab x:a:ab x:a:ab "
 func TestDecisions(t *testing.T) {
 	const ninePaused = "1:ab:ab 2:ab:ab 3:ab:ab 4:ab:ab 5:ab:ab 6:ab:ab 7:ab:ab 8:ab:ab x:a:ab 9:ab:ab "
 	for name, c := range map[string]struct{ user, script string }{
-		"a move ends the steering":                   {"sticky write", "x:a:a x:a:b! x::a"},
-		"the next request is steered, however late":  {"sticky write", "x:a:a 9m x:a:b!"},
-		"unless the error is forgotten":              {"sticky write", "x:a:a 10m x:a:a"},
-		"other namespaces are steered for 30 s":      {"sticky write", "x:a:a y:a:b 29s z:a:b 1s z:a:a y:a:b 30s y::a y::a"},
-		"the error's own waits for its comparison":   {"sticky write", "x:a:a y::b 40s y::a x:a:b!"},
-		"a 404 keeps the steering for 30 s":          {"sticky write", "x:a:a x:404:b 29s x:404:b 1s x:404:a x:404:a"},
-		"another failure ends the steering":          {"sticky write", "x:a:a x:429:b x::a"},
-		"unless steering has already helped":         {"write", "x:a:a x:a:b! x:429:b x::b"},
-		"a client that has just moved is steered":    {"sticky write", "x:a:a x:a:b! x:a:a x:a:b 29s x:a:b 1s x::a x::a"},
-		"the fifth rescue moves, in any namespace":   {"sticky", fourRescues + "y:a:ab!"},
-		"a success ends the row":                     {"sticky", fourRescues + "x::a x:a:ab"},
-		"a read tries again every 30 s":              {"", fourRescues + "x:a:ab! 29s x:a:b 1s x:a:ab x:a:b 30s x:a:ab 30s x::a x::a"},
-		"only one request is the trial":              {"write", "x:a:a x:a:b! 30s x:404:a x::b 30s x::a"},
-		"a third server is tried":                    {"three", "x:ab:abc"},
-		"also by writes":                             {"three write", "x:ab:a x:ab:b x:ab:c!"},
-		"errors at all servers pause the namespace":  {"", "x:ab:ab 29s x:ab:a y:a:ab 1s x:ab:ab"},
-		"nothing in it is steered meanwhile":         {"write", "x:ab:a x:ab:b y:a:a x:ab:a y:a:b!"},
-		"nine of them pause the kind":                {"", ninePaused + "y:a:a 30s y:a:ab"},
-		"a server whose error is old is tried again": {"three write", "x:a:a x:ab:b 30s x:c:c x:a:a x:a:b!"},
-		"so is one that failed another namespace":    {"", fourRescues + "x:a:ab! y:b:ba"},
+		"a move ends the steering":                      {"sticky write", "x:a:a x:a:b! x::a"},
+		"the next request is steered, however late":     {"sticky write", "x:a:a 9m x:a:b!"},
+		"unless the error is forgotten":                 {"sticky write", "x:a:a 10m x:a:a"},
+		"other namespaces are steered for 30 s":         {"sticky write", "x:a:a y:a:b 29s z:a:b 1s z:a:a y:a:b 30s y::a y::a"},
+		"the error's own waits for its comparison":      {"sticky write", "x:a:a y::b 40s y::a x:a:b!"},
+		"a 404 keeps the steering for 30 s":             {"sticky write", "x:a:a x:404:b 29s x:404:b 1s x:404:a x:404:a"},
+		"another failure ends the steering":             {"sticky write", "x:a:a x:429:b x::a"},
+		"unless steering has already helped":            {"write", "x:a:a x:a:b! x:429:b x::b"},
+		"a client that has just moved is steered":       {"sticky write", "x:a:a x:a:b! x:a:a x:a:b 29s x:a:b 1s x::a x::a"},
+		"the fifth rescue moves, in any namespace":      {"sticky", fourRescues + "y:a:ab!"},
+		"a row outlasts another namespace's success":    {"sticky", "x:a:ab y::a x:a:ab y::a x:a:ab y::a x:a:ab y::a x:a:ab!"},
+		"scattered errors are no row":                   {"sticky", "1:a:ab y::a 2:a:ab y::a 3:a:ab y::a 4:a:ab y::a 5:a:ab"},
+		"a later success in the namespace ends its row": {"sticky", fourRescues + "y::a x::a x:a:ab"},
+		"a success ends the row":                        {"sticky", fourRescues + "x::a x:a:ab"},
+		"a read tries again every 30 s":                 {"", fourRescues + "x:a:ab! 29s x:a:b 1s x:a:ab x:a:b 30s x:a:ab 30s x::a x::a"},
+		"only one request is the trial":                 {"write", "x:a:a x:a:b! 30s x:404:a x::b 30s x::a"},
+		"a third server is tried":                       {"three", "x:ab:abc"},
+		"also by writes":                                {"three write", "x:ab:a x:ab:b x:ab:c!"},
+		"errors at all servers pause the namespace":     {"", "x:ab:ab 29s x:ab:a y:a:ab 1s x:ab:ab"},
+		"nothing in it is steered meanwhile":            {"write", "x:ab:a x:ab:b y:a:a x:ab:a y:a:b!"},
+		"nine of them pause the kind":                   {"", ninePaused + "y:a:a 30s y:a:ab"},
+		"a server whose error is old is tried again":    {"three write", "x:a:a x:ab:b 30s x:c:c x:a:a x:a:b!"},
+		"so is one that failed another namespace":       {"", fourRescues + "x:a:ab! y:b:ba"},
 		"a write's trials back off to 10 minutes": {"write", "x:a:a x:a:b! 29s x:a:b 1s x:a:a 59s x:a:b 1s x:a:a 119s x:a:b 1s " +
 			"x:a:a 239s x:a:b 1s x:a:a 479s x:a:b 1s x:a:a 599s x:a:b 1s x:a:a 599s x:a:b 1s x::a x::a"},
 	} {
@@ -108,6 +111,12 @@ func TestDecisions(t *testing.T) {
 
 func TestWhatBeginsAndEndsAMark(t *testing.T) {
 	const marked, moves = fourRescues + "x:a:ab! ", "x:a:a x:a:b! 1s"
+	keptFor40Minutes := func(elapsed time.Duration) func(*Table) {
+		return func(t *Table) {
+			t.KeepMark("a", 40*time.Minute)
+			time.Sleep(elapsed)
+		}
+	}
 	opens := func(t *Table) {
 		t.BreakerOpened(Request{Kind: Kind{Verb: "get", Resource: "pods"}}, "a", ServerError{})
 	}
@@ -119,6 +128,11 @@ func TestWhatBeginsAndEndsAMark(t *testing.T) {
 	}{
 		"five rescues":                  {false, []string{marked}, nil, true},
 		"then a successful trial":       {false, []string{marked + "30s x::a"}, nil, false},
+		"five rescues in one namespace": {false, []string{fourRescues + "y::a x:a:ab!"}, nil, true},
+		"then a success in another":     {false, []string{marked + "30s y::a"}, nil, true},
+		"then 39 of 40 minutes":         {false, []string{marked}, keptFor40Minutes(39 * time.Minute), true},
+		"then all 40 minutes":           {false, []string{marked}, keptFor40Minutes(40 * time.Minute), false},
+		"no mark to keep":               {false, []string{fourRescues}, keptFor40Minutes(time.Second), false},
 		"then an error elsewhere":       {false, []string{marked, "y:ab:ab"}, nil, false},
 		"then a repair":                 {false, []string{marked}, func(t *Table) { t.Repaired("a") }, false},
 		"after an error elsewhere":      {false, []string{"y:ab:ab", marked}, nil, false},

@@ -7,8 +7,10 @@
 //   - A failed read is sent to another server at once. If it succeeds there, it is "rescued".
 //   - After any other error, the client's next requests of that [Kind] are "steered" to another server.
 //
-// Five rescues in a row confirm that the server is worse, and so does a steered success in the [Scope] of the
-// error. A sticky client then moves, which ends the steering. Any other client stays steered, and tries the
+// Five rescues in a row, of a kind or within one [Scope], confirm that the server is worse. So does a steered
+// success in the scope of the error.
+//
+// A sticky client then moves, which ends the steering. Any other client stays steered, and tries the
 // server again with one request at a time. Steering that was not confirmed ends 30 s after the error.
 //
 // decision.go has these rules, table.go stores their state, and marks.go decides when a server is blamed.

@@ -18,6 +18,8 @@ type Failing struct {
 	Kind Kind
 	ServerError
 	Until time.Time // when the mark expires
+
+	scope Scope // only a success in it ends the mark
 }
 
 // move records that a client has left an upstream.
@@ -35,15 +37,16 @@ func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 	return f, time.Now().Before(f.Until)
 }
 
-// weighEvidence may mark a server after a rescue or a move, by a request for a path. t.mu is held.
-func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) {
+// weighEvidence may mark a server after a rescue or a move, by a request for a path. It returns
+// [Actions.ManyLeft]. t.mu is held.
+func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, now time.Time) (manyLeft bool) {
 	rescued := do.Rescued && rescues >= rescuesToConfirm
 	moved := do.Move && do.refutedBy(path)
 	if !moved && !rescued {
-		return
+		return false
 	}
 	if t.failedElsewhere(r.Kind, do.Upstream, now) {
-		return
+		return false
 	}
 	moves := 0
 	if moved {
@@ -52,24 +55,52 @@ func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, n
 	if moves >= movesToMark || rescued {
 		t.mark(do.Upstream, r, do.Err, now)
 	}
+	return moves >= movesToMark
 }
 
 // BreakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
-// before one of them has had enough rescues of one kind, so all rescues from that server count.
-func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) {
+// before one of them has had enough rescues of one kind, so all rescues from that server count. It
+// reports whether the server is worse than the others, none of which has failed the request's kind.
+func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) (worse bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	rescues := 0
 	now := time.Now()
+	if t.failedElsewhere(r.Kind, upstream, now) {
+		return false
+	}
+	rescues := 0
 	for _, c := range t.clients.Range {
 		for _, seen := range *c.(*client).kinds.Load() {
 			if now.Sub(seen.errorAt[upstream]) < errorMemory {
-				rescues += seen.verdicts[upstream].rescues
+				rescues += seen.rescuesAt(upstream)
 			}
 		}
 	}
-	if rescues >= rescuesToConfirm && !t.failedElsewhere(r.Kind, upstream, now) {
+	if rescues >= rescuesToConfirm {
 		t.mark(upstream, r, e, now)
+	}
+	return true
+}
+
+// rescuesAt returns the longest current row of rescues from an upstream, in all scopes or within one.
+func (h *history) rescuesAt(upstream string) int {
+	rescues := h.verdicts[upstream].rescues
+	for _, f := range h.failures {
+		if f.Upstream == upstream {
+			rescues = max(rescues, f.rescues)
+		}
+	}
+	return rescues
+}
+
+// KeepMark makes an upstream's mark, if it has one, last at least for a period from now.
+func (t *Table) KeepMark(upstream string, period time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	if m := t.marks[upstream]; now.Before(m.Until) {
+		m.Until = now.Add(max(period, m.Until.Sub(now)))
+		t.marks[upstream] = m
 	}
 }
 
@@ -87,13 +118,14 @@ func (t *Table) failedElsewhere(kind Kind, upstream string, now time.Time) bool 
 	return false
 }
 
-// mark replaces an upstream's mark. t.mu is held.
+// mark replaces an upstream's mark, but does not shorten it. t.mu is held.
 func (t *Table) mark(upstream string, r Request, e ServerError, now time.Time) {
 	if t.marks == nil {
 		t.marks = map[string]Failing{}
 	}
 	maps.DeleteFunc(t.marks, func(_ string, m Failing) bool { return !now.Before(m.Until) })
-	t.marks[upstream] = Failing{r.Kind.clone(), e, now.Add(errorMemory)}
+	period := max(errorMemory, t.marks[upstream].Until.Sub(now))
+	t.marks[upstream] = Failing{r.Kind.clone(), e, now.Add(period), r.Scope.clone()}
 }
 
 // addMove records a move, and returns how many clients have recently left its upstream for its kind and scope.

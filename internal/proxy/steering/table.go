@@ -71,7 +71,7 @@ func (t *Table) find(r Request) *entry {
 func (t *Table) onlyOtherScopesWait(r Request, upstream string) bool {
 	e := t.find(r)
 	return e != nil && !e.judged && !slices.ContainsFunc(e.failed, func(f Failure) bool {
-		return f.Upstream == upstream && (!f.steersNextInScope || f.steersIn(r.Scope, time.Now()))
+		return f.Upstream == upstream && (f.Scope == r.Scope || !f.awaitsScope() || f.steersIn(r.Scope, time.Now()))
 	})
 }
 
@@ -114,10 +114,11 @@ func (t *Table) End(r Request, result Result) (do Actions) {
 	if do = h.end(r.Scope, result, c.mayMove(now), now); do.Move {
 		c.movedAt = now
 	}
-	if result.Succeeded && t.marks[result.Upstream].Kind == r.Kind {
+	if mark := t.marks[result.Upstream]; result.Succeeded && mark.Kind == r.Kind && mark.scope == r.Scope {
 		delete(t.marks, result.Upstream)
 	}
-	t.weighEvidence(r, result.Path, do, h.verdicts[do.Upstream].rescues, now)
+	rescues := max(do.rescues, h.verdicts[do.Upstream].rescues)
+	do.ManyLeft = t.weighEvidence(r, result.Path, do, rescues, now)
 	return do
 }
 
@@ -126,6 +127,7 @@ func (t *Table) Repaired(upstream string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.marks, upstream)
+	t.moves = slices.DeleteFunc(t.moves, func(m move) bool { return m.upstream == upstream })
 	there := func(f Failure) bool { return f.Upstream == upstream }
 	now := time.Now()
 	for _, c := range t.clients.Range {

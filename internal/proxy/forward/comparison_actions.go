@@ -1,0 +1,61 @@
+package forward
+
+import (
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
+)
+
+// applyActions passes what a comparison has shown on to the balancer.
+func (x *exchange) applyActions(r steering.Result, do steering.Actions) {
+	if do.Move {
+		x.move(do.Failure, r.Upstream)
+	}
+	if do.ManyLeft && !do.MayBeClientsOwn() {
+		x.avoidFailing(r.First)
+	}
+	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not open a breaker.
+	if do.Rescued && x.isRead() && x.isBuiltin() && !x.Target.ReachesBeyond() {
+		x.countRescue(do.Err)
+	}
+}
+
+// countRescue reports a rescued read to the breaker of the server that has failed it.
+func (x *exchange) countRescue(e steering.ServerError) {
+	pool := x.Cluster.Pool
+	first := x.retry.first
+	if !x.retry.counted {
+		failed := pool.Again(first, x.Kind)
+		failed.Report(balancer.Failure)
+		failed.Done()
+	}
+	if state, _ := pool.Breaker(first.ID()); state != balancer.BreakerOpen {
+		return
+	}
+	if worse := x.Cluster.comparisons.BreakerOpened(x.steeringRequest(), first.ID(), e); worse {
+		x.avoidFailing(first.ID())
+	}
+}
+
+// avoidFailing keeps sticky clients from returning to a server after repeated errors. Its mark lasts as long,
+// because no client is left to renew it.
+func (r *Request) avoidFailing(id string) {
+	if r.sticky() {
+		period := r.Cluster.Pool.Avoid(id, balancer.RepeatedErrors)
+		r.Cluster.comparisons.KeepMark(id, period)
+	}
+}
+
+// move binds the client to another upstream, and reports that. It does nothing if the client has already left.
+func (r *Request) move(from steering.Failure, to string) {
+	if r.sticky() {
+		if moved := r.Cluster.Pool.Rebind(r.Account.Key, from.Upstream, to); !moved {
+			return
+		}
+		if !from.MayBeClientsOwn() {
+			r.Cluster.Pool.Avoid(from.Upstream, balancer.ClientLeft)
+		}
+	}
+	if f := r.Cluster.comparisonHooks.Moved; f != nil {
+		f(Move{r.Account.name(), from.Upstream, to, r.steeringRequest().Kind.String(), from.Err.Code, from.Err.Message})
+	}
+}

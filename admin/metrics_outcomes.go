@@ -17,9 +17,16 @@ const (
 	RequestClusterFailed                         // the cluster has failed or throttled it, or was not reached
 	RequestKuberelayFailed                       // a credential, the audit log or a recording has failed
 	RequestRefused                               // the client is at fault
+	RequestIsolatedError                         // like RequestClusterFailed, but [Metrics.Failing] ignores it
 )
 
-var requestOutcomes = [...]string{"served", "failed_by_cluster", "failed_by_kuberelay", "refused"}
+var requestOutcomes = [...]string{
+	RequestServed:          "served",
+	RequestClusterFailed:   "failed_by_cluster",
+	RequestKuberelayFailed: "failed_by_kuberelay",
+	RequestRefused:         "refused",
+	RequestIsolatedError:   "failed_by_cluster",
+}
 
 // clusterOutcomes counts the requests for one cluster.
 type clusterOutcomes struct {

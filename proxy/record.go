@@ -29,6 +29,7 @@ type Record struct {
 	AuditID           string
 	UserAgent         string
 	Err               error // why kuberelay responded itself, or why the response was cut short
+	IsolatedError     bool  // Code is the 5xx of an invalid apply or of an unavailable APIService
 
 	Caller      *admission.Caller  // nil on a single listener
 	CloseReason flight.CloseReason // who ended the request early; empty if nobody did
@@ -84,6 +85,7 @@ func (o observer) End(r *admission.Request) {
 		UserAgent:   r.HTTP.UserAgent(),
 		Err:         result.Err(),
 	}
+	record.IsolatedError = result.IsolatedError
 	if r.Target.IsResource {
 		record.Group, record.Resource = r.Cluster.Groups.Lookup(r.Target.Group, r.Target.Resource)
 	}

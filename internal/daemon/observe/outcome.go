@@ -24,6 +24,8 @@ func outcomeOf(rec *proxy.Record) admin.RequestOutcome {
 		return admin.RequestServed
 	case rec.Target.Subresource == "eviction" && code == http.StatusTooManyRequests: // a disruption budget
 		return admin.RequestServed
+	case rec.IsolatedError:
+		return admin.RequestIsolatedError
 	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == 0 && rec.Duration >= longWait:
 		return admin.RequestClusterFailed
 	case code == 0, code == http.StatusBadRequest, code == http.StatusUnauthorized, code == http.StatusForbidden:

@@ -39,6 +39,7 @@ func TestWhatFollowsAnErrorAtOneServer(t *testing.T) {
 	const (
 		rescued, steered, ignored = "ab200 ab200", "a500 b200", "a500 a500"
 		watch, exec               = "GET " + inWeb + "/secrets?watch=true", "POST " + inWeb + "/pods/a/exec"
+		streamingList             = "?watch=true&sendInitialEvents=true&allowWatchBookmarks=true"
 		metrics                   = "GET /apis/metrics.k8s.io/v1beta1"
 	)
 	late := func(d time.Duration) http.Handler { return fakeapi.Delay(d, fakeapi.Text(200, "ok")) }
@@ -71,6 +72,12 @@ func TestWhatFollowsAnErrorAtOneServer(t *testing.T) {
 		"another error of an exec":      {exec, internalError("Authorization error"), nil, steered},
 		"a KMS v1 plugin":               {createMap, internalError("Internal error occurred: rpc error: code = Unavailable"), nil, steered},
 
+		"a streaming list whose cache starts": {"GET /api/v1/pods" + streamingList, fakeapi.Initializing429(), nil, strings.Repeat("ab200 ", 6) + "ab200"},
+		"the same at both servers":            {"GET /api/v1/pods" + streamingList, fakeapi.Initializing429(), fakeapi.Initializing429(), "ab429 ab429"},
+		"the same beside a starting server":   {"GET /api/v1/pods" + streamingList, fakeapi.Initializing429(), fakeapi.Text(403, "no"), "ab429 ab429"},
+		"the same for a new CRD":              {listWidgets + streamingList, fakeapi.Initializing429(), nil, "a429 a429"},
+
+		"an invalid apply":           {"PATCH " + inWeb + "/secrets/a", internalError("failed to create typed patch object (a): .dta"), nil, ignored},
 		"a write's error of etcd":    {createMap, internalError("etcdserver: request timed out"), nil, ignored},
 		"a write's timeout":          {createMap, fakeapi.Timeout504(), nil, "a504 a504"},
 		"an error of etcd":           {getSecret, internalError("etcdserver: leader changed"), nil, ignored},

@@ -66,6 +66,7 @@ func (x *exchange) begin(query string) *Failure {
 		x.endAttempt()
 		return f
 	}
+	x.Result.IsolatedError = x.hasIsolatedError()
 	if x.Reviewer != nil {
 		x.Reviewer.Amend(x.at.resp)
 	}

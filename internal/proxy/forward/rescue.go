@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/balancer"
 )
 
 // rescueTimeout is how long another server has to respond to a failed read. A read whose error took longer
@@ -18,12 +20,26 @@ var errRescueTimeout = errors.New("the second API server does not respond in tim
 // for that and the limits on retries allow it. Unlike a retry, it keeps the first response until there is a
 // success to replace it: another server's 403 or 404 may come from a cache that lags.
 func (x *exchange) rescue() *Failure {
+	if x.streamingListAwaitsCache() {
+		x.retry.avoid.add(wasTried, x.at.ID())
+		return x.rescueOnce()
+	}
 	for x.retry.resend && x.isRead() && time.Since(x.retry.since) < retryWindow {
 		if f := x.rescueOnce(); f != nil {
 			return f
 		}
 	}
 	return nil
+}
+
+// streamingListAwaitsCache reports whether the first attempt of a built-in resource's streaming list (WatchList)
+// has found a watch cache that is starting. Another server has the same initial events. This is not compared,
+// and so moves no client.
+func (x *exchange) streamingListAwaitsCache() bool {
+	if x.at.outcome != outcomeColdCache || x.Result.Attempts > 1 || x.retry.compared {
+		return false
+	}
+	return x.Kind == balancer.Watch && x.isBuiltin() && x.Body.empty() && x.HTTP.URL.Query().Get("sendInitialEvents") == "true"
 }
 
 // rescueOnce makes at most one attempt. Afterwards, x.at is the attempt whose response the client gets.

@@ -21,6 +21,8 @@ type Result struct {
 	BrokenBy    error    // why the body or the tunnel ended early; nil if it did not
 	WriteFailed bool     // the client's connection is broken
 
+	IsolatedError bool // the response is a 5xx that says nothing about the API servers
+
 	streamed bool               // the body, or a tunnel, has begun
 	closedBy flight.CloseReason // the side that ended a tunnel
 }

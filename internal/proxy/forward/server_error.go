@@ -47,8 +47,8 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	case !failedAdmission(e) && (expired || fromEtcd.MatchString(e.Message)),
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
 		timeout && isRequestTimeout(body),
-		lostAtHost(resp) != nil,                                    // a host that has not been probed yet
-		strings.Contains(x.Path, "/apis/") && fromAggregator(resp): // all servers share an APIService's condition
+		lostAtHost(resp) != nil, // a host that has not been probed yet
+		x.hasIsolatedError():
 		return e, false
 	}
 	return e, true

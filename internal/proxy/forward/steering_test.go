@@ -95,7 +95,7 @@ func TestOneNamespacesWebhookLeavesTheSteeringOfOthersOn(t *testing.T) {
 
 func TestAnObjectThatFailsEverywhereMarksNoServer(t *testing.T) {
 	compare(t, "ab", func(t *testing.T, c *compared) {
-		c.fail("ab", ifDead(internalError("failed to create typed patch object"), works))
+		c.fail("ab", ifDead(internalError("Internal error occurred: the object is too large"), works))
 		for _, client := range []string{"ann", "bob", "carol"} {
 			c.want(client, "PATCH "+inWeb+"/pods/dead", "a500")
 			c.want(client, "PATCH "+inWeb+"/pods/web", "b200")
@@ -108,7 +108,7 @@ func TestAnObjectThatFailsEverywhereMarksNoServer(t *testing.T) {
 func TestAnObjectThatFailsEverywhereMovesItsClientOnceIn10Minutes(t *testing.T) {
 	for _, every := range []int{5, 40, 120} {
 		compare(t, "abc", func(t *testing.T, c *compared) {
-			c.fail("abc", ifDead(internalError("failed to create typed patch object"), works))
+			c.fail("abc", ifDead(internalError("Internal error occurred: the object is too large"), works))
 			for second := range 1200 {
 				if second%every == 0 {
 					c.send("ann", "PATCH "+inWeb+"/pods/dead")

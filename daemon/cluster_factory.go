@@ -61,8 +61,9 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 			MoveWatches: func(ctx context.Context, upstream string) int {
 				return f.registry.MoveWatches(ctx, at(upstream))
 			},
-			EndStale: func(ctx context.Context, upstream string) int {
-				return f.registry.End(ctx, at(upstream), flight.Stale(enforce.ErrStale))
+			EndStale: func(ctx context.Context, upstream, why string) int {
+				ended := &flight.EndedError{Reason: flight.CloseDown, Message: why, Moves: true}
+				return f.registry.End(ctx, at(upstream), flight.Stale(ended))
 			},
 			Cut: func(ctx context.Context, upstream string) {
 				f.registry.End(ctx, at(upstream).Passthrough(false), flight.Cut)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -81,9 +80,7 @@ func (p *HTTPProber) ClusterIdentity(ctx context.Context, t Target) (uid string,
 		e.reason = fmt.Sprintf("%s does not return a namespace for %s", address(t.URL), clusteruid.Path)
 	case res.code == http.StatusTooManyRequests, res.code >= http.StatusInternalServerError:
 		e.ServerError = res.code != http.StatusTooManyRequests
-		if seconds, err := strconv.ParseUint(res.retryAfter, 10, 32); err == nil {
-			e.RetryAfter = min(time.Duration(seconds)*time.Second, time.Minute)
-		}
+		e.RetryAfter = res.retryDelay()
 	case res.credentialErr != nil, res.code == http.StatusUnauthorized && res.credential:
 		e.Unauthenticated = true
 	default:

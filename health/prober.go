@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,6 +93,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 		passed.Store(time.Now().UnixNano())
 	}
 	r.CredentialErr = res.credentialErr
+	r.RetryAfter = res.retryDelay()
 	r.Reconnected = res.reconnected
 	r.connectTime = res.connectTime
 	r.Host = hosts.ParseReport(res.body)
@@ -121,6 +123,15 @@ type httpResult struct {
 	phase         phase
 	connectTime   time.Duration
 	err           error
+}
+
+// retryDelay returns the Retry-After delay, capped at one minute, or zero.
+func (res *httpResult) retryDelay() time.Duration {
+	seconds, err := strconv.ParseUint(res.retryAfter, 10, 32)
+	if err != nil {
+		return 0
+	}
+	return min(time.Duration(seconds)*time.Second, time.Minute)
 }
 
 // get sends a GET request. It retries once after a 401 if the credential can be refreshed.

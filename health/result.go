@@ -78,6 +78,8 @@ type Result struct {
 	Kind ResultKind
 	// Code is the HTTP status, or 0 if there was no response. A 429 makes the group back off.
 	Code int
+	// RetryAfter is the response's Retry-After delay, capped at one minute.
+	RetryAfter time.Duration
 	// Err is the reason why there was no usable response. It contains no secrets.
 	Err error
 	// FailedChecks are the names after "[-]" in the response's body, in its order.

@@ -51,8 +51,8 @@ type apiServer struct {
 	reuses      atomic.Int32 // how often that has changed
 
 	// On a stage.
-	injector incident.Injector
-	uidReads atomic.Int64
+	injector               incident.Injector
+	uidReads, storageReads atomic.Int64 // of the same namespace, with and without the watch cache
 }
 
 // wire is the key of a request's connection in its context.

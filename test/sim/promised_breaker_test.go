@@ -83,7 +83,9 @@ func TestPromisedAnOpeningMovesOnlyWaitingReads(t *testing.T) {
 	onStage(t, threeServers, func(s *stage) {
 		streams := []*stageStream{s.follow(stageWatch), s.follow(stageLog), s.follow(stageExec)}
 		slow := s.serverOn(streams[0].way)
-		s.inject(apiFault(incident.Delay(20*time.Second)), slow)
+		// Everything takes 20 s, except the test read from storage, whose timeout would move the watch.
+		others := faultIf(func(r *http.Request) bool { return r.RequestURI != identity }, incident.Delay(17*time.Second))
+		s.inject(apiFault(func(h http.Handler) http.Handler { return incident.Delay(3 * time.Second)(others.Wrap(h)) }), slow)
 		s.opened.Go(func() { s.expect(stageList, http.StatusOK, 6*time.Second) })
 		if a := s.expect(stageWrite, http.StatusCreated, 21*time.Second); s.serverOn(a.way()) != slow || !s.failedTest(slow) {
 			s.t.Errorf("the write went to %s, and the openings are %v", a.way(), s.openings(slow))

@@ -96,8 +96,8 @@ type Hooks struct {
 	// number.
 	MoveWatches func(ctx context.Context, upstream string) (watches int)
 	// EndStale resets an upstream's passthrough connections, moves or ends its watches, and returns how
-	// many there were. Other requests continue.
-	EndStale func(ctx context.Context, upstream string) (streams int)
+	// many there were. Other requests continue. why is a sentence for the audit log.
+	EndStale func(ctx context.Context, upstream, why string) (streams int)
 	// ResetPassthrough resets an upstream's passthrough connections, and returns their number.
 	ResetPassthrough func(ctx context.Context, upstream string) (connections int)
 	// Cut aborts all requests to an upstream, apart from those connections.
@@ -132,6 +132,7 @@ type Cluster struct {
 	// What is known about the upstreams.
 	prober    prober
 	tests     serverTests
+	openWork  openWork
 	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
@@ -143,8 +144,7 @@ type Cluster struct {
 	started   atomicValue[time.Time]
 	progress  broadcast // sent after each probe, change of state and discovery
 
-	unresponsiveLog logthrottle.Throttle // rate-limits logUnresponsive
-	mismatchLog     logthrottle.Throttle // rate-limits onMismatch
+	mismatchLog logthrottle.Throttle // rate-limits onMismatch
 
 	route  *forward.Cluster
 	usage  usage
@@ -188,25 +188,29 @@ func New(o Options) (*Cluster, error) {
 	})
 	c.route = newRoute(c)
 	c.tests.cluster = c
+	c.openWork.cluster = c
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetComparisonHooks(c.route, forward.ComparisonHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
 		Failed: func(id string) { c.tests.suspect(id, "") },
 	})
-	c.prober = prober{cluster: c, http: health.NewHTTPProber(health.HTTPProberOptions{
+	probes := health.HTTPProberOptions{
 		TLS:         c.probeTLS,
 		Dial:        dialForProbe,
 		Authorize:   c.authorizeProbe,
 		Reauthorize: c.reauthorizeProbe,
 		UserAgent:   auth.UserAgent(o.Version) + " health",
 		Via:         c.route.Mark.String(),
-	})}
+	}
+	storageReads := probes
+	storageReads.Dial = dialForStorageRead
+	c.prober = prober{cluster: c, http: health.NewHTTPProber(probes), storage: health.NewHTTPProber(storageReads)}
 	c.group = health.NewGroup(o.Config.HealthCheck, &c.prober, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
-		OnSilence:    c.onUnresponsive,
+		OnSilence:    c.openWork.onUnresponsive,
 		OnReplaced:   c.onReplaced,
-		OnStale:      c.onStale,
+		OnStale:      c.openWork.onLostEtcd,
 		Standby:      func(id string) bool { return c.member(id).onStandby() },
 		Waiting:      c.usage.stalledUpstreams,
 		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
@@ -216,7 +220,7 @@ func New(o Options) (*Cluster, error) {
 		Rest:         o.Rest,
 
 		Passthrough:        c.passthroughActivity,
-		OnResetPassthrough: c.resetPassthrough,
+		OnResetPassthrough: c.openWork.resetPassthrough,
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.kubeconfig.OnChange(func(e *auth.Endpoint) {
@@ -314,6 +318,16 @@ func (c *Cluster) Close() {
 }
 
 func (c *Cluster) member(id string) *member { return c.members.all()[id] }
+
+func (c *Cluster) breaker(m *member) balancer.BreakerState {
+	state, _ := c.pool.Breaker(m.upstream.ID)
+	return state
+}
+
+// hasStreams reports whether an upstream has streams or passthrough connections.
+func (c *Cluster) hasStreams(id string) bool {
+	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.Streams > 0 })
+}
 
 // busy reports whether an upstream has requests.
 func (c *Cluster) busy(id string) bool {

@@ -67,6 +67,13 @@ func (c *Cluster) onMove(m forward.Move) {
 	c.reportFailing(m.From)
 }
 
+// repaired lets clients return to a server, and ends its mark. Under the sticky policy, no client comes back to
+// notice a repair, so a restart, an undrain, or a passed test after a failed one stands for it.
+func (c *Cluster) repaired(id string) {
+	c.pool.StopAvoiding(id)
+	forward.Comparisons(c.route).Repaired(id)
+}
+
 // failing returns an upstream's mark for the status, or nil.
 func (c *Cluster) failing(id string) *admin.FailingStatus {
 	if f, ok := forward.Comparisons(c.route).FailingAt(id); ok {

@@ -10,7 +10,7 @@ import (
 // addresses. The list may name upstreams that the cluster does not have yet. A newly drained server that
 // the cluster no longer lists is dropped.
 func (c *Cluster) SetDrained(upstreams []string) {
-	var drained []string
+	var drained, undrained []string
 	c.members.mu.Lock()
 	before := c.members.drained
 	c.members.drained = upstreams
@@ -19,8 +19,14 @@ func (c *Cluster) SetDrained(upstreams []string) {
 		if m.in(upstreams) && !m.in(before) {
 			drained = append(drained, id)
 		}
+		if m.in(before) && !m.in(upstreams) {
+			undrained = append(undrained, id)
+		}
 	}
 	c.members.mu.Unlock()
+	for _, id := range undrained {
+		c.repaired(id)
+	}
 	for _, id := range drained {
 		c.drainStreams(id)
 		c.DropUnlisted(id)

@@ -104,7 +104,7 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 			Cut:      noting("cut"), Drain: noting("drain"), Removed: noting("removed"),
 
 			ResetPassthrough: func(_ context.Context, id string) int { c.note("reset " + id); return 1 },
-			EndStale:         func(_ context.Context, id string) int { c.note("end stale " + id); return 1 },
+			EndStale:         func(_ context.Context, id, _ string) int { c.note("end stale " + id); return 1 },
 			MoveWatches:      func(_ context.Context, id string) int { c.note("move watches " + id); return 1 },
 		},
 	}

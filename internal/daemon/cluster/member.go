@@ -66,16 +66,18 @@ type memberState struct {
 	restarts  atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
 
 	lastProbe    atomicValue[health.Result]
+	lastPassed   atomicValue[time.Time] // when a probe last got a 2xx
 	probes       atomic.Int64           // how many probes have ended
 	worked       atomic.Bool            // some probe has passed, or found the server running but not ready
 	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
 	failing      atomic.Bool            // it was marked as failing at the last call of [Cluster.reportFailing]
-	endingStale  atomic.Bool            // a call of [Hooks.EndStale] is running
-	resetting    atomic.Bool            // a task of [Cluster.resetPassthrough] is running
+	movingWork   atomic.Bool            // a task of [openWork.run] is running
+	resetting    atomic.Bool            // a task of [openWork.resetPassthrough] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 	reportedBy   atomicValue[string]    // the first peer to report it DOWN before this host did; reset by a probe's response
 
-	test testState // guarded by serverTests.mu
+	tests           [testKinds]testState   // guarded by serverTests.mu
+	kmsFailingSince atomicValue[time.Time] // zero unless its KMS check fails
 
 	// Guarded by memberSet.mu.
 	announced    bool // the member's first state was logged

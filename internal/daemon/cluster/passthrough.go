@@ -7,9 +7,6 @@ import (
 	"net"
 	"time"
 
-	"go.uber.org/zap"
-
-	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
@@ -47,28 +44,6 @@ func (c *Cluster) passthroughActivity(id string) (open bool, received time.Time)
 		return m.activity.Load()
 	}
 	return false, time.Time{}
-}
-
-// resetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send
-// the clients back to the same server.
-func (c *Cluster) resetPassthrough(id string) {
-	m := c.member(id)
-	s, _ := c.group.Status(id)
-	stillChosen := !c.otherTakesStreams(id)
-	if !stillChosen && s.State == health.Suspect {
-		stillChosen = c.pool.OnlyOlderBeside(id)
-	}
-	clientsWouldReturn := s.State != health.Down && stillChosen
-	if m == nil || clientsWouldReturn || m.resetting.Swap(true) {
-		return
-	}
-	c.tasks.run(func(ctx context.Context) {
-		defer m.resetting.Store(false)
-		if n := c.hooks.ResetPassthrough(ctx, id); n > 0 {
-			c.log.Info("API server is unresponsive or has lost etcd; resetting its passthrough connections",
-				zap.String("upstream", id), zap.Int("connections", n), zap.String("reason", s.Reason))
-		}
-	})
 }
 
 func (c *Cluster) describeMembers() (all []passthrough.Member) {

@@ -24,6 +24,7 @@ const pingWait = 300 * time.Millisecond
 type prober struct {
 	cluster *Cluster
 	http    *health.HTTPProber
+	storage *health.HTTPProber // for storage reads, which may hang, and so must not occupy the probes' connections
 }
 
 // Probe implements health.Prober.
@@ -148,6 +149,7 @@ func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began 
 func (p *prober) Forget(id string) {
 	p.cluster.hosts.forget(id)
 	p.http.Forget(id)
+	p.storage.Forget(id)
 }
 
 // mismatch returns an error if a probe shows that an address is not what it was listed as.

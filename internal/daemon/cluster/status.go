@@ -21,7 +21,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0,
 		APIVersion: c.pool.Version().String(),
 	}
-	s.Failover, _ = c.describeFailover((*member).worksNow)
+	s.Failover, _ = c.describeFailover(c.canTakeOver)
 	if !s.Ready {
 		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
 	}

@@ -1,263 +1,212 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 // A server can pass its probes and fail everything else. A client's error does not show that, because the client
-// may be its cause. So the error only makes a test due, in which kuberelay sends a "test read" of its own: the
-// request for the cluster's UID. A server fails the test if it fails that read before and after another server
-// has served it. That opens its circuit breaker, and keeps it from closing.
+// may be its cause. So kuberelay tests the server with a "test read" of its own, for the namespace kube-system.
+// A server fails the test if it fails that read before and after another server has served it. That opens its
+// circuit breaker, and keeps it from closing.
 //
-// A test begins only after a probe has passed. Other servers are left to the health checks.
+// testread_schedule.go says when a test begins, and testread_request.go sends the reads.
+
+// testKind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
+// look like an overload, and a slow etcd would hide a broken server.
+type testKind uint8
 
 const (
-	// longWait is how long a request may wait for its response headers before a test is due.
-	longWait = time.Second
-	// testInterval is the least time between the starts of two tests of a server whose breaker is closed.
-	testInterval = 5 * time.Second
-	// testReadTimeout is the time for each read. The last one has at least slowFactor times what the other
-	// server took.
-	testReadTimeout = time.Second
-	slowFactor      = 5
-	// overloadMemory is for how long one server's 429 or timeout excuses those of the others. Otherwise an
-	// overloaded cluster would open its breakers in turn, as its load moves from server to server.
+	cacheTest   testKind = iota // the watch cache; a 429 or a slow response is a failure
+	storageTest                 // etcd; a 429 or a slow response passes
+	testKinds
+)
+
+var testParameters = [testKinds]struct {
+	name    string
+	timeout time.Duration // for the tested server
+}{
+	cacheTest:   {"a test read", promptRead},
+	storageTest: {"a test read from storage", storageReadTimeout},
+}
+
+const (
+	// promptRead is the time for the other server's read. The last read has at least slowFactor times what that took.
+	promptRead         = time.Second
+	slowFactor         = 5
+	storageReadTimeout = 5 * time.Second
+	// overloadMemory is for how long one server's 429 or timeout in a cache test excuses those of the others.
+	// Otherwise an overloaded cluster would open its breakers in turn, as its load moves from server to server.
 	overloadMemory = 5 * time.Minute
 )
 
 // serverTests decides when a cluster's servers are tested, runs the tests, and applies their results.
 type serverTests struct {
 	cluster *Cluster
-	mu      sync.Mutex // guards each member's testState
+	mu      sync.Mutex // guards each member's testStates
 }
 
-// testState is what [serverTests] knows about one member.
+// testState is what [serverTests] knows about one member, for one kind of test.
 type testState struct {
 	due, running bool
 	peer         string // whose report has made the test due, if any
 	began        time.Time
-	failed       bool // it has failed a test, and has served no test read since
+	failed       bool      // it has failed a test, and has passed none since
+	failingSince time.Time // since when it has failed every test; zero after one that showed no difference
 
 	// From its test reads, including those in the tests of other servers.
 	failedAt, overloadedAt time.Time
 	retryAt                time.Time // when a Retry-After ends
+	pausedUntil            time.Time // see refusalPause
 }
 
-// suspect makes a test of a server due, after a client's request has failed there, or a peer's breaker has opened.
-func (t *serverTests) suspect(id, peer string) {
-	m := t.cluster.member(id)
-	if m == nil || t.breaker(m) != balancer.BreakerClosed {
-		return
-	}
-	t.mu.Lock()
-	wasDue := m.test.due
-	mayBegin := m.test.mayBegin(false)
-	m.test.due = true
-	m.test.peer = cmp.Or(peer, m.test.peer)
-	t.mu.Unlock()
-	if !wasDue && mayBegin && len(t.others(m)) > 0 {
-		t.cluster.group.ProbeNow(id)
-	}
-}
-
-func (s *testState) mayBegin(halfOpen bool) bool {
-	return !s.running && !time.Now().Before(s.retryAt) && (halfOpen || time.Since(s.began) >= testInterval)
-}
-
-func (t *serverTests) breaker(m *member) balancer.BreakerState {
-	state, _ := t.cluster.pool.Breaker(m.upstream.ID)
-	return state
-}
-
-// onProbe begins a test if one is due, or if the breaker is half-open. Where there can be no test, the probe
-// decides about that breaker.
-func (t *serverTests) onProbe(m *member, passed bool) {
-	breaker := t.breaker(m)
-	halfOpen := breaker == balancer.BreakerHalfOpen
-	t.mu.Lock()
-	wanted := m.test.due || halfOpen
-	t.mu.Unlock()
-	if !wanted {
-		return
-	}
-	others := t.others(m)
-	possible := passed && len(others) > 0 && breaker != balancer.BreakerOpen
-
-	t.mu.Lock()
-	begin := possible && m.test.mayBegin(halfOpen) && !time.Now().Before(others[0].test.retryAt)
-	peer := m.test.peer
-	if begin {
-		m.test.running = true
-		m.test.began = time.Now()
-	}
-	if begin || !passed || breaker != balancer.BreakerClosed { // otherwise it stays due, as until a second server is verified
-		m.test.due = false
-		m.test.peer = ""
-	}
-	t.mu.Unlock()
-
-	if begin {
-		t.cluster.tasks.run(func(ctx context.Context) { t.run(ctx, m, others[0], peer) })
-	} else if !possible && halfOpen {
-		t.cluster.pool.HalfOpenResult(m.upstream.ID, passed)
-	}
-}
-
-// others returns the servers with which a server can be compared, those that have recently failed a test read
-// last. There are none in idle mode, or for a kuberelay host, which tests its own servers.
-func (t *serverTests) others(m *member) (others []*member) {
-	c := t.cluster
-	if c.usage.gate.Resting() || c.hosts.upstreams.Is(m.upstream.ID) {
-		return nil
-	}
-	for _, s := range c.pool.Status() {
-		other := c.member(s.ID)
-		ready := other != nil && !other.onStandby() && c.group.State(s.ID) == health.Ready && s.Breaker == balancer.BreakerClosed
-		if ready && !s.Draining && !c.hosts.upstreams.Is(s.ID) && !c.sameServer(m.upstream.ID, s.ID) && c.sameVersion(m, other) {
-			others = append(others, other)
-		}
-	}
+// state returns a copy of a member's state.
+func (t *serverTests) state(m *member, kind testKind) testState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	slices.SortStableFunc(others, func(a, b *member) int { return a.test.failedAt.Compare(b.test.failedAt) })
-	return others
+	return m.tests[kind]
 }
 
-// run tests a server. It stops reading as soon as the server cannot fail the test.
-func (t *serverTests) run(ctx context.Context, m, other *member, peer string) {
-	defer func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		m.test.running = false
-	}()
-	r := t.read(ctx, m, testReadTimeout)
-	if t.counts(m, r) {
-		began := time.Now()
-		if t.read(ctx, other, testReadTimeout).failure != "" {
-			if t.allOthersFail(m) {
-				t.cluster.pool.HalfOpenResult(m.upstream.ID, true)
-			} else {
-				t.suspect(m.upstream.ID, peer) // the next test asks another one
-			}
+// hasFailed reports whether a member has failed a test of either kind, and not passed it since.
+func (t *serverTests) hasFailed(m *member) bool {
+	return t.state(m, cacheTest).failed || t.state(m, storageTest).failed
+}
+
+// failedReadWithin reports whether a member has recently failed a test read of either kind.
+func (t *serverTests) failedReadWithin(m *member, d time.Duration) bool {
+	return time.Since(t.state(m, cacheTest).failedAt) < d || time.Since(t.state(m, storageTest).failedAt) < d
+}
+
+// reset forgets a member's failed tests.
+func (t *serverTests) reset(m *member) {
+	for kind := range testKinds {
+		t.endFailures(m, kind, true)
+	}
+}
+
+// endFailures ends a member's row of failed tests. With release, they no longer hold its breaker open.
+func (t *serverTests) endFailures(m *member, kind testKind, release bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m.tests[kind].failingSince = time.Time{}
+	if release {
+		m.tests[kind].failed = false
+	}
+}
+
+// test is one run of a test.
+type test struct {
+	*serverTests
+	kind   testKind
+	server *member
+	other  *member // nil if there is none to compare with
+	peer   string  // whose report has made the test due, if any
+}
+
+// run stops reading as soon as the server cannot fail the test.
+func (t test) run(ctx context.Context) {
+	timeout := testParameters[t.kind].timeout
+	r := t.read(ctx, t.server, t.kind, timeout)
+	if t.counts(r) {
+		if t.other == nil {
+			t.probeHeldOpen()
 			return
 		}
-		r = t.read(ctx, m, max(testReadTimeout, slowFactor*time.Since(began)))
+		began := time.Now()
+		if theirs := t.read(ctx, t.other, t.kind, promptRead); !theirs.served() {
+			t.neitherServes(theirs)
+			return
+		}
+		r = t.read(ctx, t.server, t.kind, max(timeout, slowFactor*time.Since(began)))
 	}
-	if t.counts(m, r) && t.breaker(other) == balancer.BreakerClosed {
-		t.fail(m, other, r, peer)
+	if t.counts(r) && t.cluster.breaker(t.other) == balancer.BreakerClosed {
+		t.fail(r)
 	} else if ctx.Err() == nil {
-		t.pass(m, r)
+		t.pass(r)
 	}
 }
 
-func (t *serverTests) fail(m, other *member, r testRead, peer string) {
-	c := t.cluster
-	id := m.upstream.ID
-	t.mu.Lock()
-	m.test.failed = true
-	t.mu.Unlock()
-	cause := fmt.Sprintf("it failed a test read (%s) that %s served", r.failure, other.upstream.ID)
-	if peer != "" {
-		cause += "; tested after a report from peer " + peer
+// counts reports whether a read has failed, for a reason that this test is meant to find.
+func (t test) counts(r testRead) bool {
+	switch {
+	case r.failure == "":
+		return false
+	case t.kind == storageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
+		return t.cluster.group.State(t.server.upstream.ID) == health.Ready
+	case !r.overloaded(), t.heldOpen(t.server): // keeping a breaker open moves no load
+		return true
 	}
-	c.pool.OpenBreaker(id, cause)
-	if r.late {
-		c.moveWaiting(id)
-	}
-}
-
-func (t *serverTests) pass(m *member, r testRead) {
-	t.mu.Lock()
-	repaired := m.test.failed && r.failure == ""
-	m.test.failed = m.test.failed && !repaired
-	t.mu.Unlock()
-	if repaired { // under the sticky policy, no client comes back to find that out
-		forward.Comparisons(t.cluster.route).Repaired(m.upstream.ID)
-	}
-	t.cluster.pool.HalfOpenResult(m.upstream.ID, true)
-}
-
-// counts reports whether a read has failed, and not for an overload that another server shares. That does
-// not excuse a server whose breaker a test has already opened, because keeping it open moves no load.
-func (t *serverTests) counts(m *member, r testRead) bool {
-	closed := t.breaker(m) == balancer.BreakerClosed
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	excusable := r.overloaded() && (closed || !m.test.failed)
 	for _, other := range t.cluster.members.all() {
-		if excusable && other.key != m.key && time.Since(other.test.overloadedAt) < overloadMemory {
+		if other.key != t.server.key && time.Since(t.state(other, cacheTest).overloadedAt) < overloadMemory {
 			return false
 		}
 	}
-	return r.failure != ""
+	return true
 }
 
-// allOthersFail reports whether every server that a test could ask has failed a test read within a minute.
-func (t *serverTests) allOthersFail(m *member) bool {
-	others := t.others(m)
+func (t test) fail(r testRead) {
+	c := t.cluster
+	id := t.server.upstream.ID
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(others) == 0 || time.Since(others[0].test.failedAt) < time.Minute
+	s := &t.server.tests[t.kind]
+	repeated := !s.failingSince.IsZero()
+	if !repeated {
+		s.failingSince = time.Now()
+	}
+	s.failed = true
+	t.mu.Unlock()
+
+	cause := fmt.Sprintf("it failed %s (%s) that %s served", testParameters[t.kind].name, r.failure, t.other.upstream.ID)
+	if t.peer != "" {
+		cause += "; tested after a report from peer " + t.peer
+	}
+	c.pool.OpenBreaker(id, cause)
+	if r.late {
+		c.openWork.moveWaiting(id, fault{"does not respond in time", cause})
+	}
+	if t.kind == storageTest {
+		c.openWork.onStorageFailure(t.server, t.other, cause, repeated || r.late)
+	}
 }
 
-// testRead is the result of one read.
-type testRead struct {
-	failure         string // empty if the server has served it, or has refused it with a 401, 403 or 404
-	late, throttled bool
-	retryAfter      time.Duration
+// pass applies a test that the server has not failed, although r may have.
+func (t test) pass(r testRead) {
+	hadFailed := t.hasFailed(t.server)
+	t.endFailures(t.server, t.kind, r.failure == "")
+	if hadFailed && !t.hasFailed(t.server) && !r.untested {
+		t.cluster.repaired(t.server.upstream.ID)
+	}
+	t.endTrial()
 }
 
-func (r testRead) overloaded() bool { return r.late || r.throttled }
-
-var sendingTestRead = guard.At("test read")
-
-// read sends a test read, and records its result. A late request may still finish, because cancelling it would
-// close the probes' connection to a server that is only far away.
-func (t *serverTests) read(ctx context.Context, m *member, timeout time.Duration) (r testRead) {
-	result := make(chan testRead, 1)
-	t.cluster.tasks.run(func(ctx context.Context) {
-		var sent testRead // a panic does not count against the server
-		sendingTestRead.Do(func() { sent = t.send(ctx, m) })
-		result <- sent
+// neitherServes applies a test in which the other server has not served its read either.
+func (t test) neitherServes(theirs testRead) {
+	t.probeHeldOpen()
+	allFail := !slices.ContainsFunc(t.others(t.server, t.kind), func(other *member) bool {
+		return time.Since(t.state(other, t.kind).failedAt) >= time.Minute
 	})
-	select {
-	case r = <-result:
-	case <-time.After(timeout):
-		r = testRead{failure: fmt.Sprint("no response within ", timeout.Round(100*time.Millisecond)), late: true}
-	case <-ctx.Done():
+	switch {
+	case t.kind == storageTest:
+		t.endFailures(t.server, storageTest, allFail && !theirs.overloaded()) // a slow etcd excuses nobody
+		t.endTrial()
+	case allFail:
+		t.endTrial()
+	default:
+		t.suspect(t.server.upstream.ID, t.peer) // the next test asks another server
 	}
-	if r.failure == "" || ctx.Err() != nil {
-		return testRead{}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	m.test.failedAt = time.Now()
-	if r.retryAfter > 0 {
-		m.test.retryAt = time.Now().Add(r.retryAfter)
-	}
-	if r.overloaded() {
-		m.test.overloadedAt = time.Now()
-	}
-	return r
 }
 
-func (t *serverTests) send(ctx context.Context, m *member) testRead {
-	uid, e, _ := t.cluster.readUID(ctx, m)
-	if uid != "" || e.Withheld || e.Unauthenticated {
-		return testRead{}
+// endTrial decides about a half-open breaker. The storage test comes first, and can only reopen it.
+func (t test) endTrial() {
+	if t.kind == cacheTest {
+		t.cluster.pool.HalfOpenResult(t.server.upstream.ID, true)
+	} else if t.state(t.server, storageTest).failed {
+		t.cluster.pool.HalfOpenResult(t.server.upstream.ID, false)
 	}
-	failure := strings.TrimPrefix(e.Error(), health.ErrIdentityUnknown.Error()+": ")
-	_, failure, _ = strings.Cut(failure, " ") // without the server's URL
-	return testRead{failure: failure, throttled: e.Throttled, retryAfter: e.RetryAfter}
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -64,7 +63,8 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
 	} else if t.From == health.Down { // it starts afresh, as its breaker does
-		forward.Comparisons(c.route).Repaired(t.ID)
+		c.tests.reset(m)
+		c.repaired(t.ID)
 	}
 	if !m.retained || t.To != health.Ready {
 		c.probeRetained()
@@ -107,7 +107,7 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 			m.upstream.Dismiss()
 		}
 		if t.Cause == health.Unproved && c.hasOtherReady(t.ID) { // it may hang on everything but its probes
-			c.moveWaiting(t.ID)
+			c.openWork.moveWaiting(t.ID, c.openWork.byHealth(t.ID, "cannot be verified"))
 		}
 	}
 }
@@ -155,61 +155,6 @@ func (c *Cluster) abortWhenFinished(ctx context.Context, m *member) {
 func (c *Cluster) stoppingBehindLoadBalancer(m *member) bool {
 	status, _ := c.group.Status(m.upstream.ID)
 	return status.Cause == health.Reset && m.upstream.Finishing()
-}
-
-// onUnresponsive moves an unresponsive server's watches and waiting requests to other servers, if that is safe.
-func (c *Cluster) onUnresponsive(id string) {
-	if m := c.member(id); m != nil {
-		m.upstream.CloseIdle()
-	}
-	if c.pool.OnlyOlderBeside(id) {
-		return // a delay does less harm than a wrong 404 from an older version
-	}
-	c.moveWaiting(id)
-	if c.otherTakesStreams(id) {
-		c.tasks.run(func(ctx context.Context) {
-			c.logUnresponsive("moving its watches to others", id, "watches", c.hooks.MoveWatches(ctx, id))
-		})
-	}
-}
-
-// moveWaiting sends the requests that wait for an upstream's response headers to others, if they may be repeated.
-func (c *Cluster) moveWaiting(id string) {
-	c.logUnresponsive("sending the requests that wait for it to others", id, "requests", c.hooks.Abandon(id))
-}
-
-// otherTakesStreams reports whether streams that leave an upstream can continue at another one now.
-func (c *Cluster) otherTakesStreams(id string) bool {
-	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
-		ready := c.group.State(m.ID) == health.Ready && !c.member(m.ID).onStandby()
-		return m.ID != id && ready && m.Breaker != balancer.BreakerOpen && !m.Draining && !c.pool.Paused(m.ID)
-	})
-}
-
-// onStale ends what onUnresponsive could not move off a server that has lost etcd.
-func (c *Cluster) onStale(id string) {
-	m := c.member(id)
-	if m == nil || !c.busy(id) || !c.otherTakesStreams(id) || m.endingStale.Swap(true) {
-		return
-	}
-	c.tasks.run(func(ctx context.Context) {
-		defer m.endingStale.Store(false)
-		c.hooks.Abandon(id)
-		if n := c.hooks.EndStale(ctx, id); n > 0 {
-			c.log.Info("API server seems to have lost etcd; closing its passthrough connections and remaining watches",
-				zap.String("upstream", id), zap.Int("streams", n))
-		}
-	})
-}
-
-// logUnresponsive logs that n requests or watches were moved off an unresponsive server. It is rate-limited.
-func (c *Cluster) logUnresponsive(action, id, kind string, n int) {
-	if n == 0 {
-		return
-	}
-	if _, due := c.unresponsiveLog.Due(id+kind, time.Now()); due {
-		c.log.Info("API server has stopped responding; "+action, zap.String("upstream", id), zap.Int(kind, n))
-	}
 }
 
 // abortRequests aborts all requests to a server. Streams end gradually, so as not to overload the other servers.
@@ -278,6 +223,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		c.outage.begin()
 	}
 	c.tests.onProbe(m, r.Kind == health.Pass)
+	c.openWork.onProbe(m, r)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.responded.Store(true)
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {

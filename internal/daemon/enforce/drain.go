@@ -18,9 +18,6 @@ import (
 // ErrDrained is why a stream leaves a drained API server.
 var ErrDrained = &flight.EndedError{Reason: flight.CloseDrain, Message: "an operator drains the API server", Moves: true}
 
-// ErrStale is why a stream leaves an API server that has lost etcd.
-var ErrStale = &flight.EndedError{Reason: flight.CloseDown, Message: "the API server has lost etcd", Moves: true}
-
 // OrderDrain is [Enforcer.Drain] for an operator who waits: it also reports the effect on each host.
 func (e *Enforcer) OrderDrain(ctx context.Context, cluster, upstream string, on bool) (admin.DrainEffect, error) {
 	key := e.o.Store.KeyOf(cluster, upstream)

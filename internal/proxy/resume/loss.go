@@ -15,7 +15,7 @@ import (
 // The reasons why a stream is resumed, as labels of kuberelay_stream_resumes_total.
 const (
 	resumeLost    = "lost"    // the connection broke
-	resumeDown    = "down"    // the API server is DOWN, or frozen
+	resumeDown    = "down"    // the API server is DOWN, frozen, or without its storage
 	resumeDrained = "drained" // an operator drains the API server, or its connection was replaced
 	resumeReload  = "reload"  // a reload replaced the credential, or how the cluster is reached
 	resumeEnded   = "ended"   // the API server ended the stream early, as it does when it shuts down
@@ -114,10 +114,7 @@ func resumeReason(r *forward.Request, err, cause error) string {
 	case errors.Is(cause, flight.ErrCut), errors.Is(cause, flight.ErrAbandoned), errors.Is(cause, forward.ErrSilent):
 		return resumeDown
 	case flight.Moves(cause):
-		if drained(cause) {
-			return resumeDrained
-		}
-		return resumeReload
+		return moveReason(cause)
 	case cause != nil:
 		return ""
 	case errors.Is(err, h2client.ErrEvicted):
@@ -132,8 +129,14 @@ func resumeReason(r *forward.Request, err, cause error) string {
 	return resumeLost
 }
 
-// drained reports whether an operator drains the API server.
-func drained(cause error) bool {
+// moveReason returns why kuberelay has moved a stream.
+func moveReason(cause error) string {
 	ended, ok := errors.AsType[*flight.EndedError](cause)
-	return ok && ended.Reason == flight.CloseDrain
+	switch {
+	case ok && ended.Reason == flight.CloseDrain:
+		return resumeDrained
+	case ok && ended.Reason == flight.CloseDown:
+		return resumeDown
+	}
+	return resumeReload
 }

@@ -1,0 +1,249 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+)
+
+// This file says when open work leaves a server that is not DOWN. Watches that can be resumed move as soon as the
+// server is worse than a healthy one. Other watches and passthrough connections end only once it has stayed worse
+// than a steadily healthy one, because their clients notice that.
+//
+//	the server            worse                   has stayed worse
+//	is unresponsive       an overdue probe        3.3 s without data; only passthrough connections end
+//	has lost etcd         a failed etcd check     for 4.4 s
+//	fails storage reads   a failed storage test   a second one, or one that has timed out
+//	has lost its KMS      a failed check for 10 s for 20 s
+//
+// Package health measures the first two rows. Followed logs, exec sessions and writes always stay: the first two
+// need neither etcd nor a key, and another server may not reach their kubelet.
+
+const (
+	// steadyFor is how long the other server must have been READY.
+	steadyFor = 10 * time.Second
+	// A server that has failed a storage read within unsteadyMemory may share the fault. Beside it, a server has
+	// to fail every test for worseThanUnsteady.
+	unsteadyMemory    = 5 * time.Minute
+	worseThanUnsteady = time.Minute
+	// kmsCheckTTL is how long an API server repeats the result of a passed KMS check. When the KMS fails for all
+	// servers, one may thus report it this much earlier than the others.
+	//
+	// Source: k8s.io/apiserver, kmsPluginHealthzPositiveTTL in pkg/server/options/encryptionconfig/config.go.
+	kmsCheckTTL = 20 * time.Second
+	// endInterval is how often the last two rows may end a cluster's connections, because a fault can follow the load.
+	endInterval = 5 * time.Minute
+	// moveTime lets moved watches leave their server, so that they do not count as ended.
+	moveTime = 250 * time.Millisecond
+)
+
+// openWork moves or ends the requests and streams of a cluster's failing servers.
+type openWork struct {
+	cluster *Cluster
+	ending  atomic.Bool            // a task of [openWork.leave] is about to end connections
+	endedAt atomicValue[time.Time] // when one last did
+	logged  logthrottle.Throttle
+}
+
+// fault is why work leaves a server.
+type fault struct {
+	summary string // follows the words "API server"
+	reason  string // the evidence
+}
+
+// byHealth returns a fault that the health checks have found.
+func (w *openWork) byHealth(id, summary string) fault {
+	s, _ := w.cluster.group.Status(id)
+	return fault{summary, s.Reason}
+}
+
+const lostEtcd = "seems to have lost etcd"
+
+// unresponsive tells the first two rows apart. Only a server that still responds is DEGRADED beside a healthy one.
+func (w *openWork) unresponsive(id string) fault {
+	if s, _ := w.cluster.group.Status(id); s.State == health.Degraded && s.Cause == health.NotReady {
+		return w.byHealth(id, lostEtcd)
+	}
+	return w.byHealth(id, "has stopped responding")
+}
+
+// onUnresponsive implements [health.Options.OnSilence].
+func (w *openWork) onUnresponsive(id string) {
+	c := w.cluster
+	if m := c.member(id); m != nil {
+		m.upstream.CloseIdle()
+	}
+	if c.pool.OnlyOlderBeside(id) {
+		return // a delay does less harm than a wrong 404 from an older version
+	}
+	f := w.unresponsive(id)
+	w.moveWaiting(id, f)
+	if w.otherTakesStreams(id) {
+		c.tasks.run(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
+	}
+}
+
+// resetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send
+// the clients back to the same server.
+func (w *openWork) resetPassthrough(id string) {
+	c := w.cluster
+	m := c.member(id)
+	state := c.group.State(id)
+	keptByVersion := state == health.Suspect && c.pool.OnlyOlderBeside(id)
+	clientsWouldReturn := state != health.Down && (keptByVersion || !w.otherTakesStreams(id))
+	if m == nil || clientsWouldReturn || m.resetting.Swap(true) {
+		return
+	}
+	f := w.unresponsive(id)
+	c.tasks.run(func(ctx context.Context) {
+		defer m.resetting.Store(false)
+		if n := c.hooks.ResetPassthrough(ctx, id); n > 0 {
+			w.log(id, f, "resetting its passthrough connections", zap.Int("connections", n))
+		}
+	})
+}
+
+// onLostEtcd implements [health.Options.OnStale].
+func (w *openWork) onLostEtcd(id string) {
+	f := w.byHealth(id, lostEtcd)
+	w.run(id, func(ctx context.Context) {
+		w.moveWaiting(id, f)
+		w.endStreams(ctx, id, f)
+	})
+}
+
+// onStorageFailure is called after a server has failed a storage test beside another.
+func (w *openWork) onStorageFailure(m, other *member, reason string, stayedWorse bool) {
+	tests := &w.cluster.tests
+	steady := w.steadilyReady(other) && time.Since(tests.state(other, storageTest).failedAt) >= unsteadyMemory
+	if !steady {
+		since := tests.state(m, storageTest).failingSince
+		stayedWorse = !since.IsZero() && time.Since(since) >= worseThanUnsteady
+	}
+	w.leave(m.upstream.ID, fault{"cannot read from its storage", reason}, stayedWorse)
+}
+
+// onProbe applies the row for the KMS.
+func (w *openWork) onProbe(m *member, r health.Result) {
+	if r.Code/100 == 2 {
+		m.lastPassed.store(time.Now())
+	}
+	if !slices.ContainsFunc(r.FailedChecks, isKMSCheck) {
+		if r.Kind != health.Timeout { // a plugin that hangs makes some probes hang too
+			m.kmsFailingSince.store(time.Time{})
+		}
+		return
+	}
+	if since := m.kmsFailingSince.load(); since.IsZero() {
+		m.kmsFailingSince.store(time.Now())
+	} else if w.otherPassedAfter(m, since.Add(steadyFor)) {
+		id := m.upstream.ID
+		w.leave(id, w.byHealth(id, "has lost its KMS plugin"), w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
+	}
+}
+
+// isKMSCheck matches kms-provider-N, and kms-providers of a server that reloads its encryption configuration.
+func isKMSCheck(name string) bool { return strings.HasPrefix(name, "kms-provider") }
+
+// otherPassedAfter reports whether a steadily READY server has passed a probe after a time. It requests such
+// probes, because an unused server gets few.
+func (w *openWork) otherPassedAfter(m *member, t time.Time) bool {
+	if time.Now().Before(t) {
+		return false
+	}
+	for _, other := range w.cluster.healthyBeside(m) {
+		if !w.steadilyReady(other) || other.lastProbe.load().Code/100 != 2 { // a 403 hides the checks
+			continue
+		}
+		if other.lastPassed.load().After(t) {
+			return true
+		}
+		w.cluster.group.ProbeNow(other.upstream.ID)
+	}
+	return false
+}
+
+func (w *openWork) steadilyReady(m *member) bool {
+	s, _ := w.cluster.group.Status(m.upstream.ID)
+	return s.State == health.Ready && time.Since(s.Since) >= steadyFor
+}
+
+// leave moves a server's watches. If it has stayed worse, and endInterval allows it, the rest ends.
+func (w *openWork) leave(id string, f fault, stayedWorse bool) {
+	w.run(id, func(ctx context.Context) {
+		w.moveWatches(ctx, id, f)
+		if !stayedWorse || !sleep(ctx, nil, time.After(moveTime)) || w.ending.Swap(true) {
+			return
+		}
+		defer w.ending.Store(false)
+		if time.Since(w.endedAt.load()) < endInterval {
+			return
+		}
+		if ended := w.endStreams(ctx, id, f); ended > 0 {
+			w.endedAt.store(time.Now())
+		}
+	})
+}
+
+// run starts one task at a time for a server, if it has work that another can take.
+func (w *openWork) run(id string, task func(context.Context)) {
+	c := w.cluster
+	m := c.member(id)
+	if m == nil || !c.busy(id) || !w.otherTakesStreams(id) || m.movingWork.Swap(true) {
+		return
+	}
+	c.tasks.run(func(ctx context.Context) {
+		defer m.movingWork.Store(false)
+		task(ctx)
+	})
+}
+
+// otherTakesStreams reports whether streams that leave an upstream can continue at another one now.
+func (w *openWork) otherTakesStreams(id string) bool {
+	c := w.cluster
+	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
+		ready := c.group.State(m.ID) == health.Ready && !c.member(m.ID).onStandby()
+		return m.ID != id && ready && m.Breaker != balancer.BreakerOpen && !m.Draining && !c.pool.Paused(m.ID)
+	})
+}
+
+// moveWaiting sends the requests that wait for an upstream's response headers to others, if they may be repeated.
+func (w *openWork) moveWaiting(id string, f fault) {
+	n := w.cluster.hooks.Abandon(id)
+	w.logMoved(id, f, "sending the requests that wait for it to others", "requests", n)
+}
+
+func (w *openWork) moveWatches(ctx context.Context, id string, f fault) {
+	n := w.cluster.hooks.MoveWatches(ctx, id)
+	w.logMoved(id, f, "moving its watches to others", "watches", n)
+}
+
+func (w *openWork) endStreams(ctx context.Context, id string, f fault) (ended int) {
+	ended = w.cluster.hooks.EndStale(ctx, id, "the API server "+f.summary)
+	if ended > 0 {
+		w.log(id, f, "closing its passthrough connections and remaining watches", zap.Int("streams", ended))
+	}
+	return ended
+}
+
+// logMoved is rate-limited.
+func (w *openWork) logMoved(id string, f fault, action, kind string, n int) {
+	if n == 0 {
+		return
+	}
+	if _, due := w.logged.Due(id+kind, time.Now()); due {
+		w.log(id, f, action, zap.Int(kind, n))
+	}
+}
+
+func (w *openWork) log(id string, f fault, action string, count zap.Field) {
+	w.cluster.log.Info("API server "+f.summary+"; "+action, zap.String("upstream", id), count, zap.String("reason", f.reason))
+}

@@ -3,11 +3,15 @@
 package sim
 
 import (
+	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
@@ -63,4 +67,26 @@ func (s *stage) failedTest(server *apiServer) bool {
 		cause, _ := line.ContextMap()["cause"].(string)
 		return strings.Contains(cause, "test read")
 	})
+}
+
+func (s *stage) setEtcdLoss(loss etcdLoss, servers ...*apiServer) {
+	for _, server := range servers {
+		server.etcdLoss.Store(loss)
+	}
+}
+
+// metricsShowHealthy reports whether the gauges that the alerts read have nothing against a server.
+func (s *stage) metricsShowHealthy(server *apiServer) bool {
+	// The admin server needs a real socket, which would stop the simulated clock.
+	field := reflect.ValueOf(s.front.running()).Elem().FieldByName("metrics")
+	metrics := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(*admin.Metrics)
+	scraped := httptest.NewRecorder()
+	promhttp.HandlerFor(metrics.Registry(), promhttp.HandlerOpts{}).ServeHTTP(scraped, httptest.NewRequest(http.MethodGet, "/", nil))
+	name := s.front.running().Status().Clusters[0].Name
+	has := func(sample string) bool {
+		return strings.Contains(scraped.Body.String(), fmt.Sprintf(sample, name, server.host.address))
+	}
+	return has(`kuberelay_upstream_state{cluster=%q,state="READY",upstream=%q} 1`) &&
+		has(`kuberelay_breaker_state{cluster=%q,state="closed",upstream=%q} 1`) &&
+		has(`kuberelay_upstream_failing{cluster=%q,upstream=%q} 0`)
 }

@@ -28,8 +28,10 @@ func (w *world) startStageServer(n int) *apiServer {
 	s := &apiServer{world: w, n: n, name: name, host: w.net.listen(name, fmt.Sprintf("10.0.0.%d", n+1), 6443)}
 	handler := s.injector.Wrap(stageServer{s})
 	s.http = &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == identity {
+		if r.URL.Path == identity && r.URL.Query().Has("resourceVersion") {
 			s.uidReads.Add(1)
+		} else if r.URL.Path == identity {
+			s.storageReads.Add(1)
 		}
 		handler.ServeHTTP(w, r)
 	})}
@@ -50,7 +52,7 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !s.awaitEtcd(w, r):
 	case r.URL.Path == "/version":
 		reply(w, http.StatusOK, map[string]string{"major": "1", "minor": "34", "gitVersion": "v1.34.0"})
-	case !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces/default/"):
+	case !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces/default/") && !strings.HasPrefix(r.URL.Path, incident.NewSecrets):
 		serveProbe(w, r, cluster, true)
 	case r.Header.Get("Upgrade") != "":
 		conn, _, err := http.NewResponseController(w).Hijack()
@@ -60,6 +62,9 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer conn.Close()
 		fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: %s\r\n\r\n", r.Header.Get("Upgrade"), serverHeader, way)
 		s.stream(conn, now, func(int) string { return way })
+	case query.Has("watch") && query.Has("labelSelector"): // it matches nothing
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
 	case query.Has("watch"):
 		after, _ := strconv.Atoi(query.Get("resourceVersion"))
 		if r.Header.Get(incident.NumberHeader) != "" { // it reads only one event

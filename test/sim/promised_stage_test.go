@@ -38,6 +38,8 @@ type stagePlan struct {
 	servers     int
 	hosts       int  // of `kuberelay serve`
 	proxy       bool // the client has a `kuberelay proxy`; otherwise it calls the first host
+	monitored   bool // that proxy keeps probing in idle mode, as with --admin-address
+	moreClients int  // that the hosts know
 	relaying    bool
 	passthrough bool                          // the hosts inherit a socket named raw
 	expires     time.Duration                 // when the client's token does, after warmUp; 0: never
@@ -73,6 +75,7 @@ func onStage(t *testing.T, p stagePlan, test func(s *stage)) {
 				Attempts: config.DefaultCluster(cluster, config.Connection{}).Balancer.Retry.MaxAttempts,
 				Clients:  []role{{Proxy: p.proxy, Until: span(p.expires)}},
 			}}
+			w.Clients = append(w.Clients, make([]role, p.moreClients)...)
 			w.net = newNetwork(w)
 			w.net.punctual = true
 			ctx, cancel := context.WithCancel(t.Context())
@@ -156,7 +159,7 @@ func (s *stage) start(r *relay, load func() (*config.Configuration, error)) {
 		Log: s.log.With(zap.String("at", r.name())), Dial: s.net.dialFrom(r.process), Listen: s.net.gossipFrom(r.process),
 		Inherited: listen.Inherited{"front": {r.listen("127.0.0.1", 8001+r.n)}},
 		Random:    func() float64 { return s.draw(r.name()) },
-		Sleep:     true,
+		Sleep:     !s.plan.monitored,
 	}
 	if r.owner == "" {
 		o.ConfigFile, o.Load = s.path("kuberelay.yaml"), load

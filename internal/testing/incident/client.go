@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -28,6 +29,7 @@ var Verbs = []string{"get", "list", "create", "watch"}
 type Client struct {
 	HTTP             *http.Client
 	URL, Token, Verb string
+	Path             string // replaces [Collection]
 
 	sent atomic.Int64
 }
@@ -35,7 +37,7 @@ type Client struct {
 // Try sends a request, and reports whether it has got an object, or a watch's first event, within 2 s. It gives
 // up after 5 s.
 func (c *Client) Try(ctx context.Context) bool {
-	method, url, body := http.MethodGet, c.URL+Collection, ""
+	method, url, body := http.MethodGet, c.URL+cmp.Or(c.Path, Collection), ""
 	switch c.Verb {
 	case "get":
 		url += "/one"

@@ -22,6 +22,8 @@ const (
 	Everything                // all requests
 	API                       // all requests but health checks
 	Resource                  // only the requests for [Collection]
+	Writes                    // only the writes among those
+	SomeSecrets               // only the requests for [NewSecrets]
 )
 
 // Fault is one way in which a server breaks.
@@ -57,6 +59,17 @@ var Rare = []Fault{
 	{"late-500", API, true, func(h http.Handler) http.Handler { return Delay(3 * time.Second)(Status(500, 0)(h)) }},
 	{"truncated", API, false, instead(truncate)},
 }
+
+// NewSecrets is the path of the Secrets that were written with the newest encryption key.
+const NewSecrets = "/api/v1/namespaces/team/secrets"
+
+// These faults leave a server's other requests working.
+var (
+	LostWebhook = Fault{"lost-webhook", Writes, false, instead(status(500, 0,
+		`Internal error occurred: failed calling webhook "policy.example.com": no route to host`))}
+	MissingKey = Fault{"missing-key", SomeSecrets, false, instead(status(500, 0,
+		"Internal error occurred: no matching prefix found"))}
+)
 
 func instead(h http.HandlerFunc) func(http.Handler) http.Handler {
 	return func(http.Handler) http.Handler { return h }
@@ -107,9 +120,22 @@ func truncate(w http.ResponseWriter, _ *http.Request) {
 	panic(http.ErrAbortHandler)
 }
 
-func (f *Fault) affects(path string) bool {
-	health := strings.HasPrefix(path, "/readyz") || strings.HasPrefix(path, "/livez")
-	return f.Extent == Everything || f.Extent == API && !health || f.Extent == Resource && strings.HasPrefix(path, Collection)
+func (f *Fault) affects(r *http.Request) bool {
+	path := r.URL.Path
+	switch f.Extent {
+	case Everything:
+		return true
+	case API:
+		return !strings.HasPrefix(path, "/readyz") && !strings.HasPrefix(path, "/livez")
+	case Resource:
+		return strings.HasPrefix(path, Collection)
+	case Writes:
+		return strings.HasPrefix(path, Collection) && r.Method != http.MethodGet
+	case SomeSecrets:
+		return strings.HasPrefix(path, NewSecrets)
+	default:
+		return false
+	}
 }
 
 // Injector breaks one server. The zero value injects nothing.
@@ -132,7 +158,7 @@ func (i *Injector) Wrap(working http.Handler) http.Handler {
 			i.writes = append(i.writes, n)
 			i.mu.Unlock()
 		}
-		if f != nil && f.affects(r.URL.Path) {
+		if f != nil && f.affects(r) {
 			i.Injected.Add(1)
 			f.Wrap(working).ServeHTTP(w, r)
 			return

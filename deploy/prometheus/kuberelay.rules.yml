@@ -159,12 +159,21 @@ groups:
       description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable
   - alert: KuberelayNoRedundancy
-    expr: last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1 and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
+    expr: |
+      (
+        last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) == 1
+        or
+        last_over_time(cluster:kuberelay_upstreams_usable:sum[2m]) - count without (upstream, state) (
+          last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT|DEGRADED"}[2m]) == 1
+          and ignoring (state) last_over_time(kuberelay_breaker_state{state="closed"}[2m]) == 0
+        ) <= 1
+      )
+      and last_over_time(cluster:kuberelay_upstreams:count[2m]) > 1
     for: 10m
     labels: {severity: warning}
     annotations:
       summary: Only one API server of cluster {{ $labels.cluster }} is left, as seen from {{ $labels.instance }}.
-      description: All others have been DOWN or MISCONFIGURED for 10 minutes. The next failure is an outage.
+      description: For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy
   - alert: KuberelayUpstreamDown
     expr: last_over_time(kuberelay_upstream_state{state="DOWN"}[2m]) == 1
@@ -205,13 +214,24 @@ groups:
       summary: API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} fails requests that other servers serve, as seen from {{ $labels.instance }}.
       description: Its health check may pass. The affected clients use other servers. kuberelay status names the requests.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayupstreamfailing
+  # Half-open counts as open. The second part is for a breaker that opens again and again. A server that
+  # is DOWN may only be restarting, and has its own alert.
   - alert: KuberelayBreakerOpen
-    expr: avg_over_time(kuberelay_breaker_state{state="closed"}[10m]) < 0.5
-    for: 5m
+    expr: |
+      (
+        last_over_time(kuberelay_breaker_state{state="closed"}[2m]) == 0
+        unless ignoring (state) last_over_time(kuberelay_upstream_state{state="DOWN"}[2m]) == 1
+      )
+      or
+      (
+        avg_over_time(kuberelay_breaker_state{state="closed"}[10m]) < 0.5
+        unless ignoring (state) max_over_time(kuberelay_upstream_state{state="DOWN"}[10m]) == 1
+      )
+    for: 2m
     labels: {severity: warning}
     annotations:
       summary: The circuit breaker of API server {{ $labels.upstream }} of cluster {{ $labels.cluster }} stays open on {{ $labels.instance }}.
-      description: Requests to it failed for most of the last 10 minutes, even if its health check passes.
+      description: It has been open for 2 minutes, or for most of the last 10, even if the health check passes. kuberelay status says why.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaybreakeropen
   - alert: KuberelayMismatchedAnswers
     expr: increase(kuberelay_mismatched_answers_total[1h]) > 0

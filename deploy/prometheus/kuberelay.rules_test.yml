@@ -221,7 +221,7 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
       exp_annotations:
         summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
-        description: "All others have been DOWN or MISCONFIGURED for 10 minutes. The next failure is an outage."
+        description: "For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
   - {eval_time: 10m, alertname: KuberelayUpstreamDown, exp_alerts: []}
   - eval_time: 12m
@@ -323,7 +323,7 @@ tests:
 - name: a breaker opens again and again
   interval: 1m
   input_series:
-  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x10 0 0 1 0 0 0 1 0 0 0 1 0 0 0 0 0 0'}
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x10 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0'}
   alert_rule_test:
   - {eval_time: 15m, alertname: KuberelayBreakerOpen, exp_alerts: []}
   - eval_time: 25m
@@ -332,8 +332,78 @@ tests:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.11:6443", state: "closed", severity: "warning"}
       exp_annotations:
         summary: "The circuit breaker of API server 10.0.0.11:6443 of cluster prod stays open on bastion-1:9801."
-        description: "Requests to it failed for most of the last 10 minutes, even if its health check passes."
+        description: "It has been open for 2 minutes, or for most of the last 10, even if the health check passes. kuberelay status says why."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaybreakeropen"
+- name: a breaker stays open
+  interval: 15s
+  input_series:
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x40 0x40'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="DOWN"}', values: '0x80'}
+  alert_rule_test:
+  - {eval_time: 12m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+  - eval_time: 13m
+    alertname: KuberelayBreakerOpen
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", upstream: "10.0.0.11:6443", state: "closed", severity: "warning"}
+      exp_annotations:
+        summary: "The circuit breaker of API server 10.0.0.11:6443 of cluster prod stays open on bastion-1:9801."
+        description: "It has been open for 2 minutes, or for most of the last 10, even if the health check passes. kuberelay status says why."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaybreakeropen"
+- name: a breaker opens once for a few seconds
+  interval: 5s
+  input_series:
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x119 0 0 1x120'}
+  alert_rule_test:
+  - {eval_time: 10m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+  - {eval_time: 11m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+  - {eval_time: 12m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+  - {eval_time: 13m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+  - {eval_time: 17m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+- name: the breaker of a restarting server is open
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x10 0x6 1x10'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="DOWN"}', values: '0x10 1x6 0x10'}
+  alert_rule_test:
+  - {eval_time: 14m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+  - {eval_time: 20m, alertname: KuberelayBreakerOpen, exp_alerts: []}
+- name: one of three API servers has an open breaker, and later a second
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="READY"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443", state="READY"}', values: '1x30'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.13:6443", state="READY"}', values: '1x30'}
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '0x30'}
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443", state="closed"}', values: '1x14 0x15'}
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.13:6443", state="closed"}', values: '1x30'}
+  alert_rule_test:
+  - {eval_time: 14m, alertname: KuberelayNoRedundancy, exp_alerts: []}
+  - {eval_time: 24m, alertname: KuberelayNoRedundancy, exp_alerts: []}
+  - eval_time: 26m
+    alertname: KuberelayNoRedundancy
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
+      exp_annotations:
+        summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
+        description: "For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
+- name: the last usable API server has an open breaker too
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="READY"}', values: '1x15'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443", state="READY"}', values: '0x15'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443", state="DOWN"}', values: '1x15'}
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '0x15'}
+  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.12:6443", state="closed"}', values: '0x15'}
+  alert_rule_test:
+  - eval_time: 12m
+    alertname: KuberelayNoRedundancy
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", cluster: "prod", severity: "warning"}
+      exp_annotations:
+        summary: "Only one API server of cluster prod is left, as seen from bastion-1:9801."
+        description: "For 10 minutes, all others have been DOWN or MISCONFIGURED, or have had an open circuit breaker. The next failure is an outage."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaynoredundancy"
 - name: a breaker was open for a minute
   interval: 1m
   input_series:
@@ -1020,12 +1090,6 @@ tests:
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigdrift"
 
 # Just below a threshold, just before an alert's time, and just after its window.
-- name: a breaker has been open for most of ten minutes, not yet for long
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_breaker_state{job="kuberelay", instance="bastion-1:9801", cluster="prod", upstream="10.0.0.11:6443", state="closed"}', values: '1x10 0x20'}
-  alert_rule_test:
-  - {eval_time: 19m, alertname: KuberelayBreakerOpen, exp_alerts: []}
 - name: refusals are below one a second
   interval: 1m
   input_series:

@@ -116,7 +116,7 @@ func NewMetrics(b Build) *Metrics {
 		breakerChanges: counter("breaker_transitions_total",
 			"Changes of an API server's circuit breaker, by the new state.", "cluster", "upstream", "state"),
 		upstreamFailing: gauge("upstream_failing",
-			"1 for 10 minutes after an API server has repeatedly failed requests that another one served.",
+			"1 for 10 to 160 minutes after an API server has repeatedly failed requests that another one served.",
 			"cluster", "upstream"),
 		upstreamClients: gauge("upstream_clients",
 			"Clients that the sticky policy keeps at an API server. Each counts for five minutes after its last request.",

@@ -59,7 +59,7 @@
 //
 //   - The UID request: twice a second while writes wait for verification, and when the kubeconfig
 //     has changed.
-//   - Test reads, which obey only their own Retry-After: see testread.go.
+//   - Test reads, which obey only their own Retry-After: see testread_schedule.go.
 //   - The list that precedes such a watch of namespaces, and the last lines at the start of a log
 //     with --tail=0 or --since.
 //   - A check for a client's request: after a 401 of unclear origin, for a write that needs a

@@ -97,7 +97,7 @@ race) ## make race, with more seeds.
 	KUBERELAY_LONG=${KUBERELAY_LONG:-1} CGO_ENABLED=1 hack/test.sh -tags=slow -race "$@" .
 	;;
 breaker) ## Servers break in every way, on the simulated clock (15 min).
-	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestIncidents$' "$@" ./test/sim -args -all-incidents
+	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^Test(Stream)?Incidents$' "$@" ./test/sim -args -all-incidents
 	;;
 long-incidents) ## A server stays broken for hours, on the simulated clock (5 min).
 	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestLongIncidents$' "$@" ./test/sim -args -all-incidents -standstill=10m

@@ -225,7 +225,7 @@ groups:
       or
       (
         avg_over_time(kuberelay_breaker_state{state="closed"}[10m]) < 0.5
-        unless ignoring (state) max_over_time(kuberelay_upstream_state{state="DOWN"}[10m]) == 1
+        unless ignoring (state) avg_over_time(kuberelay_upstream_state{state="DOWN"}[10m]) > 0.25
       )
     for: 2m
     labels: {severity: warning}

@@ -44,10 +44,13 @@ func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {
 	}
 }
 
-func TestPromisedEvidenceOfARepairEndsTheMarkAndBringsClientsBack(t *testing.T) {
+func TestPromisedWhatEndsTheMarkAndBringsClientsBack(t *testing.T) {
 	for name, evidence := range map[string]func(*stage){
 		"none":      func(*stage) {},
 		"a restart": longCell{ending: endRestarted}.end,
+		"the same error at all servers": func(s *stage) {
+			s.inject(&incident.MissingKey, s.servers...)
+		},
 		"an undrain": func(s *stage) {
 			for _, on := range []bool{true, false} {
 				if err := s.front.running().Drain(cluster, s.servers[0].host.address.String(), on); err != nil {

@@ -83,11 +83,22 @@ func (c *Cluster) failing(id string) *admin.FailingStatus {
 }
 
 // reportFailing updates the metric of an upstream's mark, and logs a new mark. It is also called after each
-// probe, because a mark expires without an event.
+// probe, because a mark ends without an event.
+//
+// A mark ends early if the server has served the request, or another has failed it too. The server is then no
+// longer avoided, so that no fault is avoided for hours without an alert.
 func (c *Cluster) reportFailing(id string) {
 	f, failing := forward.Comparisons(c.route).FailingAt(id)
 	c.metrics.Upstream(c.name, id).Failing(failing)
-	if m := c.member(id); m != nil && !m.failing.Swap(failing) && failing {
+	m := c.member(id)
+	if m == nil {
+		return
+	}
+	wasFailing := time.Now().Before(m.markedUntil.swap(f.Until))
+	if wasFailing && !failing {
+		c.pool.StopAvoiding(id)
+	}
+	if failing && !wasFailing {
 		c.log.Warn("API server fails requests that another one serves", zap.String("upstream", id),
 			zap.String("kind", f.Kind.String()), zap.Int("code", f.Code), zap.String("error", f.Message))
 	}

@@ -70,7 +70,7 @@ type memberState struct {
 	probes       atomic.Int64           // how many probes have ended
 	worked       atomic.Bool            // some probe has passed, or found the server running but not ready
 	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
-	failing      atomic.Bool            // it was marked as failing at the last call of [Cluster.reportFailing]
+	markedUntil  atomicValue[time.Time] // the end of its mark, at the last call of [Cluster.reportFailing]
 	movingWork   atomic.Bool            // a task of [openWork.run] is running
 	resetting    atomic.Bool            // a task of [openWork.resetPassthrough] is running
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since

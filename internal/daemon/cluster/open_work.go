@@ -65,15 +65,19 @@ func (w *openWork) byHealth(id, summary string) fault {
 	return fault{summary, s.Reason}
 }
 
-const lostEtcd = "seems to have lost etcd"
-
-// unresponsive tells the first two rows apart. Only a server that still responds is DEGRADED beside a healthy one.
+// unresponsive returns the fault behind a failed or hanging probe.
 func (w *openWork) unresponsive(id string) fault {
-	if s, _ := w.cluster.group.Status(id); s.State == health.Degraded && s.Cause == health.NotReady {
-		return w.byHealth(id, lostEtcd)
+	m := w.cluster.member(id)
+	switch {
+	case w.cluster.group.State(id) != health.Degraded: // beside a healthy server, only one that responds is DEGRADED
+		return w.byHealth(id, "has stopped responding")
+	case m != nil && !m.kmsFailingSince.load().IsZero():
+		return w.byHealth(id, lostKMS)
 	}
-	return w.byHealth(id, "has stopped responding")
+	return w.byHealth(id, "seems to have lost etcd")
 }
+
+const lostKMS = "has lost its KMS plugin"
 
 // onUnresponsive implements [health.Options.OnSilence].
 func (w *openWork) onUnresponsive(id string) {
@@ -113,7 +117,7 @@ func (w *openWork) resetPassthrough(id string) {
 
 // onLostEtcd implements [health.Options.OnStale].
 func (w *openWork) onLostEtcd(id string) {
-	f := w.byHealth(id, lostEtcd)
+	f := w.unresponsive(id)
 	w.run(id, func(ctx context.Context) {
 		w.moveWaiting(id, f)
 		w.endStreams(ctx, id, f)
@@ -145,8 +149,8 @@ func (w *openWork) onProbe(m *member, r health.Result) {
 	if since := m.kmsFailingSince.load(); since.IsZero() {
 		m.kmsFailingSince.store(time.Now())
 	} else if w.otherPassedAfter(m, since.Add(steadyFor)) {
-		id := m.upstream.ID
-		w.leave(id, w.byHealth(id, "has lost its KMS plugin"), w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
+		f := fault{lostKMS, r.Reason(w.cluster.config.Load().HealthCheck.Path)}
+		w.leave(m.upstream.ID, f, w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
 	}
 }
 

@@ -111,3 +111,10 @@ func (p *atomicValue[T]) load() (v T) {
 	}
 	return v
 }
+
+func (p *atomicValue[T]) swap(v T) (old T) {
+	if stored := p.p.Swap(&v); stored != nil {
+		return *stored
+	}
+	return old
+}

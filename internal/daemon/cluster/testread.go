@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/health"
 )
 
 // A server can pass its probes and fail everything else. A client's error does not show that, because the client
@@ -44,6 +43,9 @@ const (
 	// overloadMemory is for how long one server's 429 or timeout in a cache test excuses those of the others.
 	// Otherwise an overloaded cluster would open its breakers in turn, as its load moves from server to server.
 	overloadMemory = 5 * time.Minute
+	// untestedHold is how long a failed test holds a breaker open while no read is sent, as in idle mode. Otherwise
+	// a proxy would return to the server in each of its user's pauses.
+	untestedHold = 10 * time.Minute
 )
 
 // serverTests decides when a cluster's servers are tested, runs the tests, and applies their results.
@@ -62,6 +64,7 @@ type testState struct {
 
 	// From its test reads, including those in the tests of other servers.
 	failedAt, overloadedAt time.Time
+	unservedAt             time.Time // also after a read that does not count against it
 	retryAt                time.Time // when a Retry-After ends
 	pausedUntil            time.Time // see refusalPause
 }
@@ -86,18 +89,23 @@ func (t *serverTests) failedReadWithin(m *member, d time.Duration) bool {
 // reset forgets a member's failed tests.
 func (t *serverTests) reset(m *member) {
 	for kind := range testKinds {
-		t.endFailures(m, kind, true)
+		t.clearFailure(m, kind)
 	}
 }
 
-// endFailures ends a member's row of failed tests. With release, they no longer hold its breaker open.
-func (t *serverTests) endFailures(m *member, kind testKind, release bool) {
+// clearFailure keeps a member's failed tests of one kind from holding its breaker open.
+func (t *serverTests) clearFailure(m *member, kind testKind) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m.tests[kind].failed = false
+	m.tests[kind].failingSince = time.Time{}
+}
+
+// interruptFailures makes a member's next failed test count as its first.
+func (t *serverTests) interruptFailures(m *member, kind testKind) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m.tests[kind].failingSince = time.Time{}
-	if release {
-		m.tests[kind].failed = false
-	}
 }
 
 // test is one run of a test.
@@ -113,22 +121,24 @@ type test struct {
 func (t test) run(ctx context.Context) {
 	timeout := testParameters[t.kind].timeout
 	r := t.read(ctx, t.server, t.kind, timeout)
-	if t.counts(r) {
-		if t.other == nil {
-			t.probeHeldOpen()
-			return
-		}
-		began := time.Now()
-		if theirs := t.read(ctx, t.other, t.kind, promptRead); !theirs.served() {
-			t.neitherServes(theirs)
-			return
-		}
-		r = t.read(ctx, t.server, t.kind, max(timeout, slowFactor*time.Since(began)))
+	if !t.counts(r) {
+		t.noFailure(r)
+		return
 	}
+	if t.other == nil {
+		t.probeHeldOpen()
+		return
+	}
+	theirs := t.read(ctx, t.other, t.kind, promptRead)
+	if !theirs.served() {
+		t.neitherServes(theirs)
+		return
+	}
+	r = t.read(ctx, t.server, t.kind, max(timeout, slowFactor*theirs.took))
 	if t.counts(r) && t.cluster.breaker(t.other) == balancer.BreakerClosed {
 		t.fail(r)
-	} else if ctx.Err() == nil {
-		t.pass(r)
+	} else {
+		t.noFailure(r)
 	}
 }
 
@@ -138,7 +148,7 @@ func (t test) counts(r testRead) bool {
 	case r.failure == "":
 		return false
 	case t.kind == storageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
-		return t.cluster.group.State(t.server.upstream.ID) == health.Ready
+		return t.passesProbes(t.server)
 	case !r.overloaded(), t.heldOpen(t.server): // keeping a breaker open moves no load
 		return true
 	}
@@ -175,11 +185,15 @@ func (t test) fail(r testRead) {
 	}
 }
 
-// pass applies a test that the server has not failed, although r may have.
-func (t test) pass(r testRead) {
+// noFailure applies a test whose last read, r, does not count against the server.
+func (t test) noFailure(r testRead) {
 	hadFailed := t.hasFailed(t.server)
-	t.endFailures(t.server, t.kind, r.failure == "")
-	if hadFailed && !t.hasFailed(t.server) && !r.untested {
+	passed := r.failure == "" && !r.untested
+	t.interruptFailures(t.server, t.kind)
+	if passed || r.refused || !t.failedReadWithin(t.server, untestedHold) {
+		t.clearFailure(t.server, t.kind)
+	}
+	if passed && hadFailed && !t.hasFailed(t.server) {
 		t.cluster.repaired(t.server.upstream.ID)
 	}
 	t.endTrial()
@@ -193,7 +207,10 @@ func (t test) neitherServes(theirs testRead) {
 	})
 	switch {
 	case t.kind == storageTest:
-		t.endFailures(t.server, storageTest, allFail && !theirs.overloaded()) // a slow etcd excuses nobody
+		t.interruptFailures(t.server, storageTest)
+		if allFail && !theirs.overloaded() { // a slow etcd excuses nobody
+			t.clearFailure(t.server, storageTest)
+		}
 		t.endTrial()
 	case allFail:
 		t.endTrial()

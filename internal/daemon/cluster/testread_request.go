@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"strings"
 	"time"
 
@@ -20,11 +21,11 @@ const refusalPause = time.Hour
 
 // testRead is the result of one read.
 type testRead struct {
-	failure         string // empty if the read does not count against the server
-	late, throttled bool
-	untested        bool // the read was not sent, or has not reached what it tests
-	refused         bool // a storage read has got a 401, 403 or 404, or there is no credential for it
-	retryAfter      time.Duration
+	failure          string // empty if the read does not count against the server
+	late, throttled  bool
+	untested         bool // the read was not sent, or has not reached what it tests
+	refused          bool // a storage read has got a 401, 403 or 404, or there is no credential for it
+	retryAfter, took time.Duration
 }
 
 func (r testRead) overloaded() bool { return r.late || r.throttled }
@@ -38,6 +39,7 @@ var sendingTestRead = guard.At("test read")
 
 // read sends a test read, and records its result.
 func (t *serverTests) read(ctx context.Context, m *member, kind testKind, timeout time.Duration) testRead {
+	began := time.Now()
 	r := testRead{untested: true} // after a panic
 	if kind == storageTest {
 		sendingTestRead.Do(func() { r = t.readStorage(ctx, m, timeout) })
@@ -47,6 +49,7 @@ func (t *serverTests) read(ctx context.Context, m *member, kind testKind, timeou
 	if ctx.Err() != nil {
 		return testRead{untested: true}
 	}
+	r.took = time.Since(began)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m.tests[kind].record(r, time.Now())
@@ -56,6 +59,9 @@ func (t *serverTests) read(ctx context.Context, m *member, kind testKind, timeou
 func (s *testState) record(r testRead, now time.Time) {
 	if r.failure != "" {
 		s.failedAt = now
+	}
+	if !r.served() {
+		s.unservedAt = now
 	}
 	if r.retryAfter > 0 {
 		s.retryAt = now.Add(r.retryAfter)
@@ -98,27 +104,29 @@ func (t *serverTests) readCache(ctx context.Context, m *member) testRead {
 	return testRead{failure: failure, throttled: e.Throttled, retryAfter: e.RetryAfter}
 }
 
-// readStorage reads the same namespace from etcd. It waits for storageReadTimeout even if the timeout is shorter,
-// so that the next read of a distant server finds an open connection.
+// readStorage reads the same namespace from etcd. The timeout leaves out the time to connect, but both together
+// take at most storageReadTimeout.
 func (t *serverTests) readStorage(ctx context.Context, m *member, timeout time.Duration) testRead {
 	if has, err := t.hasCredential(ctx, m); !has {
 		return testRead{untested: true, refused: err == nil}
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, memberKey{}, m), storageReadTimeout)
 	defer cancel()
-	began := time.Now()
+	var connected time.Time
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = time.Now() }})
 	r := t.cluster.prober.storage.Probe(ctx, m.target(), clusteruid.Path, false)
 	switch {
-	case r.Unconnected, r.CredentialErr != nil, r.Kind == health.Local: // the open connections may work
+	case connected.IsZero(), r.Unconnected, r.CredentialErr != nil, r.Kind == health.Local: // the open connections may work
 		return testRead{untested: true}
 	case r.Code == http.StatusTooManyRequests:
 		return testRead{throttled: true, retryAfter: r.RetryAfter}
 	case r.Code >= http.StatusInternalServerError:
+		t.cluster.prober.storage.Forget(m.upstream.ID) // a load balancer may take a new connection to another server
 		return testRead{failure: fmt.Sprintf("returns HTTP %d to %s", r.Code, clusteruid.Path), retryAfter: r.RetryAfter}
 	case r.Code >= http.StatusMultipleChoices:
 		return testRead{untested: true, refused: true}
-	case r.Kind == health.Timeout, time.Since(began) > timeout:
-		return lateRead(timeout)
+	case r.Kind == health.Timeout, time.Since(connected) > timeout:
+		return lateRead(min(timeout, storageReadTimeout))
 	case r.Err != nil:
 		return testRead{failure: r.Err.Error()}
 	}

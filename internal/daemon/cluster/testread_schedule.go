@@ -19,9 +19,6 @@ const (
 	testInterval = 5 * time.Second
 	// streamsTestInterval is how often a server with streams gets a storage test. A stale stream shows no error.
 	streamsTestInterval = 10 * time.Second
-	// idleHold is how long a failed test holds a breaker open in idle mode, which sends no test reads. Otherwise
-	// a proxy would return to the server in each of its user's pauses.
-	idleHold = 10 * time.Minute
 )
 
 // suspect makes a test of a server due, after a client's request has failed there, or a peer's breaker has opened.
@@ -83,12 +80,12 @@ func (t *serverTests) beginTrial(m *member) {
 		t.begin(m, storageTest, testInterval)
 	case len(t.others(m, cacheTest)) > 0:
 		t.begin(m, cacheTest, 0)
-	case t.cluster.usage.gate.Resting() && t.hasFailed(m) && t.failedReadWithin(m, idleHold):
+	case t.cluster.usage.gate.Resting() && t.hasFailed(m) && t.failedReadWithin(m, untestedHold):
 		return // the next request ends idle mode, and so allows the test
 	default:
 		t.cluster.pool.HalfOpenResult(m.upstream.ID, true)
 		for kind := range testKinds {
-			t.endFailures(m, kind, false)
+			t.interruptFailures(m, kind)
 			if t.state(m, kind).failed {
 				t.makeDue(m, kind, "") // for when it becomes possible
 			}
@@ -97,7 +94,7 @@ func (t *serverTests) beginTrial(m *member) {
 }
 
 func (t *serverTests) testStorageIfDue(m *member) {
-	if t.cluster.group.State(m.upstream.ID) != health.Ready {
+	if !t.passesProbes(m) {
 		return
 	}
 	if s := t.state(m, storageTest); s.due {
@@ -116,7 +113,7 @@ func (t *serverTests) begin(m *member, kind testKind, interval time.Duration) {
 		if time.Now().Before(t.state(next.other, kind).retryAt) {
 			return
 		}
-	} else if !s.due || !t.testable(m, kind) || len(t.allHeldOpen()) == 0 {
+	} else if !t.testable(m, kind) || t.heldOpen(m) || len(t.allHeldOpen()) == 0 {
 		return // without a comparison, a read can only show that another server has to take over
 	}
 	if !t.reserve(m, kind, interval) {
@@ -153,6 +150,11 @@ func (t *serverTests) release(m *member, kind testKind) {
 	m.tests[kind].running = false
 }
 
+// passesProbes is also true for a server that only its hanging requests have made SUSPECT.
+func (t *serverTests) passesProbes(m *member) bool {
+	return m.lastProbe.load().Kind == health.Pass && t.cluster.group.State(m.upstream.ID) <= health.Suspect
+}
+
 // testable reports whether a member may get test reads. A kuberelay host tests its own servers.
 func (t *serverTests) testable(m *member, kind testKind) bool {
 	c := t.cluster
@@ -160,7 +162,8 @@ func (t *serverTests) testable(m *member, kind testKind) bool {
 	return !paused && !c.usage.gate.Resting() && !c.hosts.upstreams.Is(m.upstream.ID)
 }
 
-// others returns the servers with which a server can be compared, those that have recently failed a test read last.
+// others returns the servers with which a server can be compared. Those that have recently not served a test
+// read come last.
 func (t *serverTests) others(m *member, kind testKind) []*member {
 	if !t.testable(m, kind) {
 		return nil
@@ -170,7 +173,7 @@ func (t *serverTests) others(m *member, kind testKind) []*member {
 	})
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	slices.SortStableFunc(others, func(a, b *member) int { return a.tests[kind].failedAt.Compare(b.tests[kind].failedAt) })
+	slices.SortStableFunc(others, func(a, b *member) int { return a.tests[kind].unservedAt.Compare(b.tests[kind].unservedAt) })
 	return others
 }
 

@@ -36,7 +36,8 @@ func (t test) probeHeldOpen() {
 	}
 }
 
-// offerTakeover sends that read if each other server is unhealthy, or has just failed a test read.
+// offerTakeover reads from a server whose breaker is held open, if
+// each other server is unhealthy, or has just failed a test read.
 func (t *serverTests) offerTakeover(m *member) {
 	if !t.heldOpen(m) || !t.testable(m, cacheTest) {
 		return
@@ -58,7 +59,7 @@ func (t *serverTests) offerTakeover(m *member) {
 		if t.testable(m, storageTest) {
 			r = t.read(ctx, m, storageTest, timeout)
 		}
-		if r.untested || !t.testable(m, storageTest) { // as without the permission
+		if !t.testable(m, storageTest) { // as without the permission
 			r = t.read(ctx, m, cacheTest, timeout)
 		}
 		if r.served() {

@@ -26,7 +26,7 @@ func TestATestNeedsAnEqualServer(t *testing.T) {
 	all[3].FailReadyz("shutdown")
 	c.ProbeNow(all[3].Addr)
 	c.awaitState(all[3].Addr, health.Degraded.String())
-	if others := c.tests.others(c.member(all[0].Addr)); len(others) != 1 || others[0].upstream.ID != all[1].Addr {
+	if others := c.tests.others(c.member(all[0].Addr), cacheTest); len(others) != 1 || others[0].upstream.ID != all[1].Addr {
 		t.Errorf("%d servers would be asked, want only the one that is READY, not drained, and of the same version", len(others))
 	}
 }
@@ -55,7 +55,7 @@ func TestWhichReadsOpenABreaker(t *testing.T) {
 				all[1].Handle(clusteruid.Path, want.other)
 				c := buildWithServers(t, all)
 				m := c.member(all[0].Addr)
-				c.tests.run(c.tasks.start(t.Context()), m, c.member(all[1].Addr), "bastion-2")
+				test{&c.tests, cacheTest, m, c.member(all[1].Addr), "bastion-2"}.run(c.tasks.start(t.Context()))
 				reads, cause := len(all[0].Requests(clusteruid.Path))+len(all[1].Requests(clusteruid.Path)), c.pool.BreakerCause(all[0].Addr)
 				if reads != want.reads || strings.HasSuffix(cause, "peer bastion-2") != want.opens {
 					return fmt.Errorf("%d reads, and the cause %q", reads, cause)

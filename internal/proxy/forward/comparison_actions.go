@@ -10,11 +10,12 @@ func (x *exchange) applyActions(r steering.Result, do steering.Actions) {
 	if do.Move {
 		x.move(do.Failure, r.Upstream)
 	}
-	if do.ManyLeft && !do.MayBeClientsOwn() {
+	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not move other clients.
+	builtinRead := x.isRead() && x.isBuiltin() && !x.Target.ReachesBeyond()
+	if do.ManyLeft && (builtinRead || failedAdmission(do.Err)) {
 		x.avoidFailing(r.First)
 	}
-	// A tenant can make custom resources, aggregated APIs and kubelets fail, and must not open a breaker.
-	if do.Rescued && x.isRead() && x.isBuiltin() && !x.Target.ReachesBeyond() {
+	if do.Rescued && builtinRead {
 		x.countRescue(do.Err)
 	}
 }
@@ -31,7 +32,7 @@ func (x *exchange) countRescue(e steering.ServerError) {
 	if state, _ := pool.Breaker(first.ID()); state != balancer.BreakerOpen {
 		return
 	}
-	if worse := x.Cluster.comparisons.BreakerOpened(x.steeringRequest(), first.ID(), e); worse {
+	if marked := x.Cluster.comparisons.BreakerOpened(x.steeringRequest(), first.ID(), e); marked {
 		x.avoidFailing(first.ID())
 	}
 }

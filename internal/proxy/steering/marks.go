@@ -60,8 +60,8 @@ func (t *Table) weighEvidence(r Request, path string, do Actions, rescues int, n
 
 // BreakerOpened may mark a server whose breaker has opened after a rescue. Its clients now leave it, perhaps
 // before one of them has had enough rescues of one kind, so all rescues from that server count. It
-// reports whether the server is worse than the others, none of which has failed the request's kind.
-func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) (worse bool) {
+// reports whether it has marked the server.
+func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) (marked bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -76,13 +76,14 @@ func (t *Table) BreakerOpened(r Request, upstream string, e ServerError) (worse 
 			}
 		}
 	}
-	if rescues >= rescuesToConfirm {
-		t.mark(upstream, r, e, now)
+	if rescues < rescuesToConfirm {
+		return false
 	}
+	t.mark(upstream, r, e, now)
 	return true
 }
 
-// rescuesAt returns the longest current row of rescues from an upstream, in all scopes or within one.
+// rescuesAt returns the most consecutive rescues from an upstream, in all scopes or within one.
 func (h *history) rescuesAt(upstream string) int {
 	rescues := h.verdicts[upstream].rescues
 	for _, f := range h.failures {

@@ -37,6 +37,7 @@ type member struct {
 
 	readySince atomic.Int64 // when it entered the best tier by the pool's clock, or notReady
 	avoidance  avoidance
+	lastPlaced atomic.Uint64 // the latest identity that was bound to it as a preferred member
 
 	pauseMu      sync.Mutex               // guards the deadlines below, which use the pool's clock
 	pausedUntil  time.Duration            // see [Pool.Pause]

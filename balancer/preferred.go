@@ -34,10 +34,10 @@ func (p *Pool[T]) ReturnToPreferred() {
 	}
 }
 
-// withoutDelayedFailBack returns the candidates for an identity that needs a member. One whose binding has
-// expired or was dropped would otherwise return to an avoided member. A failover may use any candidate.
+// withoutDelayedFailBack returns the candidates for an identity that needs a member. A proxy's only client would
+// otherwise return to an avoided member when its binding expires. A new client or a failover may use any candidate.
 func (p *Pool[T]) withoutDelayedFailBack(c []*entry[T], r *Request, identity uint64, now time.Duration) []*entry[T] {
-	delayed := func(e *entry[T]) bool { return e.delaysFailBack(now) }
+	delayed := func(e *entry[T]) bool { return e.delaysFailBack(now) && e.lastPlaced.Load() == identity }
 	if len(r.Tried) > 0 || !slices.ContainsFunc(c, delayed) || p.isBound(identity, now) {
 		return c
 	}

@@ -106,6 +106,9 @@ func (p *Pool[T]) place(c []*entry[T], r *Request, identity uint64, now time.Dur
 	} else if fewest := fewestClients(b, open, slices.Index(open, chosen), now); !r.Passthrough && !fewest.avoided(now) {
 		chosen = fewest
 	}
+	if chosen.preferred && !r.Auxiliary {
+		chosen.lastPlaced.Store(identity)
+	}
 	next := b.usedBy(old, r)
 	if keep := r.Own && (old.member != 0 || len(r.Tried) > 0); !keep {
 		next.member = chosen.tag

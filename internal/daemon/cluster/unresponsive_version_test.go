@@ -16,8 +16,8 @@ func TestWaitingRequestsDoNotMoveToAnOlderVersion(t *testing.T) {
 	c.await("both versions are in the pool", func() bool { return c.pool.OnlyOlderBeside(newer.Addr) })
 	c.awaitState(newer.Addr, "READY")
 
-	c.onUnresponsive(newer.Addr)
-	c.onUnresponsive(older.Addr)
+	c.openWork.onUnresponsive(newer.Addr)
+	c.openWork.onUnresponsive(older.Addr)
 	c.awaitCall("abandon " + older.Addr)
 	c.mu.Lock()
 	defer c.mu.Unlock()

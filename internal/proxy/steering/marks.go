@@ -18,7 +18,10 @@ type Failing struct {
 	Kind Kind
 	ServerError
 	Until time.Time // when the mark expires
+}
 
+type mark struct {
+	Failing
 	scope Scope // only a success in it ends the mark
 }
 
@@ -33,7 +36,7 @@ type move struct {
 func (t *Table) FailingAt(upstream string) (f Failing, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f = t.marks[upstream]
+	f = t.marks[upstream].Failing
 	return f, time.Now().Before(f.Until)
 }
 
@@ -122,11 +125,11 @@ func (t *Table) failedElsewhere(kind Kind, upstream string, now time.Time) bool 
 // mark replaces an upstream's mark, but does not shorten it. t.mu is held.
 func (t *Table) mark(upstream string, r Request, e ServerError, now time.Time) {
 	if t.marks == nil {
-		t.marks = map[string]Failing{}
+		t.marks = map[string]mark{}
 	}
-	maps.DeleteFunc(t.marks, func(_ string, m Failing) bool { return !now.Before(m.Until) })
+	maps.DeleteFunc(t.marks, func(_ string, m mark) bool { return !now.Before(m.Until) })
 	period := max(errorMemory, t.marks[upstream].Until.Sub(now))
-	t.marks[upstream] = Failing{r.Kind.clone(), e, now.Add(period), r.Scope.clone()}
+	t.marks[upstream] = mark{Failing{r.Kind.clone(), e, now.Add(period)}, r.Scope.clone()}
 }
 
 // addMove records a move, and returns how many clients have recently left its upstream for its kind and scope.
@@ -150,6 +153,6 @@ func (t *Table) addMove(m move, errorAt time.Time) (clients int) {
 
 // withdrawMarks drops the evidence against other servers for a kind that an upstream has just failed. t.mu is held.
 func (t *Table) withdrawMarks(kind Kind, upstream string) {
-	maps.DeleteFunc(t.marks, func(id string, m Failing) bool { return m.Kind == kind && id != upstream })
+	maps.DeleteFunc(t.marks, func(id string, m mark) bool { return m.Kind == kind && id != upstream })
 	t.moves = slices.DeleteFunc(t.moves, func(m move) bool { return m.Kind == kind && m.upstream != upstream })
 }

@@ -25,8 +25,8 @@ type Table struct {
 	mu       sync.Mutex // serialises the changes of clients, and guards each history and the rest
 	size     int        // of clients
 	prunedAt time.Time
-	moves    []move             // the evidence for a mark
-	marks    map[string]Failing // by upstream
+	moves    []move          // the evidence for a mark
+	marks    map[string]mark // by upstream
 }
 
 type client struct {
@@ -114,7 +114,7 @@ func (t *Table) End(r Request, result Result) (do Actions) {
 	if do = h.end(r.Scope, result, c.mayMove(now), now); do.Move {
 		c.movedAt = now
 	}
-	if mark := t.marks[result.Upstream]; result.Succeeded && mark.Kind == r.Kind && mark.scope == r.Scope {
+	if m := t.marks[result.Upstream]; result.Succeeded && m.Kind == r.Kind && m.scope == r.Scope {
 		delete(t.marks, result.Upstream)
 	}
 	rescues := max(do.rescues, h.verdicts[do.Upstream].rescues)

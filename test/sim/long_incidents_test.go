@@ -114,8 +114,40 @@ func (c longCell) end(s *stage) {
 	}
 }
 
+// bounds leaves room for a request that arrives just before a test ends, or just after a client's return.
 func (c longCell) bounds() longCounts {
-	return longCounts{}
+	minutes := int(c.lasts.Minutes())
+	switch c.fault.Extent {
+	case incident.Connections, incident.Everything: // the health checks find it
+		return longCounts{failed: 1, openings: 1}
+	case incident.API: // a test read finds it, and the repair
+		return longCounts{failed: 8, openings: 1, missedRepair: 1}
+	}
+	// Only the clients' errors show the other faults, each time that they return to the server.
+	var most longCounts
+	if c.command == "serve" {
+		most.missedFault = 3
+		if c.fault.Extent == incident.Writes { // three clients have to write
+			most.missedFault = 12
+		}
+		if c.fault.Extent != incident.SomeSecrets {
+			most.failed = 11
+		}
+		if c.ending != endRestarted { // nothing shows the repair
+			most.missedRepair = int(aftermath.Minutes())
+		}
+		return most
+	}
+	most.missedRepair = 10
+	most.missedFault = 2 * minutes / 5 // five reads take five minutes
+	switch c.fault.Extent {
+	case incident.Writes:
+		most.failed = 1 + minutes/10
+		most.missedFault = minutes // one client's writes mark no server
+	case incident.Resource: // an error that the write may have caused delays no fail-back
+		most.failed = 2 * minutes / 5
+	}
+	return most
 }
 
 func (n longCounts) exceeds(most longCounts) bool {

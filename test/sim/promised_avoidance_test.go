@@ -166,12 +166,11 @@ func TestPromisedIsolatedErrorsBlameNobody(t *testing.T) {
 	}{
 		{apply, 500, "failed to create typed patch object (default/one; /v1, Kind=ConfigMap): .dta: field not declared in schema", true},
 		{top, 503, "service unavailable", true},
+		{top, 503, "error trying to reach service: connection refused", true},
 		{apply, 500, "Internal error occurred: no matching prefix found", false},
 	} {
 		onStage(t, threeServers, func(s *stage) {
-			fault := faultIf(func(r *http.Request) bool { return r.URL.Path == c.request.target }, func(http.Handler) http.Handler {
-				return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, c.message, c.code) })
-			})
+			fault := faultIf(func(r *http.Request) bool { return r.URL.Path == c.request.target }, plainError(c.code, c.message))
 			for range 3 {
 				s.inject(fault, s.servers...)
 				s.expect(c.request, c.code, time.Second)

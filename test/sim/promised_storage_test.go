@@ -21,6 +21,13 @@ func storageFault(wrap func(http.Handler) http.Handler) *incident.Fault {
 	}, wrap)
 }
 
+// plainError is a fault that responds with a text.
+func plainError(code int, message string) func(http.Handler) http.Handler {
+	return func(http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, message, code) })
+	}
+}
+
 // readyzFault makes one check of /readyz fail.
 func readyzFault(check string) *incident.Fault {
 	return &incident.Fault{Extent: incident.Everything, Wrap: func(working http.Handler) http.Handler {
@@ -89,6 +96,15 @@ func TestPromisedHangingWritesStartAStorageTest(t *testing.T) {
 	})
 }
 
+func TestPromisedAnErrorOfEtcdStartsAStorageTest(t *testing.T) {
+	onStage(t, threeServers, func(s *stage) {
+		s.inject(storageFault(plainError(500, "etcdserver: no leader")), s.usedFirst()[0])
+		s.expect(stageWrite, 500, stageTravel)
+		time.Sleep(time.Second)
+		s.expect(stageWrite, http.StatusCreated, stageTravel)
+	})
+}
+
 func TestPromisedStorageFaultsEndConnectionsOnceIn5Minutes(t *testing.T) {
 	onStage(t, withPassthrough(3), func(s *stage) {
 		first, over := s.watchThroughPassthrough()
@@ -98,6 +114,9 @@ func TestPromisedStorageFaultsEndConnectionsOnceIn5Minutes(t *testing.T) {
 		s.inject(readyzFault("kms-providers"), second)
 		time.Sleep(285 * time.Second)
 		s.staysOpen(over)
+		if s.logs.FilterMessageSnippet("closing nothing yet").Len() == 0 {
+			s.t.Error("the log does not say why the connection stays")
+		}
 		s.within("the second reset", s.await(over), 10*time.Second)
 	})
 }

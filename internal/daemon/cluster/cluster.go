@@ -192,7 +192,7 @@ func New(o Options) (*Cluster, error) {
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetComparisonHooks(c.route, forward.ComparisonHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
-		Failed: func(id string) { c.tests.suspect(id, "") },
+		Failed: func(id string) { c.tests.suspect(id, "") }, StorageFailed: c.tests.suspectStorage,
 	})
 	probes := health.HTTPProberOptions{
 		TLS:         c.probeTLS,

@@ -189,6 +189,7 @@ func (w *openWork) leave(id string, f fault, stayedWorse bool) {
 		}
 		defer w.ending.Store(false)
 		if time.Since(w.endedAt.load()) < endInterval {
+			w.logDelayed(id, f)
 			return
 		}
 		if ended := w.endStreams(ctx, id, f); ended > 0 {
@@ -236,6 +237,16 @@ func (w *openWork) endStreams(ctx context.Context, id string, f fault) (ended in
 		w.log(id, f, "closing its passthrough connections and remaining watches", zap.Int("streams", ended))
 	}
 	return ended
+}
+
+// logDelayed says why passthrough connections stay. It is rate-limited.
+func (w *openWork) logDelayed(id string, f fault) {
+	if connections, _ := w.cluster.passthroughActivity(id); !connections {
+		return
+	}
+	if _, due := w.logged.Due(id, time.Now()); due {
+		w.log(id, f, "closing nothing yet, because connections were closed recently", zap.Time("until", w.endedAt.load().Add(endInterval)))
+	}
 }
 
 // logMoved is rate-limited.

@@ -33,6 +33,13 @@ func (t *serverTests) suspect(id, peer string) {
 	}
 }
 
+// suspectStorage makes a storage test due. A server that fails at once has no work in flight that would do so.
+func (t *serverTests) suspectStorage(id string) {
+	if m := t.cluster.member(id); m != nil {
+		t.makeDue(m, storageTest, "")
+	}
+}
+
 func (t *serverTests) makeDue(m *member, kind testKind, peer string) (before testState) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -24,6 +24,8 @@ type ComparisonHooks struct {
 	// Failed reports a 5xx, a 429, a lost connection, a timeout or a lost hedge, whoever has caused it. It must
 	// not block.
 	Failed func(upstream string)
+	// StorageFailed reports that such a 5xx names an error of etcd. It must not block.
+	StorageFailed func(upstream string)
 }
 
 // Move says that a client has left a server that failed its request, for one that served it.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -12,8 +13,13 @@ import (
 // Source: k8s.io/apimachinery, pkg/util/managedfields/internal/structuredmerge.go.
 const invalidApply = "failed to create typed patch object"
 
-// hasIsolatedError reports whether the current attempt has got a 5xx that says nothing about the API servers:
-// that of an invalid apply, or of an unavailable APIService, whose condition all servers share.
+// unreachableService begins the message of the aggregator's 503 until it has marked the APIService unavailable.
+//
+// Source: k8s.io/apimachinery, pkg/util/proxy/transport.go.
+const unreachableService = "error trying to reach service"
+
+// hasIsolatedError reports whether the current attempt has got a 5xx that concerns only the request's content, or
+// one aggregated API. That is no outage of the cluster.
 func (x *exchange) hasIsolatedError() bool {
 	resp := x.at.resp
 	if resp.StatusCode < http.StatusInternalServerError || !x.comparable() {
@@ -21,8 +27,16 @@ func (x *exchange) hasIsolatedError() bool {
 	}
 	cancel := x.at.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
-	if resp.StatusCode == http.StatusInternalServerError && x.HTTP.Method == http.MethodPatch {
-		return strings.HasPrefix(newServerError(resp.StatusCode, peekBody(resp)).Message, invalidApply)
+	e := newServerError(resp.StatusCode, peekBody(resp))
+	unreachable := strings.Contains(x.Path, "/apis/") && strings.HasPrefix(e.Message, unreachableService)
+	return unreachable || x.failsEverywhere(e)
+}
+
+// failsEverywhere reports whether the current attempt's error is that of an invalid apply, or of an unavailable
+// APIService, whose condition all servers share.
+func (x *exchange) failsEverywhere(e steering.ServerError) bool {
+	if x.HTTP.Method == http.MethodPatch && strings.HasPrefix(e.Message, invalidApply) {
+		return true
 	}
-	return strings.Contains(x.Path, "/apis/") && fromAggregator(resp)
+	return strings.Contains(x.Path, "/apis/") && fromAggregator(x.at.resp)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// fromEtcd recognises the errors of etcd and its client, which are left to the health checks. A KMS v1 plugin
+// fromEtcd recognises the errors of etcd and its client, which are not compared. A KMS v1 plugin
 // also returns a bare "rpc error", but the API server reports that after "Internal error occurred".
 //
 // Source: go.etcd.io/etcd, api/v3rpc/rpctypes; k8s.io/apiserver, pkg/storage/errors and pkg/storage/etcd3.
@@ -27,6 +27,7 @@ func containsAny(body []byte, texts []string) bool {
 }
 
 // comparableError returns the current attempt's error, if it is worth comparing with another server's response.
+// An error of etcd is reported for a test from storage instead.
 func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	o := x.at.outcome
 	resp := x.at.resp
@@ -44,14 +45,23 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	body := peekBody(resp)
 	e = newServerError(resp.StatusCode, body)
 	switch {
-	case !failedAdmission(e) && (expired || fromEtcd.MatchString(e.Message)),
+	case !failedAdmission(e) && fromEtcd.MatchString(e.Message):
+		x.Cluster.storageFailed(x.at.ID())
+		return e, false
+	case !failedAdmission(e) && expired,
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
 		timeout && isRequestTimeout(body),
 		lostAtHost(resp) != nil, // a host that has not been probed yet
-		x.hasIsolatedError():
+		x.failsEverywhere(e):
 		return e, false
 	}
 	return e, true
+}
+
+func (c *Cluster) storageFailed(id string) {
+	if f := c.comparisonHooks.StorageFailed; f != nil {
+		f(id)
+	}
 }
 
 // maxComparedPath bounds the size of a [steering.Request]. Valid names give paths of up to about 700 bytes.

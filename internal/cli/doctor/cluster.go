@@ -48,7 +48,7 @@ type server struct {
 	serverName string // the name that its certificate is verified for
 	accept     string // the Accept header, if it is not JSON
 	ready      bool   // it responded, and accepted the credential
-	failing    bool   // its health check has failed
+	failing    bool   // it has failed its health check, or a read
 	discovered bool   // known only through discovery
 	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
 	responds   bool   // it has sent a response, or at least a certificate
@@ -163,6 +163,7 @@ func (d *doctor) kubeconfig(ctx context.Context, f *findings, s *clusterState) {
 		return
 	}
 	s.lease = lease
+	s.endpoint = s.kubeconfig.Endpoint() // now with a plugin's client certificate
 	what := credentialKind(lease)
 	if what == "" && s.endpoint.TLS == nil {
 		f.warn("credential", "use https if the cluster needs one", "none is sent over plain HTTP: probes are anonymous")
@@ -320,7 +321,8 @@ func (s *clusterState) tls(target *server, other *auth.Lease) *tls.Config {
 		c.Certificates = nil
 		c.GetClientCertificate = nil
 		if own := other.Certificate(); own != nil {
-			c.Certificates = []tls.Certificate{*own}
+			// Requests carry it even if the server does not name its CA. From c.Certificates, it would be withheld.
+			c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil }
 		}
 	}
 	return c

@@ -249,13 +249,24 @@ func (s *clusterState) whoami(ctx context.Context, lease *auth.Lease) (string, e
 	return name, err
 }
 
+var errAnonymous = errors.New("the API server ignores the credential, and sees the user system:anonymous")
+
+// authenticate is whoami for a client's credential, which must not be taken for anonymous.
+func (s *clusterState) authenticate(ctx context.Context, lease *auth.Lease) (string, error) {
+	name, err := s.whoami(ctx, lease)
+	if name == "system:anonymous" {
+		return "", errAnonymous
+	}
+	return name, err
+}
+
 // disagreeing returns a server that refuses a credential, and one that authenticates it. Either may be nil.
 func (s *clusterState) disagreeing(ctx context.Context, lease *auth.Lease) (refusing, accepting *server) {
 	for _, target := range s.responsive {
 		one := *s
 		one.responsive = []*server{target}
-		switch name, err := one.whoami(ctx, lease); {
-		case errors.Is(err, whoami.ErrRefused):
+		switch name, err := one.authenticate(ctx, lease); {
+		case errors.Is(err, whoami.ErrRefused), errors.Is(err, errAnonymous):
 			refusing = target
 		case name != "" && target.url.Scheme == "https":
 			accepting = target

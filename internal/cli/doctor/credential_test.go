@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 const (
@@ -336,5 +337,41 @@ func TestImpersonationIsTriedAlthoughReviewsAllowIt(t *testing.T) {
 		if got := first(t, f.examine(), "impersonation"); got.Verdict != Failed || !strings.Contains(got.Text+got.Do, want) {
 			t.Errorf("%+v, want a failure with %s", got, want)
 		}
+	}
+}
+
+func TestACredentialThatIsTakenForAnonymousFails(t *testing.T) {
+	s, f := brokered(t, &reviews{})
+	s.Handle(whoamiPath, fakeapi.WhoAmI("system:anonymous"))
+	if got := first(t, f.examine(), "identity"); got.Verdict != Failed || got.Of != "credential broker" {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestACertificateIsSentAlthoughTheServerDoesNotNameItsCA(t *testing.T) {
+	s, f := brokered(t, &reviews{})
+	s.Handle(whoamiPath, fakeapi.WhoAmI("somebody without the certificate"))
+	if _, _, err := pki.NewAuthority("another cluster").Issue("bob").Write(f.dir, "bob"); err != nil {
+		t.Fatal(err)
+	}
+	found := f.examine("tokenFile: DIR/token", "clientCertificate: {certFile: DIR/bob.crt, keyFile: DIR/bob.key}")
+	if got := first(t, found, "identity"); got.Verdict != Failed {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestTheImpersonationInAKubeconfigIsTried(t *testing.T) {
+	s, f := brokered(t, &reviews{})
+	s.Handle(whoamiPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := fakeapi.WhoAmI("broker")
+		if r.Header.Get("Impersonate-User") == "bob" {
+			response = fakeapi.Status(http.StatusForbidden, "Forbidden", `User "broker" cannot impersonate resource "users"`, 0)
+		}
+		response.ServeHTTP(w, r)
+	}))
+	write(t, f.path("as"), "current-context: c\ncontexts: [{name: c, context: {user: u}}]\nusers: [{name: u, user: {as: bob, token: "+canary+"}}]")
+	found := f.examine("tokenFile: DIR/token", "kubeconfig: {path: DIR/as}")
+	if got := first(t, found, "impersonation"); got.Verdict != Warning || !strings.Contains(got.Text, `"bob"`) {
+		t.Errorf("%+v", got)
 	}
 }

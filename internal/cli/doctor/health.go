@@ -63,6 +63,21 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 	return r.Code != 0 && r.Code != http.StatusUnauthorized
 }
 
+// reportRead reports a ready server that has failed the read of the cluster's UID, as the daemon's test reads do.
+// It returns true if the server has served that read, or has refused it with a 401, 403 or 404.
+func reportRead(f *findings, target *server) bool {
+	e := &target.noUID
+	if target.uid != "" || e.Withheld || e.Unauthenticated {
+		return true
+	}
+	if e.Throttled {
+		f.warn("requests", "check its load, and API Priority and Fairness", "the server is ready, but throttles requests: %v", e)
+	} else {
+		f.fail("requests", "see the API server's own log, and check etcd", "the server is ready, but fails requests: %v", e)
+	}
+	return false
+}
+
 const refusedAtReadyz = "the server refuses the credential of the kubeconfig's user (401)"
 
 // blameRefusingServers changes the advice for servers that refuse the kubeconfig's credential, if another

@@ -95,3 +95,15 @@ func TestAdviceNamesSettingsOfTheConfigurationFile(t *testing.T) {
 		}
 	}
 }
+
+func TestAServerThatIsReadyButFailsRequests(t *testing.T) {
+	for want, response := range map[Verdict]http.Handler{Failed: fakeapi.Webhook500(), Warning: fakeapi.APF()} {
+		own := fakeapi.New(t, fakeapi.Options{})
+		own.Handle("GET /api/v1/namespaces/kube-system", response)
+		cluster := served(own, nil)
+		cluster.Servers = []string{fakeapi.New(t, fakeapi.Options{CA: own.CA}).URL}
+		if f := first(t, examine(t, cluster), "requests"); f.Verdict != want || !strings.HasSuffix(f.Of, own.Addr) {
+			t.Errorf("%+v, want the verdict %v for the first server", f, want)
+		}
+	}
+}

@@ -22,13 +22,16 @@ const maxReviews = 100
 func (o *credentialSet) checkPermissions(
 	ctx context.Context, f *findings, r reviewer, cfg *config.Configuration, u rbac.Needs, kubeconfig string,
 ) {
-	name, err := r.whoami(ctx, r.lease)
+	name, err := r.authenticate(ctx, r.lease)
 	if errors.Is(err, errNoServer) {
 		return // reported for the cluster
 	}
 	if err != nil {
 		where := u.Cluster
 		do := o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
+		if errors.Is(err, errAnonymous) {
+			do = "use https, and a kind of credential that reaches the API server: a gateway that ends TLS drops client certificates"
+		}
 		if refusing, accepting := r.disagreeing(ctx, r.lease); refusing != nil && accepting != nil {
 			where += ", at " + refusing.id
 			do = compareWith(accepting)
@@ -40,12 +43,26 @@ func (o *credentialSet) checkPermissions(
 		f.ok("identity", "cluster %s identifies it as %s", u.Cluster, name)
 		o.users.set(u.Credential, u.Cluster, name)
 	}
+	r.checkOwnImpersonation(ctx, f)
 	if !usercred.IsFile(kubeconfig) { // a user's own permissions do not come from kuberelay's roles
 		r.checkExcessPermissions(ctx, f, u)
 	}
 	constrained := r.checkImpersonation(ctx, f, u, rbac.ActingVerbs(cfg, u, "default"))
 	printed, _ := rbac.WithoutUnsafeGrants(cfg, u.Cluster, map[string]string{u.Credential: name})
 	r.checkNamespaces(ctx, f, rbac.NamespaceSamples(printed, u.Cluster, u.Credential, constrained))
+}
+
+// checkOwnImpersonation tries the field "as" of the credential's kubeconfig. A failure is only a warning, because
+// requests carry that user only if their grant impersonates no other.
+func (r reviewer) checkOwnImpersonation(ctx context.Context, f *findings) {
+	as := r.lease.As()
+	if as == nil {
+		return
+	}
+	if _, err := r.poster(ctx, r.lease).User(as); errors.Is(err, whoami.ErrForbidden) {
+		f.warn("impersonation", `allow it, or remove "as" from the kubeconfig`,
+			"cluster %s does not let it impersonate %q, whom its kubeconfig names", r.config.Name, as.User())
+	}
 }
 
 // checkNamespaces reviews one sample permission per namespace, and reports the denied ones. That is only a

@@ -94,6 +94,9 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 		s.probe(ctx, target, path)
 		target.ready = d.reportProbe(f, path, target.health, a.refusal(), renew)
 		target.failing = target.health.Kind != health.Pass
+		if target.ready && !target.failing {
+			target.failing = !reportRead(f, target)
+		}
 	}
 }
 

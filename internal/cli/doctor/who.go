@@ -74,7 +74,7 @@ func (o *credentialSet) user(ctx context.Context, s *clusterState, credential st
 	if err != nil {
 		return "", err
 	}
-	name, err := s.whoami(ctx, lease)
+	name, err := s.authenticate(ctx, lease)
 	if err == nil && name == "" {
 		err = errors.New("the API server does not respond to a SelfSubjectReview")
 	}

@@ -56,7 +56,7 @@ func denied(path string, err error, command func(owner int) string) error {
 		info, statErr := os.Stat(at)
 		switch {
 		case statErr == nil && checkOwner(at, info) != nil: // this user may not be the daemon's
-			return fmt.Errorf("%w: %s", err, checkOwner(at, info).Error())
+			return fmt.Errorf("%w: %s", err, checkOwnerOnPath(path, at, info).Error())
 		case statErr == nil && at == path:
 			owner, _ := ownerOf(info)
 			return fmt.Errorf("%w: if kuberelay runs as the user %s, run %s %s",

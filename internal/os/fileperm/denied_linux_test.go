@@ -75,3 +75,21 @@ func TestAFileThatWasGivenAway(t *testing.T) {
 		t.Errorf("%v, want the file given to this user", err)
 	}
 }
+
+func TestNoAdviceTakesAFileFromAPerson(t *testing.T) {
+	home := filepath.Join(publicDir(t), "home")
+	file := filepath.Join(home, "config")
+	if err := errors.Join(os.Mkdir(home, 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	refusals := []error{personalError(file, 1234)}
+	if errors.Join(os.Chown(home, 1234, 0), os.Chown(file, 1234, 0)) == nil { // only root can
+		refusals = append(refusals, ReadableSecret(file))
+		withoutPrivileges(func() { refusals = append(refusals, ReadableSecret(file)) })
+	}
+	for _, err := range refusals {
+		if err == nil || strings.Contains(err.Error(), "chown") || !strings.Contains(err.Error(), "users add") {
+			t.Errorf("%v, want a copy advised", err)
+		}
+	}
+}

@@ -55,6 +55,9 @@ func checkOwner(path string, info fs.FileInfo) error {
 		return nil
 	}
 	if reader := os.Geteuid(); owner != 0 && owner != reader {
+		if isPersonal(path, info, owner) {
+			return personalError(path, owner)
+		}
 		return wrongOwnerError(path, info.Mode(), owner, userName(owner), userName(reader))
 	}
 	return nil

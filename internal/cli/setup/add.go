@@ -82,6 +82,10 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	r.Warnings = b.warnings()
+	if o.Replace && !o.isMember(cfg.Host, r.Host) {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("there was no host %s to replace, so it was added: if the name is mistyped, run kuberelay hosts remove %[1]s",
+			r.Host.Name))
+	}
 	r.Proxies = EgressProxies(cfg)
 	if o.Address == "" && o.earlierAddress(cfg.Host) != "" {
 		if now, err := resolveHost(ctx, o.Name, "", false); err == nil && now.Address != r.Host.Address {
@@ -167,14 +171,13 @@ func (o *AddOptions) otherPeers(own, added *config.Host) ([]config.HostPeer, err
 			added.Name, added.Address, own.Address, own.Path)
 	}
 	var others []config.HostPeer
-	taken := o.Known[added.Node()] || o.Known[added.Name]
 	for _, p := range own.Peers {
 		if o.removed(p) {
 			continue
 		}
 		switch {
 		case p.Name == added.Name:
-			taken = true
+			// It is replaced.
 		case p.Address == added.Address:
 			return nil, fmt.Errorf("%s is the address of the host %s: remove that host first with kuberelay hosts remove, or give another address with --address",
 				p.Address, p.Name)
@@ -182,10 +185,16 @@ func (o *AddOptions) otherPeers(own, added *config.Host) ([]config.HostPeer, err
 			others = append(others, p)
 		}
 	}
-	if taken && !o.Replace {
+	if o.isMember(own, added) && !o.Replace {
 		return nil, fmt.Errorf("the name %s is taken by a host of the installation: choose another name, or add --replace to write a new bundle for that host", added.Name)
 	}
 	return others, nil
+}
+
+// isMember reports whether the installation already has a host with the name of the added one.
+func (o *AddOptions) isMember(own, added *config.Host) bool {
+	listed := slices.ContainsFunc(own.Peers, func(p config.HostPeer) bool { return p.Name == added.Name && !o.removed(p) })
+	return listed || o.Known[added.Node()] || o.Known[added.Name]
 }
 
 func directoryOf(path string) string {

@@ -452,3 +452,13 @@ func TestGrowingThatFailsChangesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacingAnUnknownHostSaysThatItWasAdded(t *testing.T) {
+	_, first := firstHost(t)
+	for _, isNew := range []bool{true, false} {
+		_, r, err := add(t, AddOptions{Config: first.Config, Name: "bastion-2", Replace: true})
+		if err != nil || strings.Contains(fmt.Sprint(r.Warnings), "no host bastion-2 to replace") != isNew {
+			t.Errorf("a new host: %t; %v, with the warnings %q", isNew, err, r.Warnings)
+		}
+	}
+}

@@ -23,7 +23,7 @@ type CredentialConfig struct {
 	// ClientCertificate is a TLS client certificate.
 	ClientCertificate *CertificateFiles `yaml:"clientCertificate"`
 
-	// Exec is a client-go credential plugin (client.authentication.k8s.io/v1).
+	// Exec is a client-go credential plugin (client.authentication.k8s.io/v1 or v1beta1).
 	Exec *ExecConfig `yaml:"exec"`
 
 	// Kubeconfig uses the user of a kubeconfig context. The context's cluster is ignored. Users

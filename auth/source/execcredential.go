@@ -57,15 +57,16 @@ func execInfo(c *rest.Config, group schema.GroupVersion) (map[bool]string, error
 	return info, nil
 }
 
-// decodeExecCredential reads a plugin's output. Its errors do not quote the output, which
+// decode reads a plugin's output. Its errors do not quote the output, which
 // consists of secrets.
-func decodeExecCredential(stdout []byte, group schema.GroupVersion) (*clientauthentication.ExecCredentialStatus, error) {
+func (p *execPlugin) decode(stdout []byte) (*clientauthentication.ExecCredentialStatus, error) {
+	group := p.group
 	response := &clientauthentication.ExecCredential{}
 	_, kind, err := execCodecs.UniversalDecoder(group).Decode(stdout, nil, response)
 	if err != nil || kind.Version == runtime.APIVersionInternal { // the output names no version
 		return nil, fmt.Errorf("the output (%d bytes) is not an ExecCredential of %s", len(stdout), group)
 	}
-	if kind.GroupVersion() != group {
+	if kind.GroupVersion() != group && !p.anyVersion {
 		return nil, fmt.Errorf("the plugin is configured to use API version %s, and returned version %s",
 			group, kind.GroupVersion())
 	}

@@ -2,6 +2,7 @@ package source
 
 import (
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 
@@ -40,6 +41,17 @@ func checkProgram(command string) error {
 	if filepath.Base(command) != command { // others must not be able to install it
 		if err := fileperm.Program(command); errors.As(err, new(*fileperm.Error)) {
 			return err
+		}
+	}
+	return nil
+}
+
+// refusePipes refuses named pipes and devices before they are opened, because reading one may never end.
+func refusePipes(paths ...string) error {
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeDevice) != 0 {
+			return fileperm.Public(path)
 		}
 	}
 	return nil

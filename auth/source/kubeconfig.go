@@ -82,6 +82,9 @@ func (k *kubeconfigContext) String() string {
 // open reads the file and finds the context. It fails if the context names a user that does not
 // exist, because client-go would then send anonymous requests.
 func (c Kubeconfig) open() (*kubeconfigContext, error) {
+	if err := refusePipes(c.Path); err != nil {
+		return nil, err
+	}
 	if err := c.readable(); err != nil {
 		return nil, err
 	}
@@ -126,6 +129,9 @@ func (c Kubeconfig) readable() error {
 
 // restConfig returns client-go's configuration for the context.
 func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
+	if err := refusePipes(k.namedFiles()...); err != nil {
+		return nil, fmt.Errorf("%s: %w", k, err)
+	}
 	config, err := clientcmd.NewNonInteractiveClientConfig(*k.file, k.name, &clientcmd.ConfigOverrides{}, k.rules).ClientConfig()
 	if err == nil {
 		err = checkFilePermissions(config)
@@ -143,6 +149,17 @@ func (k *kubeconfigContext) restConfig() (*rest.Config, error) {
 		err = fileperm.Denied(file.Path, file)
 	}
 	return nil, fmt.Errorf("%s: %w", k, err)
+}
+
+// namedFiles returns the paths that client-go opens for the context. Some may be empty.
+func (k *kubeconfigContext) namedFiles() (paths []string) {
+	if user := k.file.AuthInfos[k.context.AuthInfo]; user != nil {
+		paths = append(paths, user.TokenFile, user.ClientCertificate, user.ClientKey)
+	}
+	if cluster := k.file.Clusters[k.context.Cluster]; cluster != nil {
+		paths = append(paths, cluster.CertificateAuthority)
+	}
+	return paths
 }
 
 // pathError returns the error about a file in err, nil if there is none. client-go's aggregates do

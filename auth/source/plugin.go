@@ -49,6 +49,8 @@ type execPlugin struct {
 	group  schema.GroupVersion
 	info   map[bool]string // KUBERNETES_EXEC_INFO by whether it is interactive
 	tty    terminal
+	// anyVersion accepts output of each supported API version, where the user cannot configure one.
+	anyVersion bool
 	// lenient is for a person's own plugin: see execCredential.
 	lenient bool
 	// environment returns the plugin's environment, besides the configured variables. If it is nil, the
@@ -168,7 +170,7 @@ func (p *execPlugin) fetch(ctx context.Context) (*Credential, error) {
 	if err != nil {
 		return nil, err
 	}
-	status, err := decodeExecCredential(stdout, p.group)
+	status, err := p.decode(stdout)
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +265,7 @@ func (p *execPlugin) notInstalled() error {
 	return errors.New("not installed: " + message.Cut(hint, maxInstallHint))
 }
 
-// Plugin is a client-go credential plugin of client.authentication.k8s.io/v1 that runs in
+// Plugin is a client-go credential plugin of client.authentication.k8s.io/v1 or v1beta1 that runs in
 // a daemon, without a terminal.
 type Plugin struct {
 	Command string
@@ -286,9 +288,15 @@ func (p Plugin) User() (*User, error) {
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		config.Env = append(config.Env, clientcmdapi.ExecEnvVar{Name: name, Value: p.Env[name]})
 	}
-	s, err := daemonPlugin(&rest.Config{Host: placeholderServer, ExecProvider: config})
-	if err == nil && p.Timeout > 0 {
+	plugin, err := newExecPlugin(&rest.Config{Host: placeholderServer, ExecProvider: config})
+	if err != nil {
+		return nil, err
+	}
+	plugin.confine()
+	plugin.anyVersion = true
+	s := plugin.source(DaemonTimeout)
+	if p.Timeout > 0 {
 		s.Timeout = p.Timeout
 	}
-	return &User{Source: s}, err
+	return &User{Source: s}, nil
 }

@@ -299,3 +299,16 @@ func TestPluginOfADaemon(t *testing.T) {
 		t.Errorf("%v, %v", c, err)
 	}
 }
+
+func TestAConfiguredPluginMayPrintEitherVersion(t *testing.T) {
+	for version, accepted := range map[string]bool{"v1": true, "v1beta1": true, "v1alpha1": false} {
+		output := `{"apiVersion":"client.authentication.k8s.io/` + version + `","kind":"ExecCredential","status":{"token":"t"}}`
+		user, err := Plugin{Command: "echo", Args: []string{output}}.User()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := user.Fetch(t.Context()); (err == nil) != accepted {
+			t.Errorf("%s: %v", version, err)
+		}
+	}
+}

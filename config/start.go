@@ -60,6 +60,7 @@ func (c *Configuration) checkStart(p *problems) {
 		p.addFields("gossip", c.Gossip.Check(ctx))
 	}
 	c.checkRelayStart(ctx, p)
+	c.checkCollisions(p)
 	for i := range c.Clusters {
 		p.add(fmt.Sprintf("clusters[%d].kubeconfig", i), c.Clusters[i].checkLoop(ctx, c.Listeners))
 	}

@@ -17,3 +17,13 @@ func TestAMetricsAddressMustBeFree(t *testing.T) {
 		}
 	}
 }
+
+func TestAListenerCannotHaveTheAdminPort(t *testing.T) {
+	c := Configuration{Listeners: []Listener{{Address: "127.0.0.1:9801"}, {Address: "systemd:9801"}, {Address: "127.0.0.1:8001"}}}
+	c.Admin.Address = ":9801"
+	var p problems
+	c.checkStart(&p)
+	if len(p) != 1 || !strings.Contains(p[0].Error(), `listeners[0].address: "127.0.0.1:9801" is already taken by admin.address`) {
+		t.Errorf("problems: %v", p.orNil())
+	}
+}

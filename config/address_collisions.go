@@ -14,14 +14,35 @@ func (c *Configuration) checkMetricsAddress() error {
 	if err := (admin.Config{Address: address}).Validate(); err != nil {
 		return err
 	}
-	type field struct{ name, address string }
-	others := []field{
+	return checkNotTaken(address, c.boundAddresses())
+}
+
+// addressField is a field with an address that kuberelay binds.
+type addressField struct{ name, address string }
+
+// boundAddresses returns all such fields, except admin.metricsAddress.
+func (c *Configuration) boundAddresses() []addressField {
+	all := []addressField{
 		{"admin.address", c.Admin.Address}, {"gossip.bindAddress", c.Gossip.BindAddress},
 		{"gossip.relay.bindAddress", c.Gossip.Relay.BindAddress},
 	}
 	for i := range c.Listeners {
-		others = append(others, field{fmt.Sprintf("listeners[%d].address", i), c.Listeners[i].Address})
+		all = append(all, addressField{fmt.Sprintf("listeners[%d].address", i), c.Listeners[i].Address})
 	}
+	return all
+}
+
+// checkCollisions reports each address that an earlier field has taken.
+func (c *Configuration) checkCollisions(p *problems) {
+	all := c.boundAddresses()
+	for i, field := range all {
+		if !p.has(field.name) {
+			p.add(field.name, checkNotTaken(field.address, all[:i]))
+		}
+	}
+}
+
+func checkNotTaken(address string, others []addressField) error {
 	for _, other := range others {
 		if addressesCollide(address, other.address) {
 			return fmt.Errorf("%q is already taken by %s, which is %q: choose another port",
@@ -38,8 +59,11 @@ func addressesCollide(a, b string) bool {
 	return portA != "" && portA == portB && (hostA == hostB || hostA == "" || hostB == "")
 }
 
-// canonicalAddress returns no host for a wildcard, and no port for port 0 or a malformed address.
+// canonicalAddress returns no host for a wildcard, and no port for port 0 or anything but a TCP address.
 func canonicalAddress(address string) (host, port string) {
+	if _, isSocket := unixSocket(address); isSocket || strings.HasPrefix(address, inheritedPrefix) {
+		return "", ""
+	}
 	host, port, _ = net.SplitHostPort(strings.ToLower(address))
 	switch ip := net.ParseIP(host); {
 	case host == "localhost":

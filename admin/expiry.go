@@ -26,9 +26,9 @@ type CertificateStatus struct {
 
 // expiries reads the certificates and credentials at each scrape.
 type expiries struct {
-	certificate, fromFile, refused *prometheus.Desc
-	certificates                   func() []CertificateStatus
-	credentials                    func() []CredentialStatus
+	certificate, fromFile, refused, unavailable *prometheus.Desc
+	certificates                                func() []CertificateStatus
+	credentials                                 func() []CredentialStatus
 }
 
 // Expiries exports what the functions return at each scrape.
@@ -42,6 +42,8 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 		refused: prometheus.NewDesc("kuberelay_credential_refused",
 			"1 while a cluster rejects a credential, or lets it impersonate none of its users, else 0.",
 			[]string{"credential"}, nil),
+		unavailable: prometheus.NewDesc("kuberelay_credential_unavailable",
+			"1 while a credential is expired, unreadable or unobtainable, else 0.", []string{"credential"}, nil),
 		certificates: certificates, credentials: credentials,
 	})
 }
@@ -51,6 +53,7 @@ func (e *expiries) Describe(to chan<- *prometheus.Desc) {
 	to <- e.certificate
 	to <- e.fromFile
 	to <- e.refused
+	to <- e.unavailable
 }
 
 // Collect implements [prometheus.Collector].
@@ -61,6 +64,7 @@ func (e *expiries) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, c := range e.credentials() {
 		to <- boolGauge(e.refused, c.Refused, label(c.Name))
+		to <- boolGauge(e.unavailable, c.Unavailable, label(c.Name))
 		if c.FromFile {
 			to <- prometheus.MustNewConstMetric(e.fromFile, prometheus.GaugeValue, 1, label(c.Name))
 		}

@@ -62,6 +62,7 @@ type Metrics struct {
 	sharedWatches     *prometheus.GaugeVec
 	sharedClients     *prometheus.GaugeVec
 	gap               prometheus.Histogram
+	unsharedFailures  *prometheus.CounterVec
 	credentialRefresh *prometheus.CounterVec
 	credentialExpiry  *prometheus.GaugeVec
 	serve             serveMetrics
@@ -144,6 +145,8 @@ func NewMetrics(b Build) *Metrics {
 			"cluster", "reason"),
 		sharedWatches: gauge("shared_watches", "Watches at API servers that clients share.", "cluster"),
 		sharedClients: gauge("shared_watch_clients", "Watches of clients that read from a shared watch.", "cluster"),
+		unsharedFailures: counter("unshared_credential_failures_total",
+			"Requests that failed because of one client's own credential.", "cluster", "client"),
 		credentialRefresh: counter("credential_refresh_total",
 			"Attempts to get a new credential, by result.", "credential", "result"),
 		credentialExpiry: gauge("credential_expiry_timestamp_seconds",
@@ -159,7 +162,7 @@ func NewMetrics(b Build) *Metrics {
 		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
 		m.breakerChanges, m.upstreamFailing, m.clientMoves, m.upstreamClients,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused,
-		m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry,
+		m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry, m.unsharedFailures,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 

@@ -53,6 +53,9 @@ type CredentialStatus struct {
 	Error     string    `json:"error,omitempty"`    // why it cannot be obtained or renewed, or is not accepted
 	Refused   bool      `json:"refused,omitempty"`  // a cluster does not accept it; Error names the clusters
 	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
+
+	// Unavailable is true while it is expired, unreadable or unobtainable.
+	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // DecisionsStatus says how many decisions the hosts store.

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,8 @@ type CredentialOptions struct {
 	OnExpiry func(credential string, t time.Time)
 	// Post requests the tokens of service accounts, and is required only for those.
 	Post source.Post
+	// AwaitFiles accepts files that cannot be used yet. There is no lease until they can.
+	AwaitFiles bool
 }
 
 // daemonLeeway is how early a daemon stops using a fetched credential: at most this long before the
@@ -59,7 +62,12 @@ func OpenCredential(o CredentialOptions) (*Credential, error) {
 	if o.OnExpiry == nil {
 		o.OnExpiry = func(string, time.Time) {}
 	}
-	k, err := newKeeper(keeperOptions{
+	rules := keeperRules{maxBackoff: daemonBackoff, leeway: daemonLeeway, failClosed: true, trusted: true}
+	if o.Config.ServiceAccountToken != nil {
+		rules.maxBackoff = maxBackoff
+		rules.fromCluster = true
+	}
+	options := keeperOptions{
 		name:      name,
 		subject:   "credential source",
 		load:      func() (*loaded, error) { return loadCredential(&o) },
@@ -67,9 +75,13 @@ func OpenCredential(o CredentialOptions) (*Credential, error) {
 		log:       o.Log.With(zap.String("credential", name)),
 		onRefresh: o.OnRefresh,
 		onExpiry:  o.OnExpiry,
-		rules:     keeperRules{maxBackoff: daemonBackoff, leeway: daemonLeeway, failClosed: true, trusted: true},
+		rules:     rules,
 		connect:   func(*loaded) (uint64, func()) { return 0, func() {} },
-	})
+	}
+	if o.AwaitFiles {
+		return &Credential{keeper: awaitFiles(options, o.Config)}, nil
+	}
+	k, err := newKeeper(options)
 	if err != nil {
 		return nil, fmt.Errorf("credential %q: %w", name, err)
 	}
@@ -80,6 +92,23 @@ func OpenCredential(o CredentialOptions) (*Credential, error) {
 // costs one atomic load. Otherwise all callers share one fetch, and each waits as long as its own
 // ctx allows. The error is an [*UnavailableError].
 func (c *Credential) Lease(ctx context.Context) (*Lease, error) { return c.keeper.Lease(ctx) }
+
+// Err returns an [*UnavailableError] if no usable credential is held, because it has expired, its files cannot
+// be read, or its last fetch has failed. It fetches nothing, and returns nil if a fetch is merely due.
+func (c *Credential) Err() error {
+	k := c.keeper
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := time.Now()
+	if l := k.lease.Load(); l != nil && l.validity.Usable(now) {
+		return nil
+	}
+	s := k.loaded.source
+	if err := cmp.Or(k.cannotFetch(s, now), s.err); err != nil {
+		return k.unavailable(s, err)
+	}
+	return nil
+}
 
 // Refused reports that an upstream responded 401 to a request with l, and returns a lease with
 // another credential, as [Kubeconfig.Refused] does. The error is an [*UnavailableError]; it

@@ -41,6 +41,7 @@ type keeper struct {
 	reloading chan struct{}   // a lock, held for up to a second while files are read; taken before mu
 	seen      filestate.State // guarded by reloading: the files of the last good load
 	trouble   string          // guarded by reloading: why the files cannot be read now
+	awaiting  bool            // guarded by reloading: no load has succeeded yet
 	withheld  bool            // guarded by reloading: the last load ended with a [withheldError]
 
 	mu                sync.Mutex // guards what follows
@@ -84,14 +85,22 @@ type keeperRules struct {
 	// trusted refuses a token file that others can read or write. It also marks the plugin as a daemon's
 	// rather than a user's: see [Unattended].
 	trusted bool
+	// fromCluster marks a token that an API server issues. Asking again prompts nobody and locks no account.
+	fromCluster bool
 	// follows is [KubeconfigOptions.Follow].
 	follows bool
 }
 
-// newKeeper returns a keeper that has read its files once.
-func newKeeper(o keeperOptions) (*keeper, error) {
+// emptyKeeper returns a keeper that has loaded nothing.
+func emptyKeeper(o keeperOptions) *keeper {
 	k := &keeper{keeperOptions: o, reloading: make(chan struct{}, 1)}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
+	return k
+}
+
+// newKeeper returns a keeper that has read its files once.
+func newKeeper(o keeperOptions) (*keeper, error) {
+	k := emptyKeeper(o)
 	before := filestate.Look(k.files())
 	l, err := k.load()
 	if err != nil {

@@ -9,13 +9,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
 const (
 	// The backoff after a failed fetch starts at firstBackoff. It doubles up to maxBackoff for a trusted
-	// kubeconfig, and up to daemonBackoff for a configured credential. For any other kubeconfig it does not
-	// grow, so that the first command after a login works.
+	// kubeconfig or a service account's token, and up to daemonBackoff for a configured plugin, whose retries can
+	// lock an account. For any other kubeconfig it does not grow, so that the first command after a login works.
 	firstBackoff  = time.Second
 	maxBackoff    = 10 * time.Second
 	daemonBackoff = time.Minute
@@ -121,17 +122,34 @@ func (k *keeper) replaced(s *sourceState) bool {
 	return k.loaded.source != s
 }
 
+// cannotFetch returns why only a change of the files can provide a new credential. It returns nil if a fetch
+// can. mu is held.
+func (k *keeper) cannotFetch(s *sourceState, now time.Time) error {
+	missing := !k.missingSince.IsZero()
+	graceOver := !now.Before(k.missingSince.Add(fileGrace))
+	switch {
+	case s.unusable != nil:
+		return s.unusable
+	case missing && (s.Fetch == nil || graceOver):
+		err := errors.New("cannot be read, and the last credential has expired")
+		return permanentError{error: unavailable.Unreadable.Wrap(err)}
+	case s.Fetch == nil:
+		err := fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))
+		return permanentError{error: unavailable.Expired.Wrap(err)}
+	}
+	return nil
+}
+
 // begin joins or starts the fetch of s. mu is held.
 func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
-	switch now := time.Now(); {
-	case s.call != nil:
+	if s.call != nil {
 		return s.call, nil
-	case s.unusable != nil:
-		return nil, s.unusable
-	case !k.missingSince.IsZero() && (s.Fetch == nil || !now.Before(k.missingSince.Add(fileGrace))):
-		return nil, permanentError{error: errors.New("cannot be read, and the last credential has expired")}
-	case s.Fetch == nil:
-		return nil, permanentError{error: fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))}
+	}
+	now := time.Now()
+	if err := k.cannotFetch(s, now); err != nil {
+		return nil, err
+	}
+	switch {
 	case now.Before(s.retryAt):
 		return nil, fmt.Errorf("%w (next attempt in %s)", s.err, s.retryAt.Sub(now).Round(100*time.Millisecond))
 	case k.closed:
@@ -161,6 +179,7 @@ func (k *keeper) fetch(s *sourceState, c *call) {
 		}
 	}
 	if err != nil {
+		err = unavailable.NotFetched.Wrap(err) // even if the credential that requests this one has expired
 		k.failed(s, c, k.explain(s, err, ctx.Err() != nil), took)
 		return
 	}
@@ -203,6 +222,9 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 		s.failingSince = time.Now()
 	}
 	s.retryAt = time.Now().Add(backoff.Exponential(firstBackoff, k.rules.maxBackoff, s.failures-1))
+	if k.rules.fromCluster { // the cluster may have recovered while the request hung
+		s.retryAt = s.retryAt.Add(-took)
+	}
 	s.pause.extend(time.Now())
 	first := s.failures == 1
 	k.mu.Unlock()

@@ -44,13 +44,17 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 	_, k.withheld = errors.AsType[withheldError](err)
 	if err != nil {
 		k.settled.Store(nil) // the fix may be in a file that the last good load did not read
-		if k.rules.follows {
+		switch {
+		case k.awaiting:
+			k.keepWaiting(err)
+		case k.rules.follows:
 			k.dropCredential(err)
-		} else {
+		default:
 			k.keepLast(err)
 		}
 		return
 	}
+	k.awaiting = false
 	recovered := k.trouble != ""
 	if recovered {
 		k.trouble = ""

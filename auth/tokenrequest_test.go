@@ -158,3 +158,37 @@ func TestTokenRequestFailuresSayWhatToDo(t *testing.T) {
 		})
 	}
 }
+
+func TestTokenRecoversWithItsCluster(t *testing.T) {
+	for name, ctx := range map[string]context.Context{"for a client": context.Background(), "for a check": Unattended(context.Background())} {
+		for _, failsAfter := range []time.Duration{0, 9 * time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				f := newCredentialFixture(t)
+				var last time.Time
+				requests := 0
+				f.post = func(context.Context, string, string, string, []byte) ([]byte, int, error) {
+					requests++
+					if requests > 10 {
+						return tokenAnswer("tok", time.Now().Add(time.Hour)), http.StatusCreated, nil
+					}
+					last = time.Now()
+					time.Sleep(failsAfter)
+					return nil, http.StatusServiceUnavailable, nil
+				}
+				f.open(CredentialConfig{ServiceAccountToken: devAccount()})
+				if err := f.Err(); err != nil {
+					t.Errorf("before the first fetch: %v", err)
+				}
+				for {
+					if _, err := f.Credential.Lease(ctx); err == nil {
+						break
+					}
+					advance(time.Second)
+				}
+				if got := time.Since(last); got != 10*time.Second {
+					t.Errorf("%s: the token came %s after the last failed request, want 10s", name, got)
+				}
+			})
+		}
+	}
+}

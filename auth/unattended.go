@@ -23,6 +23,8 @@ type unattendedKey struct{}
 //     kubeconfig changes.
 //   - After a failure of a daemon's plugin, a 401, or a credential that arrived expired, fetches
 //     back off exponentially from 5 s to 10 minutes.
+//
+// The token of a service account is requested as for any other caller.
 func Unattended(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unattendedKey{}, true)
 }
@@ -52,6 +54,9 @@ func (p *unattendedPause) extend(now time.Time) {
 
 // mustWait returns an error if the caller may not start a fetch of s yet. The caller holds mu.
 func (k *keeper) mustWait(ctx context.Context, s *sourceState) error {
+	if k.rules.fromCluster {
+		return nil
+	}
 	idle := s.Fetch != nil && k.rest.Resting()
 	userPluginFailed := s.failures > 0 && !k.rules.trusted
 	switch waits := idle || userPluginFailed || time.Now().Before(s.pause.until); {

@@ -13,6 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
+	"github.com/kuberelay/kuberelay/internal/cli/serviceunit"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -101,7 +103,7 @@ func check(s streams, file string, fileOnly bool) error {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
 		}
-		return fmt.Errorf("%s in %s", message.Count(len(found), "problem"), file)
+		return fmt.Errorf("%s in %s%s", message.Count(len(found), "problem"), file, aboutCredentialFiles(found))
 	}
 	if err != nil {
 		return err
@@ -109,7 +111,7 @@ func check(s streams, file string, fileOnly bool) error {
 	warnings := cfg.Warnings(time.Now())
 	if !fileOnly {
 		warnings = slices.Concat(lostStateWarnings(cfg, file), warnings, cfg.AbsentUsers(), cfg.LoopWarnings(),
-			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg))
+			cfg.ExpiringRevocations(time.Now()), readiness.Warnings(cfg), serviceunit.Warnings(cfg, file))
 	}
 	printWarnings(s, warnings)
 	var but string
@@ -120,6 +122,16 @@ func check(s streams, file string, fileOnly bool) error {
 		message.Count(len(cfg.Clusters), "cluster"), message.Count(len(cfg.Clients), "client"),
 		message.Count(len(cfg.Listeners), "listener"), but)
 	return err
+}
+
+// aboutCredentialFiles returns a remark if all problems are with the files of credentials.
+func aboutCredentialFiles(found strictyaml.Problems) string {
+	for _, problem := range found {
+		if !errors.As(problem, new(*unavailable.FileError)) {
+			return ""
+		}
+	}
+	return "; only credential files fail, which blocks no reload unless their entries are new or changed"
 }
 
 func printWarnings(s streams, warnings []string) {

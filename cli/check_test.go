@@ -149,3 +149,15 @@ func TestSchemaIsPrinted(t *testing.T) {
 		t.Errorf("schema: %q with %d properties, want a 2020-12 schema with clients", schema.Schema, len(schema.Properties))
 	}
 }
+
+func TestCheckSaysWhenOnlyCredentialFilesFail(t *testing.T) {
+	for kubeconfig, want := range map[string]bool{checkedKubeconfig: true, "": false} {
+		dir := t.TempDir()
+		write(t, dir+"/kubeconfig", kubeconfig)
+		write(t, dir+"/config.yaml", strings.ReplaceAll(checkedConfig, "DIR", dir))
+		r := within(t, newCheck, "--config="+dir+"/config.yaml")
+		if r.code != 1 || strings.Contains(r.stderr, "only credential files fail") != want {
+			t.Errorf("%+v, want exit code 1, and the remark: %t", r, want)
+		}
+	}
+}

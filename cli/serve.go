@@ -114,7 +114,7 @@ func runServe(s streams, file string) (err error) {
 // loadServed reads the configuration file. If it names no state file, systemd's
 // StateDirectory= provides a place for one.
 func loadServed(file string) (*config.Configuration, error) {
-	cfg, err := config.Load(file)
+	cfg, err := config.LoadLenient(file)
 	if err != nil {
 		return nil, err
 	}

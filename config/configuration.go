@@ -45,6 +45,10 @@ type Configuration struct {
 	// Credentials are the credentials that kuberelay uses to call clusters on behalf of clients.
 	Credentials []auth.CredentialConfig `yaml:"credentials"`
 
+	// UnusableCredentials has the problems of credentials' files, by the credential's name. Only [LoadLenient]
+	// sets it.
+	UnusableCredentials map[string]error `yaml:"-" json:"-"`
+
 	// Policies are the authorization policies that grants refer to.
 	Policies []policy.Config `yaml:"policies"`
 
@@ -177,7 +181,7 @@ type Cluster struct {
 	// Servers lists additional API servers, as https://HOST[:PORT]. The kubeconfig's server is
 	// always included, and duplicates are ignored. List at least one so that kuberelay can start
 	// while the kubeconfig's server is down.
-	Servers []string `yaml:"servers"`
+	Servers []string `yaml:"servers" synonym:"upstreams"`
 
 	// Discovery configures the automatic discovery of API servers.
 	Discovery Discovery `yaml:"discovery"`

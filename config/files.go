@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -115,7 +116,12 @@ func (c *Configuration) checkFiles(p *problems) {
 		}
 	}
 	for i := range c.Credentials {
-		checkCredential(fmt.Sprintf("credentials[%d]", i), c.Credentials[i], p)
+		var found problems
+		checkCredential(fmt.Sprintf("credentials[%d]", i), c.Credentials[i], &found)
+		for _, problem := range found {
+			problem.Err = &unavailable.FileError{Credential: c.Credentials[i].Name, Err: problem.Err}
+		}
+		*p = append(*p, found...)
 	}
 	for i := range c.Listeners {
 		if c.Listeners[i].TLS != nil {

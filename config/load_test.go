@@ -180,7 +180,7 @@ func TestConsequencesOfAnotherProblemAreNotReported(t *testing.T) {
 			"c.yaml:6: listener: unknown field: did you mean listeners?"},
 		{"another version", "v1alpha1", "v2", `c.yaml:1: apiVersion: "kuberelay/v2": want kuberelay/v1alpha1, the only version that this program supports`},
 		{"another version with another field", "v1alpha1", "v2\nnew: {}", `c.yaml:1: apiVersion: "kuberelay/v2": want kuberelay/v1alpha1, the only version that this program supports`},
-		{"a word for a listener", "- {name: me,", "- word\n- {name: me,", `c.yaml:6: listeners[0]: want fields (name: value), found the string "word"`},
+		{"a word for a listener", "- {name: me,", "- word\n- {name: me,", `c.yaml:6: listeners[0]: want fields (name: value), found the string "word": for example, {name: …}`},
 		{"a section without a value", "identify: [uid]}", "identify: [uid], tls: }", "c.yaml:7: listeners[1].tls: has no value: set one, or remove the field"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 )
 
 // factories make the parts of a generation.
@@ -32,7 +33,7 @@ type builder struct {
 func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
 	next := &generation{
 		config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg),
-		issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential),
+		issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential), shared: credscope.Shared(cfg),
 	}
 	next.sections = cfg.SectionHashes()
 	next.changedAt = changedAt(r.options.ConfigFile, old, next.sections)
@@ -106,7 +107,8 @@ func (b *builder) addCredentials() error {
 			b.next.credentials[c.Name] = kept
 			continue
 		}
-		opened, err := b.clusters.newCredential(c)
+		unusable := b.next.config.UnusableCredentials[c.Name] != nil
+		opened, err := b.clusters.newCredential(c, unusable)
 		if err != nil {
 			return fmt.Errorf("credential %s: %w", c.Name, err)
 		}

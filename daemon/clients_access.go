@@ -105,6 +105,7 @@ func (cs *clients) termsOf(g *generation, c *config.Grant, policies map[string]*
 		t.Credentials = admission.CheckedCredentials(watched) // the compiler checks the methods that the gates need
 		t.Credential = c.Credential
 		t.Caller = credential.config.Caller
+		t.Unshared = !g.shared[c.Credential]
 	}
 	if c.Impersonate.ForPeople() {
 		t.People = &admission.PersonAs{Template: c.Impersonate.Template(), Claim: c.Impersonate.GroupClaim()}

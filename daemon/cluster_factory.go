@@ -110,11 +110,11 @@ func (f *clusterFactory) retireServer(ctx context.Context, at flight.Match) {
 	}
 }
 
-func (f *clusterFactory) newCredential(c auth.CredentialConfig) (*credential, error) {
+func (f *clusterFactory) newCredential(c auth.CredentialConfig, awaitFiles bool) (*credential, error) {
 	made := &credential{config: c, log: f.log.Named("credential"), event: f.events.Add, metrics: f.metrics}
 	var err error
 	made.live, err = auth.OpenCredential(auth.CredentialOptions{
-		Config: c, Log: made.log, OnRefresh: made.refreshed, OnExpiry: f.metrics.CredentialExpiry,
+		Config: c, Log: made.log, OnRefresh: made.refreshed, OnExpiry: f.metrics.CredentialExpiry, AwaitFiles: awaitFiles,
 		Post: func(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
 			return f.current.Load().post(ctx, cluster, credential, path, body)
 		},

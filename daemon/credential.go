@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -46,7 +47,12 @@ func (c *credential) status() admin.CredentialStatus {
 		s.ExpiresAt = at.Truncate(time.Second)
 		s.FromFile = fromFile
 	}
-	if c.failing.Load() {
+	err := c.live.Err()
+	s.Unavailable = err != nil
+	switch {
+	case unavailable.ReasonOf(err) == unavailable.Unreadable:
+		s.Error = string(unavailable.Unreadable) + ", so its clients get 503"
+	case c.failing.Load():
 		s.Error = "the last refresh failed; the log says why"
 	}
 	return s

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -29,7 +30,8 @@ type Options struct {
 	// ConfigFile is the path of the configuration file, or "" if there is none. The file is read
 	// again with Load when it changes, and on request.
 	ConfigFile string
-	// Load reads the configuration file. Its error has one line for each problem.
+	// Load reads the configuration file. Its error has one line for each problem. After an error, it is
+	// called every 5 s until it succeeds. With [config.LoadLenient], one client's credential blocks no reload.
 	Load func() (*config.Configuration, error)
 	// Inherited are sockets that were opened for the daemon. A listener or the relay uses one if its
 	// address is systemd:NAME or equals the socket's address. The daemon does not close them.
@@ -80,6 +82,9 @@ type Daemon struct {
 // New builds a daemon. It reads the files that the configuration names, but opens no connection.
 // After an error, nothing is left open.
 func New(cfg *config.Configuration, o Options) (*Daemon, error) {
+	if err := credscope.CheckStart(cfg); err != nil {
+		return nil, err
+	}
 	d := &Daemon{base: newBase(cfg, o)}
 	var undo cleanups
 	undo.add("background work", d.life.cancel)

@@ -53,7 +53,7 @@ func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 	for _, c := range g.clusters {
 		name := r.options.kubeconfigCredential(c.Config().Name)
 		if at, fromFile := c.CredentialExpiry(); fromFile && !at.IsZero() && g.credentials[name] == nil {
-			all = append(all, admin.CredentialStatus{Name: name, ExpiresAt: at, FromFile: true})
+			all = append(all, admin.CredentialStatus{Name: name, ExpiresAt: at, FromFile: true, Unavailable: time.Now().After(at)})
 		}
 	}
 	return all

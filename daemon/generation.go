@@ -26,6 +26,7 @@ type generation struct {
 	issuerCAs   map[string]time.Time // expiry times, by file path
 	clusters    []*cluster.Cluster
 	credentials map[string]*credential
+	shared      map[string]bool // see [credscope.Shared]
 	listeners   []*frontend.Listener
 	audit       *audit.Log
 	access      admission.Access // as built, without the decisions that the enforcer adds

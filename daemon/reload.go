@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
@@ -101,7 +102,7 @@ func (r *reloader) reload(ctx context.Context, force bool) (changed []string, er
 		r.log.Error("cannot reopen the audit log", zap.Error(reopenErr))
 	}
 	r.refreshCertificates()
-	cfg, err := r.options.Load()
+	cfg, err := r.load()
 	if err != nil {
 		return nil, err
 	}
@@ -110,10 +111,33 @@ func (r *reloader) reload(ctx context.Context, force bool) (changed []string, er
 			kept.live.Refresh(ctx)
 		}
 	}
-	if changed, err = r.replace(ctx, cfg, old, force); err == nil && reopenErr != nil && cfg.Audit == old.config.Audit {
-		changed = append(changed, reopenErr.Error()) // reported, but no reason to reject the configuration
+	changed, err = r.replace(ctx, cfg, old, force)
+	if err != nil {
+		return nil, err
 	}
-	return changed, err
+	// These problems are reported, but are no reason to reject the configuration.
+	if reopenErr != nil && cfg.Audit == old.config.Audit {
+		changed = append(changed, reopenErr.Error())
+	}
+	return append(changed, credscope.Problems(cfg)...), nil
+}
+
+// loadError rejects a reload before anything was built. Its cause may go away without a change of the
+// configuration file, as when a missing file appears.
+type loadError struct{ error }
+
+func (e loadError) Unwrap() error { return e.error }
+
+// load reads and checks the next configuration, and has no other effect. The caller holds r.mu.
+func (r *reloader) load() (*config.Configuration, error) {
+	cfg, err := r.options.Load()
+	if err == nil {
+		err = credscope.CheckReload(r.current.Load().config, cfg)
+	}
+	if err != nil {
+		return nil, loadError{err}
+	}
+	return cfg, nil
 }
 
 // compare describes whose permissions a reload would change. file is the content of the new configuration file.

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
@@ -12,8 +13,11 @@ import (
 // filePoll is how often the configuration file and certificates are checked.
 const filePoll = time.Second
 
+// loadRetry is how often a configuration that failed to load is checked again.
+const loadRetry = 5 * time.Second
+
 // watchFiles reloads certificates when their files change, and the configuration file when
-// it has changed and then stayed the same for one check.
+// it has changed and then stayed the same for one check, or loads again after a failure.
 func (r *reloader) watchFiles(ctx context.Context) {
 	tick := time.NewTicker(filePoll)
 	defer tick.Stop()
@@ -21,6 +25,7 @@ func (r *reloader) watchFiles(ctx context.Context) {
 	seen := filestate.Look(files)
 	beat := r.pulse.Of(stuckReload).Beat("watch of files")
 	defer beat.End()
+	var retried time.Time
 	for changing := false; ; {
 		beat.Within(filePoll)
 		select {
@@ -45,8 +50,28 @@ func (r *reloader) watchFiles(ctx context.Context) {
 			beat.Within(2 * reloadTimeout)  // the reload may have to wait for another one
 			_, err := r.reloadAndAudit(ctx) // it logs its error
 			_, changing = errors.AsType[*lock.BusyError](err)
+		case time.Since(retried) >= loadRetry:
+			retried = time.Now()
+			beat.Within(reloadTimeout)
+			changing = r.loadsAgain()
 		}
 	}
+}
+
+// loadsAgain reports whether the last reload failed to load the configuration, and would not fail so now.
+func (r *reloader) loadsAgain() bool {
+	if !errors.As(r.state.Load().err, new(loadError)) {
+		return false
+	}
+	if info, err := os.Stat(r.options.ConfigFile); err == nil && !info.Mode().IsRegular() {
+		return false // reading a pipe would block
+	}
+	if !r.mu.TryLock() {
+		return false
+	}
+	defer r.mu.Unlock()
+	_, err := r.load()
+	return err == nil
 }
 
 // watchCertificates reloads changed certificates, unless a reload is in progress, which does

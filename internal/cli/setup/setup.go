@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -135,7 +136,11 @@ func (l Layout) checkLoads(path string) error {
 	if l.Owner != nil {
 		return nil
 	}
-	if _, err := config.Load(path); err != nil {
+	cfg, err := config.LoadLenient(path)
+	if err == nil {
+		err = credscope.CheckStart(cfg)
+	}
+	if err != nil {
 		return fmt.Errorf("kuberelay serve would not start: %w", err)
 	}
 	return nil

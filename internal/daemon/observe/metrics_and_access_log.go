@@ -122,6 +122,9 @@ func (r *Requests) count(rec *proxy.Record) {
 	case forward.RefusedNot:
 	case forward.RefusedCredential:
 		r.metrics.Denied(admin.DeniedCredential)
+		if rec.Caller.Grant.Unshared {
+			r.metrics.UnsharedCredentialFailure(rec.Cluster, rec.Caller.Identity.Client)
+		}
 	case forward.RefusedPolicy:
 		r.metrics.Denied(admin.DeniedForbidden)
 	case forward.RefusedAudit:

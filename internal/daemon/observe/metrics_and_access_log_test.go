@@ -48,7 +48,7 @@ func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float6
 }
 
 func TestWhatTheEndOfARequestCounts(t *testing.T) {
-	caller := &admission.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}}
+	caller := &admission.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}, Grant: new(admission.Grant)}
 	for _, c := range []struct {
 		kind          string
 		record        proxy.Record
@@ -67,6 +67,18 @@ func TestWhatTheEndOfARequestCounts(t *testing.T) {
 		r.End(c.kind, &c.record)
 		if got := value(t, metrics, c.metric, c.label); got != 1 || logs.Len() > 0 {
 			t.Errorf("%s with %s is %v, with %d lines in the log; want 1 and none", c.metric, c.label, got, logs.Len())
+		}
+	}
+}
+
+func TestOnlyTheFailuresOfUnsharedCredentialsAreCountedByClient(t *testing.T) {
+	for unshared, want := range map[bool]float64{true: 1, false: 0} {
+		r, metrics, _ := newRequests(false)
+		caller := &admission.Caller{Identity: identify.Identity{Client: "ann"}, Grant: &admission.Grant{Terms: admission.Terms{Unshared: unshared}}}
+		r.Begin("", "")
+		r.End("", &proxy.Record{Refused: forward.RefusedCredential, Caller: caller})
+		if got := value(t, metrics, "unshared_credential_failures_total", "ann"); got != want {
+			t.Errorf("unshared %t: the counter is %v, want %v", unshared, got, want)
 		}
 	}
 }

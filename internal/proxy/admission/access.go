@@ -117,6 +117,8 @@ type Terms struct {
 	// The credentials then belong to the client, so the client sees credential errors as it would on a
 	// single listener.
 	KubeconfigUser bool
+	// Unshared is true if only one person or program depends on the credential.
+	Unshared bool
 }
 
 // Caller holds the authenticated client of a request and the result of its authorization.

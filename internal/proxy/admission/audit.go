@@ -3,6 +3,7 @@ package admission
 import (
 	"errors"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -119,6 +120,9 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 		audit.Annotation{Key: annotationBytes, Value: strconv.FormatInt(r.Bytes, 10)},
 		audit.Annotation{Key: annotationCause, Value: string(given.Cause)},
 		audit.Annotation{Key: annotationCloseReason, Value: string(s.ClosedBy)})
+	if cause := s.credentialError(r.Err()); cause != "" {
+		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationUnavailable, Value: withoutPaths(cause)})
+	}
 	if peer != "" {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationThrough, Value: peer})
 	}
@@ -136,6 +140,11 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 	e.Annotations = append(e.Annotations, tunnel...)
 	_ = log.Write(&e) // the log counts and reports errors itself
 }
+
+var filePath = regexp.MustCompile(`([\s"'=])\.*/[^\s"':,]+`)
+
+// withoutPaths removes the paths of this host's files from a text. They belong in kuberelay's log only.
+func withoutPaths(text string) string { return filePath.ReplaceAllString(text, "$1[path]") }
 
 // mutates reports whether the request may change something, which is true of everything but reads.
 func (s shared) mutates() bool {

@@ -14,6 +14,7 @@ const (
 	annotationThrough     = "kuberelay/through"               // the peer that relayed the connection to the API server
 	annotationCredential  = "kuberelay/credential"            // the name of the grant's credential
 	annotationGeneration  = "kuberelay/credential-generation" // a number that grows when the credential is renewed
+	annotationUnavailable = "kuberelay/credential-error"      // why the credential is unavailable
 	annotationAttempts    = "kuberelay/attempts"              // how often the request was sent
 	annotationUpgrade     = "kuberelay/upgrade-protocol"      // the protocol that an upgrade asks for
 	annotationResumed     = "kuberelay/resumed"               // the earlier API servers of a resumed stream

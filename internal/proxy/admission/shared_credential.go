@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -76,7 +77,7 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 }
 
 // NoCredential returns a failure that reveals neither the credential's name nor the output of its
-// source. The log has the cause, and the request's audit event has the name.
+// source. The log and the request's audit event have the name and the cause.
 func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if errors.Is(err, forward.ErrPlainHTTP) {
 		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" +
@@ -87,7 +88,10 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if ended := flight.Ended(s.HTTP.Context()); ended != nil {
 		return forward.FailureEnded(ended)
 	}
-	detail := "cannot obtain a credential of this listener" + answer.LookUp(s.AuditID)
+	s.logUnavailable(err)
+	reason := string(unavailable.ReasonOf(err))
+	detail := "cannot obtain a credential of this listener: the one that kuberelay uses for you " + reason +
+		answer.AskOperator(s.AuditID)
 	if uncertain {
 		return &forward.Failure{Answer: answer.BadGateway(detail), Cause: err}
 	}
@@ -97,9 +101,32 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	a := answer.Credential(detail)
 	if _, lasts := errors.AsType[permanentError](err); lasts {
 		a.RetryAfter = 0
-		s.Caller.adviseRenewal(&a, "has expired or cannot be read", s.AuditID)
+		s.Caller.adviseRenewal(&a, reason, s.AuditID)
 	}
 	return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
+}
+
+// credentialError returns the details for operators if err says that the grant's configured credential is
+// unavailable, and otherwise "".
+func (s shared) credentialError(err error) string {
+	cause, ok := errors.AsType[*auth.UnavailableError](err)
+	if !ok || s.Caller.Grant.KubeconfigUser {
+		return ""
+	}
+	return cause.Error()
+}
+
+func (s shared) logUnavailable(err error) {
+	cause := s.credentialError(err)
+	if cause == "" || s.HTTP.Context().Err() != nil { // a client may leave during a fetch that succeeds
+		return
+	}
+	credential := s.Caller.Grant.Credential
+	if _, due := s.listener.refusals.Due("unavailable "+credential, time.Now()); due {
+		s.listener.Log.Warn("requests fail because a credential is unavailable",
+			zap.String("credential", credential), zap.String("client", s.Caller.Client.Name),
+			zap.String("audit-id", s.AuditID), zap.String("reason", cause))
+	}
 }
 
 var errRefusedCredential = errors.New("the API server refuses the credential")

@@ -164,7 +164,7 @@ func Recording(why error) Status {
 func RefusedCredential(auditID string) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: hosts.RefusedCredentialCause,
-		Message: "the API server refuses a credential of this listener" + LookUp(auditID),
+		Message: "the API server refuses a credential of this listener" + AskOperator(auditID),
 	}
 }
 

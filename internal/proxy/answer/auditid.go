@@ -32,3 +32,6 @@ func NewAuditID() string {
 func LookUp(auditID string) string {
 	return " (look up Audit-Id " + auditID + " in kuberelay's audit log)"
 }
+
+// AskOperator is [LookUp] for a failure that only an operator can fix.
+func AskOperator(auditID string) string { return "; ask kuberelay's operator" + LookUp(auditID) }

@@ -16,6 +16,9 @@ type field struct {
 type fields struct {
 	list   []field
 	byName map[string]int // index into list
+
+	// synonyms maps the word in a tag such as synonym:"upstreams" to its field. It is only used for suggestions.
+	synonyms map[string]string
 }
 
 func (f *fields) add(name string, index []int) {
@@ -35,7 +38,7 @@ func (f *fields) names() []string {
 // fieldsOf returns the fields of a struct type. They include the fields of embedded structs, and the fields
 // of nested structs that are tagged strict:"sibling".
 func fieldsOf(t reflect.Type) *fields {
-	f := &fields{byName: map[string]int{}}
+	f := &fields{byName: map[string]int{}, synonyms: map[string]string{}}
 	f.collect(t, nil)
 	return f
 }
@@ -53,6 +56,9 @@ func (f *fields) collect(t reflect.Type, index []int) {
 			continue
 		}
 		f.add(name, at)
+		if synonym := sf.Tag.Get("synonym"); synonym != "" {
+			f.synonyms[synonym] = name
+		}
 		if sf.Type.Kind() != reflect.Struct {
 			continue
 		}

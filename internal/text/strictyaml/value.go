@@ -1,6 +1,7 @@
 package strictyaml
 
 import (
+	"cmp"
 	"encoding"
 	"errors"
 	"fmt"
@@ -105,14 +106,18 @@ func checkSupported(n *yaml.Node) error {
 }
 
 func (d *decoder) structure(n *yaml.Node, v reflect.Value, p valueContext) {
-	if n.Kind != yaml.MappingNode {
-		d.fail(n, fmt.Errorf("want fields (name: value), found %s", describe(n, p.secret)))
-		return
-	}
 	known := d.types[v.Type()]
 	if known == nil {
 		known = fieldsOf(v.Type())
 		d.types[v.Type()] = known
+	}
+	if n.Kind != yaml.MappingNode {
+		err := fmt.Errorf("want fields (name: value), found %s", describe(n, p.secret))
+		if n.Kind == yaml.ScalarNode && len(known.list) > 0 {
+			err = fmt.Errorf("%w: for example, {%s: …}", err, known.list[0].name)
+		}
+		d.fail(n, err)
+		return
 	}
 	var seen keys
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -125,7 +130,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, p valueContext) {
 		if index, ok := known.byName[key.Value]; ok {
 			d.value(value, v.FieldByIndex(known.list[index].index), valueContext{p.depth + 1, mayBeSecret(key.Value)})
 		} else {
-			d.fail(key, unknownField(key.Value, known.names()))
+			d.fail(key, unknownField(key.Value, known))
 		}
 		d.pop()
 	}
@@ -240,8 +245,9 @@ type UnknownField struct {
 	known []string
 }
 
-func unknownField(name string, known []string) error {
-	return &UnknownField{SuggestSpelling(name, known), known}
+func unknownField(name string, known *fields) error {
+	names := known.names()
+	return &UnknownField{cmp.Or(known.synonyms[name], SuggestSpelling(name, names)), names}
 }
 
 func (u *UnknownField) Error() string {

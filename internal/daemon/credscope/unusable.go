@@ -1,0 +1,58 @@
+package credscope
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// CheckStart returns an error if an unusable credential is shared, or if at least two are unusable and they are
+// the majority. Such a host could be ready, and draw clients that it cannot serve.
+func CheckStart(cfg *config.Configuration) error {
+	if n := len(cfg.UnusableCredentials); n >= 2 && 2*n > len(cfg.Credentials) {
+		return refuse(cfg, "kuberelay does not start while most credentials are unusable",
+			func(auth.CredentialConfig) bool { return true })
+	}
+	shared := Shared(cfg)
+	return refuse(cfg, "kuberelay does not start while a shared credential is unusable",
+		func(c auth.CredentialConfig) bool { return shared[c.Name] })
+}
+
+// CheckReload returns an error if the entry of an unusable credential is new or has changed, because the entry
+// may be the mistake. Refusing the reload would help no client of any other unusable credential.
+func CheckReload(running, next *config.Configuration) error {
+	return refuse(next, "a new or changed credential has to be usable", func(c auth.CredentialConfig) bool {
+		return !slices.ContainsFunc(running.Credentials, func(old auth.CredentialConfig) bool { return reflect.DeepEqual(old, c) })
+	})
+}
+
+// refuse returns the problems of the unusable credentials to which a rule applies, followed by the rule.
+func refuse(cfg *config.Configuration, rule string, applies func(auth.CredentialConfig) bool) error {
+	var problems []error
+	var names []string
+	for _, c := range cfg.Credentials {
+		if err := cfg.UnusableCredentials[c.Name]; err != nil && applies(c) {
+			problems = append(problems, err)
+			names = append(names, c.Name)
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w\n%s: %s", errors.Join(problems...), rule, message.List(names))
+}
+
+// Problems returns a line for each unusable credential.
+func Problems(cfg *config.Configuration) (lines []string) {
+	for _, c := range cfg.Credentials {
+		if err := cfg.UnusableCredentials[c.Name]; err != nil {
+			lines = append(lines, "credential "+c.Name+" cannot be read: "+message.OneLine(err.Error()))
+		}
+	}
+	return lines
+}

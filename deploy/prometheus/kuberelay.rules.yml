@@ -248,15 +248,37 @@ groups:
     expr: |
       sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome=~"failed.*"}[2m10s]))
       / (sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome!="refused"}[2m10s])) > 0)
+  # Failures of clients' own credentials page nobody while at most two clients have them, and
+  # another client was served within 15 minutes. Otherwise this is 0.
+  - record: job_cluster:kuberelay_requests_not_paging:rate2m
+    expr: |
+      sum by (job, cluster) (rate(kuberelay_unshared_credential_failures_total[2m10s]))
+      and count by (job, cluster) (sum by (job, cluster, client) (rate(kuberelay_unshared_credential_failures_total[5m])) > 0) <= 2
+      and on (job, cluster) (
+        rate(kuberelay_requests_total{code=~"[123].."}[15m]) > 0
+        unless on (job, cluster, client) rate(kuberelay_unshared_credential_failures_total[5m]) > 0
+      )
+      or 0 * job_cluster:kuberelay_requests_failed:ratio_rate2m
+  # The ratio among the other requests, so that a client that keeps retrying hides no other failures.
+  - record: job_cluster:kuberelay_requests_failed_paging:ratio_rate2m
+    expr: |
+      (
+        sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome=~"failed.*"}[2m10s]))
+        - job_cluster:kuberelay_requests_not_paging:rate2m
+      ) / clamp_min(
+        (sum by (job, cluster) (rate(kuberelay_request_outcomes_total{outcome!="refused"}[2m10s])) > 0)
+        - job_cluster:kuberelay_requests_not_paging:rate2m,
+        0.001
+      )
   # It begins after 4 minutes and three failures, and only within a minute of a failure. It then
   # lasts through pauses between requests. It is silent while another alert pages.
   - alert: KuberelayErrorRatioHigh
     expr: |
-      last_over_time(job_cluster:kuberelay_requests_failed:ratio_rate2m[5m]) > 0.05
+      last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[5m]) > 0.05
       and on (job, cluster) (
         (
-          min_over_time(job_cluster:kuberelay_requests_failed:ratio_rate2m[4m]) > 0.05
-          and last_over_time(job_cluster:kuberelay_requests_failed:ratio_rate2m[3m] offset 4m) > 0.05
+          min_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[4m]) > 0.05
+          and last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[3m] offset 4m) > 0.05
           and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m])) > 2.5
           and on (job, cluster) kuberelay_request_outcomes_total{outcome=~"failed.*"} > kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m
         )
@@ -349,7 +371,7 @@ groups:
       (kuberelay_credential_refresh_total unless on (job, instance, credential) kuberelay_credential_from_file)
     labels: {severity: warning}
     annotations:
-      summary: Credential {{ $labels.credential }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+      summary: Credential {{ $labels.credential }} of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
       description: It comes from a file that has not been renewed.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon
   # The series exists only while a renewal is due. The alert above covers stored credentials.
@@ -357,7 +379,7 @@ groups:
     expr: min by (job, client, kind) (kuberelay_client_credential_expiry_timestamp_seconds{kind!="stored"}) - time()
     labels: {severity: warning}
     annotations:
-      summary: A {{ $labels.kind }} of client {{ $labels.client }} expires in {{ $value | humanizeDuration }}.
+      summary: A {{ $labels.kind }} of client {{ $labels.client }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
       description: It is in use, and has not been replaced.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclientcredentialexpiressoon
   - alert: KuberelayCertificateExpired
@@ -380,7 +402,7 @@ groups:
       kuberelay_certificate_expiry_timestamp_seconds - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
     labels: {severity: warning}
     annotations:
-      summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+      summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
       description: Nothing has renewed it.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpiressoon
   - alert: KuberelayCredentialRefreshFailing
@@ -443,7 +465,7 @@ groups:
       kuberelay_client_crl_expiry_timestamp_seconds - time() < 6 * 3600
     labels: {severity: warning}
     annotations:
-      summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+      summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
       description: It has not been renewed in time.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpiressoon
 

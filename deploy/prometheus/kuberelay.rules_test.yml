@@ -1303,6 +1303,78 @@ tests:
         summary: "Requests for cluster prod fail."
         description: "10% of them fail, or are throttled by the cluster. That began at least 4 minutes ago."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayerrorratiohigh"
+- name: the own credentials of two clients fail, and another client is served
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+60x12'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="ann", code="200"}', values: '0+60x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '0+1200x12'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '_ 600+600x11'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="cy"}', values: '_ 600+600x11'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 12m
+    exp_samples: []
+- name: the own credential of a client fails, and the others pause
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0 5x11'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="ann", code="200"}', values: '0 5x11'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '0+600x12'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '_ 600+600x11'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 12m
+    exp_samples: []
+- name: the own credentials of three clients fail
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+60x12'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="ann", code="200"}', values: '0+60x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '0+1800x12'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '_ 600+600x11'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="cy"}', values: '_ 600+600x11'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="di"}', values: '_ 600+600x11'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 7m
+    exp_samples: [{labels: '{}', value: 1}]
+- name: the own credential of the only client fails
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0 5x11'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob", code="200"}', values: '0 5x11'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '0+600x12'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '_ 600+600x11'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 7m
+    exp_samples: [{labels: '{}', value: 1}]
+- name: a client without a credential keeps retrying while a tenth of the other requests fails
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+54x12'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="ann", code="200"}', values: '0+54x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '0+600x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0+6x12'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '_ 600+600x11'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 7m
+    exp_samples: [{labels: '{}', value: 1}]
+- name: a certificate of a client has expired
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_client_credential_expiry_timestamp_seconds{job="kuberelay", client="ann", kind="certificate"}', values: '0x6'}
+  alert_rule_test:
+  - eval_time: 6m
+    alertname: KuberelayClientCredentialExpiresSoon
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", client: "ann", kind: "certificate", severity: "warning"}
+      exp_annotations:
+        summary: "A certificate of client ann has expired."
+        description: "It is in use, and has not been replaced."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclientcredentialexpiressoon"
 - name: four requests in a hundred fail
   interval: 1m
   input_series:

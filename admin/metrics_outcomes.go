@@ -75,6 +75,11 @@ func (m *Metrics) Failing(cluster string, after time.Time) bool {
 // Limited counts a request that was over a limit. The client must be a configured name.
 func (m *Metrics) Limited(client string) { m.limited.WithLabelValues(label(client)).Inc() }
 
+// AddUnsharedCredential makes the series of [Metrics.UnsharedCredentialFailure], so that rate() sees the first failures.
+func (m *Metrics) AddUnsharedCredential(cluster, client string) {
+	m.unsharedFailures.WithLabelValues(label(cluster), label(client))
+}
+
 // UnsharedCredentialFailure counts a request that failed because of a credential on which only its client depends.
 // Both names must be configured ones. Count the request with [Metrics.Outcome] too.
 func (m *Metrics) UnsharedCredentialFailure(cluster, client string) {

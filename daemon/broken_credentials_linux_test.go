@@ -3,6 +3,7 @@
 package daemon_test
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -65,6 +66,16 @@ func TestABrokenCredentialHarmsOnlyItsClient(t *testing.T) {
 			t.Parallel()
 			breakCredentials(t, moment)
 		})
+	}
+}
+
+func TestTheFailuresOfAnUnsharedCredentialStartAtZero(t *testing.T) {
+	t.Parallel()
+	h := newCredentialHost(t)
+	u := h.add("token", "sound")
+	h.start()
+	if got := h.Metrics()[u.failuresSeries()]; got != "0" {
+		t.Errorf("%s is %q, want 0", u.failuresSeries(), got)
 	}
 }
 
@@ -156,7 +167,7 @@ func (h *credentialHost) awaitFailure(u *credentialUser, says string) {
 	var metrics map[string]string
 	h.Await("the failure is counted", func() bool {
 		metrics = h.Metrics()
-		return metrics[`kuberelay_unshared_credential_failures_total{client="`+u.name+`",cluster="prod"}`] != ""
+		return cmp.Or(metrics[u.failuresSeries()], "0") != "0"
 	})
 	if says == saysRejected {
 		testdaemon.WantStatus(h.t, got, http.StatusBadGateway, "InternalError")

@@ -64,6 +64,9 @@ func (cs *clients) newClient(g *generation, c *config.Client, policies map[strin
 		if err != nil {
 			return nil, err
 		}
+		if terms.Unshared {
+			cs.metrics.AddUnsharedCredential(terms.Cluster.Name, c.Name)
+		}
 		grant := &admission.Grant{Terms: terms}
 		if c.Grants[i].OnRequest == nil {
 			client.Grants[terms.Cluster.Name] = grant

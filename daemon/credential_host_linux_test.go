@@ -47,6 +47,10 @@ type credentialUser struct {
 func (u *credentialUser) path() string  { return "/api/v1/namespaces/" + u.name + "/pods" }
 func (u *credentialUser) login() string { return "a-token-of-the-client-" + u.name }
 
+func (u *credentialUser) failuresSeries() string {
+	return `kuberelay_unshared_credential_failures_total{client="` + u.name + `",cluster="prod"}`
+}
+
 func newCredentialHost(t *testing.T) *credentialHost {
 	h := &credentialHost{t: t, api: fakeapi.New(t, fakeapi.Options{}), dir: t.TempDir(), released: make(chan struct{})}
 	h.kubeconfig = h.api.Kubeconfig(testdaemon.Token)

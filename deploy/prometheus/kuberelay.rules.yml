@@ -270,8 +270,8 @@ groups:
         - job_cluster:kuberelay_requests_not_paging:rate2m,
         0.001
       )
-  # It begins after 4 minutes and three failures, and only within a minute of a failure. It then
-  # lasts through pauses between requests. It is silent while another alert pages.
+  # It begins after 4 minutes and three failures, and only within a minute of a failure that pages.
+  # It then lasts through pauses between requests. It is silent while another alert pages.
   - alert: KuberelayErrorRatioHigh
     expr: |
       last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[5m]) > 0.05
@@ -281,6 +281,11 @@ groups:
           and last_over_time(job_cluster:kuberelay_requests_failed_paging:ratio_rate2m[3m] offset 4m) > 0.05
           and sum by (job, cluster) (increase(kuberelay_request_outcomes_total{outcome=~"failed.*"}[10m])) > 2.5
           and on (job, cluster) kuberelay_request_outcomes_total{outcome=~"failed.*"} > kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m
+          unless (
+            job_cluster:kuberelay_requests_not_paging:rate2m > 0
+            and sum by (job, cluster) (kuberelay_request_outcomes_total{outcome=~"failed.*"} - kuberelay_request_outcomes_total{outcome=~"failed.*"} offset 1m > 0)
+            <= sum by (job, cluster) (kuberelay_unshared_credential_failures_total - kuberelay_unshared_credential_failures_total offset 1m > 0)
+          )
         )
         or ALERTS{alertname="KuberelayErrorRatioHigh", alertstate="firing"}
       )

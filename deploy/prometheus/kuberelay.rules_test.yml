@@ -1326,6 +1326,30 @@ tests:
   - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
     eval_time: 12m
     exp_samples: []
+- name: the own credentials of two clients fail for the first time, minutes apart
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0 5x11'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="ann", code="200"}', values: '0 5x11'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '100x3 105x4 110x3'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '0x3 5x8'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="cy"}', values: '0x8 5x3'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 12m
+    exp_samples: []
+- name: a client without a credential keeps retrying after a short outage
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="served"}', values: '0+60x12'}
+  - {series: 'kuberelay_requests_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="ann", code="200"}', values: '0+60x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_kuberelay"}', values: '0+600x12'}
+  - {series: 'kuberelay_request_outcomes_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", outcome="failed_by_cluster"}', values: '0x2 60 120 180 240x6'}
+  - {series: 'kuberelay_unshared_credential_failures_total{job="kuberelay", instance="bastion-1:9801", cluster="prod", client="bob"}', values: '0+600x12'}
+  promql_expr_test:
+  - expr: count(count_over_time(ALERTS{alertname="KuberelayErrorRatioHigh"}[12m]))
+    eval_time: 12m
+    exp_samples: []
 - name: the own credentials of three clients fail
   interval: 1m
   input_series:

@@ -66,8 +66,13 @@ func TestWhichUnusableCredentialsStopAStart(t *testing.T) {
 		"more than half": {"a", "b c", false},
 		"a shared one":   {"a b c", "shared", false},
 	} {
-		if err := CheckStart(withCredentials(c.usable, c.unusable)); (err == nil) != c.starts {
+		cfg := withCredentials(c.usable, c.unusable)
+		if err := CheckStart(cfg); (err == nil) != c.starts {
 			t.Errorf("%s: %v", name, err)
+		}
+		report := strings.Join(Problems(cfg), "\n")
+		if strings.Contains(report, "a restart would fail") == c.starts {
+			t.Errorf("%s: a reload reports %q", name, report)
 		}
 	}
 }
@@ -75,7 +80,7 @@ func TestWhichUnusableCredentialsStopAStart(t *testing.T) {
 func TestAReloadToleratesOnlyUnchangedEntries(t *testing.T) {
 	running := withCredentials("a shared", "")
 	next := withCredentials("", "a shared")
-	if err := CheckReload(running, next); err != nil || len(Problems(next)) != 2 {
+	if err := CheckReload(running, next); err != nil || len(Problems(next)) != 3 {
 		t.Errorf("%v, with the problems %q", err, Problems(next))
 	}
 	next = withCredentials("", "a shared new")

@@ -47,12 +47,15 @@ func refuse(cfg *config.Configuration, rule string, applies func(auth.Credential
 	return fmt.Errorf("%w\n%s: %s", errors.Join(problems...), rule, message.List(names))
 }
 
-// Problems returns a line for each unusable credential.
+// Problems returns a line for each unusable credential, and another if they would stop the next start.
 func Problems(cfg *config.Configuration) (lines []string) {
 	for _, c := range cfg.Credentials {
 		if err := cfg.UnusableCredentials[c.Name]; err != nil {
 			lines = append(lines, "credential "+c.Name+" cannot be read: "+message.OneLine(err.Error()))
 		}
+	}
+	if CheckStart(cfg) != nil {
+		lines = append(lines, "a restart would fail, because a shared credential or most credentials cannot be read")
 	}
 	return lines
 }

@@ -3,6 +3,7 @@ package auth
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -40,6 +41,9 @@ func TestAnAwaitedFileIsUsedOnlyWhileItCanBeRead(t *testing.T) {
 		want(true)
 		advance(fileGrace)
 		want(false)
+		if err := c.Err(); err == nil || strings.Contains(err.Error(), "expired") {
+			t.Errorf("%v, want an error that claims no expiry", err)
+		}
 	})
 }
 

@@ -131,7 +131,7 @@ func (k *keeper) cannotFetch(s *sourceState, now time.Time) error {
 	case s.unusable != nil:
 		return s.unusable
 	case missing && (s.Fetch == nil || graceOver):
-		err := errors.New("cannot be read, and the last credential has expired")
+		err := errors.New("its file is unusable, and the last content is no longer used: restore the file")
 		return permanentError{error: unavailable.Unreadable.Wrap(err)}
 	case s.Fetch == nil:
 		err := fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))

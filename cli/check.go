@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/serviceunit"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -29,7 +31,7 @@ Run the command on the kuberelay host. It also checks the files that the
 configuration refers to (kubeconfigs, tokens and certificates), the state file,
 the paths of the audit log and sockets, and the host's addresses. When run as
 root, it switches to the user that kuberelay runs as. It does not contact API
-servers or run credential plugins.
+servers, run credential plugins, or check whether credentials have expired.
 
 To validate a file elsewhere, such as in CI, use --file-only. That skips all
 checks of the machine and of other files, including the hostFile.
@@ -64,12 +66,17 @@ COMMAND --against-running`,
 			} else if err = needsSudo(c.config); err == nil {
 				err = daemonuser.Of(c.config).Do(func() error { return check(s, c.config, false) })
 			}
-			if err != nil || !against {
+			mayReload := err == nil || errors.Is(err, errOnlyCredentials)
+			if !against || !mayReload {
 				return err
 			}
-			return c.do(cmd, func(ctx context.Context, client *admin.Client) error {
+			compareErr := c.do(cmd, func(ctx context.Context, client *admin.Client) error {
 				return compare(ctx, s, client, c.config)
 			})
+			if err != nil && compareErr != nil {
+				printWarnings(s, []string{"no preview: " + compareErr.Error()})
+			}
+			return cmp.Or(err, compareErr)
 		},
 	}
 	cmd.Flags().StringVar(&c.config, "config", defaultConfig, "Path to the configuration file.")
@@ -103,7 +110,7 @@ func check(s streams, file string, fileOnly bool) error {
 		for _, problem := range found {
 			fmt.Fprintln(s.out, problem)
 		}
-		return fmt.Errorf("%s in %s%s", message.Count(len(found), "problem"), file, aboutCredentialFiles(found))
+		return summarizeProblems(file, found)
 	}
 	if err != nil {
 		return err
@@ -124,14 +131,23 @@ func check(s streams, file string, fileOnly bool) error {
 	return err
 }
 
-// aboutCredentialFiles returns a remark if all problems are with the files of credentials.
-func aboutCredentialFiles(found strictyaml.Problems) string {
+// errOnlyCredentials marks a failed check of a configuration that a reload may still accept.
+var errOnlyCredentials = errors.New("only credential files fail: a reload is refused if one of their entries is new or changed")
+
+// summarizeProblems counts the problems. If all are with the files of credentials, it also says what they block.
+func summarizeProblems(file string, found strictyaml.Problems) error {
+	count := message.Count(len(found), "problem")
 	for _, problem := range found {
 		if !errors.As(problem, new(*unavailable.FileError)) {
-			return ""
+			return fmt.Errorf("%s in %s", count, file)
 		}
 	}
-	return "; only credential files fail, which blocks no reload unless their entries are new or changed"
+	summary := fmt.Errorf("%s in %s; %w", count, file, errOnlyCredentials)
+	cfg, err := config.LoadLenient(file)
+	if err == nil && credscope.CheckStart(cfg) != nil {
+		return fmt.Errorf("%w; a start would fail, because a shared credential or most credentials are unusable", summary)
+	}
+	return summary
 }
 
 func printWarnings(s streams, warnings []string) {

@@ -161,3 +161,23 @@ func TestCheckSaysWhenOnlyCredentialFilesFail(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckSaysWhenCredentialsWouldStopAStart(t *testing.T) {
+	const missing = "credentials:\n- {name: a, tokenFile: /none/a}\n- {name: b, tokenFile: /none/b}\n"
+	for healthy, want := range map[string]bool{"- {name: c, exec: {command: /bin/sh}}\n": false, "": true} {
+		got, _ := checked(t, strings.NewReplacer("credentials:\n", missing+healthy).Replace)
+		if got.code != 1 || strings.Contains(got.stderr, "a start would fail") != want {
+			t.Errorf("%+v, want exit code 1, and the remark: %t", got, want)
+		}
+	}
+}
+
+func TestCheckPreviewsAReloadDespiteABrokenCredential(t *testing.T) {
+	o := newOperated(t, admin.Status{}, nil)
+	for file, want := range map[string]bool{"/token}": true, "/kubeconfig}": false} {
+		got, _ := checked(t, strings.NewReplacer(file, "/none}").Replace, "--against-running", "--control-socket="+o.socket)
+		if got.code != 1 || strings.Contains(got.stdout, "A reload changes") != want {
+			t.Errorf("%+v, want exit code 1, and the preview: %t", got, want)
+		}
+	}
+}

@@ -45,7 +45,8 @@ otherwise 0. These are errors:
   - Something that users need, such as a certificate, has expired.
   - No undrained host is left.
   - The last reload failed.
-  - A file or socket is unusable, or a part of the process is stuck.`,
+  - A file or socket is unusable (for a client's credential, only a warning).
+  - A part of the process is stuck.`,
 		Example: `# Show the status of the daemon on this machine
 COMMAND
 

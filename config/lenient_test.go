@@ -31,3 +31,13 @@ func TestOnlyTheFilesOfCredentialsAreLoadedLeniently(t *testing.T) {
 		})
 	}
 }
+
+func TestTheProblemThatBlocksALenientLoadComesFirst(t *testing.T) {
+	dir, file := installed(t, replace(t, "clients:\n", "clients:\n- {name: x, match: [{uid: 77}], grants: [{cluster: typo}]}\n"))
+	write(t, dir+"prod.token", "")
+	_, err := LoadLenient(file)
+	before, _, found := strings.Cut(fmt.Sprint(err), "prod.token")
+	if !found || !strings.Contains(before, "typo") {
+		t.Errorf("%v, want the typo before the credential", err)
+	}
+}

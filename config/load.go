@@ -67,12 +67,18 @@ func LoadLenient(path string) (*Configuration, error) {
 		return c, err
 	}
 	unusable := make(map[string]error)
+	var blocking, ofCredentials strictyaml.Problems
 	for _, problem := range found {
 		file, ok := errors.AsType[*unavailable.FileError](problem)
 		if !ok {
-			return nil, err
+			blocking = append(blocking, problem)
+			continue
 		}
+		ofCredentials = append(ofCredentials, problem)
 		unusable[file.Credential] = errors.Join(unusable[file.Credential], problem)
+	}
+	if len(blocking) > 0 {
+		return nil, append(blocking, ofCredentials...) // the reason for the refusal comes first
 	}
 	checked.UnusableCredentials = unusable
 	return checked, nil

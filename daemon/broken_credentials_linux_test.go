@@ -20,7 +20,7 @@ import (
 
 // The phrases with which a client is told why its requests fail.
 const (
-	saysMissing  = "is missing or cannot be read"
+	saysMissing  = "is missing, unreadable or invalid"
 	saysExpired  = "has expired"
 	saysFailed   = "could not be fetched"
 	saysRejected = "the API server refuses"

@@ -89,6 +89,9 @@ func (d *doctor) credentials(ctx context.Context, cfg *config.Configuration, sta
 			return f.list
 		}
 		if err := broken[c.Name]; err != nil {
+			if slices.Contains(d.unusable, c.Name) {
+				return nil
+			}
 			f.fail("credential", "correct what the configuration says of it", "%v", err)
 			return f.list
 		}

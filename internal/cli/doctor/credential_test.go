@@ -173,7 +173,6 @@ func TestTroubleWithACredential(t *testing.T) {
 		"the API server refuses it":      {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Text(401, "")) }, nil, "identity", "refuses the credential (401)", "renew it", Failed},
 		"the API server does not answer": {func(s *fakeapi.Server, _ *folder) { s.Handle(whoamiPath, fakeapi.Hangup()) }, nil, "identity", "EOF", "renew it", Failed},
 		"it may not ask about itself":    {func(s *fakeapi.Server, _ *folder) { s.Handle(reviewPath, fakeapi.Text(403, "")) }, nil, "impersonation", "whether it may impersonate group dev (403)", "system:basic-user", Warning},
-		"its file is empty":              {func(_ *fakeapi.Server, f *folder) { write(f.t, f.path("token"), "") }, nil, "credential", "", "", Failed},
 		"its plugin fails":               {nil, []string{"tokenFile: DIR/token", "exec: {command: /usr/bin/false}"}, "credential", "cannot be obtained", "run the plugin by hand", Failed},
 		"its plugin hangs":               {nil, []string{"tokenFile: DIR/token", "exec: {command: /bin/sleep, args: ['1000'], timeout: 1s}"}, "credential", "cannot be obtained", "run the plugin by hand", Failed},
 		"its service account is missing": {nil, []string{"- {name: broker, tokenFile: DIR/token}", "- {name: other, tokenFile: DIR/token}\n" +
@@ -373,5 +372,21 @@ func TestTheImpersonationInAKubeconfigIsTried(t *testing.T) {
 	found := f.examine("tokenFile: DIR/token", "kubeconfig: {path: DIR/as}")
 	if got := first(t, found, "impersonation"); got.Verdict != Warning || !strings.Contains(got.Text, `"bob"`) {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestAnUnusableCredentialFileIsReportedOnce(t *testing.T) {
+	_, f := brokered(t, &reviews{})
+	write(t, f.path("empty.token"), "")
+	for _, name := range []string{"missing.token", "empty.token"} {
+		var got []Finding
+		for _, finding := range f.examine("tokenFile: DIR/token", "tokenFile: DIR/"+name) {
+			if strings.Contains(finding.Text, name) {
+				got = append(got, finding)
+			}
+		}
+		if len(got) != 1 || got[0].Verdict != Failed || !strings.Contains(got[0].Do, "restore") {
+			t.Errorf("%s: %+v, want one failure that advises restoring the file", name, got)
+		}
 	}
 }

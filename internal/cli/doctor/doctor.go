@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -52,6 +53,7 @@ type doctor struct {
 	running   admin.Status                                                          // of the running process; set by process
 
 	reported sync.Map // the near and past expiries in the findings, as keys in Unix time; set by until
+	unusable []string // the credentials whose files are already in the findings; set by file
 
 	serversOnly bool // skip the checks of API groups and watch progress
 }
@@ -112,7 +114,12 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 	const do = "correct it, then run kuberelay check"
 	if problems, ok := errors.AsType[strictyaml.Problems](err); ok {
 		for _, p := range problems {
-			f.fail("configuration", do, "%v", p)
+			advice := do
+			if file, ok := errors.AsType[*unavailable.FileError](p); ok {
+				d.unusable = append(d.unusable, file.Credential)
+				advice = "restore or fix the file of credential " + file.Credential + ", then run kuberelay check"
+			}
+			f.fail("configuration", advice, "%v", p)
 		}
 	} else {
 		f.fail("configuration", do, "%v", err)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -17,7 +18,7 @@ import (
 // files examines the files that kuberelay reads and writes on this host.
 func (d *doctor) files(cfg *config.Configuration) []Finding {
 	f := &findings{of: "this host"}
-	secrets(f, cfg)
+	d.secrets(f, cfg)
 	if path := cfg.Admin.ControlSocket; path != "" {
 		socketDirectory(f, "control-socket", path)
 	}
@@ -38,11 +39,15 @@ func (d *doctor) files(cfg *config.Configuration) []Finding {
 }
 
 // secrets examines the files that only kuberelay's user should read.
-func secrets(f *findings, cfg *config.Configuration) {
+func (d *doctor) secrets(f *findings, cfg *config.Configuration) {
 	paths := cfg.SecretFiles()
 	good := 0
 	for _, path := range paths {
-		if err := fileperm.ReadableSecret(path); err != nil {
+		err := fileperm.ReadableSecret(path)
+		if errors.Is(err, fs.ErrNotExist) && d.isOfUnusableCredential(cfg, path) {
+			continue // already reported
+		}
+		if err != nil {
 			f.fail("secret-files", "let kuberelay's user read it, and nobody else", "%v", err)
 			continue
 		}
@@ -51,6 +56,15 @@ func secrets(f *findings, cfg *config.Configuration) {
 	if good == len(paths) && good > 0 {
 		f.ok("secret-files", "%s with secrets, each readable only by its owner", message.Count(good, "file"))
 	}
+}
+
+func (d *doctor) isOfUnusableCredential(cfg *config.Configuration, path string) bool {
+	for _, c := range cfg.Credentials {
+		if slices.Contains(d.unusable, c.Name) && slices.Contains(c.Files(), path) {
+			return true
+		}
+	}
+	return false
 }
 
 // socketDirectory examines the directory of a Unix socket.

@@ -25,7 +25,7 @@ func TestASecretFileThatCannotBeReadIsNotGood(t *testing.T) {
 		}
 		cfg := &config.Configuration{}
 		cfg.Gossip.SecretKeyFiles = []string{path}
-		secrets(f, cfg)
+		new(doctor).secrets(f, cfg)
 		found <- f.list
 	}()
 	got := first(t, <-found, "secret-files")

@@ -10,7 +10,7 @@ type Reason string
 // The reasons.
 const (
 	Expired    Reason = "has expired"
-	Unreadable Reason = "is missing or cannot be read"
+	Unreadable Reason = "is missing, unreadable or invalid"
 	NotFetched Reason = "could not be fetched"
 )
 

@@ -51,11 +51,11 @@ func refuse(cfg *config.Configuration, rule string, applies func(auth.Credential
 func Problems(cfg *config.Configuration) (lines []string) {
 	for _, c := range cfg.Credentials {
 		if err := cfg.UnusableCredentials[c.Name]; err != nil {
-			lines = append(lines, "credential "+c.Name+" cannot be read: "+message.OneLine(err.Error()))
+			lines = append(lines, "credential "+c.Name+" is unusable: "+message.OneLine(err.Error()))
 		}
 	}
 	if CheckStart(cfg) != nil {
-		lines = append(lines, "a restart would fail, because a shared credential or most credentials cannot be read")
+		lines = append(lines, "a restart would fail, because a shared credential or most credentials are unusable")
 	}
 	return lines
 }

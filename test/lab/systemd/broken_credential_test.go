@@ -34,7 +34,7 @@ func TestARestartWithAnEmptyTokenFileServesTheOtherUsers(t *testing.T) {
 	h.run("systemctl restart kuberelay")
 	h.awaitOutput(get("alice"), "status 200")
 	got := h.run(get("bob"))
-	if !strings.HasSuffix(got, "status 503") || !strings.Contains(got, "is missing or cannot be read") {
+	if !strings.HasSuffix(got, "status 503") || !strings.Contains(got, "is missing, unreadable or invalid") {
 		t.Errorf("with an empty token file, bob gets %s", got)
 	}
 

@@ -18,7 +18,7 @@ func TestHowLongAMemberIsAvoided(t *testing.T) {
 		p := newPreferringPool()
 		for _, step := range []struct {
 			name        string
-			after, want time.Duration // in minutes
+			after, want int // in minutes
 			why         Evidence
 		}{
 			{"a client has left", 0, 10, ClientLeft},
@@ -32,8 +32,8 @@ func TestHowLongAMemberIsAvoided(t *testing.T) {
 			{"after a quiet hour", 160 + 60, 10, RepeatedErrors},
 			{"it grows again", 10, 40, RepeatedErrors},
 		} {
-			time.Sleep(step.after * time.Minute)
-			equal(t, step.name, p.Avoid("a", step.why), step.want*time.Minute)
+			time.Sleep(time.Duration(step.after) * time.Minute)
+			equal(t, step.name, p.Avoid("a", step.why), time.Duration(step.want)*time.Minute)
 		}
 		p.StopAvoiding("a")
 		equal(t, "after a repair", p.Avoid("a", RepeatedErrors), 10*time.Minute)

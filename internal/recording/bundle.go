@@ -140,7 +140,7 @@ func (b *BundleReader) Next() (entry BundleEntry, content io.Reader, err error) 
 		return entry, nil, io.EOF
 	}
 	err = b.readLine(&entry)
-	b.entries = b.entries + 1
+	b.entries++
 	b.content.N = entry.Size
 	return entry, &b.content, err
 }

@@ -104,7 +104,7 @@ func (d *directory) plan(c *Config, now time.Time, excess int64) (removal, error
 		}
 		r.files = append(r.files, filepath.Join(d.path, l.Session.File()))
 		r.left.through = l.Number
-		r.left.bytes = r.left.bytes - l.Session.Bytes
+		r.left.bytes -= l.Session.Bytes
 		return true
 	})
 	if err != nil {

@@ -47,7 +47,7 @@ type spdyPart struct {
 func (s *spdyFrames) next(p []byte) (part spdyPart, rest []byte, err error) {
 	if s.got < spdyHeaderSize {
 		n := copy(s.head[s.got:], p)
-		s.got = s.got + n
+		s.got += n
 		p = p[n:]
 		if s.got < spdyHeaderSize {
 			return part, nil, nil

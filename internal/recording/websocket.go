@@ -49,7 +49,7 @@ func (w *webSocketFrames) next(p []byte) (f fragment, rest []byte, err error) {
 			return f, nil, nil
 		}
 		n := copy(w.head[w.got:w.headerSize()], p)
-		w.got = w.got + n
+		w.got += n
 		p = p[n:]
 		if w.got == w.headerSize() {
 			if err := w.begin(); err != nil {

@@ -64,7 +64,7 @@ func (b *Body) readAhead(ctx context.Context, size int64) bool {
 	if !b.dropped {
 		b.kept = b.kept[:len(b.kept)+n]
 	}
-	b.read = b.read + int64(n)
+	b.read += int64(n)
 	b.end = err
 	return err == nil && b.read < size
 }

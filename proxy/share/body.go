@@ -141,7 +141,7 @@ func (b *body) readFeed(p []byte) (n int, err error) {
 	}
 	for n < len(p) && b.advance() && len(b.rest) > 0 {
 		m := copy(p[n:], b.rest)
-		n = n + m
+		n += m
 		b.rest = b.rest[m:]
 	}
 	return n, nil

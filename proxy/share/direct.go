@@ -77,7 +77,7 @@ func (b *body) noteDirectRead(n int) bool {
 	defer b.topic.mu.Unlock()
 	o := b.directWatch
 	if o != nil {
-		o.read = o.read + int64(n)
+		o.read += int64(n)
 		o.paused = 0
 		o.readyReported = false
 	}

@@ -68,7 +68,7 @@ func (r *ring) drop() {
 	r.all.bytes.Add(-int64(len(r.events[0].bytes)))
 	r.events[0] = event{}
 	r.events = r.events[1:]
-	r.first = r.first + 1
+	r.first++
 	if len(r.events) == 0 {
 		r.all.rings.Add(-1)
 	}

@@ -19,12 +19,12 @@ func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault   *incident.Fault
 		plan    string
-		pauses  []time.Duration // in minutes, each followed by a write
-		returns int             // after how many of them
+		pauses  []int // in minutes, each followed by a write
+		returns int   // after how many of them
 	}{
-		"in idle mode":                       {&incident.LostWebhook, "proxy", []time.Duration{1, 4, 4, 1, 1}, 5},
-		"after its binding has expired":      {&incident.LostWebhook, "monitored-proxy", []time.Duration{6, 6}, 2},
-		"at once if its write may be faulty": {&anyError, "proxy", []time.Duration{1}, 1},
+		"in idle mode":                       {&incident.LostWebhook, "proxy", []int{1, 4, 4, 1, 1}, 5},
+		"after its binding has expired":      {&incident.LostWebhook, "monitored-proxy", []int{6, 6}, 2},
+		"at once if its write may be faulty": {&anyError, "proxy", []int{1}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onStage(t, longPlans[c.plan], func(s *stage) {
@@ -33,7 +33,7 @@ func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {
 				s.expect(stageWrite, http.StatusCreated, time.Second)
 				s.inject(nil, s.servers[0])
 				for i, minutes := range c.pauses {
-					time.Sleep(minutes * time.Minute)
+					time.Sleep(time.Duration(minutes) * time.Minute)
 					used := s.serverOn(s.expect(stageWrite, http.StatusCreated, time.Second).way())
 					if (used == s.servers[0]) != (i+1 == c.returns) {
 						s.t.Errorf("after pause %d, the write went to %s", i+1, used.name)

@@ -136,7 +136,7 @@ func (in *streamIncident) statusMismatch() string {
 			}
 		case !healthy:
 			return fmt.Sprintf("a working server is %+v", u)
-		case !in.passesThrough() && int64(u.Streams) != server.streams.Load():
+		case !in.passesThrough() && u.Streams != server.streams.Load():
 			return fmt.Sprintf("the status shows %d streams at %s, want %d", u.Streams, u.ID, server.streams.Load())
 		}
 	}

@@ -87,7 +87,7 @@ type hashed struct {
 func (h *hashed) Read(p []byte) (int, error) {
 	n, err := h.Reader.Read(p)
 	h.hash.Write(p[:n])
-	h.bytes = h.bytes + int64(n)
+	h.bytes += int64(n)
 	h.ended = h.ended || err == io.EOF
 	return n, err
 }

@@ -59,7 +59,7 @@ func (p *page) place(s *schema, at string) {
 		field := s.Properties[name]
 		if field.Items != nil {
 			field = field.Items
-			path = path + "[]"
+			path += "[]"
 		}
 		def, isStruct := strings.CutPrefix(field.Ref, "#/$defs/")
 		if !isStruct || p.paths[def] != "" {

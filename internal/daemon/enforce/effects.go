@@ -98,8 +98,8 @@ func callers(a *admission.Access) (names []string) {
 func (e *Enforcer) atUpstream(c *cluster.Cluster, upstream string) (moved, open int) {
 	for _, id := range c.Named(upstream) {
 		end, stay := e.o.Registry.Count(flight.AtUpstream(c.Route(), id), flight.Drain(ErrDrained))
-		moved = moved + end
-		open = open + stay
+		moved += end
+		open += stay
 	}
 	return moved, open
 }

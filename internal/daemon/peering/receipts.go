@@ -87,8 +87,8 @@ func (d *decisions) receipt(i gossip.Intent, now time.Time) (r gossip.Receipt) {
 		targets := d.configured().Targets(i)
 		for _, target := range targets {
 			e := d.effect(target)
-			r.Ended = r.Ended + e.Ended
-			r.Open = r.Open + e.Open
+			r.Ended += e.Ended
+			r.Open += e.Open
 			r.Used = r.Used || e.Used
 			r.Similar = e.Similar // a revocation has one target
 		}

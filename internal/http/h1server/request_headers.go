@@ -50,7 +50,7 @@ func (c *serverConn) readHeaders() ([]byte, error) {
 		data := rd.Peek()
 		if skipped < maxEmptyLines && bytes.HasPrefix(data, h1wire.CRLF) {
 			rd.Discard(len(h1wire.CRLF))
-			skipped = skipped + 1
+			skipped++
 			scan = headerScan{}
 			continue
 		}

@@ -35,7 +35,7 @@ func (b *Body) noteData(n int) {
 		p.bytes = min(max(p.bytes-largeResponse, 0), largeResponse)
 		p.period = now
 	}
-	p.bytes = p.bytes + int64(n)
+	p.bytes += int64(n)
 	p.last = now
 	if p.bytes > largeResponse {
 		b.c.downloads[b.id] = b

@@ -112,7 +112,7 @@ func (t *Transport) lingering() (conns []*conn, pinned int) {
 		}
 		if c.drained && long > 0 && long <= c.maxStreams/2 {
 			conns = append(conns, c)
-			pinned = pinned + pins
+			pinned += pins
 		}
 		c.mu.Unlock()
 	}

@@ -46,7 +46,7 @@ func (b *Body) queueData() bool {
 	}
 	_ = b.c.framer.WriteData(b.id, n == len(u.unsent), u.unsent[:n])
 	u.unsent = u.unsent[n:]
-	u.window = u.window - n
+	u.window -= n
 	u.lastSent = time.Now()
 	b.c.sendWindow -= n
 	return true

@@ -149,7 +149,7 @@ func (t *Text) reportLine(y int) {
 		r.changed = false
 	}
 	t.buffer = line.Text
-	t.credit = t.credit - len(line.Text)
+	t.credit -= len(line.Text)
 	line.Text = bytes.TrimRight(line.Text, " ")
 	if hash := maphash.Bytes(lineSeed, line.Text); len(line.Text) > 0 && hash != rows[0].reported {
 		rows[0].reported = hash

@@ -145,6 +145,10 @@ nnoremap <silent> ! :redraw! <Bar> call writefile(["\x07"], "/dev/tty", "b")<CR>
 call timer_start(100, {-> 0}, {"repeat": -1})
 `
 
+// repeatSIGWINCH is for a vim that has lost the signal altogether, as it can just after a command. The size
+// itself still has to arrive through kuberelay.
+const repeatSIGWINCH = `while sleep 5 && kill -WINCH $$; do :; done >/dev/null 2>&1 & `
+
 // TestRecordingGivesTheScreen edits a file with vim in a window that changes its size.
 func TestRecordingGivesTheScreen(t *testing.T) {
 	needProgram(t, "vim")
@@ -170,7 +174,7 @@ func TestRecordingGivesTheScreen(t *testing.T) {
 		v, seen := compareVisits(t, b, program, func(v *visit) []screen {
 			// The size arrives when the command already runs. The emulator is a Linux console.
 			w := v.openWindow(steps[0].columns, steps[0].rows, "exec", "-it", v.pod, "--", "sh", "-c",
-				`cd "$0"; while [ "$(stty size)" = "0 0" ]; do sleep 0.01; done; TERM=linux exec vim -u vimrc text`, dir)
+				`cd "$0"; while [ "$(stty size)" = "0 0" ]; do sleep 0.01; done; `+repeatSIGWINCH+`TERM=linux exec vim -u vimrc text`, dir)
 			for i, step := range steps {
 				if i > 0 {
 					w.resize(step.columns, step.rows)

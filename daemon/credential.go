@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -77,6 +78,15 @@ func (c *credential) close() {
 	}
 	c.work.Wait()
 	c.live.Close()
+}
+
+// credentialOf returns nil if a grant uses the kubeconfig's credential or the client's own.
+func (g *generation) credentialOf(grant *config.Grant) *credential {
+	c := g.credentials[grant.Credential]
+	if grant.KubeconfigUser || c.config.Caller {
+		return nil
+	}
+	return c
 }
 
 // dropTokensOf forgets the service account tokens that a cluster has issued, because its

@@ -139,6 +139,7 @@ func (d *Daemon) Start(ctx context.Context) error {
 	for _, l := range g.listeners {
 		l.Serve(d.life.ctx, &d.life.work)
 	}
+	d.life.loop(watchingReadiness, d.watchReadiness)
 	d.event(admin.EventProcess, "started")
 	if d.options.AwaitClusters {
 		return g.awaitServers(ctx)

@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/daemon/quota"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
@@ -35,7 +36,8 @@ type host struct {
 	notice  hosts.Notice              // lets clients' probes notice a drain or a stop
 	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
 
-	lateUIDs atomic.Pointer[map[*cluster.Cluster]string] // see [host.readHiddenUIDs]
+	reconnects readiness.Reconnects                        // see [Daemon.exchangeReadiness]
+	lateUIDs   atomic.Pointer[map[*cluster.Cluster]string] // see [host.readHiddenUIDs]
 }
 
 // newHost prepares the relay and gossip. adminAddr returns the address of the admin server.

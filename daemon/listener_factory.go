@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
@@ -70,6 +71,9 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 		return nil, err
 	}
 	o.RetryWrites = c.RetryWrites
+	o.ShouldReconnect = func(cluster string) bool {
+		return f.host.reconnects.Due(&readiness.Listener{Config: c, Addr: at.Addr()}, cluster, time.Now())
+	}
 	handler := proxy.NewHandler(o)
 	s.Handler = handler
 	s.Drain = handler.Drain

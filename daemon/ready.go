@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
@@ -85,15 +87,7 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 	h := &readiness.Host{
 		Config: g.config, Now: now, Sockets: sockets,
 		Revoked: func(client string) bool { return access.RevocationOf(client, now) != "" },
-		Refusal: func(grant *config.Grant) error {
-			if c := g.cluster(grant.Cluster); !grant.KubeconfigUser {
-				if err := readiness.NeverSent(grant.Credential, new(c.Config()), c.ServerURL()); err != nil {
-					return err
-				}
-			}
-			use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
-			return cs.refusals.Err(use, grant.Impersonate.User != "")
-		},
+		Refusal: func(grant *config.Grant) error { return cs.grantFailure(g, grant) },
 	}
 	for _, l := range g.listeners {
 		expires, _ := l.Expiries()
@@ -107,11 +101,28 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 	return h
 }
 
+// grantFailure returns why a request with a grant's credential would fail, or nil. It fetches no credential. The
+// error names no file or command, because /readyz needs no authentication.
+func (cs *clients) grantFailure(g *generation, grant *config.Grant) error {
+	if c := g.cluster(grant.Cluster); !grant.KubeconfigUser {
+		if err := readiness.NeverSent(grant.Credential, new(c.Config()), c.ServerURL()); err != nil {
+			return err
+		}
+	}
+	if c := g.credentialOf(grant); c != nil {
+		if err := c.live.Err(); err != nil {
+			return fmt.Errorf("cluster %s: the credential %s %s", grant.Cluster, grant.Credential, unavailable.ReasonOf(err))
+		}
+	}
+	use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
+	return cs.refusals.Err(use, grant.Impersonate.User != "")
+}
+
 // nextCredential implements [credcheck.Options.Next].
 func (cs *clients) nextCredential(cluster string) string {
 	g := cs.current.Load()
-	grant, _ := cs.readiness(g, nil).UsableGrant(cluster) // with an error, the host is unready already
-	if grant == nil || grant.KubeconfigUser || g.credentials[grant.Credential].config.Caller {
+	grant := cs.readiness(g, nil).Grants(cluster).Usable
+	if grant == nil || g.credentialOf(grant) == nil {
 		return ""
 	}
 	return grant.Credential

@@ -88,7 +88,7 @@ func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important
 			i.metrics.ignore(ignoredMalformed)
 		}
 		i.hooks.peer(node)
-	case wire.Fact_BEACON:
+	case wire.Fact_BEACON, wire.Fact_READINESS: // they have no hook
 	default:
 		i.metrics.ignore(ignoredKind)
 	}

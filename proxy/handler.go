@@ -58,6 +58,9 @@ type Options struct {
 	KeepAlive time.Duration
 	// RetryWrites is the value of --retry-writes, or nil for a listener that has no such flag.
 	RetryWrites *bool
+	// ShouldReconnect reports whether a load balancer would send a cluster's clients to a better host. A failed
+	// request then closes its connection gracefully. It may be nil, and must not block.
+	ShouldReconnect func(cluster string) bool
 	// Tracing creates spans for requests. It is nil if tracing is off.
 	Tracing *Tracing
 }
@@ -79,6 +82,7 @@ func NewHandler(o Options) *Handler {
 	h.admission = admission.Listener{
 		Listener: forward.Listener{
 			Log: o.Log, KeepAlive: o.KeepAlive, AppendServerPath: o.AppendServerPath || o.Shared != nil,
+			ShouldReconnect: o.ShouldReconnect,
 		},
 		Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,

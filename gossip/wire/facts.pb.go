@@ -42,6 +42,8 @@ const (
 	Fact_SERVICE Fact_Kind = 4
 	// CONFIGURATION has the body Configuration.
 	Fact_CONFIGURATION Fact_Kind = 5
+	// READINESS has the body Readiness while the node is ready for a cluster, and else none.
+	Fact_READINESS Fact_Kind = 6
 )
 
 // Enum value maps for Fact_Kind.
@@ -53,6 +55,7 @@ var (
 		3: "BEACON",
 		4: "SERVICE",
 		5: "CONFIGURATION",
+		6: "READINESS",
 	}
 	Fact_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -61,6 +64,7 @@ var (
 		"BEACON":           3,
 		"SERVICE":          4,
 		"CONFIGURATION":    5,
+		"READINESS":        6,
 	}
 )
 
@@ -256,7 +260,7 @@ func (x Decision_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Decision_Kind.Descriptor instead.
 func (Decision_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8, 0}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{9, 0}
 }
 
 // Message is one fact, decision, receipt or report, a list of moved streams, or all that a
@@ -406,7 +410,7 @@ type Fact struct {
 	// seq orders the facts of a run.
 	Seq uint64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
 	// upstream is the 8 bytes of an upstream's ID for an observation, and of the hash
-	// of a listener's name for a service.
+	// of a listener's name for a service, or of a cluster's name for its readiness.
 	Upstream      []byte `protobuf:"bytes,3,opt,name=upstream,proto3" json:"upstream,omitempty"`
 	Body          []byte `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -614,6 +618,51 @@ func (x *Service) GetUrl() string {
 	return ""
 }
 
+// Readiness says that a load balancer may send a cluster's clients to a node.
+type Readiness struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Readiness) Reset() {
+	*x = Readiness{}
+	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Readiness) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Readiness) ProtoMessage() {}
+
+func (x *Readiness) ProtoReflect() protoreflect.Message {
+	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Readiness.ProtoReflect.Descriptor instead.
+func (*Readiness) Descriptor() ([]byte, []int) {
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Readiness) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
 // Configuration lets nodes compare their configurations, without revealing them.
 type Configuration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -626,7 +675,7 @@ type Configuration struct {
 
 func (x *Configuration) Reset() {
 	*x = Configuration{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	mi := &file_gossip_wire_facts_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -638,7 +687,7 @@ func (x *Configuration) String() string {
 func (*Configuration) ProtoMessage() {}
 
 func (x *Configuration) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[5]
+	mi := &file_gossip_wire_facts_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -651,7 +700,7 @@ func (x *Configuration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configuration.ProtoReflect.Descriptor instead.
 func (*Configuration) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{5}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Configuration) GetChangedMs() uint64 {
@@ -679,7 +728,7 @@ type Section struct {
 
 func (x *Section) Reset() {
 	*x = Section{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +740,7 @@ func (x *Section) String() string {
 func (*Section) ProtoMessage() {}
 
 func (x *Section) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[6]
+	mi := &file_gossip_wire_facts_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +753,7 @@ func (x *Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Section.ProtoReflect.Descriptor instead.
 func (*Section) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{6}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Section) GetName() string {
@@ -744,7 +793,7 @@ type Particulars struct {
 
 func (x *Particulars) Reset() {
 	*x = Particulars{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +805,7 @@ func (x *Particulars) String() string {
 func (*Particulars) ProtoMessage() {}
 
 func (x *Particulars) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[7]
+	mi := &file_gossip_wire_facts_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +818,7 @@ func (x *Particulars) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Particulars.ProtoReflect.Descriptor instead.
 func (*Particulars) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{7}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Particulars) GetVersion() string {
@@ -862,7 +911,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[8]
+	mi := &file_gossip_wire_facts_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +923,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[8]
+	mi := &file_gossip_wire_facts_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +936,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{8}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Decision) GetKind() Decision_Kind {
@@ -951,7 +1000,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[9]
+	mi := &file_gossip_wire_facts_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1012,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[9]
+	mi := &file_gossip_wire_facts_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1025,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{9}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Verdict) GetOn() bool {
@@ -1076,7 +1125,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[10]
+	mi := &file_gossip_wire_facts_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1137,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[10]
+	mi := &file_gossip_wire_facts_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1150,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{10}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Receipt) GetNode() string {
@@ -1204,7 +1253,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[11]
+	mi := &file_gossip_wire_facts_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1265,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[11]
+	mi := &file_gossip_wire_facts_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1278,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{11}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Report) GetNode() string {
@@ -1276,7 +1325,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[12]
+	mi := &file_gossip_wire_facts_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1337,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[12]
+	mi := &file_gossip_wire_facts_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1350,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{12}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Usage) GetClient() []byte {
@@ -1346,7 +1395,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_gossip_wire_facts_proto_msgTypes[13]
+	mi := &file_gossip_wire_facts_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1407,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_gossip_wire_facts_proto_msgTypes[13]
+	mi := &file_gossip_wire_facts_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1420,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{13}
+	return file_gossip_wire_facts_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Move) GetStream() uint64 {
@@ -1402,12 +1451,12 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x06Record\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12,\n" +
-	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xe5\x01\n" +
+	"\x05facts\x18\x03 \x03(\v2\x16.kuberelay.gossip.FactR\x05facts\"\xf4\x01\n" +
 	"\x04Fact\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.kuberelay.gossip.Fact.KindR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\bupstream\x18\x03 \x01(\fR\bupstream\x12\x12\n" +
-	"\x04body\x18\x04 \x01(\fR\x04body\"j\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\"y\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vOBSERVATION\x10\x01\x12\x0f\n" +
@@ -1415,7 +1464,8 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\n" +
 	"\x06BEACON\x10\x03\x12\v\n" +
 	"\aSERVICE\x10\x04\x12\x11\n" +
-	"\rCONFIGURATION\x10\x05\"\xbc\x03\n" +
+	"\rCONFIGURATION\x10\x05\x12\r\n" +
+	"\tREADINESS\x10\x06\"\xbc\x03\n" +
 	"\vObservation\x129\n" +
 	"\x05state\x18\x01 \x01(\x0e2#.kuberelay.gossip.Observation.StateR\x05state\x12?\n" +
 	"\abreaker\x18\x02 \x01(\x0e2%.kuberelay.gossip.Observation.BreakerR\abreaker\x12\x19\n" +
@@ -1438,7 +1488,9 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x04OPEN\x10\x03\"7\n" +
 	"\aService\x12\x1a\n" +
 	"\blistener\x18\x01 \x01(\tR\blistener\x12\x10\n" +
-	"\x03url\x18\x02 \x01(\tR\x03url\"e\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\"%\n" +
+	"\tReadiness\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\"e\n" +
 	"\rConfiguration\x12\x1d\n" +
 	"\n" +
 	"changed_ms\x18\x01 \x01(\x04R\tchangedMs\x125\n" +
@@ -1526,7 +1578,7 @@ func file_gossip_wire_facts_proto_rawDescGZIP() []byte {
 }
 
 var file_gossip_wire_facts_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_gossip_wire_facts_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_gossip_wire_facts_proto_goTypes = []any{
 	(Fact_Kind)(0),           // 0: kuberelay.gossip.Fact.Kind
 	(Observation_State)(0),   // 1: kuberelay.gossip.Observation.State
@@ -1537,31 +1589,32 @@ var file_gossip_wire_facts_proto_goTypes = []any{
 	(*Fact)(nil),             // 6: kuberelay.gossip.Fact
 	(*Observation)(nil),      // 7: kuberelay.gossip.Observation
 	(*Service)(nil),          // 8: kuberelay.gossip.Service
-	(*Configuration)(nil),    // 9: kuberelay.gossip.Configuration
-	(*Section)(nil),          // 10: kuberelay.gossip.Section
-	(*Particulars)(nil),      // 11: kuberelay.gossip.Particulars
-	(*Decision)(nil),         // 12: kuberelay.gossip.Decision
-	(*Verdict)(nil),          // 13: kuberelay.gossip.Verdict
-	(*Receipt)(nil),          // 14: kuberelay.gossip.Receipt
-	(*Report)(nil),           // 15: kuberelay.gossip.Report
-	(*Usage)(nil),            // 16: kuberelay.gossip.Usage
-	(*Move)(nil),             // 17: kuberelay.gossip.Move
+	(*Readiness)(nil),        // 9: kuberelay.gossip.Readiness
+	(*Configuration)(nil),    // 10: kuberelay.gossip.Configuration
+	(*Section)(nil),          // 11: kuberelay.gossip.Section
+	(*Particulars)(nil),      // 12: kuberelay.gossip.Particulars
+	(*Decision)(nil),         // 13: kuberelay.gossip.Decision
+	(*Verdict)(nil),          // 14: kuberelay.gossip.Verdict
+	(*Receipt)(nil),          // 15: kuberelay.gossip.Receipt
+	(*Report)(nil),           // 16: kuberelay.gossip.Report
+	(*Usage)(nil),            // 17: kuberelay.gossip.Usage
+	(*Move)(nil),             // 18: kuberelay.gossip.Move
 }
 var file_gossip_wire_facts_proto_depIdxs = []int32{
 	5,  // 0: kuberelay.gossip.Message.records:type_name -> kuberelay.gossip.Record
-	12, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
-	14, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
-	15, // 3: kuberelay.gossip.Message.report:type_name -> kuberelay.gossip.Report
-	17, // 4: kuberelay.gossip.Message.moves:type_name -> kuberelay.gossip.Move
+	13, // 1: kuberelay.gossip.Message.decisions:type_name -> kuberelay.gossip.Decision
+	15, // 2: kuberelay.gossip.Message.receipt:type_name -> kuberelay.gossip.Receipt
+	16, // 3: kuberelay.gossip.Message.report:type_name -> kuberelay.gossip.Report
+	18, // 4: kuberelay.gossip.Message.moves:type_name -> kuberelay.gossip.Move
 	6,  // 5: kuberelay.gossip.Record.facts:type_name -> kuberelay.gossip.Fact
 	0,  // 6: kuberelay.gossip.Fact.kind:type_name -> kuberelay.gossip.Fact.Kind
 	1,  // 7: kuberelay.gossip.Observation.state:type_name -> kuberelay.gossip.Observation.State
 	2,  // 8: kuberelay.gossip.Observation.breaker:type_name -> kuberelay.gossip.Observation.Breaker
 	1,  // 9: kuberelay.gossip.Observation.via_state:type_name -> kuberelay.gossip.Observation.State
-	10, // 10: kuberelay.gossip.Configuration.sections:type_name -> kuberelay.gossip.Section
+	11, // 10: kuberelay.gossip.Configuration.sections:type_name -> kuberelay.gossip.Section
 	3,  // 11: kuberelay.gossip.Decision.kind:type_name -> kuberelay.gossip.Decision.Kind
 	3,  // 12: kuberelay.gossip.Receipt.kind:type_name -> kuberelay.gossip.Decision.Kind
-	16, // 13: kuberelay.gossip.Report.usages:type_name -> kuberelay.gossip.Usage
+	17, // 13: kuberelay.gossip.Report.usages:type_name -> kuberelay.gossip.Usage
 	14, // [14:14] is the sub-list for method output_type
 	14, // [14:14] is the sub-list for method input_type
 	14, // [14:14] is the sub-list for extension type_name
@@ -1580,7 +1633,7 @@ func file_gossip_wire_facts_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gossip_wire_facts_proto_rawDesc), len(file_gossip_wire_facts_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

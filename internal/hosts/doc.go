@@ -14,6 +14,7 @@
 //     for the cluster.
 //   - It runs v0.1.0, which sends no report, and the kubeconfig or --servers names it. It must show
 //     the UID if the client may read kube-system; otherwise its certificate is the only check.
+//   - It has no grant for the client, and no host is known to be better. Package verify has the conditions.
 //
 // After a revocation is lifted, a proxy serves again once its next probe has passed.
 //

@@ -2,9 +2,13 @@ package hosts
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 )
+
+// ErrNoGrantAnywhere is why a proxy refuses a write itself: see [Report.NoGrant].
+var ErrNoGrantAnywhere = errors.New("no host has a grant for this client")
 
 // RevokedMessage is the message of the 401 for a revoked client, in all releases.
 const RevokedMessage = "an operator has revoked the client, or the credential that it presents"

@@ -29,6 +29,10 @@ type Report struct {
 	Removed []string `json:"removed,omitzero"`
 }
 
+// NoGrant reports whether the host has no grant for the client, and so says nothing about its cluster. It is false
+// for a nil report.
+func (r *Report) NoGrant() bool { return r != nil && r.Cluster == "" && r.UID == "" && !r.UIDHidden }
+
 // Problem is why clients should prefer other hosts.
 type Problem string
 
@@ -43,6 +47,7 @@ const (
 	Unidentified Problem = "unidentified"
 
 	RefusedCredential Problem = "credential"
+	NoCredential      Problem = "no-credential"
 )
 
 var problems = map[Problem]string{
@@ -55,6 +60,7 @@ var problems = map[Problem]string{
 	Unidentified: "the host does not know its cluster's UID yet",
 
 	RefusedCredential: "the cluster refuses the credential that the host has for this client",
+	NoCredential:      "the host cannot obtain the credential that it uses for this client",
 }
 
 // Describe returns the problem as a sentence. A later release may have more problems.

@@ -21,12 +21,14 @@ type Service struct {
 	away    map[string]time.Time // by URL: since when a learned host is unresponsive and unlisted
 	removed []string             // URLs that get neither requests nor probes
 	reports map[string]Report    // by upstream ID: the response to the latest probe, if that was a report
-	cluster *string              // the hosts' name for the cluster; nil: not known yet
+
+	cluster   string // the hosts' name for the cluster; empty until a host that the user has named is verified
+	firstName string // the name that the first such host has reported, before its verification
 }
 
 // savedState is the form in which a [Service] is kept across restarts.
 type savedState struct {
-	Cluster *string              `json:"cluster,omitempty"`
+	Cluster string               `json:"cluster,omitempty"`
 	URLs    []string             `json:"urls"`
 	Away    map[string]time.Time `json:"away,omitempty"`
 	Removed []string             `json:"removed,omitempty"`
@@ -88,21 +90,27 @@ func idOf(valid string) string {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))
 }
 
-// Cluster records a host's name for the cluster, and returns the name that all hosts should report. That
-// name comes from the kubeconfig's own server or, until that server has responded, from the first host that
-// responded.
+// Cluster records the name for the cluster that a host of the kubeconfig or of --servers has reported, and returns
+// the name that all should report. That name comes from the kubeconfig's own server or, until that server has one,
+// from the first other host.
 func (s *Service) Cluster(name string, own bool) string {
-	if own || s.cluster == nil {
-		s.cluster = &name
+	if own {
+		s.cluster = name
 	}
-	return *s.cluster
+	s.firstName = cmp.Or(s.firstName, name)
+	return cmp.Or(s.cluster, s.firstName)
 }
+
+// VerifiedCluster returns the name that a learned host has to report, or "" if none may be used yet. A learned host
+// never names the cluster, because a host without the client's grant may list hosts of any cluster.
+func (s *Service) VerifiedCluster() string { return s.cluster }
 
 // Heard records the report from an upstream's probe. Pass nil if there was no trusted report.
 func (s *Service) Heard(id string, r *Report) {
 	delete(s.reports, id)
 	if r != nil {
 		s.reports[id] = *r
+		s.cluster = cmp.Or(s.cluster, r.Cluster)
 	}
 }
 

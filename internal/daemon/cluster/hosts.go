@@ -20,7 +20,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -189,28 +188,6 @@ func applyHostReport(r health.Result, path string) health.Result {
 		r.FailedChecks = []string{"host"}
 	}
 	return r
-}
-
-// checkClusterName rejects an advertised host whose cluster has another name than expected, unless the UIDs
-// can be compared. Hosts may use different names for one cluster, but only the UID can confirm that.
-func (f *hostDiscovery) checkClusterName(m *member, r *hosts.Report) error {
-	uid, _ := m.identity.UID()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.origin != m.upstream.Origin {
-		return nil
-	}
-	switch want := f.hostList.Cluster(r.Cluster, m.source == admin.SourceKubeconfig); {
-	case !m.advertised || r.Cluster == want:
-		return nil
-	case r.Cluster == "":
-		return verify.ForeignError{Err: fmt.Errorf(
-			"does not let this client use the cluster %q: give all hosts the same clients", want)}
-	case r.UID == "" || uid == "":
-		return verify.ForeignError{Err: fmt.Errorf(
-			"serves the cluster %q, not %q: give listeners of one name the same cluster", r.Cluster, want)}
-	}
-	return nil
 }
 
 // forget is called when an upstream is removed.

@@ -64,6 +64,7 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
 		KnownHost: c.hosts.upstreams.Is(t.ID), ListedHost: c.isListedHost(m),
 		LastResort: m.retained && c.onlyRetainedLeft(),
+		Down:       c.group.State(t.ID) >= health.Down || c.group.LastResort(t.ID),
 	})
 	if c.usage.causedByIdle(t.ID, r) {
 		r.Kind = health.Local
@@ -102,6 +103,9 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		throttled = failure.Throttled
 	}
 	err := c.finishCheck(m, check)
+	if errors.Is(err, verify.ErrNoGrant) {
+		err = c.hosts.explainNoGrant(m)
+	}
 	c.hosts.recordHostList(m, r, err == nil)
 	if throttled && r.Kind == health.Pass && err != nil && !errors.Is(err, verify.ErrAwaitingPrimary) && !c.hasOtherVerified(m) {
 		r.Code = http.StatusTooManyRequests // slows down the probes of all servers, which the failure would speed up

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
@@ -32,6 +33,8 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 			return nil
 		case decision != verify.Deny:
 			// A check is running, so wait for its result without a retry timer.
+		case errors.Is(reason, hosts.ErrNoGrantAnywhere):
+			return httpclient.DeclinedError{Err: reason}
 		case retryAt.IsZero(), !time.Now().Before(deadline), c.hasOtherVerified(m):
 			return httpclient.DeclinedError{Err: errors.New(
 				"no write goes there until it has shown again that it belongs to the cluster: " + reason.Error())}
@@ -78,6 +81,9 @@ func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 	defer c.tasks.onStop(cancel)()
 	if c.hosts.upstreams.Is(m.upstream.ID) { // a host reports the UID in its response to a probe
 		r := c.prober.Probe(ctx, m.target(), c.config.Load().HealthCheck.Path, false)
+		if r.Host.NoGrant() {
+			return health.IdentityError{}, verify.ErrNoGrant
+		}
 		return health.IdentityError{Unauthenticated: r.Kind == health.Credential}, cmp.Or(r.Err, health.ErrIdentityUnknown)
 	}
 	check := m.record.BeginRead(c.isListedHost(m))

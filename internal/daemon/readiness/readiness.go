@@ -27,7 +27,7 @@ type Host struct {
 	Sockets error
 	// Keyless has the URLs of the issuers for which the host has no usable JWKS.
 	Keyless []string
-	// Refusal returns an error if the cluster is known to refuse the requests of a grant.
+	// Refusal returns an error if a grant's credential is unavailable, or the cluster is known to refuse it.
 	Refusal func(*config.Grant) error
 	// Revoked reports whether an operator has revoked a client.
 	Revoked func(client string) bool
@@ -45,38 +45,55 @@ func (h *Host) Err(cluster string) error {
 			errs = append(errs, fmt.Errorf("the certificate of listener %s has expired", l.Config.Name))
 		}
 	}
-	_, err := h.UsableGrant(cluster)
-	return errors.Join(append(errs, err)...)
+	errs = append(errs, h.Grants(cluster).causes...)
+	return errors.Join(errs...)
 }
 
-// UsableGrant returns the first grant with which the host can serve a client of a cluster, as far as it
-// knows, or else why there is none. Both results are nil if the cluster has no clients, or if it has a
-// listener whose clients need no grant.
-func (h *Host) UsableGrant(cluster string) (*config.Grant, error) {
+// Grants says on which grants a host's readiness for a cluster depends. It is zero if the cluster has no clients, or
+// has a listener whose clients need no grant.
+type Grants struct {
+	// Usable is the first grant with which the host can serve a client, as far as it knows.
+	Usable *config.Grant
+	// Failing is set if there is no such grant. Repairing one of them is enough.
+	Failing []*config.Grant
+	causes  []error
+}
+
+func (g *Grants) addFailing(grant *config.Grant, cause error) {
+	g.Failing = append(g.Failing, grant)
+	sameCause := func(c error) bool { return c.Error() == cause.Error() }
+	if len(g.causes) < maxCauses && !slices.ContainsFunc(g.causes, sameCause) {
+		g.causes = append(g.causes, cause)
+	}
+}
+
+// Grants looks for a grant with which the host can serve a client of a cluster.
+func (h *Host) Grants(cluster string) Grants {
 	all := filter(h.Listeners, func(l *Listener) bool { return l.serves(cluster) })
 	// Local clients count only if no client can arrive over the network.
 	for _, listeners := range [][]*Listener{filter(h.listenersOf(cluster), (*Listener).onNetwork), all} {
 		var methods []identify.Method
 		for _, l := range listeners {
 			if l.Config.Mode != config.Shared {
-				return nil, nil
+				return Grants{}
 			}
 			methods = append(methods, l.Config.Identify...)
 		}
 		// A grant with onRequest is usually not in use, so it counts only if there are no other grants.
 		for _, onRequest := range []bool{false, true} {
-			if grant, err := h.usableWith(cluster, identify.NewAccepted(methods), onRequest); grant != nil || err != nil {
-				return grant, err
+			grants := h.grantsWith(cluster, identify.NewAccepted(methods), onRequest)
+			if grants.Usable != nil || grants.Failing != nil {
+				return grants
 			}
 		}
 	}
-	return nil, nil
+	return Grants{}
 }
 
-// usableWith is [Host.UsableGrant] for the clients that authenticate by one of the accepted methods,
+// grantsWith is [Host.Grants] for the clients that authenticate by one of the accepted methods,
 // and for the grants either with or without onRequest.
-func (h *Host) usableWith(cluster string, accepted identify.Accepted, onRequest bool) (*config.Grant, error) {
-	var causes []error
+func (h *Host) grantsWith(cluster string, accepted identify.Accepted, onRequest bool) Grants {
+	var grants Grants
 	for i := range h.Config.Clients {
 		client := &h.Config.Clients[i]
 		for j := range client.Grants {
@@ -91,16 +108,13 @@ func (h *Host) usableWith(cluster string, accepted identify.Accepted, onRequest 
 				}
 				err := h.failure(match, grant)
 				if err == nil {
-					return grant, nil
+					return Grants{Usable: grant}
 				}
-				sameCause := func(c error) bool { return c.Error() == err.Error() }
-				if len(causes) < maxCauses && !slices.ContainsFunc(causes, sameCause) {
-					causes = append(causes, err)
-				}
+				grants.addFailing(grant, err)
 			}
 		}
 	}
-	return nil, errors.Join(causes...)
+	return grants
 }
 
 // failure returns why requests would fail if they were authenticated by match and sent with grant, or nil.

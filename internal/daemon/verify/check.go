@@ -44,6 +44,7 @@ type Probe struct {
 	KnownHost  bool  // the address is a host, which reports the UID and is not asked for it
 	ListedHost bool  // the user has listed the address as a host, or beside hosts
 	LastResort bool  // the address is Retained, and only such addresses may be usable
+	Down       bool  // earlier probes have failed often enough for the address to be DOWN
 	Mismatch   error // why the address is not the kind of server that it was listed as
 }
 
@@ -119,13 +120,15 @@ func (r *Record) needsUIDDespiteRefusal(p Probe, a snapshot, now time.Time) bool
 
 // readReport converts the report with which a host responds to a probe.
 func (r *Record) readReport(report *hosts.Report, now time.Time) response {
-	if report.UID != "" || report.Problem == hosts.Unidentified || r.emptySince.IsZero() {
+	if report.UID != "" || report.Problem == hosts.Unidentified || report.NoGrant() || r.emptySince.IsZero() {
 		r.emptySince = now
 	}
 	switch {
 	case report.UID != "":
 		return response{kind: hasUID, uid: report.UID, hostReport: true}
-	case report.UIDHidden, report.Cluster == "", now.Sub(r.emptySince) >= emptyReportGrace:
+	case report.NoGrant():
+		return response{kind: noGrant, hostReport: true}
+	case report.UIDHidden, now.Sub(r.emptySince) >= emptyReportGrace:
 		return response{kind: forbidden, hostReport: true,
 			err: errors.New("the host reports no UID: let the credential in its kubeconfig get the namespace kube-system")}
 	}
@@ -195,11 +198,13 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	defer t.notify()
 	allowedTestServers := t.allowsTestServers()
 	wasPrimary := r.primary()
+	wasFailing := r.cannotIdentify()
+	hadNoGrant := t.noGrantAnywhere()
 	r.noteTestServer(c.response)
+	r.noteGrant(c.probe)
 	a := r.snapshot(now)
 	oldEpoch := t.epoch
 	oldUID := t.uid
-	wasFailing := r.cannotIdentify()
 	c.response.ready = c.probe.Regular && c.probe.Kind == health.Pass
 	c.response.listedHost = c.probe.ListedHost
 
@@ -223,7 +228,8 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	beganFailing := a.Primary && r.cannotIdentify() && !wasFailing
 	noLongerPrimary := wasPrimary && !a.Primary
 	othersMustIdentify := (beganFailing || noLongerPrimary) && !t.identified()
-	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || t.allowsTestServers() != allowedTestServers
+	exemptionsChanged := t.allowsTestServers() != allowedTestServers || t.noGrantAnywhere() != hadNoGrant
+	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers = true
 		t.testServers.inUse = true

@@ -37,11 +37,15 @@
 // provisional then. Any other known UID changes only if the cluster has never had more than one address:
 // such a cluster may be rebuilt without a restart of kuberelay.
 //
+// A host without a grant for the client defines nothing. If it is primary, it counts as failed only once it is
+// DOWN. Such hosts are Verified only until the cluster is identified: see no_grant.go.
+//
 // # Invariants
 //
 //   - Only a Verified address gets new connections, with one exemption: a primary address that is not
 //     Foreign gets them while no other usable address is Verified, or if the cluster has never had
 //     another address. kubectl would connect there too. If it is a test server, so may be others: see test_servers.go.
+//     If no host has a grant for the client, all get connections, but writes need verification.
 //   - Once two addresses have returned the cluster's UID, the exemption does not cover writes. A write
 //     then needs a connection that was opened before its address stopped being Verified, or a 5xx in
 //     response to a UID request that was sent after the connection was opened. The count restarts

@@ -37,6 +37,9 @@ type Record struct {
 	lastErr       error // why that probe denied the address requests
 	failing       bool  // the latest regular probe has failed
 
+	noGrant bool // its latest response was that of a host without a grant for the client
+	gone    bool // it is DOWN, and has not responded to its latest probe
+
 	readsFailSince time.Time // when the current series of failed UID requests began
 	readFailure    string    // why the latest UID request has failed; it also explains the probes until the next one
 	readsFail      bool      // that series has lasted for primaryGrace
@@ -110,8 +113,14 @@ func (r *Record) LacksOnlyCredential() bool {
 	return r.noCredential && !r.foreign && !r.address.Retained
 }
 
-// cannotIdentify reports whether waiting for the address to return a UID is useless.
-func (r *Record) cannotIdentify() bool { return r.failing || r.readsFail }
+// cannotIdentify reports whether waiting for the address to return a UID is useless. The refusal of a host
+// without a grant stands until that host is gone, however often a probe fails in between.
+func (r *Record) cannotIdentify() bool {
+	if r.noGrant {
+		return r.gone
+	}
+	return r.failing || r.readsFail
+}
 
 func (r *Record) removed() bool { return r.tracker.records[r.key] != r }
 
@@ -124,6 +133,9 @@ type snapshot struct {
 	primaryPasses   bool // some primary address has not failed its latest probe
 	otherVerified   bool // another address is Verified and not DOWN
 	namedTestServer bool // see [testServers]
+
+	primaryHasNoGrant bool // some primary address is a host without a grant for the client, and is not gone
+	noGrantAnywhere   bool // neither this address nor any other has such a grant
 }
 
 // snapshot returns the zero value for a removed record, which therefore is not exempt and cannot
@@ -136,11 +148,15 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	s.Primary = r.primary()
 	s.sole = s.Primary && !r.tracker.multiAddress
 	s.namedTestServer = s.Configured && r.testServer && r.tracker.allowsTestServers()
+	s.noGrantAnywhere = r.noGrant && r.tracker.noGrantAnywhere()
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
 			s.primariesFail = s.primariesFail && (!other.primary() || other.cannotIdentify())
 			if other.primary() && !other.failing {
 				s.primaryPasses = true
+			}
+			if other.primary() && other.noGrant && !other.gone {
+				s.primaryHasNoGrant = true
 			}
 			if other != r && !other.down && other.state(now) == Verified {
 				s.otherVerified = true
@@ -151,11 +167,14 @@ func (r *Record) snapshot(now time.Time) snapshot {
 }
 
 // exempt reports whether the address gets connections without being Verified: it is primary, and no
-// address is known to be better, or it is a test server.
+// address is known to be better, or it is a test server, or all hosts refuse the client anyway.
 func (s snapshot) exempt() bool {
 	if s.namedTestServer {
 		return true
 	}
+	if s.state == Foreign {
+		return false
+	}
 	noneBetter := s.sole || !s.otherVerified
-	return s.Primary && s.state != Foreign && noneBetter
+	return (s.Primary && noneBetter) || s.noGrantAnywhere
 }

@@ -28,6 +28,7 @@ const (
 	hasUID                            // the address returned a UID
 	forbidden                         // the address does not let the credential read the UID
 	notKubernetes                     // the response is neither an API server's nor a host's, such as a web page
+	noGrant                           // the address is a host without a grant for the client
 )
 
 // ErrAwaitingPrimary denies requests to an address while there is no UID to compare it with, and a
@@ -53,6 +54,9 @@ func (t *Tracker) identified() bool { return t.uid != "" || t.hidden }
 // evaluate updates the cluster's UID from a response, and reports whether the response verifies the
 // address. An error says why the address must not get requests.
 func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error) {
+	if resp.kind == noGrant {
+		return t.evaluateNoGrant(a)
+	}
 	if resp.kind == hasUID {
 		err = t.learnUID(resp, a)
 	} else {
@@ -73,6 +77,8 @@ func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error)
 		return true, nil
 	case a.exempt():
 		return false, nil
+	case !t.identified() && a.primaryHasNoGrant && !a.Primary:
+		return false, errPrimaryHasNoGrant
 	case !t.identified() && (!a.primariesFail || failsAlike) && !a.Primary && !t.allowsTestServers():
 		return false, ErrAwaitingPrimary
 	case resp.kind == hasUID:

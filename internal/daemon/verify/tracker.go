@@ -81,12 +81,16 @@ func (t *Tracker) SetAddresses(addresses map[*Record]Address, now time.Time) {
 	t.notify()
 }
 
-// UID returns the cluster's UID, or else whether it is hidden. Both results are zero until some
-// address has responded.
+// UID returns the cluster's UID, or else whether it is hidden, as it also is by a host without a grant. Both
+// results are zero until some address has responded.
 func (t *Tracker) UID() (uid string, hidden bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.uid, t.hidden && t.uid == ""
+	hidden = t.hidden
+	for _, r := range t.records {
+		hidden = hidden || r.noGrant
+	}
+	return t.uid, hidden && t.uid == ""
 }
 
 // Changed returns a channel that is closed when a check ends, or when the addresses or their health

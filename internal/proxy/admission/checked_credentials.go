@@ -11,6 +11,10 @@ type CheckedCredentials interface {
 	IsRefused(impersonates bool) bool
 	// Doubt requests a check.
 	Doubt()
+	// Err returns an error if the credential is known to be unavailable.
+	Err() error
+	// StartFetch fetches the credential in the background, once its backoff is over.
+	StartFetch(shared bool)
 }
 
 // checked returns nil for credentials that the host does not check, such as the kubeconfig's user's.

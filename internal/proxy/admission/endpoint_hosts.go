@@ -60,8 +60,12 @@ func (in *incoming) serveHosts(escaped string) {
 	default:
 		report := shared.Report(cluster)
 		report.List = shared.List()
-		if report.Problem == "" && client.credentialRefused(cluster) {
-			report.Problem = hosts.RefusedCredential
+		if report.Problem == "" {
+			report.Problem = client.credentialProblem(cluster)
+		}
+		if report.Problem == hosts.NoCredential { // the proxy will send no request that could fetch it
+			grant := client.Grants[cluster]
+			grant.checked().StartFetch(!grant.Unshared)
 		}
 		if report.Problem == "" {
 			in.reply(report)
@@ -130,11 +134,22 @@ func (in *incoming) aggregatedGroups(client *Client, cluster string) {
 	}.Write(in.w, in.auditID)
 }
 
-// credentialRefused reports whether the cluster is known to refuse the credential of one of the
-// client's grants.
-func (c *Client) credentialRefused(cluster string) bool {
-	refused := func(g *Grant) bool {
-		return g != nil && g.checked() != nil && g.checked().IsRefused(g.As != nil || g.People != nil)
+// credentialProblem returns what is known to be wrong with the credentials of the client's grants, or "". That of
+// a grant with onRequest counts only if it is refused, because it may lie expired for months.
+func (c *Client) credentialProblem(cluster string) hosts.Problem {
+	switch grant := c.Grants[cluster]; {
+	case grant.credentialUnavailable():
+		return hosts.NoCredential
+	case grant.credentialRefused(), slices.ContainsFunc(c.OnRequest[cluster], (*Grant).credentialRefused):
+		return hosts.RefusedCredential
 	}
-	return refused(c.Grants[cluster]) || slices.ContainsFunc(c.OnRequest[cluster], refused)
+	return ""
+}
+
+func (g *Grant) credentialUnavailable() bool {
+	return g != nil && !g.Caller && g.checked() != nil && g.checked().Err() != nil
+}
+
+func (g *Grant) credentialRefused() bool {
+	return g != nil && g.checked() != nil && g.checked().IsRefused(g.As != nil || g.People != nil)
 }

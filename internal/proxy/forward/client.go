@@ -53,6 +53,9 @@ func (r *Request) WriteTrailers(trailers http.Header) {
 // Fail sends kuberelay's own response in place of an upstream's. If the failure has no response,
 // Fail closes the client's connection.
 func (r *Request) Fail(f Failure) {
+	if r.shouldReconnect(&f) {
+		r.Writer.Header().Set("Connection", "close") // HTTP/2 sends GOAWAY, and lets the other streams finish
+	}
 	if f.Answer.Code == 0 {
 		r.Result.Failure = f
 		r.HangUp()
@@ -68,6 +71,17 @@ func (r *Request) Fail(f Failure) {
 	r.unblocker.beginWrite()
 	defer r.unblocker.endWrite()
 	sent.Write(r.Writer, r.AuditID)
+}
+
+// shouldReconnect reports whether the client would do better with a new connection after a failure. A client that
+// has left may have timed out. A kuberelay proxy fails over by itself.
+func (r *Request) shouldReconnect(f *Failure) bool {
+	if r.Listener.ShouldReconnect == nil || r.Asked.FailsOver {
+		return false
+	}
+	clientLeft := f.Answer.Code == 0
+	hostFailed := f.Answer.Code >= http.StatusInternalServerError || f.Refused == RefusedCredential
+	return (clientLeft || hostFailed) && r.Listener.ShouldReconnect(r.Cluster.Name)
 }
 
 // BreakOff aborts a response whose body has ended early with err. cause is why the attempt was

@@ -52,6 +52,8 @@ func (x *exchange) finalFailure() *Failure {
 		return &Failure{Answer: answer.BadGateway(context.Cause(x.at.ctx).Error()), Cause: err}
 	case o == outcomeBadRequest:
 		return &Failure{Answer: answer.BadRequest(badRequest(err)), Cause: err}
+	case o == outcomeNoGrant:
+		return &Failure{Answer: answer.Cluster(""), Cause: err} // as a host would respond
 	case o.retry == retryAll && !x.retry.maybeProcessed:
 		return x.Cluster.unavailable(err)
 	case o == outcomeTimeout, o == outcomeAbandoned:

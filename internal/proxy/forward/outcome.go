@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -125,6 +126,8 @@ var (
 	}
 	// The client's request is invalid, or its body could not be read.
 	outcomeBadRequest = outcome{label: "bad_request", breaker: balancer.Neutral}
+	// A write was not sent, because all upstreams are hosts without a grant for the client.
+	outcomeNoGrant = outcome{label: "unprocessed", breaker: balancer.Neutral}
 	// The client or kuberelay has ended the whole request.
 	outcomeCancelled = outcome{label: "canceled", breaker: balancer.Neutral}
 	// The other attempt of a hedged read has won: see hedge_loser.go.
@@ -151,6 +154,8 @@ func classifyError(ctx context.Context, err error) outcome {
 		return outcomeAbandonedUnsent
 	case cause != nil:
 		return outcomeAbandoned
+	case errors.Is(err, hosts.ErrNoGrantAnywhere):
+		return outcomeNoGrant
 	case errors.Is(err, httpclient.ErrMismatched):
 		return outcomeMismatched
 	case failed != nil && failed.Phase == httpclient.PhaseRequest, errors.Is(err, httpclient.ErrRequestBody):

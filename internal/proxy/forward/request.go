@@ -64,6 +64,8 @@ type Listener struct {
 	KeepAlive time.Duration
 	// AfterWrite may replace the result of a write that was sent. It is nil except under proxy and run.
 	AfterWrite func(*Write)
+	// ShouldReconnect reports whether a load balancer would send a cluster's clients to a better host. It may be nil.
+	ShouldReconnect func(cluster string) bool
 }
 
 // Classify derives the request's kind from its fields HTTP, Target and Cluster.

@@ -1,0 +1,65 @@
+package verify
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// A host without a grant for the client does not say which cluster it serves, and responds to requests with 403.
+// That is a refusal and no outage, so the client gets the 403 unless another host is known to be better.
+
+// ErrNoGrant denies requests to such a host while another may have the grant.
+var ErrNoGrant = errors.New("the host has no grant for this client")
+
+var errPrimaryHasNoGrant = errors.New(
+	"not used while the kubeconfig's server responds, but has no grant for this client and so names no cluster")
+
+// noteGrant records what a probe shows of the client's grant. Without a response, the last report stands.
+func (r *Record) noteGrant(p Probe) {
+	responded := p.Code != 0 && p.Code != http.StatusTooManyRequests
+	if p.Host == nil && !responded {
+		r.gone = p.Down && p.Kind != health.Local && p.Code == 0
+		return
+	}
+	if r.noGrant && !p.Host.NoGrant() {
+		r.verifiedUntil = time.Time{} // its open connections may now lead to any cluster
+	}
+	r.noGrant = p.Host.NoGrant()
+	r.gone = false
+}
+
+// evaluateNoGrant is [Tracker.evaluate] for the report of a host without a grant.
+func (t *Tracker) evaluateNoGrant(a snapshot) (verified bool, err error) {
+	if !a.Primary && (a.exempt() || !t.identified()) {
+		t.strictWrites = true // it may get requests without ever having shown its cluster
+	}
+	switch {
+	case t.identified() && a.exempt():
+		return false, nil
+	case t.identified():
+		return false, ErrNoGrant
+	case a.Primary, a.primaryHasNoGrant, a.state == Verified, t.allProbed((*Record).cannotServe):
+		// There is no cluster to compare it with, and the client may have grants under /clusters/NAME.
+		return true, nil
+	}
+	return false, ErrAwaitingPrimary
+}
+
+func (r *Record) cannotServe() bool { return r.noGrant || r.failing }
+
+// noGrantAnywhere reports whether every address has last reported that it has no grant.
+func (t *Tracker) noGrantAnywhere() bool {
+	return len(t.records) > 0 && t.allProbed(func(r *Record) bool { return r.noGrant })
+}
+
+func (t *Tracker) allProbed(holds func(*Record) bool) bool {
+	for _, r := range t.records {
+		if !r.address.Unprobed && !holds(r) {
+			return false
+		}
+	}
+	return true
+}

@@ -63,6 +63,8 @@ func classify(err error) (ResultKind, string) {
 	return Protocol, oneLine(bare(err).Error())
 }
 
+// socketErrors keeps the system's words for the common errors, and [certificateReason] the word "certificate". By
+// those, forward.unavailableMessage sees that a request's own error would add nothing.
 var socketErrors = map[neterr.Kind]struct {
 	kind   ResultKind
 	reason string

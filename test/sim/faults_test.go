@@ -112,7 +112,7 @@ var mutants = []mutant{
 	},
 	{
 		"a request takes over the header of the one before",
-		"internal/proxy/forward/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.scheme, x.out.injected, x.out.request.Header = before.scheme, before.injected, before.request.Header\n\t}\n",
+		"internal/proxy/forward/forward.go", "\t*x = exchange{}\n", "\tbefore := x.out\n\t*x = exchange{}\n\tif planted(@) {\n\t\tx.out.headerValid, x.out.scheme, x.out.injected, x.out.request.Header = before.headerValid, before.scheme, before.injected, before.request.Header\n\t}\n",
 		"the answer of another request",
 	},
 	{

@@ -26,7 +26,7 @@ const (
 	byBalancer = wasTried
 	byFallback = wasTried | wasFallback
 	// A steered request, a rescue and a hedge are optional, and so avoid every server that may fail.
-	byComparison = wasTried | refusesCredential | failedKind | failedScope | failedRequest
+	bySteering = wasTried | refusesCredential | failedKind | failedScope | failedRequest
 	// A 401 is certain, so a server that has only failed the request's kind is better.
 	afterRefusal = wasTried | refusesCredential
 )
@@ -69,7 +69,13 @@ func (l *avoidList) ids(why avoidReason) (ids []string) {
 	return ids
 }
 
-// has reports whether an upstream has any of the reasons. An empty id stands for any upstream.
+// has reports whether an upstream has any of the reasons.
 func (l *avoidList) has(id string, why avoidReason) bool {
-	return slices.ContainsFunc(*l, func(u avoidedUpstream) bool { return u.why&why != 0 && (u.id == id || id == "") })
+	return slices.ContainsFunc(*l, func(u avoidedUpstream) bool { return u.why&why != 0 && u.id == id })
+}
+
+// needsSteering reports whether some upstream is avoided for a reason that the balancer is not given.
+func (l *avoidList) needsSteering() bool {
+	const onlyBySteering = bySteering &^ byBalancer
+	return slices.ContainsFunc(*l, func(u avoidedUpstream) bool { return u.why&onlyBySteering != 0 })
 }

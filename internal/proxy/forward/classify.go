@@ -13,28 +13,28 @@ import (
 
 // recordOutcome classifies the current attempt, and reports the outcome to the hooks and the tracer.
 func (x *exchange) recordOutcome() {
-	if x.at.err != nil {
-		x.at.outcome = x.deadlineOf(x.at.sent).ignoreClientTimeout(classifyError(x.at.ctx, x.at.err))
+	if x.attempt.err != nil {
+		x.attempt.outcome = x.deadlineOf(x.attempt.sent).ignoreClientTimeout(classifyError(x.attempt.ctx, x.attempt.err))
 	} else {
-		x.at.latency = time.Since(x.at.sent)
+		x.attempt.latency = time.Since(x.attempt.sent)
 		if all, own := x.hedgeDelays(); all != nil {
-			all.note(own, x.at.sent, x.at.latency)
+			all.note(own, x.attempt.sent, x.attempt.latency)
 		}
-		x.at.outcome = x.classifyResponse(x.at.resp)
+		x.attempt.outcome = x.classifyResponse(x.attempt.resp)
 		x.noteRefusal()
 	}
-	u := x.at.Value()
-	if o := x.at.outcome; o != outcomeSharedWatch {
-		if o.observe == ObservePass && !x.neededEtcd(x.at.resp) {
+	u := x.attempt.Value()
+	if o := x.attempt.outcome; o != outcomeSharedWatch {
+		if o.observe == ObservePass && !x.neededEtcd(x.attempt.resp) {
 			o.observe = ObserveAlive
 		}
-		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.at.err, x.at.latency)
+		x.Cluster.attempted(u, x.Account.deferToProbe(u, o), x.attempt.err, x.attempt.latency)
 	}
-	transientError := x.at.resp != nil && Transient(x.at.resp.StatusCode)
-	if x.at.outcome.lostResponse() || transientError {
-		x.Cluster.failed(x.at.ID())
+	transientError := x.attempt.resp != nil && Transient(x.attempt.resp.StatusCode)
+	if x.attempt.outcome.lostResponse() || transientError {
+		x.Cluster.failed(x.attempt.ID())
 	}
-	x.trace(&x.at, x.at.outcome, x.at.resp)
+	x.trace(&x.attempt, x.attempt.outcome, x.attempt.resp)
 }
 
 // neededEtcd reports whether the API server must have reached etcd for a response. Its caches can serve
@@ -53,14 +53,14 @@ func (r *Request) neededEtcd(resp *http.Response) bool {
 // credential, the API group or a host, and leaves the others to classifyStatus.
 func (x *exchange) classifyResponse(resp *http.Response) outcome {
 	if needsErrorBody(resp.StatusCode) {
-		cancel := x.at.cancel // x.at may be another attempt when a late timer runs
+		cancel := x.attempt.cancel // x.attempt may be another attempt when a late timer runs
 		defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
 	if x.shared.joined {
 		return outcomeSharedWatch
 	}
 	if RetryAfter(resp) > 0 && x.pauses(resp) {
-		x.Cluster.noteRetryAfter(x.at.ID(), x.Account.Claim, resp)
+		x.Cluster.noteRetryAfter(x.attempt.ID(), x.Account.Claim, resp)
 	}
 	if o, own := x.classifyHostError(resp); own {
 		return o
@@ -70,11 +70,11 @@ func (x *exchange) classifyResponse(resp *http.Response) outcome {
 		x.noteRevocation(resp)
 		return outcomeUnauthorized
 	case resp.StatusCode == http.StatusForbidden && !x.isProxiedWrite(): // a pod may have acted before its 403
-		if x.at.err = x.startingServerError(resp); x.at.err != nil { // without a retry, the client gets 503
+		if x.attempt.err = x.startingServerError(resp); x.attempt.err != nil { // without a retry, the client gets 503
 			return outcomeStarting
 		}
-		if x.at.fallback {
-			if _, starting := x.Cluster.probe(x.at.ctx, x.at.ID()); starting {
+		if x.attempt.fallback {
+			if _, starting := x.Cluster.probe(x.attempt.ctx, x.attempt.ID()); starting {
 				return outcomeStarting
 			}
 		}
@@ -82,7 +82,7 @@ func (x *exchange) classifyResponse(resp *http.Response) outcome {
 		x.Cluster.Groups.Learn(x.Target.Group, x.Target.Version)
 		return outcomeServerError
 	case resp.StatusCode == http.StatusGatewayTimeout &&
-		(x.HTTP.Method == http.MethodHead || x.deadlineOf(x.at.sent).passed()):
+		(x.HTTP.Method == http.MethodHead || x.deadlineOf(x.attempt.sent).passed()):
 		return outcomeServerError // the cause is known without reading the body
 	}
 	return classifyStatus(x.Target, x.MayBeAggregated(), resp)
@@ -105,10 +105,10 @@ var (
 // pass. So the same server is asked for /api, which Kubernetes allows every authenticated user. If
 // the rules have arrived since the 403, /readyz still shows that the server is starting.
 func (x *exchange) startingServerError(resp *http.Response) error {
-	if !x.after.set && x.deniedImpersonator(resp) == nil {
+	if !x.followsLostWrite() && x.deniedImpersonator(resp) == nil {
 		return nil
 	}
-	cancel := x.at.cancel
+	cancel := x.attempt.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	// Only an authorizer's 403 shows that no webhook has seen a write.
 	// Source: k8s.io/apiserver, pkg/endpoints/handlers/responsewriters/errors.go.
@@ -116,8 +116,8 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 		return nil
 	}
 	get := func(path string) (status int, body []byte) {
-		at := x.Cluster.Pool.Force(x.at.ID(), x.at.Value(), balancer.CachedRead)
-		got, _ := x.Cluster.callAt(x.at.ctx, at, x.Lease, Call{ // on error, the client gets the 403
+		a := x.Cluster.Pool.Force(x.attempt.ID(), x.attempt.Value(), balancer.CachedRead)
+		got, _ := x.Cluster.callAt(x.attempt.ctx, a, x.Lease, Call{ // on error, the client gets the 403
 			Method: http.MethodGet, Path: path, Claim: x.Account.Claim, accept: "*/*",
 		})
 		return got.Status, got.Body
@@ -134,8 +134,8 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 
 // trace reports the outcome of an attempt to the tracer. Neither a 4xx response nor a client
 // that has left counts as a failure.
-func (r *Request) trace(at *attempt, o outcome, resp *http.Response) {
+func (r *Request) trace(a *attempt, o outcome, resp *http.Response) {
 	if r.Tracer != nil {
-		r.Tracer.Outcome(at.Value(), o.label, o != outcomeOK && o != outcomeCancelled, resp)
+		r.Tracer.Outcome(a.Value(), o.label, o != outcomeOK && o != outcomeCancelled, resp)
 	}
 }

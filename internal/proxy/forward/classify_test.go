@@ -47,8 +47,8 @@ func TestRetryAfterIsSentOnlyIfNothingWasProcessed(t *testing.T) {
 		w := httptest.NewRecorder()
 		x := &exchange{Request: &Request{Cluster: new(Cluster), Writer: w,
 			HTTP: httptest.NewRequest(http.MethodGet, "/api", nil)}}
-		x.at.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
-		x.at.outcome, x.at.err, x.retry.maybeProcessed = outcomeConnectFailure, errors.New("connection refused"),
+		x.attempt.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
+		x.attempt.outcome, x.attempt.err, x.retry.maybeProcessed = outcomeConnectFailure, errors.New("connection refused"),
 			maybeProcessed
 		x.Fail(*x.finalFailure())
 		if after := w.Header().Get("Retry-After"); w.Code != code || (after != "") != (code == 503) {
@@ -72,8 +72,8 @@ func TestARequestThatIsEndedAfterItsAttemptHasFailedGetsTheReason(t *testing.T) 
 		end(&flight.EndedError{Reason: flight.CloseRevoked, Message: "the client was revoked"})
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, c.method, "/api/v1/pods", nil)
 		x := &exchange{Request: &Request{Writer: w, HTTP: r, Target: target.Parse(c.method, r.URL.Path, "")}}
-		x.at.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
-		x.at.outcome, x.at.err = c.o, errors.New("the connection has failed")
+		x.attempt.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
+		x.attempt.outcome, x.attempt.err = c.o, errors.New("the connection has failed")
 		x.Fail(*x.finalFailure())
 		if w.Code != c.want || !strings.Contains(w.Body.String(), "the client was revoked") {
 			t.Errorf("%s: %d %s, want %d with the reason", name, w.Code, w.Body, c.want)

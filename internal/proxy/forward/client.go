@@ -65,7 +65,7 @@ func (r *Request) Fail(f Failure) {
 	r.Result.Failure.Refused = f.Refused
 	sent := f.Answer.To(r.HTTP)
 	if !r.clientLeft() {
-		r.Result.Code = sent.Code
+		r.beginResponse(sent.Code)
 		r.Result.Failure.Answer = f.Answer
 	} // write it even if the client has left: otherwise the HTTP server would send 200
 	r.unblocker.beginWrite()

@@ -89,9 +89,9 @@ type Cluster struct {
 	refusals    refusals
 	retired     atomic.Pointer[flight.EndedError]
 
-	comparisons     steering.Table
-	comparisonHooks ComparisonHooks
-	keepsStreams    func(upstream string) bool
+	steering      steering.Table
+	steeringHooks SteeringHooks
+	keepsStreams  func(upstream string) bool
 }
 
 // SetKeepsStreams gives c a function that reports whether a draining upstream keeps its streams. Without
@@ -208,7 +208,7 @@ func (c *Cluster) hedged(result string) {
 }
 
 func (c *Cluster) failed(upstream string) {
-	if f := c.comparisonHooks.Failed; f != nil {
+	if f := c.steeringHooks.Failed; f != nil {
 		f(upstream)
 	}
 }

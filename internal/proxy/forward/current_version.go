@@ -29,12 +29,12 @@ const acceptMetadata = "application/json;as=PartialObjectMetadataList;g=meta.k8s
 // request.
 func (s *Source) CurrentVersion(since time.Time) (uint64, error) {
 	x := &s.x
-	ctx, cancel := context.WithTimeout(x.at.ctx, ResumeTimeout)
+	ctx, cancel := context.WithTimeout(x.attempt.ctx, ResumeTimeout)
 	defer cancel()
 	// Each resource may have an etcd of its own: see --etcd-servers-overrides.
-	of := versionKey{x.at.ID(), x.Target.Group, x.Target.Resource}
+	of := versionKey{x.attempt.ID(), x.Target.Group, x.Target.Resource}
 	return x.Cluster.versions.get(ctx, of, x.Account.Key, since, func() (uint64, error) {
-		return x.newObjectList().version(ctx, x.Cluster, x.at.Value(), x.Sender.Connections(x.at.Value()))
+		return x.newObjectList().version(ctx, x.Cluster, x.attempt.Value(), x.Sender.Connections(x.attempt.Value()))
 	})
 }
 

@@ -2,10 +2,10 @@
 // client. The package does not know who the client is: each [Request] carries the rules that apply
 // to it (rules.go).
 //
-// Start reading at forward.go. Its loop picks an upstream (pick.go), sends the request, and classifies
-// the result as an outcome (outcome.go). response.go and upgrade.go then pass the response on, or
-// failure.go makes an error response. avoid.go says which upstreams each choice avoids, and
-// comparison.go may steer the request away from the balancer's choice.
+// Start reading at forward.go. Each turn of its loop has four steps: choose an upstream (pick.go), authorize the
+// request for it, send it, and decide from the outcome (outcome.go) whether another attempt follows (retry.go).
+// response.go and upgrade.go then pass the response on, or failure.go makes an error response. avoid.go says which
+// upstreams each choice avoids, and steering.go may replace the balancer's choice.
 //
 // # Where another attempt is sent
 //

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
@@ -20,12 +21,12 @@ import (
 // exchange is one request of a client with all its attempts.
 type exchange struct {
 	*Request
-	out    outgoing
-	retry  retryState
-	at     attempt // the latest attempt
-	shared sharedWatch
-	origin string       // the [upstream.Options.Origin] of the upstream at which a stream began
-	stream hosts.Stream // identifies the stream to a kuberelay host
+	out     outgoing
+	retry   retryState
+	attempt attempt // the latest one
+	shared  sharedWatch
+	origin  string       // the [upstream.Options.Origin] of the upstream at which a stream began
+	stream  hosts.Stream // identifies the stream to a kuberelay host
 }
 
 // exchanges saves allocations that cost 5 % of a short request's CPU (BenchmarkForward). Code that
@@ -37,12 +38,13 @@ var timeouts = guard.At("attempt timeout")
 
 // outgoing is the request in the form in which it goes upstream.
 type outgoing struct {
-	request  httpclient.Request
-	query    string        // includes the question mark
-	scheme   string        // the scheme for which request.Header was built; empty if it must be rebuilt
-	base     string        // the path of the upstream's URL, which clients do not see
-	injected bool          // the header has the lease's credential, not one that the client sent
-	attempt  hosts.Attempt // what the header announces to another kuberelay host
+	request     httpclient.Request
+	query       string        // includes the question mark
+	scheme      string        // the scheme for which request.Header was built
+	base        string        // the path of the upstream's URL, which clients do not see
+	headerValid bool          // request.Header has been built, and the lease and the body are still the same
+	injected    bool          // the header has the lease's credential, not one that the client sent
+	attempt     hosts.Attempt // what the header announces to another kuberelay host
 }
 
 // attempt is one try of the request at one upstream.
@@ -78,12 +80,18 @@ func (a *attempt) discard(o balancer.Outcome) {
 }
 
 // discardAttempt is [attempt.discard] for the current attempt, with that attempt's own outcome.
-func (x *exchange) discardAttempt() { x.at.discard(x.at.breakerOutcome(x.Account)) }
+func (x *exchange) discardAttempt() { x.attempt.discard(x.attempt.breakerOutcome(x.Account)) }
+
+// setLease replaces the credential for the following attempts.
+func (x *exchange) setLease(lease *auth.Lease) {
+	x.Lease = lease
+	x.out.headerValid = false
+}
 
 // prepare fills in the request for an attempt at an upstream.
 func (x *exchange) prepare(u *upstream.Upstream) {
 	out := &x.out
-	if out.scheme != u.URL.Scheme {
+	if !out.headerValid || out.scheme != u.URL.Scheme {
 		// A new map, because an abandoned attempt may still read the old one.
 		header := make(http.Header, len(x.HTTP.Header)+5)
 		out.injected = x.Sender.Header(header, u.URL.Scheme)
@@ -94,6 +102,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		}
 		out.scheme = u.URL.Scheme
 		out.request.Header = header
+		out.headerValid = true
 	}
 	x.announceAttempt(u)
 	out.base = x.serverPath(u)
@@ -113,7 +122,7 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 	out.request.Movable = x.Target.Verb == "watch" && !x.MayBeAggregated()
 	out.request.Client = x.Account.Key
 	out.request.Write = !x.safe()
-	if x.after.set { // behind a load balancer, an open connection may lead to the server that has failed
+	if x.followsLostWrite() { // behind a load balancer, an open connection may lead to the server that has failed
 		out.request.Write = true
 		out.request.Fresh = true
 		out.request.Close = true
@@ -152,4 +161,27 @@ func (r *Request) isBulk() bool {
 	// The watch cache ignores the limit of a list at resourceVersion 0.
 	version, _ := target.Query(r.HTTP.URL.RawQuery, "resourceVersion")
 	return version == "0" || !isShortList(r.HTTP.URL.RawQuery)
+}
+
+// wouldChangeCluster reports whether u belongs to another cluster than the one that began the
+// response, or that got the lost write.
+func (x *exchange) wouldChangeCluster(u *upstream.Upstream) bool {
+	if x.responseBegun && u.Origin != x.origin {
+		return true
+	}
+	return x.followsLostWrite() && u.Origin != x.lostWrite.origin
+}
+
+// endAttempt ends the current attempt, if there is one.
+func (x *exchange) endAttempt() {
+	if !x.attempt.open {
+		return
+	}
+	x.attempt.open = false
+	if x.Tracer != nil {
+		x.Tracer.Left()
+	}
+	x.attempt.Done()
+	x.Flight.Idle()
+	x.attempt.cancel(nil)
 }

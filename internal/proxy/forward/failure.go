@@ -19,17 +19,17 @@ var ErrNoUpstream = errors.New("all are down")
 // finalFailure returns the failure of a request whose last attempt has no response that the client
 // may get. It returns nil if there is such a response.
 func (x *exchange) finalFailure() *Failure {
-	o := x.at.outcome
-	err := x.at.err
+	o := x.attempt.outcome
+	err := x.attempt.err
 	var refused *Failure
 	switch {
-	case x.retry.rejectedBySecondary(&x.at): // 503, after which clients retry a read
+	case x.retry.rejectedBySecondary(&x.attempt): // 503, after which clients retry a read
 		refused = &Failure{Answer: answer.NoUpstream(errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
 	case o == outcomeUnauthorized:
 		refused = x.Sender.RefusedCredential()
 	case err == nil:
-		if sender := x.deniedImpersonator(x.at.resp); sender != nil {
-			refused = sender.ForbiddenImpersonation(peekBody(x.at.resp))
+		if sender := x.deniedImpersonator(x.attempt.resp); sender != nil {
+			refused = sender.ForbiddenImpersonation(peekBody(x.attempt.resp))
 		}
 	}
 	if err == nil && refused == nil {
@@ -49,7 +49,7 @@ func (x *exchange) finalFailure() *Failure {
 	case o == outcomeCancelled && x.HTTP.Context().Err() != nil:
 		return &Failure{Cause: err} // the client left
 	case o == outcomeCancelled:
-		return &Failure{Answer: answer.BadGateway(context.Cause(x.at.ctx).Error()), Cause: err}
+		return &Failure{Answer: answer.BadGateway(context.Cause(x.attempt.ctx).Error()), Cause: err}
 	case o == outcomeBadRequest:
 		return &Failure{Answer: answer.BadRequest(badRequest(err)), Cause: err}
 	case o == outcomeNoGrant:
@@ -70,13 +70,12 @@ func badRequest(err error) string {
 	return err.Error()
 }
 
-// noUpstreamFailure returns the failure of a request that found no upstream in time. lastErr is why the last
-// attempt got no response. It is nil if that attempt got a response, or if no attempt was made.
-func (x *exchange) noUpstreamFailure(lastErr error) *Failure {
+// noUpstreamFailure returns the failure of a request that found no upstream in time.
+func (x *exchange) noUpstreamFailure() *Failure {
 	if ended := flight.Ended(x.HTTP.Context()); ended != nil {
 		return FailureEnded(ended)
 	}
-	lastErr = cmp.Or(lastErr, ErrNoUpstream)
+	lastErr := cmp.Or(x.retry.lastErr, ErrNoUpstream)
 	if x.retry.maybeProcessed {
 		return &Failure{Answer: answer.BadGateway(lastErr.Error()), Cause: lastErr}
 	}
@@ -98,7 +97,8 @@ func (c *Cluster) unavailable(cause error) *Failure {
 }
 
 // unavailableMessage joins a request's own error and the upstreams' health states, which may be older.
-// It omits the error if the states name the same cause.
+// It omits the error if the states name the same cause. The released [Hooks.Outlook] provides the states only as
+// text, so this depends on the wording of package health: TestAnOutageNamesItsCauseOnce pins both sides.
 func unavailableMessage(cause error, states string) string {
 	text := cause.Error()
 	if lookup, ok := errors.AsType[*net.DNSError](cause); ok {

@@ -34,7 +34,7 @@ func (x *exchange) deniedImpersonator(resp *http.Response) Impersonator {
 	if !ok || !sender.Impersonates() {
 		return nil
 	}
-	cancel := x.at.cancel
+	cancel := x.attempt.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	if forbidsImpersonation(peekBody(resp)) {
 		return sender

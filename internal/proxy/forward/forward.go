@@ -23,15 +23,17 @@ func Serve(r *Request) {
 		x.retry.avoid = avoid
 		exchanges.Put(x)
 	}()
-	if f := x.afterWrite(x.begin(r.HTTP.URL.RawQuery)); f != nil {
+	f := x.begin(r.HTTP.URL.RawQuery)
+	f = x.afterWrite(f)
+	if f != nil {
 		x.Fail(*f)
 		return
 	}
 	x.reply().serve()
-	x.endExecComparison()
+	x.endExecSteering()
 }
 
-// begin runs the request until an upstream's response headers have arrived in x.at.resp. It sends none
+// begin runs the request until an upstream's response headers have arrived in x.attempt.resp. It sends none
 // of that response to the client.
 func (x *exchange) begin(query string) *Failure {
 	if query != "" || x.HTTP.URL.ForceQuery {
@@ -68,7 +70,7 @@ func (x *exchange) begin(query string) *Failure {
 	}
 	x.Result.IsolatedError = x.hasIsolatedError()
 	if x.Reviewer != nil {
-		x.Reviewer.Amend(x.at.resp)
+		x.Reviewer.Amend(x.attempt.resp)
 	}
 	return nil
 }
@@ -82,77 +84,102 @@ func (x *exchange) end() {
 }
 
 // roundTrip is the retry loop. It sends the request to one upstream after another, until there is a
-// final response or failure. On success, x.at is the attempt with the response. The retry window
+// final response or failure. On success, x.attempt is the attempt with the response. The retry window
 // starts at since. Upstreams in avoid are chosen last.
 //
 // A [Source] calls roundTrip again after the response to the client has begun, with another query in
 // x.out. Interim responses are not passed on in that case.
 func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
-	x.retry = retryState{
-		Request: x.Request, retryHistory: retryHistory{since: since}, avoid: x.retry.avoid, repeating: x.retry.repeating,
-	}
-	x.retry.avoid.forget(^failedRequest)
-	x.retry.avoid.add(wasTried, avoid...)
-	if x.after.upstream != "" {
-		x.retry.avoid.add(wasTried, x.after.upstream)
-	}
-	if x.downstreamAttempt().Again {
-		x.retry.retries = x.maxRetries()
-	}
-	x.beginComparison()
-	var lastErr error // why the latest attempt got no response
+	x.resetRetries(since, avoid)
+	x.beginSteering()
 	next := x.retry.pick()
 	defer next.release() // in case the attempt is never sent, as after a panic
 	x.retry.awaitLostHedge(&next)
-	for {
+	for again := true; again; {
 		x.endAttempt()
-		if !next.ok {
-			if x.retry.resuming() && x.Cluster.Pool.AllPausedFor(x.Account.Claim) {
-				return &Failure{Cause: ErrRetryAfter}
-			}
-			if next = x.retry.hold(); !next.ok {
-				return x.noUpstreamFailure(lastErr)
-			}
+		if f := x.choose(&next); f != nil {
+			return f
 		}
-		if use := x.Cluster.Hooks.Use; use != nil && use(x.HTTP.Context(), next.ID(), !x.safe()) {
-			next.release()
-			next = x.retry.pick()
-			continue
+		authorized, f := x.authorize(next.Value())
+		if f != nil {
+			return f
 		}
-		lease, err := x.Sender.LeaseAt(x.HTTP.Context(), next.Value())
-		if _, another := errors.AsType[TryAnotherError](err); another {
-			lastErr = err
+		if !authorized {
 			x.retry.skip(&next)
 			continue
 		}
-		if err != nil {
-			return x.Sender.NoCredential(err, x.retry.maybeProcessed)
-		}
-		if lease != x.Lease {
-			x.Lease = lease
-			x.out.scheme = ""
-		}
 		x.prepare(next.Value())
-		if chosen := next.ID(); x.shared.join(x, &next) {
-			x.retry.setPrimary(chosen)
+		if moved := x.joinIdenticalWatches(&next); moved {
 			continue
 		}
 		if f := x.send(&next); f != nil {
 			return f
 		}
-		x.recordOutcome()
-		x.compareAttempt()
-		var more bool
-		if next, more = x.nextAttempt(); !more {
-			break
-		}
-		lastErr = x.at.err
+		next, again = x.decide()
 	}
 	if f := x.rescue(); f != nil {
 		return f
 	}
-	x.endComparison()
+	x.endSteering()
 	return x.finalFailure()
+}
+
+// resetRetries forgets the attempts of an earlier run of the loop, except for their server errors.
+func (x *exchange) resetRetries(since time.Time, avoid []string) {
+	x.retry = retryState{
+		Request: x.Request, retryHistory: retryHistory{since: since}, avoid: x.retry.avoid, repeating: x.retry.repeating,
+	}
+	x.retry.avoid.forget(^failedRequest)
+	x.retry.avoid.add(wasTried, avoid...)
+	if x.followsLostWrite() && x.lostWrite.upstream != "" {
+		x.retry.avoid.add(wasTried, x.lostWrite.upstream)
+	}
+	if x.downstreamAttempt().Again {
+		x.retry.retries = x.maxRetries()
+	}
+}
+
+// choose makes next an upstream that can be used now. It waits for one if next is empty, and picks again if
+// [Hooks.Use] asks for that.
+func (x *exchange) choose(next *choice) *Failure {
+	for {
+		if !next.ok {
+			if x.retry.resuming() && x.Cluster.Pool.AllPausedFor(x.Account.Claim) {
+				return &Failure{Cause: ErrRetryAfter}
+			}
+			*next = x.retry.hold()
+		}
+		if !next.ok {
+			return x.noUpstreamFailure()
+		}
+		use := x.Cluster.Hooks.Use
+		if use == nil {
+			return nil
+		}
+		pickAgain := use(x.HTTP.Context(), next.ID(), !x.safe())
+		if !pickAgain {
+			return nil
+		}
+		next.release()
+		*next = x.retry.pick()
+	}
+}
+
+// authorize obtains the credential for an attempt at u. It returns false without a failure if the credential may
+// only be sent to another upstream.
+func (x *exchange) authorize(u *upstream.Upstream) (bool, *Failure) {
+	lease, err := x.Sender.LeaseAt(x.HTTP.Context(), u)
+	if _, another := errors.AsType[TryAnotherError](err); another {
+		x.retry.lastErr = err
+		return false, nil
+	}
+	if err != nil {
+		return false, x.Sender.NoCredential(err, x.retry.maybeProcessed)
+	}
+	if lease != x.Lease {
+		x.setLease(lease)
+	}
+	return true, nil
 }
 
 // send makes an attempt at the chosen upstream, and waits for response headers or an error.
@@ -160,64 +187,51 @@ func (x *exchange) roundTrip(since time.Time, avoid ...string) *Failure {
 func (x *exchange) send(c *choice) *Failure {
 	u := c.Value()
 	ctx, cancel := cancelable.WithCause(x.HTTP.Context())
-	x.at = attempt{Attempt: c.Attempt, open: true, fallback: c.fallback, ctx: ctx, cancel: cancel, latency: -1}
+	x.attempt = attempt{Attempt: c.Attempt, open: true, fallback: c.fallback, ctx: ctx, cancel: cancel, latency: -1}
 	c.ok = false
 	if x.wouldChangeCluster(u) {
-		x.at.Report(balancer.Neutral)
+		x.attempt.Report(balancer.Neutral)
 		return &Failure{Cause: ErrOtherCluster}
 	}
 	x.Result.Attempts++
 	x.Result.Upstream = u.ID
 	x.Flight.Attempt(u, x.retry.mayAbandon(), cancel)
 	if ended := cmp.Or(x.Permit.Check(), x.Cluster.retired.Load()); ended != nil {
-		x.at.Report(balancer.Neutral)
+		x.attempt.Report(balancer.Neutral)
 		return FailureEnded(ended)
 	}
 	if x.Tracer != nil {
 		x.out.request.Header = x.Tracer.Attempt(u, x.out.request.Header)
 	}
-	if x.Result.Code != 0 { // a stream is being resumed, and its client gets nothing until then
+	if x.responseBegun { // a stream is being resumed, and its client gets nothing until then
 		defer timeouts.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
 	}
 	if x.retry.rescuing {
 		defer limitRescue(cancel)()
 	}
-	x.at.sent = time.Now()
+	x.attempt.sent = time.Now()
 	conns := x.Sender.Connections(u)
 	switch {
 	case x.Protocol != "":
-		x.at.resp, x.at.tunnel, x.at.err = conns.Upgrade(ctx, &x.out.request)
+		x.attempt.resp, x.attempt.tunnel, x.attempt.err = conns.Upgrade(ctx, &x.out.request)
 	case x.sharesHTTP2() && x.Target.Verb == "watch":
-		x.at.resp, x.at.err = x.shared.open(ctx, x, conns)
+		x.attempt.resp, x.attempt.err = x.shared.open(ctx, x, conns)
 	case x.sharesHTTP2():
-		x.at.resp, x.at.err = conns.Follow(ctx, &x.out.request)
+		x.attempt.resp, x.attempt.err = conns.Follow(ctx, &x.out.request)
 	default:
-		if x.at.resp, x.at.err = x.do(ctx, conns); x.at.err == nil {
+		x.attempt.resp, x.attempt.err = x.do(ctx, conns)
+		if x.attempt.err == nil {
 			x.awaitBody()
 		}
 	}
 	return nil
 }
 
-// wouldChangeCluster reports whether u belongs to another cluster than the one that began the
-// response, or that got the lost write.
-func (x *exchange) wouldChangeCluster(u *upstream.Upstream) bool {
-	if x.responseBegun() && u.Origin != x.origin {
-		return true
-	}
-	return x.after.set && u.Origin != x.after.origin
-}
-
-// endAttempt ends the current attempt, if there is one.
-func (x *exchange) endAttempt() {
-	if !x.at.open {
-		return
-	}
-	x.at.open = false
-	if x.Tracer != nil {
-		x.Tracer.Left()
-	}
-	x.at.Done()
-	x.Flight.Idle()
-	x.at.cancel(nil)
+// decide records the outcome of the current attempt, and reports whether another follows. next is empty if that
+// attempt has to wait for an upstream.
+func (x *exchange) decide() (next choice, again bool) {
+	x.recordOutcome()
+	x.compareAttempt()
+	x.retry.lastErr = x.attempt.err
+	return x.nextAttempt()
 }

@@ -32,10 +32,10 @@ const (
 const maxRepeatedList = 500
 
 // do sends a short request. If the request is a read and its response is late, do may send
-// it a second time. Afterwards, x.at is the attempt whose result is returned.
+// it a second time. Afterwards, x.attempt is the attempt whose result is returned.
 func (x *exchange) do(ctx context.Context, conns *upstream.Connections) (resp *http.Response, err error) {
 	var late *httpclient.Call
-	hedgeAfter := x.hedgeAfter(x.at.sent)
+	hedgeAfter := x.hedgeAfter(x.attempt.sent)
 	switch {
 	case x.retry.rescuing:
 		return conns.Do(ctx, &x.out.request)
@@ -102,7 +102,7 @@ func (x *exchange) pickHedge() (c choice) {
 	}
 	c.Attempt, c.ok = x.Cluster.Pool.Hedge(balancer.Request{
 		Kind: x.Kind, Claim: x.Account.Claim,
-		Tried: append(x.retry.avoid.ids(byComparison), x.at.ID()),
+		Tried: append(x.retry.avoid.ids(bySteering), x.attempt.ID()),
 	}, x.Cluster.Hedge().Budget)
 	if !c.ok {
 		x.Cluster.hedged(hedgeDenied)
@@ -157,7 +157,7 @@ func (r *hedgedAttempt) isClientError() bool {
 // has a usable result. If neither result is usable, race returns the late call, which may still be
 // waiting for its response. sent reports whether the second attempt has got a connection.
 func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, sent bool) {
-	first := &hedgedAttempt{x.at, x.out, late}
+	first := &hedgedAttempt{x.attempt, x.out, late}
 	same := c.Value() == first.Value()
 	x.retry.retries++ // a hedge counts as a retry
 	x.retry.repeats++
@@ -203,7 +203,7 @@ func (x *exchange) race(late *httpclient.Call, c *choice) (_ *httpclient.Call, s
 		// A loser with a usable response remains available for a retry.
 		x.retry.avoid.add(wasTried, loser.ID())
 	}
-	x.at = winner.attempt
+	x.attempt = winner.attempt
 	x.out = winner.out
 	x.Result.Upstream = winner.ID()
 	x.Flight.Attempt(winner.Value(), x.retry.mayAbandon(), winner.cancel)

@@ -70,7 +70,7 @@ func (x *exchange) announceAttempt(u *upstream.Upstream) {
 // host removes that header from the responses of pods and webhooks.
 func (x *exchange) classifyHostError(resp *http.Response) (o outcome, own bool) {
 	if resp.StatusCode < http.StatusBadGateway || len(resp.Header[hosts.OwnAnswerHeader]) == 0 ||
-		!x.Cluster.Hosts.Is(x.at.ID()) {
+		!x.Cluster.Hosts.Is(x.attempt.ID()) {
 		return outcome{}, false
 	}
 	switch {
@@ -88,7 +88,7 @@ func (x *exchange) classifyHostError(resp *http.Response) (o outcome, own bool) 
 // retries. It is zero once a stream has begun, because the proxy can then no longer send the request
 // elsewhere.
 func (r *Request) downstreamAttempt() hosts.Attempt {
-	if r.Result.Code != 0 {
+	if r.responseBegun {
 		return hosts.Attempt{}
 	}
 	return r.Asked
@@ -98,9 +98,9 @@ func (r *Request) downstreamAttempt() hosts.Attempt {
 // revocation. If so, and if there are other upstreams, the request is not retried with a newer
 // credential, because the retry might reach a host that has not heard of the revocation yet.
 func (x *exchange) noteRevocation(resp *http.Response) {
-	if x.Cluster.Hosts.IsRevocation(x.at.ID(), resp.StatusCode, peekBody(resp)) {
+	if x.Cluster.Hosts.IsRevocation(x.attempt.ID(), resp.StatusCode, peekBody(resp)) {
 		x.retry.renewed = x.retry.renewed || len(x.Cluster.Pool.Status()) > 1
-		x.revokedAt(x.at.ID())
+		x.revokedAt(x.attempt.ID())
 	}
 }
 
@@ -146,7 +146,7 @@ func (s *Source) Revoked(ctx context.Context) *flight.EndedError {
 	}
 	ctx, cancel := context.WithTimeout(ctx, revocationTimeout)
 	defer cancel()
-	u := x.at.Value()
+	u := x.attempt.Value()
 	if !slices.ContainsFunc(x.Cluster.Pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == u.ID }) {
 		return nil // an operator has removed the host
 	}

@@ -21,11 +21,11 @@ const unreachableService = "error trying to reach service"
 // hasIsolatedError reports whether the current attempt has got a 5xx that concerns only the request's content, or
 // one aggregated API. That is no outage of the cluster.
 func (x *exchange) hasIsolatedError() bool {
-	resp := x.at.resp
+	resp := x.attempt.resp
 	if resp.StatusCode < http.StatusInternalServerError || !x.comparable() {
 		return false
 	}
-	cancel := x.at.cancel
+	cancel := x.attempt.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	e := newServerError(resp.StatusCode, peekBody(resp))
 	unreachable := strings.Contains(x.Path, "/apis/") && strings.HasPrefix(e.Message, unreachableService)
@@ -38,5 +38,5 @@ func (x *exchange) failsEverywhere(e steering.ServerError) bool {
 	if x.HTTP.Method == http.MethodPatch && strings.HasPrefix(e.Message, invalidApply) {
 		return true
 	}
-	return strings.Contains(x.Path, "/apis/") && fromAggregator(x.at.resp)
+	return strings.Contains(x.Path, "/apis/") && fromAggregator(x.attempt.resp)
 }

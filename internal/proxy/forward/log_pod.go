@@ -13,9 +13,9 @@ import (
 // decodes it into pod. It returns false if the server refuses that.
 func (s *Source) Pod(pod any) (bool, error) {
 	x := &s.x
-	ctx, cancel := context.WithTimeout(x.at.ctx, ResumeTimeout)
+	ctx, cancel := context.WithTimeout(x.attempt.ctx, ResumeTimeout)
 	defer cancel()
-	u := x.at.Value()
+	u := x.attempt.Value()
 	path := strings.TrimSuffix(strings.TrimSuffix(x.EscapedPath, "/"), "/log")
 	request := newGet(u, x.out.base+path, x.out.request.Header)
 	request.Header["Accept"] = []string{"application/json"}

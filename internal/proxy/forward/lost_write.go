@@ -24,7 +24,6 @@ type Write struct {
 // lostWrite says where a write has lost its response. The requests that follow it up go to the same cluster,
 // over new and verified connections, and to another upstream if possible.
 type lostWrite struct {
-	set      bool
 	origin   string    // see [upstream.Options.Origin]
 	upstream string    // empty if that is a host which is alive
 	until    time.Time // the end of their wait for an upstream, but not of an attempt
@@ -33,9 +32,11 @@ type lostWrite struct {
 // lostWriteHold is how long a lost write waits for an upstream, which is enough for a single API server to restart.
 const lostWriteHold = 30 * time.Second
 
+func (r *Request) followsLostWrite() bool { return r.lostWrite != nil }
+
 // afterWrite lets the listener replace the result of a write.
 func (x *exchange) afterWrite(f *Failure) *Failure {
-	if x.Listener.AfterWrite == nil || x.Result.Attempts == 0 || x.LongRunning || x.safe() || x.after.set {
+	if x.Listener.AfterWrite == nil || x.Result.Attempts == 0 || x.LongRunning || x.safe() || x.followsLostWrite() {
 		return f
 	}
 	w := Write{x.Request, f, x}
@@ -52,26 +53,26 @@ func (w *Write) Payload() (body []byte, ok bool) {
 }
 
 // ResponseCode returns the upstream's status code. It is valid only while Failure is nil.
-func (w *Write) ResponseCode() int { return w.x.at.resp.StatusCode }
+func (w *Write) ResponseCode() int { return w.x.attempt.resp.StatusCode }
 
 // ResponseHeader returns the upstream's headers. It is valid only while Failure is nil.
-func (w *Write) ResponseHeader() http.Header { return w.x.at.resp.Header }
+func (w *Write) ResponseHeader() http.Header { return w.x.attempt.resp.Header }
 
 // AwaitResponse reads the response into memory, up to 16 MiB. If the response is truncated, it sets Failure.
 func (w *Write) AwaitResponse() {
 	if w.Failure != nil {
 		return
 	}
-	at := &w.x.at
-	body, err := io.ReadAll(io.LimitReader(at.resp.Body, callLimit))
+	a := &w.x.attempt
+	body, err := io.ReadAll(io.LimitReader(a.resp.Body, callLimit))
 	if err == nil {
-		at.resp.Body = &peekedBody{ReadCloser: at.resp.Body, unread: body, seen: body}
+		a.resp.Body = &peekedBody{ReadCloser: a.resp.Body, unread: body, seen: body}
 		return
 	}
-	at.outcome = w.deadlineOf(at.sent).ignoreClientTimeout(classifyError(at.ctx, err))
-	w.Cluster.observe(at.Value(), at.outcome, err)
-	if at.outcome.lostResponse() {
-		w.Cluster.failed(at.ID())
+	a.outcome = w.deadlineOf(a.sent).ignoreClientTimeout(classifyError(a.ctx, err))
+	w.Cluster.observe(a.Value(), a.outcome, err)
+	if a.outcome.lostResponse() {
+		w.Cluster.failed(a.ID())
 	}
 	w.dropResponse()
 	w.Failure = &Failure{Answer: answer.BadGateway(err.Error()), Cause: err}
@@ -79,7 +80,7 @@ func (w *Write) AwaitResponse() {
 
 // dropResponse ends the current attempt, whose response the client does not get.
 func (w *Write) dropResponse() {
-	if w.x.at.open {
+	if w.x.attempt.open {
 		w.x.discardAttempt()
 		w.x.endAttempt()
 	}
@@ -88,20 +89,21 @@ func (w *Write) dropResponse() {
 // Lost returns the 502 or 504 of a write whose response was lost, here or behind a kuberelay host. It returns
 // nil after any other result, and for a write that was cancelled or revoked.
 func (w *Write) Lost() *Failure {
-	at := &w.x.at
+	a := &w.x.attempt
 	switch {
 	case w.HTTP.Context().Err() != nil, w.Failure != nil && EndedHere(w.Failure.Cause):
 		return nil
 	case w.Failure == nil:
-		return lostAtHost(at.resp)
-	case at.outcome.lostResponse():
+		return lostAtHost(a.resp)
+	case a.outcome.lostResponse():
 		return w.Failure
 	}
 	return nil
 }
 
 // transportError matches the text of an [httpclient.Error] for a request that was sent. In every release, a host's
-// 502 for a revoked write differs from that for a lost one only in lacking such a text.
+// 502 for a revoked write differs from that for a lost one only in lacking such a text. That text and the
+// single cause are therefore a protocol between releases: TestAHostsLostWriteKeepsItsReleasedForm pins both sides.
 var transportError = regexp.MustCompile(`:\d+, (write|response header)[: ]`)
 
 // lostAtHost returns the failure that a response stands for, if a kuberelay host has lost the real one.
@@ -129,9 +131,9 @@ func (w *Write) BeginRetry() bool {
 	if !x.retry.hasAttemptsLeft(x.maxRetries(), false) || x.Permit.Check() != nil {
 		return false
 	}
-	x.after = lostWrite{set: true, origin: x.at.Value().Origin, until: time.Now().Add(lostWriteHold)}
+	x.lostWrite = &lostWrite{origin: x.attempt.Value().Origin, until: time.Now().Add(lostWriteHold)}
 	if w.Failure != nil { // a host that has reported the loss is itself alive
-		x.after.upstream = x.at.ID()
+		x.lostWrite.upstream = x.attempt.ID()
 	}
 	w.dropResponse()
 	x.Cluster.retried("lost_write")
@@ -145,10 +147,11 @@ func (w *Write) Repeat(body []byte) {
 	if body != nil {
 		x.Body.release()
 		x.Body.Payload = body
-		x.out.scheme = ""
+		x.out.headerValid = false
 		x.HTTP.Header.Set("Content-Type", "application/json")
 	}
-	if w.Failure = x.roundTrip(time.Now()); w.Failure != nil {
+	w.Failure = x.roundTrip(time.Now())
+	if w.Failure != nil {
 		x.endAttempt()
 	}
 	w.AwaitResponse()
@@ -156,7 +159,7 @@ func (w *Write) Repeat(body []byte) {
 
 // ReadBack serves a read or a dry run that decides the write's result.
 func (w *Write) ReadBack(read *Request) {
-	read.after = w.after
-	read.mayIgnoreDryRun = true // so that a dry run, which calls webhooks, is sent only once
+	read.lostWrite = w.lostWrite
+	read.sendDryRunOnce = true // because it calls webhooks
 	Serve(read)
 }

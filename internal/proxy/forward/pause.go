@@ -35,7 +35,7 @@ func RetryAfter(resp *http.Response) time.Duration {
 
 // resuming reports whether the next attempt resumes a stream. kuberelay makes such an attempt on its
 // own, without a new request from the client.
-func (s *retryState) resuming() bool { return s.Result.Code != 0 && !s.repeating }
+func (s *retryState) resuming() bool { return s.responseBegun && !s.repeating }
 
 // mayPause reports whether a Retry-After in the response to this request is about the upstream. It may
 // instead come from a pod, a service, an aggregated API, or a disruption budget that refuses an eviction.

@@ -1,7 +1,6 @@
 package forward
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -13,9 +12,10 @@ import (
 type retryState struct {
 	*Request
 	retryHistory
-	comparison
+	steeringState
 	repeating bool // see [Source.Repeat]
 	avoid     avoidList
+	lastErr   error // why the latest upstream gave no response, or was skipped
 }
 
 // choice is the upstream for the next attempt, if there is one.
@@ -38,8 +38,8 @@ func (c *choice) release() {
 // pick asks the balancer for an upstream that was not tried.
 func (s *retryState) pick() (c choice) {
 	c.Attempt, c.ok = s.Cluster.Pool.Pick(s.balancerRequest(byBalancer))
-	if c.ok && s.avoid.has("", byComparison&^byBalancer) {
-		c.final = true // identical watches may be at such an upstream
+	if c.ok && s.avoid.needsSteering() {
+		c.final = true // identical watches may be at an upstream that the request avoids
 		s.steer(&c)
 	}
 	return c
@@ -65,7 +65,7 @@ func (s *retryState) skip(c *choice) {
 func (s *retryState) hold() choice {
 	if s.holdUntil.IsZero() {
 		s.avoid.forget(wasFallback)
-		s.holdUntil = cmp.Or(s.after.until, time.Now().Add(s.Cluster.Pool.Config().Retry.HoldWhenAllDown))
+		s.holdUntil = s.holdDeadline()
 	}
 	if c := s.pickFallback(); c.ok {
 		return c
@@ -74,7 +74,7 @@ func (s *retryState) hold() choice {
 		f()
 	}
 	_, wait, _ := s.Cluster.outlook()
-	worthWaiting := wait || s.after.set
+	worthWaiting := wait || s.followsLostWrite()
 	if !worthWaiting || s.downstreamAttempt().Others {
 		return choice{}
 	}
@@ -83,7 +83,7 @@ func (s *retryState) hold() choice {
 	for ctx.Err() == nil {
 		// Pause for a random time, so that the held requests do not return all at once.
 		spread := 75 * time.Millisecond
-		if s.after.set { // back off, because each of its attempts opens a connection
+		if s.followsLostWrite() { // back off, because each of its attempts opens a connection
 			spread += (lostWriteHold - time.Until(s.holdUntil)) / 10
 		}
 		select {
@@ -106,6 +106,14 @@ func (s *retryState) hold() choice {
 		}
 	}
 	return choice{}
+}
+
+// holdDeadline returns when a wait for an upstream ends, if it begins now.
+func (r *Request) holdDeadline() time.Time {
+	if r.followsLostWrite() {
+		return r.lostWrite.until
+	}
+	return time.Now().Add(r.Cluster.Pool.Config().Retry.HoldWhenAllDown)
 }
 
 // maxWaiting is how many requests [balancer.Pool.Wait] accepts at a time.

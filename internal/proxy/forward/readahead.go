@@ -15,7 +15,7 @@ import (
 // behind the API server, and to unknown paths of a gateway, where kuberelay cannot recognise a
 // watch.
 func (x *exchange) awaitBody() {
-	resp := x.at.resp
+	resp := x.attempt.resp
 	defer h2client.Commit(resp.Body)
 	body, ok := resp.Body.(awaitable)
 	if !ok || x.LongRunning || x.HTTP.Method != http.MethodGet || needsErrorBody(resp.StatusCode) {
@@ -33,8 +33,8 @@ func (x *exchange) awaitBody() {
 		resp.Body, err = readAhead(body)
 	}
 	if err != nil {
-		x.at.resp = nil
-		x.at.err = err
+		x.attempt.resp = nil
+		x.attempt.err = err
 	}
 }
 

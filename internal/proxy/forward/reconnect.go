@@ -47,12 +47,12 @@ func (r *Request) isCheapRead() bool {
 // the call whose result counts: the late call or the new one.
 func (x *exchange) reconnect(late *httpclient.Call) *httpclient.Call {
 	if !x.mayReconnect() || !x.retry.mayHedge() ||
-		endsBefore(late, x.at.sent.Add(reconnectAfter)) || !late.Reused() {
+		endsBefore(late, x.attempt.sent.Add(reconnectAfter)) || !late.Reused() {
 		return late
 	}
-	u := x.at.Value()
+	u := x.attempt.Value()
 	wanted := func() bool {
-		return u.Silence.RepeatMayHelp(x.Account.Key, x.at.sent, x.isCheapRead()) &&
+		return u.Silence.RepeatMayHelp(x.Account.Key, x.attempt.sent, x.isCheapRead()) &&
 			!x.Cluster.Pool.PausedFor(u.ID, x.Account.Claim)
 	}
 	for !wanted() {
@@ -78,8 +78,8 @@ func (x *exchange) reconnect(late *httpclient.Call) *httpclient.Call {
 // repeat races a late read against a repeat at the same upstream, records what that shows about the
 // upstream, and returns the winner. A repeat that fails shows nothing.
 func (x *exchange) repeat(late *httpclient.Call) *httpclient.Call {
-	u := x.at.Value()
-	again := choice{Attempt: x.Cluster.Pool.Again(x.at.Attempt, x.Kind), ok: true}
+	u := x.attempt.Value()
+	again := choice{Attempt: x.Cluster.Pool.Again(x.attempt.Attempt, x.Kind), ok: true}
 	defer again.release() // in case the attempt is never sent, as after a panic
 	winner, sent := x.race(late, &again)
 	switch {

@@ -36,8 +36,8 @@ func (x *exchange) refusesCredential(resp *http.Response) bool {
 	}
 	// The response does not show who sent it. Test the credential on /api, which only the API
 	// server serves.
-	u := x.at.Value()
-	check, err := x.Sender.Connections(u).Do(x.at.ctx, newGet(u, u.Path+"/api", x.out.request.Header))
+	u := x.attempt.Value()
+	check, err := x.Sender.Connections(u).Do(x.attempt.ctx, newGet(u, u.Path+"/api", x.out.request.Header))
 	if err != nil {
 		x.Debug("cannot tell whether a 401 is the API server's", zap.Error(err))
 		return false // the client gets the 401, and nothing is sent twice
@@ -54,17 +54,16 @@ func (x *exchange) renewLease() bool {
 		x.Debug("the API server refuses the credential and there is no newer one", zap.Error(err))
 		return false
 	}
-	x.Lease = lease
-	x.out.scheme = ""
+	x.setLease(lease)
 	return true
 }
 
 // noteRefusal records what the current attempt's response shows about its credential.
 func (x *exchange) noteRefusal() {
-	status := x.at.resp.StatusCode
-	othersRefusal := status == http.StatusUnauthorized && x.at.outcome != outcomeUnauthorized // such as a webhook's
+	status := x.attempt.resp.StatusCode
+	othersRefusal := status == http.StatusUnauthorized && x.attempt.outcome != outcomeUnauthorized // such as a webhook's
 	if x.out.injected && !x.shared.joined && !othersRefusal {
-		x.Cluster.refusals.note(x.Sender.Credentials(), x.Lease, x.at.sent, status)
+		x.Cluster.refusals.note(x.Sender.Credentials(), x.Lease, x.attempt.sent, status)
 	}
 }
 
@@ -80,8 +79,8 @@ func (x *exchange) expectsRefusal(u *upstream.Upstream) bool {
 // request of any method may go there, because it was not processed.
 func (x *exchange) retryRefused() (next choice, more bool) {
 	s := &x.retry
-	from := x.at.ID()
-	if x.at.outcome != outcomeUnauthorized || !x.Body.rewindable() {
+	from := x.attempt.ID()
+	if x.attempt.outcome != outcomeUnauthorized || !x.Body.rewindable() {
 		return choice{}, false
 	}
 	s.avoid.add(wasTried, from)
@@ -96,7 +95,7 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 
 // moveWithCredential moves the client from a server that refuses its credential.
 func (r *Request) moveWithCredential(from, to string) {
-	if r.sticky() && !r.responseBegun() && r.Cluster.comparisons.AllowMove(r.Account.Key) {
+	if r.sticky() && !r.responseBegun && r.Cluster.steering.AllowMove(r.Account.Key) {
 		refusal := steering.ServerError{
 			Code: http.StatusUnauthorized, Message: "the server refuses a credential that another accepts",
 		}

@@ -28,7 +28,8 @@ type Request struct {
 	Protocol          string        // the protocol of an allowed upgrade; empty if there is no upgrade
 	LongRunning       bool          // the response has no time limit
 	Asked             hosts.Attempt // what a client that fails over between hosts has announced
-	mayIgnoreDryRun   bool
+	mayIgnoreDryRun   bool          // the write may take effect although it is a dry run
+	sendDryRunOnce    bool          // see [Write.ReadBack]
 
 	// Where the request goes, and by which rules. Only [Permit.Renew] and
 	// [Reviewer.Review] change these.
@@ -50,8 +51,10 @@ type Request struct {
 	Lease     *auth.Lease // nil until a lease was obtained
 	Body      Body
 	Result    Result
-	after     lostWrite  // set if the request repeats a lost write, or reads its object
-	unblocker *unblocker // set by [Request.UnblockOnEnd]
+
+	responseBegun bool       // the client has its response headers, so further attempts continue a stream
+	lostWrite     *lostWrite // the write that the request repeats, or whose object it reads; usually nil
+	unblocker     *unblocker // set by [Request.UnblockOnEnd]
 }
 
 // Listener is what forwarding needs to know of a request's listener.
@@ -126,8 +129,8 @@ func (r *Request) isRead() bool { return r.isGetOrHead() && r.Protocol == "" }
 // safe reports whether the request may be processed twice.
 func (r *Request) safe() bool {
 	query := r.HTTP.URL.RawQuery
-	if r.mayIgnoreDryRun {
-		query = ""
+	if r.mayIgnoreDryRun || r.sendDryRunOnce {
+		query = "" // a dry run then counts as a write
 	}
 	return r.Protocol == "" && r.Target.Safe(r.HTTP.Method, query)
 }

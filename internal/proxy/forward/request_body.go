@@ -38,8 +38,8 @@ func (b *Body) release() {
 // releaseBody frees the request's body. Its buffer is reused only after a single attempt over HTTP/2, because the
 // goroutine that sends a body over HTTP/1.1 may outlive its attempt.
 func (x *exchange) releaseBody() {
-	if x.Body.buffered != nil && x.Result.Attempts == 1 && x.at.resp != nil && x.at.resp.ProtoMajor == 2 {
-		discard(x.at.resp) // ends the upload
+	if x.Body.buffered != nil && x.Result.Attempts == 1 && x.attempt.resp != nil && x.attempt.resp.ProtoMajor == 2 {
+		discard(x.attempt.resp) // ends the upload
 		x.Body.stream.Recycle()
 	}
 	x.Body.release()

@@ -21,7 +21,7 @@ var errRescueTimeout = errors.New("the second API server does not respond in tim
 // success to replace it: another server's 403 or 404 may come from a cache that lags.
 func (x *exchange) rescue() *Failure {
 	if x.streamingListAwaitsCache() {
-		x.retry.avoid.add(wasTried, x.at.ID())
+		x.retry.avoid.add(wasTried, x.attempt.ID())
 		return x.rescueOnce()
 	}
 	for x.retry.resend && x.isRead() && time.Since(x.retry.since) < retryWindow {
@@ -36,13 +36,13 @@ func (x *exchange) rescue() *Failure {
 // has found a watch cache that is starting. Another server has the same initial events. This is not compared,
 // and so moves no client.
 func (x *exchange) streamingListAwaitsCache() bool {
-	if x.at.outcome != outcomeColdCache || x.Result.Attempts > 1 || x.retry.compared {
+	if x.attempt.outcome != outcomeColdCache || x.Result.Attempts > 1 || x.retry.compared {
 		return false
 	}
 	return x.Kind == balancer.Watch && x.isBuiltin() && x.Body.empty() && x.HTTP.URL.Query().Get("sendInitialEvents") == "true"
 }
 
-// rescueOnce makes at most one attempt. Afterwards, x.at is the attempt whose response the client gets.
+// rescueOnce makes at most one attempt. Afterwards, x.attempt is the attempt whose response the client gets.
 func (x *exchange) rescueOnce() *Failure {
 	s := &x.retry
 	s.resend = false
@@ -54,9 +54,9 @@ func (x *exchange) rescueOnce() *Failure {
 	s.retries++
 	s.repeats++
 	x.Cluster.retried(outcomeServerError.label)
-	x.Debug("failed read goes to another API server", zap.String("upstream", x.at.ID()))
+	x.Debug("failed read goes to another API server", zap.String("upstream", x.attempt.ID()))
 
-	unused := x.at
+	unused := x.attempt
 	firstOut := x.out
 	x.prepare(next.Value())
 	x.shared.join(x, &next)
@@ -74,12 +74,12 @@ func (x *exchange) rescueOnce() *Failure {
 		return f
 	}
 	x.recordOutcome()
-	if !x.at.succeeded() || x.at.ctx.Err() != nil {
+	if !x.attempt.succeeded() || x.attempt.ctx.Err() != nil {
 		x.compareAttempt()
-		x.at, unused = unused, x.at
+		x.attempt, unused = unused, x.attempt
 		x.out = firstOut
-		x.Result.Upstream = x.at.ID()
-		x.Flight.Attempt(x.at.Value(), false, x.at.cancel)
+		x.Result.Upstream = x.attempt.ID()
+		x.Flight.Attempt(x.attempt.Value(), false, x.attempt.cancel)
 	}
 	return nil
 }
@@ -99,12 +99,12 @@ func limitRescue(cancel context.CancelCauseFunc) (stop func()) {
 // attempt. In a process that has just started, it waits for servers that are still being verified.
 func (x *exchange) awaitAlternative() choice {
 	ctx := x.HTTP.Context()
-	id := x.at.ID()
+	id := x.attempt.ID()
 	// The first probe may show that the upstream is a host.
 	for x.retry.hasAttemptsLeft(x.maxRetries(), false) && ctx.Err() == nil && !x.Cluster.Hosts.Is(id) {
 		var until time.Time
 		var changed <-chan struct{}
-		if starting := x.Cluster.comparisonHooks.Starting; starting != nil {
+		if starting := x.Cluster.steeringHooks.Starting; starting != nil {
 			until, changed = starting(id)
 		}
 		if c := x.retry.pickAlternative(id); c.ok || !time.Now().Before(until) {
@@ -121,13 +121,16 @@ func (x *exchange) awaitAlternative() choice {
 
 // RepeatAfterWebhookError sends a write to other servers while they cannot call an admission webhook, and
 // reports whether it did. The new result replaces those of the earlier attempts, which have stored nothing.
-// Two addresses may lead to one server, so one repeat is not enough; but a further one follows only quick errors.
+// The write may be repeated several times, because two addresses may lead to the same server. After an error that
+// took as long as rescueTimeout, only the first repeat is made, so that the client's waits do not add up.
 // The budget is not charged, because Helm's parallel writes all fail at once. Call it after [Write.AwaitResponse].
 func (w *Write) RepeatAfterWebhookError() bool {
 	x := w.x
 	repeats := 0
-	for quick := true; w.Failure == nil && x.retry.resend && repeats < x.maxRetries(); repeats++ {
-		if quick = quick && x.at.latency < rescueTimeout; !quick && repeats > 0 {
+	slow := false
+	for w.Failure == nil && x.retry.resend && repeats < x.maxRetries() {
+		slow = slow || x.attempt.latency >= rescueTimeout
+		if slow && repeats > 0 {
 			break
 		}
 		other := x.awaitAlternative()
@@ -138,6 +141,7 @@ func (w *Write) RepeatAfterWebhookError() bool {
 		w.dropResponse()
 		x.Cluster.retried(outcomeServerError.label)
 		w.Repeat(nil)
+		repeats++
 	}
 	return repeats > 0
 }

@@ -34,12 +34,12 @@ const directWrite = 16 << 10
 // reply passes the response of a request's final attempt on to the client.
 type reply struct {
 	*Request
-	at   *attempt
-	from Origin
+	attempt *attempt
+	from    Origin
 }
 
 func (x *exchange) reply() reply {
-	return reply{x.Request, &x.at, Origin{x.out.scheme, x.out.request.Host, x.out.base}}
+	return reply{x.Request, &x.attempt, Origin{x.out.scheme, x.out.request.Host, x.out.base}}
 }
 
 // serve passes the upstream's response on, and reports the outcome to the circuit breaker. The
@@ -47,36 +47,36 @@ func (x *exchange) reply() reply {
 // its body is complete.
 func (r reply) serve() {
 	if r.LongRunning {
-		r.at.Report(r.at.breakerOutcome(r.Account))
+		r.attempt.Report(r.attempt.breakerOutcome(r.Account))
 	}
 	if r.Protocol != "" && r.serveUpgrade() {
 		return
 	}
 	lost := r.respond()
 	if lost != nil {
-		r.trace(r.at, outcomeReset, nil)
-		r.Cluster.failed(r.at.ID())
+		r.trace(r.attempt, outcomeReset, nil)
+		r.Cluster.failed(r.attempt.ID())
 	}
 	if r.LongRunning { // already reported; the API server is often not the cause of its end
 		return
 	}
 	switch {
 	case lost == nil:
-		r.at.Report(r.at.breakerOutcome(r.Account))
+		r.attempt.Report(r.attempt.breakerOutcome(r.Account))
 	case r.MayBeAggregated(): // the API server aborts when the aggregated API server does
-		r.at.Report(balancer.Neutral)
+		r.attempt.Report(balancer.Neutral)
 	default:
-		u := r.at.Value()
-		o := r.deadlineOf(r.at.sent).ignoreClientTimeout(outcomeReset)
+		u := r.attempt.Value()
+		o := r.deadlineOf(r.attempt.sent).ignoreClientTimeout(outcomeReset)
 		r.Cluster.observe(u, r.Account.deferToProbe(u, o), lost)
-		r.at.Report(r.Account.breakerOutcome(u, o))
+		r.attempt.Report(r.Account.breakerOutcome(u, o))
 	}
 }
 
 // respond passes the response on. It returns an error if the upstream aborted the body, in which
 // case the client's connection was closed too.
 func (r reply) respond() (lost error) {
-	resp := r.at.resp
+	resp := r.attempt.resp
 	defer resp.Body.Close()
 	if !r.writeHeader(false) {
 		return nil
@@ -85,7 +85,7 @@ func (r reply) respond() (lost error) {
 	err := r.copyBody()
 	if err == nil {
 		r.WriteTrailers(resp.Trailer)
-	} else if r.BreakOff(err, context.Cause(r.at.ctx)) {
+	} else if r.BreakOff(err, context.Cause(r.attempt.ctx)) {
 		return err
 	}
 	return nil
@@ -94,7 +94,7 @@ func (r reply) respond() (lost error) {
 // writeHeader passes the response's header on, and reports whether a body follows. continued is
 // true if other API servers may add to the body.
 func (r reply) writeHeader(continued bool) bool {
-	resp := r.at.resp
+	resp := r.attempt.resp
 	h := r.Writer.Header()
 	copyHeader(h, resp.Header)
 	if !r.Rules.Redirect(h, r.from) {
@@ -111,7 +111,7 @@ func (r reply) writeHeader(continued bool) bool {
 	if continued {
 		delete(h, "Content-Length")
 	}
-	r.Result.Code = resp.StatusCode
+	r.beginResponse(resp.StatusCode)
 	r.Writer.WriteHeader(resp.StatusCode)
 	r.Observer.Answered()
 	if resp.ContentLength == 0 || r.HTTP.Method == http.MethodHead {
@@ -125,8 +125,8 @@ func (r reply) writeHeader(continued bool) bool {
 // copyBody passes the body on. Everything that can be read without blocking is sent before the next
 // blocking read.
 func (r reply) copyBody() error {
-	body := r.at.resp.Body
-	length := r.at.resp.ContentLength
+	body := r.attempt.resp.Body
+	length := r.attempt.resp.ContentLength
 	buffers := &largeBuffers
 	if length >= 0 && length <= smallCopy {
 		buffers = &smallBuffers
@@ -184,7 +184,7 @@ func ReadAvailable(body io.Reader, buf []byte) (n int, err error) {
 // interim passes a 1xx response on, if the client understands such responses and has not received a
 // final one yet.
 func (r *Request) interim(code int, header http.Header) {
-	if !r.HTTP.ProtoAtLeast(1, 1) || r.Result.Code != 0 {
+	if !r.HTTP.ProtoAtLeast(1, 1) || r.responseBegun {
 		return
 	}
 	h := r.Writer.Header()

@@ -63,8 +63,11 @@ func EndedHere(cause error) bool {
 	return ok || errors.Is(cause, flight.ErrStopping)
 }
 
-// responseBegun reports whether the client has got its response headers. Further attempts resume a stream.
-func (r *Request) responseBegun() bool { return r.Result.Code != 0 }
+// beginResponse records that the client gets its response headers.
+func (r *Request) beginResponse(code int) {
+	r.Result.Code = code
+	r.responseBegun = true
+}
 
 // clientLeft reports whether the client has closed the connection, or its side of
 // it.

@@ -13,7 +13,7 @@ import (
 // response and returns true. next may be empty even then, and the caller has to wait for an upstream.
 func (x *exchange) nextAttempt() (next choice, more bool) {
 	s := &x.retry
-	o := x.at.outcome
+	o := x.attempt.outcome
 	if o == outcomeOK && s.primary == "" { // the fast path: decideRetry would stop, too
 		return choice{}, false
 	}
@@ -35,11 +35,11 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 		x.discardForRetry(reason)
 		return s.pick(), true
 	case actionRetryOrHold, actionRetryOrStop:
-		s.avoid.add(wasTried, x.at.ID())
+		s.avoid.add(wasTried, x.attempt.ID())
 	}
 	next = s.pick()
 	nowhereToRetry := !next.ok && action == actionRetryOrStop
-	if nowhereToRetry || !s.chargeRetry(&x.at, firstReset) {
+	if nowhereToRetry || !s.chargeRetry(&x.attempt, firstReset) {
 		next.release()
 		return choice{}, false
 	}
@@ -51,18 +51,19 @@ func (x *exchange) nextAttempt() (next choice, more bool) {
 	// Other idle connections may be just as bad.
 	x.out.request.Fresh = x.out.request.Fresh || o == outcomeStaleConn || o == outcomeMismatched
 	x.Debug("request goes to another API server",
-		zap.String("upstream", x.at.ID()), zap.String("outcome", o.label), zap.Error(x.at.err))
+		zap.String("upstream", x.attempt.ID()), zap.String("outcome", o.label), zap.Error(x.attempt.err))
 	return next, true
 }
 
 func (x *exchange) retryInput() retryInput {
-	at := &x.at
+	a := &x.attempt
 	now := time.Now()
 	return retryInput{
-		outcome: at.outcome, upstream: at.ID(), sent: at.sent, now: now,
-		responded: at.resp != nil, fallback: at.fallback, lostWrite: now.Before(x.after.until),
-		recovered:     at.outcome.retry == retryAll && now.Sub(at.sent) >= silence.QuickDial && x.Cluster.hasReady(),
-		watchRejected: x.Kind == balancer.Watch && x.retry.rejectedBySecondary(at),
+		outcome: a.outcome, upstream: a.ID(), sent: a.sent, now: now,
+		responded: a.resp != nil, fallback: a.fallback,
+		lostWrite:     x.followsLostWrite() && now.Before(x.lostWrite.until),
+		recovered:     a.outcome.retry == retryAll && now.Sub(a.sent) >= silence.QuickDial && x.Cluster.hasReady(),
+		watchRejected: x.Kind == balancer.Watch && x.retry.rejectedBySecondary(a),
 
 		read: x.isRead(), safe: x.safe(), upgrade: x.Protocol != "",
 		rewindable: x.Body.rewindable(), canceled: x.HTTP.Context().Err() != nil, maxRetries: x.maxRetries(),
@@ -89,13 +90,13 @@ func (s *retryState) mayAbandon() bool {
 // chargeRetry takes one retry from the budget, and returns false if the budget is exhausted. The budget
 // protects running servers from retry storms. So a request's first reset is retried even without
 // budget, if a probe confirms that its server is dead.
-func (s *retryState) chargeRetry(at *attempt, firstReset bool) bool {
-	allowed := s.Cluster.Pool.Retry(at.outcome.free || s.after.set, s.Account.Claim)
+func (s *retryState) chargeRetry(a *attempt, firstReset bool) bool {
+	allowed := s.Cluster.Pool.Retry(a.outcome.free || s.followsLostWrite(), s.Account.Claim)
 	if !allowed && firstReset {
-		alive, _ := s.Cluster.probe(s.HTTP.Context(), at.ID())
+		alive, _ := s.Cluster.probe(s.HTTP.Context(), a.ID())
 		allowed = !alive
 	}
-	if allowed && !at.outcome.free {
+	if allowed && !a.outcome.free {
 		s.retries++
 	}
 	if f := s.Cluster.Hooks.BudgetExhausted; f != nil && !allowed {

@@ -27,7 +27,7 @@ func TestAnUpgradeIsNeitherAReadNorSafe(t *testing.T) {
 			HTTP: httptest.NewRequest(http.MethodGet, "/api/v1/namespaces/x/pods/p/exec", nil), LongRunning: true,
 		}}
 		x.retry.Request = x.Request
-		x.at.Attempt, _ = x.Cluster.Pool.Pick(balancer.Request{})
+		x.attempt.Attempt, _ = x.Cluster.Pool.Pick(balancer.Request{})
 		if in := x.retryInput(); in.upgrade != upgrade || in.read == upgrade || in.safe == upgrade {
 			t.Errorf("protocol %q: %+v", protocol, in)
 		}

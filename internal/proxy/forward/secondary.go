@@ -15,7 +15,7 @@ import (
 //
 // For a hedge, the retry of a read, or a shared watch, a secondary upstream may be used although the
 // primary is READY. The secondary may lag, so its 4xx responses never reach the client. The
-// exception is a request that is steered, because the primary fails its kind: see comparison.go.
+// exception is a request that is steered, because the primary fails its kind: see steering.go.
 
 // errRejectedBySecondary is the cause of the 503 that replaces a secondary's 4xx.
 var errRejectedBySecondary = errors.New(
@@ -39,9 +39,9 @@ func (r *Request) isBuiltin() bool {
 func (h *retryHistory) setPrimary(id string) { h.primary = cmp.Or(h.primary, id) }
 
 // rejectedBySecondary reports whether the response is a secondary's 4xx, which the primary might not give.
-func (s *retryState) rejectedBySecondary(at *attempt) bool {
-	isSecondary := s.primary != "" && s.primary != at.ID()
-	return isSecondary && at.resp != nil && clientError(at.resp) && s.sticky() && !s.resuming()
+func (s *retryState) rejectedBySecondary(a *attempt) bool {
+	isSecondary := s.primary != "" && s.primary != a.ID()
+	return isSecondary && a.resp != nil && clientError(a.resp) && s.sticky() && !s.resuming()
 }
 
 // clientError reports whether a response refuses the request itself. The reason may be that the

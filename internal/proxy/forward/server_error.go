@@ -29,24 +29,24 @@ func containsAny(body []byte, texts []string) bool {
 // comparableError returns the current attempt's error, if it is worth comparing with another server's response.
 // An error of etcd is reported for a test from storage instead.
 func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
-	o := x.at.outcome
-	resp := x.at.resp
+	o := x.attempt.outcome
+	resp := x.attempt.resp
 	serverFailed := o == outcomeServerError || o == outcomeUnavailable || o == outcomeColdCache
-	if !serverFailed || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) { // a host compares its own servers
+	if !serverFailed || !x.comparable() || x.Cluster.Hosts.Is(x.attempt.ID()) { // a host compares its own servers
 		return e, false
 	}
 	timeout := resp.StatusCode == http.StatusGatewayTimeout
-	expired := x.deadlineOf(x.at.sent).passed()
+	expired := x.deadlineOf(x.attempt.sent).passed()
 	if timeout && (x.HTTP.Method == http.MethodHead || expired) {
 		return e, false
 	}
-	cancel := x.at.cancel
+	cancel := x.attempt.cancel
 	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	body := peekBody(resp)
 	e = newServerError(resp.StatusCode, body)
 	switch {
 	case !failedAdmission(e) && fromEtcd.MatchString(e.Message):
-		x.Cluster.storageFailed(x.at.ID())
+		x.Cluster.storageFailed(x.attempt.ID())
 		return e, false
 	case !failedAdmission(e) && expired,
 		o == outcomeColdCache && !bytes.Contains(body, []byte("failed to list")), // the cache is only starting
@@ -59,7 +59,7 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 }
 
 func (c *Cluster) storageFailed(id string) {
-	if f := c.comparisonHooks.StorageFailed; f != nil {
+	if f := c.steeringHooks.StorageFailed; f != nil {
 		f(id)
 	}
 }

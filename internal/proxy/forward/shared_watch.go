@@ -20,6 +20,16 @@ type sharedWatch struct {
 	joined bool          // the latest attempt joined a shared watch, and sent no request
 }
 
+// joinIdenticalWatches is [sharedWatch.join] for the retry loop, in which the other upstream is a secondary.
+func (x *exchange) joinIdenticalWatches(next *choice) (moved bool) {
+	chosen := next.ID()
+	moved = x.shared.join(x, next)
+	if moved {
+		x.retry.setPrimary(chosen)
+	}
+	return moved
+}
+
 // join finds the watches that are identical to a prepared attempt. If they use another upstream
 // that is as good as the chosen one, join chooses that upstream instead and returns true. The
 // caller then has to prepare the attempt again.
@@ -62,7 +72,7 @@ func (s *sharedWatch) open(
 		return conns.Watch(ctx, &x.out.request)
 	}
 	resp, s.joined, err = s.seat.Open(ctx, &x.out.request, decompressing{conns})
-	if s.joined && x.Result.Code == 0 {
+	if s.joined && !x.responseBegun {
 		x.Writer.Header().Set(answer.AuditIDHeader, x.AuditID) // as the API server would
 	}
 	return resp, err

@@ -60,7 +60,7 @@ func (s *Source) Reopen(query string, avoid ...string) *Failure {
 // decompressed decompresses the response to a resumable stream if f is nil, and returns f.
 func (s *Source) decompressed(f *Failure) *Failure {
 	if f == nil && s.x.Resumable {
-		decompress(s.x.at.resp)
+		decompress(s.x.attempt.resp)
 	}
 	return f
 }
@@ -75,37 +75,37 @@ func (s *Source) Repeat(query string) *Failure {
 }
 
 // Response returns the response of the current attempt.
-func (s *Source) Response() *http.Response { return s.x.at.resp }
+func (s *Source) Response() *http.Response { return s.x.attempt.resp }
 
 // Upstream returns the ID of the current attempt's upstream.
-func (s *Source) Upstream() string { return s.x.at.ID() }
+func (s *Source) Upstream() string { return s.x.attempt.ID() }
 
 // Cause returns why the current attempt was cancelled, or nil if it was not.
-func (s *Source) Cause() error { return context.Cause(s.x.at.ctx) }
+func (s *Source) Cause() error { return context.Cause(s.x.attempt.ctx) }
 
 // Canceler returns a func that cancels the current attempt. It has no effect on later attempts.
-func (s *Source) Canceler() context.CancelCauseFunc { return s.x.at.cancel }
+func (s *Source) Canceler() context.CancelCauseFunc { return s.x.attempt.cancel }
 
 // Drained reports whether an operator has drained the upstream since the attempt began.
 func (s *Source) Drained() bool {
 	c := s.x.Cluster
-	at := s.x.at.Attempt
-	return c.Pool.DrainedSince(at) && (c.keepsStreams == nil || !c.keepsStreams(at.ID()))
+	a := s.x.attempt.Attempt
+	return c.Pool.DrainedSince(a) && (c.keepsStreams == nil || !c.keepsStreams(a.ID()))
 }
 
 // Accept reports the response to the circuit breaker. The caller has to close its body.
-func (s *Source) Accept() { s.x.at.Report(s.x.at.breakerOutcome(s.x.Account)) }
+func (s *Source) Accept() { s.x.attempt.Report(s.x.attempt.breakerOutcome(s.x.Account)) }
 
 // Reject reports the response to the circuit breaker, and closes its body.
 func (s *Source) Reject() { s.x.discardAttempt() }
 
 // Discard closes a response that says nothing about its upstream's health.
-func (s *Source) Discard() { s.x.at.discard(balancer.Neutral) }
+func (s *Source) Discard() { s.x.attempt.discard(balancer.Neutral) }
 
 // WriteHeader passes the response's header on to the client, and reports whether a body follows.
 // continued is true if other API servers may add to the body.
 func (s *Source) WriteHeader(continued bool) bool {
-	s.x.origin = s.x.at.Value().Origin
+	s.x.origin = s.x.attempt.Value().Origin
 	return s.x.reply().writeHeader(continued)
 }
 
@@ -116,16 +116,16 @@ func (s *Source) SameCluster() bool { return s.x.Cluster.origin() == s.x.origin 
 // Broken records that the upstream of the current attempt, if there is one, has aborted the
 // body.
 func (s *Source) Broken() {
-	if s.x.at.open {
-		s.x.trace(&s.x.at, outcomeReset, nil)
-		s.x.Cluster.failed(s.x.at.ID())
+	if s.x.attempt.open {
+		s.x.trace(&s.x.attempt, outcomeReset, nil)
+		s.x.Cluster.failed(s.x.attempt.ID())
 	}
 }
 
 // Trim frees the memory of the request that was sent. [Source.Reopen] makes a new one.
 func (s *Source) Trim() {
 	s.x.out = outgoing{}
-	s.x.at.resp.Header = nil
+	s.x.attempt.resp.Header = nil
 }
 
 // Leave ends the current attempt, if there is one.

@@ -47,8 +47,9 @@ func TestASourceReopensAfterTheResponseHasBegun(t *testing.T) {
 		source.Reject()
 	}
 	wasAsked("follow=true", source.Open("follow=true", nil))
+	source.WriteHeader(true)
 	w = httptest.NewRecorder() // nothing more may be written to the client
-	admitted.Result.Code, admitted.Writer = http.StatusOK, w
+	admitted.Writer = w
 	wasAsked("follow=true&sinceTime=x", source.Reopen("follow=true&sinceTime=x"))
 	// the recorder's own code
 	if attempts := admitted.Result.Attempts; w.Code != http.StatusOK || len(w.Header()) > 0 || attempts != 2 {

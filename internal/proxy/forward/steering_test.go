@@ -215,7 +215,7 @@ func TestAHedgeAvoidsAServerThatHasFailedItsKind(t *testing.T) {
 		c.want("ann", getSecret, "b200")
 		c.want("ann", "GET "+inWeb+"/pods/a", "ba200")
 		c.fail("a", nil)
-		forward.Comparisons(c.Cluster).Repaired(upstreamID('a'))
+		forward.SteeringTable(c.Cluster).Repaired(upstreamID('a'))
 		<-time.After(time.Minute) // for the hedge budget
 		c.want("ann", getSecret, "ba200")
 	})

@@ -27,13 +27,13 @@ import (
 // serveUpgrade handles the response to an upgrade. It returns false for an error response, which
 // the caller passes on like any other response.
 func (r reply) serveUpgrade() bool {
-	resp := r.at.resp
+	resp := r.attempt.resp
 	switch {
-	case r.at.tunnel != nil:
+	case r.attempt.tunnel != nil:
 		if tap, refused := r.Rules.Switched(resp.Header); refused == nil {
 			r.tunnel(tap)
 		} else {
-			r.at.tunnel.Close()
+			r.attempt.tunnel.Close()
 			r.Fail(*refused)
 		}
 	case resp.StatusCode < http.StatusBadRequest:
@@ -54,8 +54,8 @@ var (
 // tunnel joins the two connections until either side ends. If the server ends first, the client's
 // connection outlives the request until the client has read everything.
 func (r reply) tunnel(tap Tap) {
-	ctx := r.at.ctx
-	server := r.at.tunnel
+	ctx := r.attempt.ctx
+	server := r.attempt.tunnel
 	defer server.Close()
 	client, buffered, err := http.NewResponseController(r.Writer).Hijack()
 	if err != nil {
@@ -64,7 +64,7 @@ func (r reply) tunnel(tap Tap) {
 	}
 	closeClient := func() { client.Close() }
 	defer func() { closeClient() }()
-	r.Result.Code = http.StatusSwitchingProtocols
+	r.beginResponse(http.StatusSwitchingProtocols)
 	r.Result.streamed = true
 	r.Observer.Answered()
 	silence.KeepAlive(server, r.Listener.KeepAlive)
@@ -122,7 +122,7 @@ func (r reply) tunnel(tap Tap) {
 	directions.Wait() // the deadline, or closing the connections, ends the other direction
 	r.Result.Bytes = down.bytes
 	r.Result.BytesIn = up.bytes
-	r.at.tunnelError = down.execError
+	r.attempt.tunnelError = down.execError
 	r.Debug("tunnel ended", zap.String("upstream", r.Result.Upstream), zap.Error(r.Result.BrokenBy))
 }
 

@@ -174,7 +174,7 @@ func (c *watchCaches) note(user *cacheUser, server ReadyServer, worked bool) {
 func (s *Source) KeepCaches() {
 	x := &s.x
 	if c := x.Cluster; c.ReadyServers != nil && !c.Hosts.Any() {
-		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.at.ID(), x.newCacheList()}
+		user := &cacheUser{groupResource{x.Target.Group, x.Target.Resource}, x.attempt.ID(), x.newCacheList()}
 		s.releaseCaches = c.caches.add(user, c.ReadyServers)
 	}
 }
@@ -194,7 +194,7 @@ func (x *exchange) newCacheList() func(context.Context, *upstream.Upstream) bool
 		list                 = x.newObjectList()
 		cluster, credentials = x.Cluster, x.Sender.Credentials()
 		group, version       = x.Target.Group, x.Target.Version
-		first                = x.at.Value()
+		first                = x.attempt.Value()
 		injected, single     = x.out.injected, x.Account.Client == nil
 	)
 	return func(ctx context.Context, u *upstream.Upstream) bool {

@@ -22,7 +22,7 @@ func TestAMarkNamesTheKindAndExpires(t *testing.T) {
 			Until:       time.Now().Add(10 * time.Minute),
 		}
 		<-time.After(10*time.Minute - time.Second)
-		if got, _ := forward.Comparisons(c.Cluster).FailingAt(upstreamID('a')); got != want {
+		if got, _ := forward.SteeringTable(c.Cluster).FailingAt(upstreamID('a')); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		<-time.After(time.Second)

@@ -53,7 +53,7 @@ func compare(t *testing.T, servers string, test func(t *testing.T, c *compared))
 		members := removeMembers(c.Cluster)
 		members[0].Preferred = true
 		c.Pool.Set(members)
-		forward.SetComparisonHooks(c.Cluster, forward.ComparisonHooks{
+		forward.SetSteeringHooks(c.Cluster, forward.SteeringHooks{
 			Moved: func(m forward.Move) { c.moves = append(c.moves, m) },
 		})
 		test(t, c)
@@ -155,7 +155,7 @@ func (c *compared) wantNamed(failing, open string) {
 	c.t.Helper()
 	var gotFailing, gotOpen string
 	for _, m := range c.Pool.Status() {
-		if _, ok := forward.Comparisons(c.Cluster).FailingAt(m.ID); ok {
+		if _, ok := forward.SteeringTable(c.Cluster).FailingAt(m.ID); ok {
 			gotFailing += m.ID[:1]
 		}
 		if m.Breaker != balancer.BreakerClosed {

@@ -18,7 +18,7 @@ import (
 // run is a new process, whose command does not wait until all servers are verified.
 const startupWait = 2 * time.Second
 
-// sameServer implements [forward.ComparisonHooks.SameServer]. Routes through peers may lead to one server. So
+// sameServer implements [forward.SteeringHooks.SameServer]. Routes through peers may lead to one server. So
 // do all addresses of a cluster that lists a single server, unless the user has named another.
 func (c *Cluster) sameServer(a, b string) bool {
 	m := c.member(a)
@@ -32,7 +32,7 @@ func (c *Cluster) sameServer(a, b string) bool {
 	return len(c.discovery.found.load().all()) == 1 && !m.configured() && !n.configured()
 }
 
-// starting implements [forward.ComparisonHooks.Starting].
+// starting implements [forward.SteeringHooks.Starting].
 func (c *Cluster) starting(except string) (until time.Time, changed <-chan struct{}) {
 	if until = c.started.load().Add(startupWait); time.Now().After(until) {
 		return time.Time{}, nil
@@ -51,7 +51,7 @@ func (c *Cluster) starting(except string) (until time.Time, changed <-chan struc
 	return time.Time{}, nil
 }
 
-// onMove implements [forward.ComparisonHooks.Moved]. One move does not show that the server is at fault.
+// onMove implements [forward.SteeringHooks.Moved]. One move does not show that the server is at fault.
 func (c *Cluster) onMove(m forward.Move) {
 	c.metrics.Upstream(c.name, m.From).ClientMoved()
 	log := c.log
@@ -71,12 +71,12 @@ func (c *Cluster) onMove(m forward.Move) {
 // notice a repair, so a restart, an undrain, or a passed test after a failed one stands for it.
 func (c *Cluster) repaired(id string) {
 	c.pool.StopAvoiding(id)
-	forward.Comparisons(c.route).Repaired(id)
+	forward.SteeringTable(c.route).Repaired(id)
 }
 
 // failing returns an upstream's mark for the status, or nil.
 func (c *Cluster) failing(id string) *admin.FailingStatus {
-	if f, ok := forward.Comparisons(c.route).FailingAt(id); ok {
+	if f, ok := forward.SteeringTable(c.route).FailingAt(id); ok {
 		return &admin.FailingStatus{Kind: f.Kind.String(), Code: f.Code, Until: f.Until.UTC()}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (c *Cluster) failing(id string) *admin.FailingStatus {
 // A mark ends early if the server has served the request, or another has failed it too. The server is then no
 // longer avoided, so that no fault is avoided for hours without an alert.
 func (c *Cluster) reportFailing(id string) {
-	f, failing := forward.Comparisons(c.route).FailingAt(id)
+	f, failing := forward.SteeringTable(c.route).FailingAt(id)
 	c.metrics.Upstream(c.name, id).Failing(failing)
 	m := c.member(id)
 	if m == nil {

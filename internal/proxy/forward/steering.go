@@ -12,8 +12,8 @@ import (
 
 // This file connects the retry loop with package steering. server_error.go says which errors are compared.
 
-// ComparisonHooks connect the comparison of servers with the cluster's owner. Each may be nil.
-type ComparisonHooks struct {
+// SteeringHooks connect steering with the cluster's owner. Each may be nil.
+type SteeringHooks struct {
 	// SameServer reports whether two upstreams are known to lead to one API server.
 	SameServer func(a, b string) bool
 	// Starting returns until when a request may wait for servers that a new process is still finding and
@@ -37,14 +37,14 @@ type Move struct {
 	Message  string
 }
 
-// SetComparisonHooks must be called before the cluster's first request.
-func SetComparisonHooks(c *Cluster, h ComparisonHooks) { c.comparisonHooks = h }
+// SetSteeringHooks must be called before the cluster's first request.
+func SetSteeringHooks(c *Cluster, h SteeringHooks) { c.steeringHooks = h }
 
-// Comparisons returns what a cluster remembers of its servers' errors.
-func Comparisons(c *Cluster) *steering.Table { return &c.comparisons }
+// SteeringTable returns what a cluster remembers of its servers' errors.
+func SteeringTable(c *Cluster) *steering.Table { return &c.steering }
 
-// comparison is the state of one run of the retry loop.
-type comparison struct {
+// steeringState is what one run of the retry loop remembers of server errors.
+type steeringState struct {
 	first        balancer.Attempt[*upstream.Upstream] // the first choice that has got a server error, or was replaced
 	compared     bool                                 // there is such a choice
 	counted      bool                                 // its breaker counts the error even without a rescue
@@ -70,8 +70,8 @@ func (r *Request) steeringRequest() steering.Request {
 	return s
 }
 
-// beginComparison finds the upstreams that the request should avoid.
-func (x *exchange) beginComparison() {
+// beginSteering finds the upstreams that the request should avoid.
+func (x *exchange) beginSteering() {
 	x.retry.avoid.add(refusesCredential, x.Cluster.serversRefusing(x.Sender.Credentials())...)
 	x.avoidFailures()
 }
@@ -80,7 +80,7 @@ func (x *exchange) avoidFailures() {
 	r := x.steeringRequest()
 	avoid := &x.retry.avoid
 	avoid.forget(failedKind | failedScope)
-	for _, f := range x.Cluster.comparisons.Failed(r) {
+	for _, f := range x.Cluster.steering.Failed(r) {
 		avoid.add(failedKind, f.Upstream)
 		if f.Scope == r.Scope {
 			avoid.add(failedScope, f.Upstream)
@@ -97,7 +97,7 @@ func (s *retryState) steer(c *choice) {
 			s.moveWithCredential(from, other.ID())
 		}
 	case s.avoid.has(from, failedRequest), // a resumed stream, or a repeated write
-		s.avoid.has(from, failedKind) && s.Cluster.comparisons.Steer(s.steeringRequest(), steering.Choice{
+		s.avoid.has(from, failedKind) && s.Cluster.steering.Steer(s.steeringRequest(), steering.Choice{
 			Upstream: from, Write: !s.isRead(), CanRescue: !s.isRead() || s.Cluster.Pool.HasSpareRetry(s.Account.Claim),
 		}):
 		if other = s.pickAlternative(from); other.ok {
@@ -111,17 +111,17 @@ func (s *retryState) steer(c *choice) {
 	}
 }
 
-func (c *comparison) setFirst(a balancer.Attempt[*upstream.Upstream], counted bool) {
-	if !c.compared {
-		c.first = a
-		c.compared = true
-		c.counted = counted
+func (s *steeringState) setFirst(a balancer.Attempt[*upstream.Upstream], counted bool) {
+	if !s.compared {
+		s.first = a
+		s.compared = true
+		s.counted = counted
 	}
 }
 
 // alternatives returns the other API servers that could take an upstream's place, the best first.
 func (c *Cluster) alternatives(id string, r balancer.Request) []string {
-	same := c.comparisonHooks.SameServer
+	same := c.steeringHooks.SameServer
 	return slices.DeleteFunc(c.Pool.Alternatives(id, r), func(other string) bool { return same != nil && same(id, other) })
 }
 
@@ -139,7 +139,7 @@ func (c *Cluster) pickAlternative(id string, r balancer.Request) choice {
 // failed in the request's own scope, one that has only failed in others will do too.
 func (s *retryState) pickAlternative(id string) (c choice) {
 	for _, anyVersion := range []bool{false, true} {
-		for _, avoid := range []avoidReason{byComparison, byComparison &^ failedKind} {
+		for _, avoid := range []avoidReason{bySteering, bySteering &^ failedKind} {
 			if anyVersion && !s.goesToKubelet() {
 				continue
 			}
@@ -173,24 +173,24 @@ func (x *exchange) compareAttempt() {
 
 func (x *exchange) noteError(e steering.ServerError) {
 	s := &x.retry
-	at := &x.at
-	s.avoid.add(failedRequest, at.ID())
-	if x.responseBegun() && at.tunnel == nil {
+	a := &x.attempt
+	s.avoid.add(failedRequest, a.ID())
+	if x.responseBegun && a.tunnel == nil {
 		return // package resume has its own search for a server
 	}
-	repeated := x.Account.Client != nil && at.Value().FailedLast(*x.Account.Client)
-	s.setFirst(at.Attempt, at.outcome.breaker == balancer.Failure && !repeated)
+	repeated := x.Account.Client != nil && a.Value().FailedLast(*x.Account.Client)
+	s.setFirst(a.Attempt, a.outcome.breaker == balancer.Failure && !repeated)
 	resendable := failedAdmission(e) // only [Write.RepeatAfterWebhookError] sends it
 	if x.isRead() {
-		resendable = at.latency <= rescueTimeout && at.outcome != outcomeColdCache && x.Body.empty()
+		resendable = a.latency <= rescueTimeout && a.outcome != outcomeColdCache && x.Body.empty()
 	}
 	others := balancer.Request{Tried: s.avoid.ids(refusesCredential), Claim: x.Account.Claim, AnyVersion: x.goesToKubelet()}
-	failure := steering.Failure{Upstream: at.ID(), Err: e}
+	failure := steering.Failure{Upstream: a.ID(), Err: e}
 	if !x.isRead() && !failedAdmission(e) {
 		failure.Object = x.Path
 	}
-	compare := x.Cluster.comparisons.AddError(x.steeringRequest(), failure, x.Cluster.alternatives(at.ID(), others))
-	s.resend = compare && resendable && firstValue(at.resp.Header, "Retry-After") == ""
+	compare := x.Cluster.steering.AddError(x.steeringRequest(), failure, x.Cluster.alternatives(a.ID(), others))
+	s.resend = compare && resendable && firstValue(a.resp.Header, "Retry-After") == ""
 	x.avoidFailures()
 }
 
@@ -199,19 +199,19 @@ func (a *attempt) succeeded() bool {
 	return a.err == nil && (a.resp.StatusCode < http.StatusMultipleChoices || a.resp.StatusCode == http.StatusNotModified)
 }
 
-// endComparison records the result of the request's last attempt.
-func (x *exchange) endComparison() {
-	succeeded := x.at.succeeded()
-	if x.responseBegun() {
+// endSteering records the result of the request's last attempt.
+func (x *exchange) endSteering() {
+	succeeded := x.attempt.succeeded()
+	if x.responseBegun {
 		if succeeded {
-			x.retry.avoid.forget(failedRequest, x.at.ID())
+			x.retry.avoid.forget(failedRequest, x.attempt.ID())
 		}
 		return
 	}
 	if succeeded && x.isWebSocketExec() {
-		return // endExecComparison records the result
+		return // endExecSteering records the result
 	}
-	x.noteResult(succeeded, x.at.err == nil && clientError(x.at.resp))
+	x.noteResult(succeeded, x.attempt.err == nil && clientError(x.attempt.resp))
 }
 
 // isWebSocketExec reports whether the request's 101 does not show that it has succeeded: see [execError].
@@ -219,15 +219,15 @@ func (r *Request) isWebSocketExec() bool {
 	return (r.Target.Subresource == "exec" || r.Target.Subresource == "attach") && r.WebSocket()
 }
 
-// endExecComparison is endComparison for such a request, after its tunnel has ended.
-func (x *exchange) endExecComparison() {
-	if x.at.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.at.ID()) {
+// endExecSteering is endSteering for such a request, after its tunnel has ended.
+func (x *exchange) endExecSteering() {
+	if x.attempt.tunnel == nil || !x.isWebSocketExec() || !x.comparable() || x.Cluster.Hosts.Is(x.attempt.ID()) {
 		return
 	}
 	switch {
-	case x.at.tunnelError != nil:
-		if kubeletFailure.MatchString(x.at.tunnelError.Message) {
-			x.noteError(*x.at.tunnelError)
+	case x.attempt.tunnelError != nil:
+		if kubeletFailure.MatchString(x.attempt.tunnelError.Message) {
+			x.noteError(*x.attempt.tunnelError)
 		}
 		x.noteResult(false, true)
 	case x.Result.Bytes >= int64(execStatusLen):
@@ -242,11 +242,11 @@ func (x *exchange) noteResult(succeeded, refused bool) {
 		return // the fast path: nothing would change
 	}
 	r := steering.Result{
-		Upstream: x.at.ID(), Path: x.Path, Succeeded: succeeded, Refused: refused, FailedAt: s.avoid.ids(failedRequest),
+		Upstream: x.attempt.ID(), Path: x.Path, Succeeded: succeeded, Refused: refused, FailedAt: s.avoid.ids(failedRequest),
 		SteeredFrom: s.steeredFrom, Sticky: x.sticky(), OtherVersion: s.otherVersion,
 	}
 	if s.compared {
 		r.First = s.first.ID()
 	}
-	x.applyActions(r, x.Cluster.comparisons.End(x.steeringRequest(), r))
+	x.applyActions(r, x.Cluster.steering.End(x.steeringRequest(), r))
 }

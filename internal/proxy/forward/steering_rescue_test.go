@@ -179,7 +179,7 @@ func TestOnlyAnEqualServerIsCompared(t *testing.T) {
 			c.Pool.SetVersion(b, balancer.Version{Major: 1, Minor: 34})
 		},
 		"it is the same server": func(c *compared) {
-			forward.SetComparisonHooks(c.Cluster, forward.ComparisonHooks{SameServer: func(_, _ string) bool { return true }})
+			forward.SetSteeringHooks(c.Cluster, forward.SteeringHooks{SameServer: func(_, _ string) bool { return true }})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -249,7 +249,7 @@ func TestAFailedReadWaitsForAServerThatIsBeingVerified(t *testing.T) {
 	for verified, want := range map[time.Duration]string{400 * time.Millisecond: "ab200", 3 * time.Second: "a500"} {
 		compare(t, "ab", func(t *testing.T, c *compared) {
 			began, changed := time.Now(), make(chan struct{})
-			forward.SetComparisonHooks(c.Cluster, forward.ComparisonHooks{
+			forward.SetSteeringHooks(c.Cluster, forward.SteeringHooks{
 				Starting: func(string) (time.Time, <-chan struct{}) { return began.Add(2 * time.Second), changed },
 			})
 			c.Pool.SetClass(upstreamID('b'), balancer.Down)

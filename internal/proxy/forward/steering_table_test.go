@@ -23,15 +23,15 @@ func TestARequestWithoutErrorsDoesNotAllocate(t *testing.T) {
 		Cluster: new(Cluster), Account: Account{Key: "ann"}, Sender: senderWith{credential: new(auth.Credential)},
 		Result: Result{Upstream: "b"}, Path: path, Target: target.Parse(http.MethodGet, path, ""),
 	}
-	table := &r.Cluster.comparisons
+	table := &r.Cluster.steering
 	table.AddError(r.steeringRequest(), steering.Failure{Upstream: "a"}, nil)
-	x := &exchange{Request: r, at: attempt{outcome: outcomeOK, resp: &http.Response{StatusCode: http.StatusOK}}}
+	x := &exchange{Request: r, attempt: attempt{outcome: outcomeOK, resp: &http.Response{StatusCode: http.StatusOK}}}
 	if n := testing.AllocsPerRun(100, func() {
-		x.beginComparison()
+		x.beginSteering()
 		x.compareAttempt()
 		x.rescue()
-		x.endComparison()
-		x.endExecComparison()
+		x.endSteering()
+		x.endExecSteering()
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

@@ -89,6 +89,25 @@ func (g *generation) credentialOf(grant *config.Grant) *credential {
 	return c
 }
 
+// unavailableCredential returns the credential that a request with a grant would lack, and why. For a service
+// account token that is due, it may be the credential that requests the token. Otherwise an idle client's token
+// would keep a host ready that serves nobody.
+func (g *generation) unavailableCredential(grant *config.Grant) (*credential, error) {
+	c := g.credentialOf(grant)
+	for c != nil {
+		if err := c.live.Err(); err != nil {
+			return c, err
+		}
+		token := c.config.ServiceAccountToken
+		expires, _ := c.live.Expiry()
+		if token == nil || time.Now().Before(expires) {
+			break
+		}
+		c = g.credentials[token.Credential]
+	}
+	return nil, nil
+}
+
 // dropTokensOf forgets the service account tokens that a cluster has issued, because its
 // connection parameters have changed: they may lead to another cluster now.
 func (g *generation) dropTokensOf(cluster string) {

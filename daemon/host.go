@@ -21,6 +21,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/relay"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // host is this daemon as one host of an installation: it gossips with the peers, relays for them, and
@@ -123,10 +124,16 @@ func (h *host) report(name string) (r hosts.Report) {
 	// CutOff takes precedence over Drained, because it also makes clients move their streams.
 	case r.Problem != hosts.CutOff && !h.drainedSince().IsZero():
 		r.Problem = hosts.Drained
-	case r.Problem == "" && g.audit.Blocks() && g.audit.Healthy() != nil:
+	case r.Problem == "" && h.auditFails(g):
 		r.Problem = hosts.NoAudit
 	}
 	return r
+}
+
+// auditFails reports whether requests would hang or be refused because of the audit log.
+func (h *host) auditFails(g *generation) bool {
+	hangs := slices.ContainsFunc(h.pulse.Stalls(), func(s stall.Stall) bool { return s.What == stuckAudit })
+	return hangs || (g.audit.Blocks() && g.audit.Healthy() != nil)
 }
 
 func (h *host) hasPeers() bool {

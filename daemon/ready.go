@@ -86,8 +86,8 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 	access := cs.access.Load()
 	h := &readiness.Host{
 		Config: g.config, Now: now, Sockets: sockets,
-		Revoked: func(client string) bool { return access.RevocationOf(client, now) != "" },
-		Refusal: func(grant *config.Grant) error { return cs.grantFailure(g, grant) },
+		Revoked:       func(client string) bool { return access.RevocationOf(client, now) != "" },
+		CredentialErr: func(grant *config.Grant) error { return cs.grantFailure(g, grant) },
 	}
 	for _, l := range g.listeners {
 		expires, _ := l.Expiries()
@@ -109,10 +109,8 @@ func (cs *clients) grantFailure(g *generation, grant *config.Grant) error {
 			return err
 		}
 	}
-	if c := g.credentialOf(grant); c != nil {
-		if err := c.live.Err(); err != nil {
-			return fmt.Errorf("cluster %s: the credential %s %s", grant.Cluster, grant.Credential, unavailable.ReasonOf(err))
-		}
+	if c, err := g.unavailableCredential(grant); err != nil {
+		return fmt.Errorf("cluster %s: the credential %s %s", grant.Cluster, c.config.Name, unavailable.ReasonOf(err))
 	}
 	use := credcheck.Use{Credential: grant.Credential, Cluster: grant.Cluster}
 	return cs.refusals.Err(use, grant.Impersonate.User != "")

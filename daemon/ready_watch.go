@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -34,8 +33,12 @@ func (d *Daemon) watchReadiness(ctx context.Context) {
 // exchangeReadiness publishes this host's readiness, and compares it with that of its peers.
 func (d *Daemon) exchangeReadiness(g *generation) {
 	var ready, readyElsewhere []string
+	state := d.clients.readiness(g, nil)
 	for _, c := range g.clusters {
 		name := c.Config().Name
+		if !state.OnNetwork(name) {
+			continue // no load balancer can send clients here
+		}
 		if d.readyFor(g, c) == nil {
 			ready = append(ready, name)
 		} else if d.host.peers.HasReadyPeer(name) {
@@ -49,28 +52,9 @@ func (d *Daemon) exchangeReadiness(g *generation) {
 // fetchForReadiness fetches the credentials that keep this host unready for a cluster, because such a host gets no
 // request that would.
 func (cs *clients) fetchForReadiness(g *generation, cluster string) {
-	grants := cs.readiness(g, nil).Grants(cluster)
-	if grants.Usable != nil {
-		g.confirmToken(grants.Usable)
-	}
-	for _, grant := range grants.Failing {
-		if c := g.credentialOf(grant); c != nil && c.live.Err() != nil {
-			credcheck.StartFetch(c.live, g.shared[grant.Credential])
-		}
-	}
-}
-
-// confirmToken requests the service account token of a grant while another such token is unavailable. Both may
-// fail for the same reason, and an idle client's token would then keep a host ready that serves nobody.
-func (g *generation) confirmToken(grant *config.Grant) {
-	token := g.credentialOf(grant)
-	if token == nil || token.config.ServiceAccountToken == nil {
-		return
-	}
-	for _, other := range g.credentials {
-		if other.config.ServiceAccountToken != nil && other.live.Err() != nil {
-			credcheck.StartFetch(token.live, g.shared[grant.Credential])
-			return
+	for _, grant := range cs.readiness(g, nil).Grants(cluster).Failing {
+		if c, err := g.unavailableCredential(grant); err != nil {
+			credcheck.StartFetch(c.live, g.shared[c.config.Name])
 		}
 	}
 }

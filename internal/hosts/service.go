@@ -22,8 +22,8 @@ type Service struct {
 	removed []string             // URLs that get neither requests nor probes
 	reports map[string]Report    // by upstream ID: the response to the latest probe, if that was a report
 
-	cluster   string // the hosts' name for the cluster; empty until a host that the user has named is verified
-	firstName string // the name that the first such host has reported, before its verification
+	cluster   string // the hosts' name for the cluster; from the kubeconfig's server, or from a verified host
+	firstName string // the name that the first listed host has reported, while its verification is pending
 }
 
 // savedState is the form in which a [Service] is kept across restarts.
@@ -108,10 +108,12 @@ func (s *Service) VerifiedCluster() string { return s.cluster }
 // Heard records the report from an upstream's probe. Pass nil if there was no trusted report.
 func (s *Service) Heard(id string, r *Report) {
 	delete(s.reports, id)
-	if r != nil {
-		s.reports[id] = *r
-		s.cluster = cmp.Or(s.cluster, r.Cluster)
+	if r == nil {
+		s.firstName = "" // it may be this upstream's
+		return
 	}
+	s.reports[id] = *r
+	s.cluster = cmp.Or(s.cluster, r.Cluster)
 }
 
 // Standing is an upstream's health and load.

@@ -129,7 +129,10 @@ func (s *clusterState) verify(servers []*server) (found []Finding) {
 		// The daemon would ask the kubeconfig's server again.
 		if err := check(target); err != nil && target.ready && !errors.Is(err, verify.ErrAwaitingPrimary) {
 			do := "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system"
-			if errors.Is(err, verify.ErrOtherUID) {
+			switch {
+			case errors.Is(err, verify.ErrNoGrant), errors.Is(err, verify.ErrPrimaryHasNoGrant):
+				do = "ask kuberelay's operator to give all hosts the same clients and grants"
+			case errors.Is(err, verify.ErrOtherUID):
 				do = "remove it where you have named it, or check whether the address was reassigned"
 			}
 			target.ready = false

@@ -84,6 +84,9 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	if effects.CloseIdle {
 		m.upstream.CloseIdle()
 	}
+	if effects.CloseAll {
+		c.closeForeign(m)
+	}
 	if effects.PreviousUID != "" {
 		c.log.Warn("the kubeconfig's server leads to another cluster than before; requests go there from now on",
 			zap.String("uid", effects.UID), zap.String("previous", effects.PreviousUID))

@@ -41,6 +41,11 @@ func (h *Host) listenersOf(cluster string) []*Listener {
 	})
 }
 
+// OnNetwork reports whether a cluster's clients can reach the host from other machines.
+func (h *Host) OnNetwork(cluster string) bool {
+	return slices.ContainsFunc(h.listenersOf(cluster), (*Listener).onNetwork)
+}
+
 // prefer returns the listeners that match, or all if none does.
 func prefer(all []*Listener, matches func(*Listener) bool) []*Listener {
 	if some := filter(all, matches); len(some) > 0 {

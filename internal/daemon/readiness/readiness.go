@@ -27,8 +27,8 @@ type Host struct {
 	Sockets error
 	// Keyless has the URLs of the issuers for which the host has no usable JWKS.
 	Keyless []string
-	// Refusal returns an error if a grant's credential is unavailable, or the cluster is known to refuse it.
-	Refusal func(*config.Grant) error
+	// CredentialErr returns an error if a grant's credential is unavailable, or the cluster is known to refuse it.
+	CredentialErr func(*config.Grant) error
 	// Revoked reports whether an operator has revoked a client.
 	Revoked func(client string) bool
 }
@@ -36,11 +36,10 @@ type Host struct {
 // Err returns why a load balancer should send no clients of a cluster to the host, or nil.
 func (h *Host) Err(cluster string) error {
 	var errs []error
-	listeners := h.listenersOf(cluster)
-	if !slices.ContainsFunc(listeners, (*Listener).onNetwork) {
+	if !h.OnNetwork(cluster) {
 		errs = append(errs, h.Sockets)
 	}
-	for _, l := range listeners {
+	for _, l := range h.listenersOf(cluster) {
 		if h.expired(l.Expires) {
 			errs = append(errs, fmt.Errorf("the certificate of listener %s has expired", l.Config.Name))
 		}
@@ -54,7 +53,7 @@ func (h *Host) Err(cluster string) error {
 type Grants struct {
 	// Usable is the first grant with which the host can serve a client, as far as it knows.
 	Usable *config.Grant
-	// Failing is set if there is no such grant. Repairing one of them is enough.
+	// Failing is set if there is no such grant. Repairing one of them is enough. It may have duplicates.
 	Failing []*config.Grant
 	causes  []error
 }
@@ -124,7 +123,7 @@ func (h *Host) failure(match *identify.Match, grant *config.Grant) error {
 			return fmt.Errorf("cluster %s: this host has no keys of issuer %s", grant.Cluster, url)
 		}
 	}
-	return h.Refusal(grant)
+	return h.CredentialErr(grant)
 }
 
 func (h *Host) expired(expires time.Time) bool { return !expires.IsZero() && h.Now.After(expires) }

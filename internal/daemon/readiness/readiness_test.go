@@ -52,7 +52,7 @@ func newHost(refused ...string) *Host {
 			local:   listener("local", "prod", &net.UnixAddr{}, identify.UID),
 		},
 		Revoked: func(string) bool { return false },
-		Refusal: func(g *config.Grant) error {
+		CredentialErr: func(g *config.Grant) error {
 			if slices.Contains(refused, g.Credential) {
 				return errors.New("refused " + g.Credential)
 			}
@@ -131,7 +131,7 @@ func TestAHostIsReadyWhileItCanServeAClientThatMayArrive(t *testing.T) {
 
 func TestTheCausesOfManyClientsAreCutShort(t *testing.T) {
 	h := newHost()
-	h.Refusal = func(g *config.Grant) error { return errors.New("refused " + g.Credential) }
+	h.CredentialErr = func(g *config.Grant) error { return errors.New("refused " + g.Credential) }
 	for n := range 100 {
 		h.Config.Clients = append(h.Config.Clients, client(fmt.Sprint(n), identify.Match{TokenSHA256: "hash"}))
 	}

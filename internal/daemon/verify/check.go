@@ -183,6 +183,7 @@ type Effects struct {
 	PreviousUID   string // if it is not empty, warn that the cluster had this UID until now
 	SaveUID       bool   // save the UID for the next process
 	CloseIdle     bool   // close the address's idle connections; a host's stay open when a reload changes its cluster
+	CloseAll      bool   // close all its connections, because a host has got a grant for what may be another cluster
 	ProbeOthers   bool   // probe the other addresses, whose checks may have another result now
 	TestServers   bool   // warn that test servers are used without verification from now on
 	NoTestServers bool   // warn that this address has ended that
@@ -199,7 +200,8 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	allowedTestServers := t.allowsTestServers()
 	wasPrimary := r.primary()
 	wasFailing := r.cannotIdentify()
-	hadNoGrant := t.noGrantAnywhere()
+	hadNoGrant := r.noGrant
+	noneHadGrant := t.noGrantAnywhere()
 	r.noteTestServer(c.response)
 	r.noteGrant(c.probe)
 	a := r.snapshot(now)
@@ -225,10 +227,11 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	c.recordOutcome(err, now)
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
+	e.CloseAll = hadNoGrant && !r.noGrant && err != nil
 	beganFailing := a.Primary && r.cannotIdentify() && !wasFailing
 	noLongerPrimary := wasPrimary && !a.Primary
 	othersMustIdentify := (beganFailing || noLongerPrimary) && !t.identified()
-	exemptionsChanged := t.allowsTestServers() != allowedTestServers || t.noGrantAnywhere() != hadNoGrant
+	exemptionsChanged := t.allowsTestServers() != allowedTestServers || t.noGrantAnywhere() != noneHadGrant
 	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers = true

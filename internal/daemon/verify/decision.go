@@ -104,7 +104,7 @@ func (r *Record) MayWrite(opened, now time.Time) (d Decision, retryAt time.Time,
 	case last.failure.ServerError && !last.began.Before(opened) && r.state(now) != Foreign:
 		// An API server whose authorizer is down responds with 5xx, and may still serve the client.
 		return Allow, time.Time{}, nil
-	case errors.Is(last.err, ErrNoGrant) && r.tracker.noGrantAnywhere():
+	case errors.Is(last.err, ErrNoGrant) && r.tracker.identified() && r.tracker.noGrantAnywhere():
 		return Deny, time.Time{}, hosts.ErrNoGrantAnywhere
 	case last.failure.Withheld, last.failure.Unauthenticated, errors.As(last.err, new(ForeignError)):
 		return Deny, time.Time{}, last.err

@@ -45,7 +45,7 @@
 //   - Only a Verified address gets new connections, with one exemption: a primary address that is not
 //     Foreign gets them while no other usable address is Verified, or if the cluster has never had
 //     another address. kubectl would connect there too. If it is a test server, so may be others: see test_servers.go.
-//     If no host has a grant for the client, all get connections, but writes need verification.
+//     If no host has a grant for the client, all are exempt. Once one that is not primary is, no write is.
 //   - Once two addresses have returned the cluster's UID, the exemption does not cover writes. A write
 //     then needs a connection that was opened before its address stopped being Verified, or a 5xx in
 //     response to a UID request that was sent after the connection was opened. The count restarts

@@ -14,14 +14,14 @@ import (
 // ErrNoGrant denies requests to such a host while another may have the grant.
 var ErrNoGrant = errors.New("the host has no grant for this client")
 
-var errPrimaryHasNoGrant = errors.New(
+// ErrPrimaryHasNoGrant denies requests to the other addresses while such a host is primary, and no UID is known.
+var ErrPrimaryHasNoGrant = errors.New(
 	"not used while the kubeconfig's server responds, but has no grant for this client and so names no cluster")
 
-// noteGrant records what a probe shows of the client's grant. Without a response, the last report stands.
+// noteGrant records what a probe shows of the client's grant. The last report stands while probes fail.
 func (r *Record) noteGrant(p Probe) {
-	responded := p.Code != 0 && p.Code != http.StatusTooManyRequests
-	if p.Host == nil && !responded {
-		r.gone = p.Down && p.Kind != health.Local && p.Code == 0
+	if p.Host == nil && p.Code != http.StatusOK {
+		r.gone = p.Down && p.Kind != health.Local
 		return
 	}
 	if r.noGrant && !p.Host.NoGrant() {
@@ -41,7 +41,7 @@ func (t *Tracker) evaluateNoGrant(a snapshot) (verified bool, err error) {
 		return false, nil
 	case t.identified():
 		return false, ErrNoGrant
-	case a.Primary, a.primaryHasNoGrant, a.state == Verified, t.allProbed((*Record).cannotServe):
+	case a.Primary, a.primaryHasNoGrant, a.state == Verified, t.everyAddress((*Record).cannotServe):
 		// There is no cluster to compare it with, and the client may have grants under /clusters/NAME.
 		return true, nil
 	}
@@ -52,10 +52,11 @@ func (r *Record) cannotServe() bool { return r.noGrant || r.failing }
 
 // noGrantAnywhere reports whether every address has last reported that it has no grant.
 func (t *Tracker) noGrantAnywhere() bool {
-	return len(t.records) > 0 && t.allProbed(func(r *Record) bool { return r.noGrant })
+	return len(t.records) > 0 && t.everyAddress(func(r *Record) bool { return r.noGrant })
 }
 
-func (t *Tracker) allProbed(holds func(*Record) bool) bool {
+// everyAddress leaves out the names whose IP addresses are probed in their place.
+func (t *Tracker) everyAddress(holds func(*Record) bool) bool {
 	for _, r := range t.records {
 		if !r.address.Unprobed && !holds(r) {
 			return false

@@ -42,9 +42,10 @@ func (f *fixture) writeWithoutGrant(t *testing.T, i int) error {
 func TestAPrimaryHostWithoutAGrantStandsUntilItIsDown(t *testing.T) {
 	f := threeHosts()
 	drained := regular(health.Result{Kind: health.NotReady, Code: 503, Host: &hosts.Report{Problem: hosts.Drained}})
-	for _, p := range []Probe{lacksGrant, drained, timesOut, refused} {
+	badGateway := regular(health.Result{Kind: health.NotReady, Code: 502})
+	for _, p := range []Probe{lacksGrant, drained, badGateway, timesOut, refused} {
 		f.wantError(t, 0, p, nil)
-		f.wantError(t, 1, grantsProd, errPrimaryHasNoGrant)
+		f.wantError(t, 1, grantsProd, ErrPrimaryHasNoGrant)
 	}
 	effects, _ := f.probe(0, downAlready, noReply)
 	want(t, "the others are probed", effects.ProbeOthers, true)
@@ -72,7 +73,8 @@ func TestANewGrantEndsWritesOnAHostsOpenConnections(t *testing.T) {
 	opened := f.now
 	want(t, "a write without the grant", f.at[1].Covers(opened), true)
 	f.advance(time.Second)
-	f.wantError(t, 1, grantsLab, errPrimaryHasNoGrant)
+	effects, _ := f.probe(1, grantsLab, noReply)
+	want(t, "its connections are closed", effects.CloseAll, true)
 	want(t, "a write with it", f.at[1].Covers(opened), false)
 }
 

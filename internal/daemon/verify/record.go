@@ -38,7 +38,7 @@ type Record struct {
 	failing       bool  // the latest regular probe has failed
 
 	noGrant bool // its latest response was that of a host without a grant for the client
-	gone    bool // it is DOWN, and has not responded to its latest probe
+	gone    bool // it is DOWN, and its latest probe got no report
 
 	readsFailSince time.Time // when the current series of failed UID requests began
 	readFailure    string    // why the latest UID request has failed; it also explains the probes until the next one

@@ -78,7 +78,7 @@ func (t *Tracker) evaluate(resp response, a snapshot) (verified bool, err error)
 	case a.exempt():
 		return false, nil
 	case !t.identified() && a.primaryHasNoGrant && !a.Primary:
-		return false, errPrimaryHasNoGrant
+		return false, ErrPrimaryHasNoGrant
 	case !t.identified() && (!a.primariesFail || failsAlike) && !a.Primary && !t.allowsTestServers():
 		return false, ErrAwaitingPrimary
 	case resp.kind == hasUID:

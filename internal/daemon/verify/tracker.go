@@ -81,14 +81,14 @@ func (t *Tracker) SetAddresses(addresses map[*Record]Address, now time.Time) {
 	t.notify()
 }
 
-// UID returns the cluster's UID, or else whether it is hidden, as it also is by a host without a grant. Both
+// UID returns the cluster's UID, or else whether it is hidden, as it also is by a primary host without a grant. Both
 // results are zero until some address has responded.
 func (t *Tracker) UID() (uid string, hidden bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	hidden = t.hidden
 	for _, r := range t.records {
-		hidden = hidden || r.noGrant
+		hidden = hidden || (r.noGrant && r.primary())
 	}
 	return t.uid, hidden && t.uid == ""
 }

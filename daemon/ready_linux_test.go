@@ -148,3 +148,43 @@ func TestTheCheckOfACredentialConcludesNothingFromAStartingServer(t *testing.T) 
 	})
 	succeed(t, r.Daemon.Ready())
 }
+
+func TestAHostWithoutACredentialIsNotReadyUntilItsRepair(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ kind, fault, reason string }{
+		{"token", "expired", "has expired"},
+		{"certificate", "expired", "has expired"},
+		{"token", "missing", "is missing, unreadable or invalid"},
+		{"plugin", "failing", "could not be fetched"},
+	} {
+		t.Run(test.kind+" "+test.fault, func(t *testing.T) {
+			t.Parallel()
+			h := newCredentialHost(t)
+			u := h.add(test.kind, test.fault)
+			h.provide(u, test.fault)
+			h.start()
+			h.wantCode(u, http.StatusServiceUnavailable)
+			h.AwaitMetric(`kuberelay_host_can_serve{cluster="prod"}`, "0")
+			want := "cluster prod: the credential " + u.name + " " + test.reason
+			if err := h.Daemon.Ready(); err == nil || err.Error() != want {
+				t.Errorf("Ready: %v, want %s", err, want)
+			}
+			h.provide(u, "")
+			h.Await("the host is ready without a request", func() bool { return h.Daemon.Ready() == nil })
+		})
+	}
+}
+
+func TestAnIdleTokenThatCannotBeRequestedKeepsNoHostReady(t *testing.T) {
+	t.Parallel()
+	h := newCredentialHost(t)
+	requester := h.add("token", "sound")
+	h.add("account", "sound")
+	h.provide(requester, "expired")
+	h.start()
+	if err := h.Daemon.Ready(); err == nil || !strings.Contains(err.Error(), "token-sound has expired") {
+		t.Errorf("Ready: %v", err)
+	}
+	h.provide(requester, "")
+	h.Await("the host is ready", func() bool { return h.Daemon.Ready() == nil })
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Levels of [Config].
@@ -74,7 +76,7 @@ func prefix(field string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", field, err)
+	return &message.FieldError{Field: field, Err: err}
 }
 
 func oneOf(value string, allowed ...string) error {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Policy is how an upstream is chosen from those of the best class.
@@ -94,7 +96,7 @@ func (c Config) Validate() error {
 	var errs []error
 	check := func(ok bool, field string, value any, want string) {
 		if !ok {
-			errs = append(errs, fmt.Errorf("%s: %v: must be %s", field, value, want))
+			errs = append(errs, message.FieldErrorf(field, "%v: must be %s", value, want))
 		}
 	}
 	known := slices.Contains(Policies(), c.Policy)

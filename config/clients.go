@@ -155,8 +155,9 @@ func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 	for _, err := range message.SplitErrors(err) {
 		match, ok := errors.AsType[*identify.MatchError](err)
 		switch {
-		case !ok:
-			p.addIssuerError(err)
+		case !ok: // about an issuer
+			field, rest := splitField(err)
+			p.add(field, rest)
 		case match.Field != "name": // addNames reports invalid names
 			p.add(match.Path(), match.Err)
 		}

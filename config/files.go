@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -188,7 +189,8 @@ func checkCredential(field string, c auth.CredentialConfig, p *problems) {
 	}
 	credential, err := auth.OpenCredential(auth.CredentialOptions{Config: c})
 	if err != nil {
-		p.add(at, &trimmed{err, fmt.Sprintf("credential %q: ", c.Name)})
+		unnamed := cmp.Or(errors.Unwrap(err), err) // OpenCredential wraps each error in the credential's name
+		p.add(at, &trimmed{err, unnamed.Error()})
 		return
 	}
 	credential.Close()

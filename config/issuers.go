@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 )
@@ -22,13 +21,6 @@ func (c *Configuration) validateIssuers(p *problems) {
 			}
 		}
 	}
-}
-
-// addIssuerError records an error from [identify.NewDirectory], whose text begins with the path of an
-// issuer's field.
-func (p *problems) addIssuerError(err error) {
-	field, _, _ := strings.Cut(err.Error(), ": ")
-	p.add(field, &trimmed{err, field + ": "})
 }
 
 // issuerWarnings returns the warnings about OpenID Connect matches, and about issuers that no

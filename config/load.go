@@ -128,8 +128,11 @@ func read(path string) ([]byte, error) {
 	if err = fileperm.Opened(path, info); err == nil {
 		err = fileperm.Kept(path)
 	}
+	if refused, ok := errors.AsType[*fileperm.Error](err); ok && refused.Path == path {
+		return nil, &trimmed{err, refused.Text} // the Problem already names the file
+	}
 	if err != nil {
-		return nil, &trimmed{err, path + " "} // the Problem already names the file
+		return nil, err
 	}
 	data, err := io.ReadAll(io.LimitReader(f, strictyaml.MaxSize+1)) // strictyaml.Decode refuses what is larger
 	if err != nil {

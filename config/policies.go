@@ -35,34 +35,42 @@ func (c *Configuration) policyWarnings() (w []string) {
 		if err != nil {
 			continue // reported by validatePolicies
 		}
-		warn := func(rule int, text string) {
-			w = append(w, fmt.Sprintf("policy %q, rules[%d]: %s", spec.Name, rule, text))
-		}
 		if len(spec.Namespaces()) == 0 && listsNamespaces(c.Clients, spec.Name) {
 			w = append(w, fmt.Sprintf("policy %q names no namespace for a grant's listNamespaces to list: add namespaces to its rules, or remove listNamespaces",
 				spec.Name))
 		}
-		everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
-		credential := c.credentialWithoutImpersonation(spec.Name)
-		if i := slices.IndexFunc(spec.Rules, storesObjects); i >= 0 && credential != "" && !compiled.Holds("", everything) {
-			warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose permissions, not the policy, decide what a cluster's admission checks ask for, "+
-				"such as use of a security context constraint: set impersonate in the grant, or give that user no more than kuberelay rbac prints", credential))
+		for _, text := range c.ruleWarnings(spec, compiled) {
+			w = append(w, fmt.Sprintf("policy %q, %s", spec.Name, text))
 		}
-		for i, r := range spec.Rules {
-			writesApproval := slices.Contains(r.Resources, "certificatesigningrequests/approval") && writes(r)
-			if writesApproval && !slices.ContainsFunc(spec.Rules, approves) {
-				warn(i, "approves no certificate unless a rule allows the verb approve on signers of the group certificates.k8s.io")
+	}
+	return w
+}
+
+// ruleWarnings returns the warnings about one policy's rules. They do not name the policy.
+func (c *Configuration) ruleWarnings(spec policy.Config, compiled *policy.Policy) (w []string) {
+	warn := func(rule int, text string) {
+		w = append(w, fmt.Sprintf("rules[%d]: %s", rule, text))
+	}
+	everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
+	credential := c.credentialWithoutImpersonation(spec.Name)
+	if i := slices.IndexFunc(spec.Rules, storesObjects); i >= 0 && credential != "" && !compiled.Holds("", everything) {
+		warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose permissions, not the policy, decide what a cluster's admission checks ask for, "+
+			"such as use of a security context constraint: set impersonate in the grant, or give that user no more than kuberelay rbac prints", credential))
+	}
+	for i, r := range spec.Rules {
+		writesApproval := slices.Contains(r.Resources, "certificatesigningrequests/approval") && writes(r)
+		if writesApproval && !slices.ContainsFunc(spec.Rules, approves) {
+			warn(i, "approves no certificate unless a rule allows the verb approve on signers of the group certificates.k8s.io")
+		}
+		for _, resource := range r.Resources {
+			postsToProxy := strings.HasSuffix(resource, "/proxy") && has(r.Verbs, "create")
+			if postsToProxy && !slices.ContainsFunc(spec.Rules, allowsGet(resource)) {
+				warn(i, "create on "+resource+" allows only POST: add get for GET, and likewise for other methods")
 			}
-			for _, resource := range r.Resources {
-				postsToProxy := strings.HasSuffix(resource, "/proxy") && has(r.Verbs, "create")
-				if postsToProxy && !slices.ContainsFunc(spec.Rules, allowsGet(resource)) {
-					warn(i, "create on "+resource+" allows only POST: add get for GET, and likewise for other methods")
-				}
-			}
-			for _, e := range r.Except {
-				if verb, by := sameEffect(r.Verbs, e.Verbs); verb != "" {
-					warn(i, fmt.Sprintf("excepts %s, but %s does the same: except that as well", verb, by))
-				}
+		}
+		for _, e := range r.Except {
+			if verb, by := sameEffect(r.Verbs, e.Verbs); verb != "" {
+				warn(i, fmt.Sprintf("excepts %s, but %s does the same: except that as well", verb, by))
 			}
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -23,28 +25,55 @@ func (p *problems) add(field string, err error) {
 	}
 }
 
-// addFields is add for a package whose errors begin with the name of one of its
-// fields, such as "interval: ".
-func (p *problems) addFields(field string, err error) {
+// addFields is add for errors that may name a field within a section.
+func (p *problems) addFields(section string, err error) {
 	for _, err := range message.SplitErrors(err) {
-		at := field
-		if m := fieldName.FindStringSubmatch(err.Error()); m != nil {
-			at = field + "." + m[1]
-			err = &trimmed{err, m[0]}
+		field, rest := splitField(err)
+		if field == "" {
+			p.add(section, err)
+			continue
 		}
-		*p = append(*p, &strictyaml.Problem{Path: at, Err: err})
+		p.add(section+"."+field, rest)
+	}
+}
+
+// splitField returns the field that an error is about, or "", and the error without the field's name.
+func splitField(err error) (field string, rest error) {
+	if e, ok := errors.AsType[*message.FieldError](err); ok {
+		return e.Field, &trimmed{err, e.Err.Error()}
+	}
+	if e, ok := errors.AsType[*limit.FieldError](err); ok {
+		return e.Field, &trimmed{err, e.Err.Error()}
+	}
+	if e, ok := errors.AsType[*auth.ConfigError](err); ok {
+		return e.Field, &trimmed{err, e.Err.Error()}
+	}
+	return "", err
+}
+
+// addGossip is addFields for package gossip, whose errors name the field only at the start of their
+// text, as in "peers[0]: ". TestGossipErrorsAreReportedAtTheirFields pins that form.
+func (p *problems) addGossip(err error) {
+	for _, err := range message.SplitErrors(err) {
+		m := fieldName.FindStringSubmatch(err.Error())
+		if m == nil {
+			p.add("gossip", err)
+			continue
+		}
+		text := strings.TrimPrefix(err.Error(), m[0])
+		p.add("gossip."+m[1], &trimmed{err, text})
 	}
 }
 
 var fieldName = regexp.MustCompile(`^([a-z][a-zA-Z0-9]*(?:\[\d+\])?(?:\.[a-z][a-zA-Z0-9]*(?:\[\d+\])?)*): `)
 
-// trimmed is an error without a prefix of its text.
+// trimmed is an error whose text leaves out what the Problem's file or path already says.
 type trimmed struct {
-	err    error
-	prefix string
+	err  error
+	text string
 }
 
-func (t *trimmed) Error() string { return strings.TrimPrefix(t.err.Error(), t.prefix) }
+func (t *trimmed) Error() string { return t.text }
 func (t *trimmed) Unwrap() error { return t.err }
 
 // orNil returns p as an error.

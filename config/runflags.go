@@ -143,9 +143,13 @@ func (f RunFlags) Warnings(c *Configuration) (warnings []string) {
 			continue
 		}
 		file := policy.Config{Name: RunName, Rules: spec.Rules}
-		rulesOnly := &Configuration{Policies: []policy.Config{file}}
-		for _, text := range append(strictyaml.Pasted(&file), rulesOnly.policyWarnings()...) {
-			warnings = append(warnings, spec.Flag+": "+strings.TrimPrefix(text, fmt.Sprintf("policy %q, ", RunName)))
+		texts := strictyaml.Pasted(&file)
+		if compiled, err := policy.Compile(file); err == nil {
+			var withoutGrants Configuration
+			texts = append(texts, withoutGrants.ruleWarnings(file, compiled)...)
+		}
+		for _, text := range texts {
+			warnings = append(warnings, spec.Flag+": "+text)
 		}
 	}
 	return warnings

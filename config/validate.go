@@ -56,7 +56,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	c.Log.validate("log", p)
 	p.addFields("audit", c.Audit.Validate())
 	p.addFields("recording", c.Recording.Validate())
-	p.addFields("gossip", c.Gossip.Validate())
+	p.addGossip(c.Gossip.Validate())
 	if c.ShareLimits && !c.Gossip.Enabled() {
 		p.add("shareLimits",
 			errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))
@@ -130,13 +130,13 @@ func (c *Cluster) validate(field string, p *problems) {
 // separate sections in the file.
 func (p *problems) addBalancer(cluster string, err error) {
 	for _, err := range message.SplitErrors(err) {
-		field := cluster + ".balancer"
-		for _, section := range []string{"breaker.", "retry."} {
-			if strings.HasPrefix(err.Error(), section) {
-				field = cluster
-			}
+		field, _ := splitField(err)
+		switch section, _, _ := strings.Cut(field, "."); section {
+		case "breaker", "retry":
+			p.addFields(cluster, err)
+		default:
+			p.addFields(cluster+".balancer", err)
 		}
-		p.addFields(field, err)
 	}
 }
 

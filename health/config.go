@@ -2,9 +2,10 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Config configures the active health checks of upstreams. A zero value selects the default.
@@ -46,17 +47,17 @@ func DefaultConfig() Config {
 func (c Config) Validate() error {
 	switch {
 	case c.Path != "" && !strings.HasPrefix(c.Path, "/"):
-		return fmt.Errorf("path: %q must start with /", c.Path)
+		return message.FieldErrorf("path", "%q must start with /", c.Path)
 	case c.Interval < 0:
-		return fmt.Errorf("interval: %s must not be negative", c.Interval)
+		return message.FieldErrorf("interval", "%s must not be negative", c.Interval)
 	case c.Interval > 0 && c.Interval < 100*time.Millisecond:
-		return fmt.Errorf("interval: %s is below the minimum of 100ms", c.Interval)
+		return message.FieldErrorf("interval", "%s is below the minimum of 100ms", c.Interval)
 	case c.Timeout < 0:
-		return fmt.Errorf("timeout: %s must not be negative", c.Timeout)
+		return message.FieldErrorf("timeout", "%s must not be negative", c.Timeout)
 	case c.UnhealthyThreshold < 0:
-		return fmt.Errorf("unhealthyThreshold: %d must not be negative", c.UnhealthyThreshold)
+		return message.FieldErrorf("unhealthyThreshold", "%d must not be negative", c.UnhealthyThreshold)
 	case c.HealthyThreshold < 0:
-		return fmt.Errorf("healthyThreshold: %d must not be negative", c.HealthyThreshold)
+		return message.FieldErrorf("healthyThreshold", "%d must not be negative", c.HealthyThreshold)
 	}
 	return nil
 }

@@ -70,7 +70,8 @@ func (b *builder) issuer(n int) {
 	i := &b.issuers[n]
 	problem := func(field string, err error) {
 		if err != nil {
-			b.problems = append(b.problems, fmt.Errorf("issuers[%d].%s: %w", n, field, err))
+			path := fmt.Sprintf("issuers[%d].%s", n, field)
+			b.problems = append(b.problems, &message.FieldError{Field: path, Err: err})
 			b.unusable[i.Name] = true
 		}
 	}

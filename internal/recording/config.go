@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	textmessage "github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // The values of [Config.OnFailure], which says what happens to an exec session that cannot be recorded.
@@ -65,7 +67,7 @@ const (
 func (c Config) Validate() error {
 	var errs []error
 	problem := func(field, format string, values ...any) {
-		errs = append(errs, fmt.Errorf(field+": "+format, values...))
+		errs = append(errs, textmessage.FieldErrorf(field, format, values...))
 	}
 	if c.OnFailure != "" && c.OnFailure != OnFailureBlock && c.OnFailure != OnFailureIgnore {
 		problem("onFailure", "%q: want %s or %s", c.OnFailure, OnFailureBlock, OnFailureIgnore)
@@ -95,18 +97,19 @@ func (c Config) Validate() error {
 func parseRecipients(keys []string) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for i, key := range keys {
+		field := fmt.Sprintf("recipients[%d]", i)
 		parsed, err := age.ParseRecipients(strings.NewReader(strings.TrimSpace(key)))
 		switch {
 		case strings.Contains(key, "AGE-SECRET-KEY-"):
-			return nil, fmt.Errorf("recipients[%d]: is a secret key, which must not be on this host: make a new one with age-keygen, and put its public key here, age1…", i)
+			return nil, textmessage.FieldErrorf(field, "is a secret key, which must not be on this host: make a new one with age-keygen, and put its public key here, age1…")
 		case err != nil:
-			return nil, fmt.Errorf("recipients[%d]: is no public key of age: want what age-keygen -y prints, age1…", i)
+			return nil, textmessage.FieldErrorf(field, "is no public key of age: want what age-keygen -y prints, age1…")
 		}
 		all = append(all, parsed...)
 	}
 	if len(all) > 1 {
 		if _, err := age.Encrypt(io.Discard, all...); err != nil {
-			return nil, fmt.Errorf("recipients: %w", err)
+			return nil, &textmessage.FieldError{Field: "recipients", Err: err}
 		}
 	}
 	return all, nil

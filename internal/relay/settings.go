@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -40,22 +41,22 @@ type Settings struct {
 	failure   error           // why the files on disk are not the ones in use
 }
 
-// Load reads and checks the files of a relay. The error begins with the field's name.
+// Load reads and checks the files of a relay. The error is a [*message.FieldError].
 // A certificate that has expired passes, so that it does not keep a host from serving directly:
 // see [Settings.Current].
 func Load(c gossip.Config) (*Settings, error) {
 	s := &Settings{roots: x509.NewCertPool(), config: c, seen: lookAt(c.Relay)}
 	pem, err := textfile.Read(c.Relay.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("caFile: %w", err)
+		return nil, &message.FieldError{Field: "caFile", Err: err}
 	}
 	if !s.roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("caFile: %s does not contain a PEM certificate: want the CA of all hosts' relay certificates",
+		return nil, message.FieldErrorf("caFile", "%s does not contain a PEM certificate: want the CA of all hosts' relay certificates",
 			c.Relay.CAFile)
 	}
 	s.caExpires = expiry.Last(pemcert.Parse(pem))
 	if err := s.loadOwn(c); err != nil {
-		return nil, fmt.Errorf("certFile: %s %w", c.Relay.CertFile, err)
+		return nil, message.FieldErrorf("certFile", "%s %w", c.Relay.CertFile, err)
 	}
 	for _, text := range c.AllowedCIDRs {
 		if network, err := transport.ParseCIDR(text); err == nil { // gossip refuses the others

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -41,10 +42,10 @@ func (c Config) Validate() error {
 	case c.URL == "":
 		return nil
 	case c.URLFile != "":
-		return errors.New("url: cannot be used with urlFile: remove one of them")
+		return message.FieldErrorf("url", "cannot be used with urlFile: remove one of them")
 	}
 	if err := check(c.URL); err != nil {
-		return fmt.Errorf("url: %w", err)
+		return &message.FieldError{Field: "url", Err: err}
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package hedge
 import (
 	"fmt"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Config configures hedged reads: a slow read is also sent to a second API server, and the
@@ -25,7 +27,7 @@ func DefaultConfig() Config { return Config{After: Auto, Budget: 0.05} }
 // Validate reports the first invalid field.
 func (c Config) Validate() error {
 	if c.Budget < 0 || c.Budget > 1 {
-		return fmt.Errorf("budget: %v: must be between 0 and 1", c.Budget)
+		return message.FieldErrorf("budget", "%v: must be between 0 and 1", c.Budget)
 	}
 	return nil
 }

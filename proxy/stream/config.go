@@ -1,9 +1,6 @@
 package stream
 
-import (
-	"errors"
-	"fmt"
-)
+import "github.com/kuberelay/kuberelay/internal/text/message"
 
 // Config configures failover for watches and log streams, and watch sharing.
 type Config struct {
@@ -26,10 +23,10 @@ func (c Config) Validate() error {
 	case "", ShareAuto, ShareOff:
 	case ShareOn:
 		if !c.Resume {
-			return errors.New(`share: "on" requires that resume is true`)
+			return message.FieldErrorf("share", `"on" requires that resume is true`)
 		}
 	default:
-		return fmt.Errorf("share: %.20q: want auto, on, off", c.Share)
+		return message.FieldErrorf("share", "%.20q: want auto, on, off", c.Share)
 	}
 	return nil
 }

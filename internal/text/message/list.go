@@ -1,6 +1,6 @@
 // Package message helps to write messages for people: it shortens long texts and
-// lists, removes control characters from untrusted text, and splits joined errors into
-// their lines.
+// lists, removes control characters from untrusted text, splits joined errors into
+// their lines, and ties an error to a field of the configuration.
 package message
 
 import (

@@ -160,3 +160,25 @@ func TestBeyondKnowsExceptionsAndSecondVerbs(t *testing.T) {
 		}
 	}
 }
+
+func TestBeyondMentionsExceptionsOnlyForListedWildcards(t *testing.T) {
+	for _, c := range []struct {
+		group     string
+		resources []string
+		want      string
+	}{
+		{"", list("*"), "get all resources of the core group in namespace a (with the rule's exceptions)"},
+		{"*", list("pods"), "get pods of all groups in namespace a (with the rule's exceptions)"},
+		{"", list("secrets", "*"), "get secrets and 1 more in namespace a"},
+		{"firewall", list("rules"), "get rules.firewall in namespace a"},
+	} {
+		rule := Rule{
+			Verbs: list("get", "delete"), APIGroups: list(c.group), Resources: c.resources, Namespaces: list("a"),
+			Except: []Exception{{Verbs: list("delete")}},
+		}
+		got := Config{Rules: []Rule{rule}}.Beyond(Config{}, 1)
+		if len(got) != 1 || got[0].What != c.want {
+			t.Errorf("got %+v, want %q", got, c.want)
+		}
+	}
+}

@@ -87,6 +87,7 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		sensitive             int // how many targets, from the front, are sensitive
 	}
 	var found []part
+	wildcards := map[string]bool{} // the targets that stand for all resources or all groups
 	add := func(target string, sensitive bool, verbs []string, lacks func(verb string) (where []string, some bool)) {
 		var next part
 		for _, verb := range verbs {
@@ -124,7 +125,9 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 			}
 			name, _, _ := strings.Cut(resource, "/")
 			sensitive := group == every || name == every || name == "secrets"
-			add(displayName(resource, group), sensitive, r.verbsOn(group, resource), func(verb string) ([]string, bool) {
+			target := displayName(resource, group)
+			wildcards[target] = resource == every || group == every
+			add(target, sensitive, r.verbsOn(group, resource), func(verb string) ([]string, bool) {
 				if _, all := excepted(r.Except, verb, group, resource); all {
 					return nil, false
 				}
@@ -151,7 +154,9 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 		if len(p.where) > 0 {
 			text += " in namespace " + message.ListFirst(most, p.where)
 		}
-		if len(r.Except) > 0 && strings.Contains(text, "all ") {
+		listed := p.targets[:min(most, len(p.targets))]
+		listsWildcard := slices.ContainsFunc(listed, func(target string) bool { return wildcards[target] })
+		if len(r.Except) > 0 && listsWildcard {
 			text += " (with the rule's exceptions)"
 		}
 		parts = append(parts, Right{What: text, sensitive: p.sensitive > 0 || slices.Contains(r.Verbs, every)})

@@ -29,6 +29,8 @@ type Decision struct {
 //
 // It quotes only the fields of RequestInfo, with limited length, and nothing from the query.
 func (d Decision) Reason() string {
+	// The released signature returns only text, so answer.Policy recognizes a hint by the "; " before it.
+	// Use that separator for hints only. TestPolicyAddsAdviceOnlyToAReasonWithoutAHint pins both sides.
 	if d.policy == nil || d.request == nil || d.request.Info == nil {
 		return "no policy allows it"
 	}

@@ -62,7 +62,7 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 		reason += "; ask kuberelay's operator to add that path to the policy's nonResourceURLs"
 	case !r.Info.IsResourceRequest && isDiscovery(r.Info.Path):
 		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + policy.DiscoveryRule
-	case !strings.Contains(reason, "; "): // otherwise the policy has given its own advice
+	case !strings.Contains(reason, "; "): // otherwise [policy.Decision.Reason] has added a hint
 		reason += "; kubectl auth can-i --list shows what is allowed"
 	}
 	return Forbidden("Policy", reason)

@@ -58,6 +58,8 @@ func (d *Directory) UnixUsers() []string {
 // Absent returns a warning for each unixUser and unixGroup that the system does not know. Such a
 // name identifies nobody until the system knows it.
 func (d *Directory) Absent() (all []string) {
+	// The released signature returns only text, so kuberelay users add selects its warnings by the quoted
+	// name. TestAddingAUserWarnsOnlyAboutThatUsersAccount in package setup pins both sides.
 	for _, u := range d.users {
 		if u.absent != nil {
 			all = append(all, fmt.Sprintf("client %q cannot be authenticated by unixUser %q until this system knows the user: %v",

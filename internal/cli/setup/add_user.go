@@ -246,7 +246,7 @@ func (a *addition) checkAccount() error {
 		return a.invalid(err)
 	}
 	for _, warning := range d.Absent() {
-		if strings.Contains(warning, strconv.Quote(a.Name)) {
+		if strings.Contains(warning, strconv.Quote(a.Name)) { // Absent quotes each name
 			a.Warnings = append(a.Warnings, warning)
 		}
 	}

@@ -52,6 +52,10 @@ type Refusal struct {
 	Err error
 }
 
+// Write a Message as "PROBLEM; ADVICE". Refusal is released without a field for the advice, so kuberelay doctor
+// splits the text there, and drops "ask an administrator to ". It prefers a log line that begins with the
+// credential's name. TestARefusalIsSplitIntoProblemAndAdvice in package doctor pins both sides.
+
 // Error returns the message.
 func (r *Refusal) Error() string { return r.Message }
 

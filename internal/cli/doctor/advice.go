@@ -25,7 +25,7 @@ const (
 )
 
 // commandWithConfig matches the commands in advice that take --config. A command followed by "there" is
-// meant for another host.
+// meant for another host. It works on text because some advice comes from the running process: see peering.Explain.
 var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain)|kubeconfig|rbac|reload|renew|revoke|serve|status|users add)\b( there)?`)
 
 // withConfigFlag adds --config to the commands in advice, unless the default file was examined.

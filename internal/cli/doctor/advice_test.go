@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -49,4 +52,33 @@ func TestHowACertificateIsRenewedDependsOnWhoCanIssueIt(t *testing.T) {
 	want(own, "run kuberelay hosts add --replace b > BUNDLE; here, run kuberelay renew BUNDLE")
 	write(t, filepath.Join(dir, authority.KeyFile), string(a.Pair().Key))
 	want(own, "run kuberelay renew")
+}
+
+// The daemon writes these remedies, and may be of another release than doctor.
+func TestRemediesFromTheDaemonAreAdaptedToTheHost(t *testing.T) {
+	absent := func(cause gossip.Cause) admin.Status {
+		return admin.Status{AbsentPeers: []admin.AbsentPeer{{Name: "b", Cause: string(cause)}}}
+	}
+	d := &doctor{options: Options{File: "/etc/kuberelay/two.yaml"}}
+	for _, c := range []struct {
+		status         admin.Status
+		released, want string
+	}{
+		{admin.Status{GossipError: "no such address"}, ", and restart kuberelay", ", and run systemctl restart kuberelay@two"},
+		{absent(gossip.CauseKey), "run kuberelay reload there;", "run kuberelay reload there;"},
+		{absent(gossip.CauseLeft), "run kuberelay hosts remove b", "run kuberelay hosts remove --config=/etc/kuberelay/two.yaml b"},
+	} {
+		status := peering.Explain(c.status, peering.Files{})
+		remedy := status.GossipRemedy
+		if len(status.AbsentPeers) > 0 {
+			remedy = status.AbsentPeers[0].Remedy
+		}
+		if !strings.Contains(remedy, c.released) {
+			t.Errorf("the daemon says %q, want %q", remedy, c.released)
+		}
+		found := d.withConfigFlag(d.statusFindings(status))
+		if len(found) != 1 || !strings.Contains(found[0].Do, c.want) {
+			t.Errorf("doctor finds %+v, want %q", found, c.want)
+		}
+	}
 }

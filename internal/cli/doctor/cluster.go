@@ -86,7 +86,7 @@ func closeAll(states map[string]*clusterState) {
 // cluster examines one cluster: its kubeconfig, its servers, then everything
 // that needs a server that responds.
 func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clusterState) {
-	f := &findings{of: "cluster " + c.Name}
+	f := &findings{of: ClusterHeading(c.Name)}
 	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
 	if err != nil {
 		f.fail("kubeconfig", "correct it: kubectl config view shows how kubectl reads it", "%v", err)

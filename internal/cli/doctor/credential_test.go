@@ -152,11 +152,14 @@ func TestARoleThatAllowsEverythingIsReported(t *testing.T) {
 	}
 }
 
-func TestWhatTheClusterDoesNotAllowIsNamed(t *testing.T) {
+func TestAMissingImpersonationPermissionIsNamed(t *testing.T) {
 	_, f := brokered(t, &reviews{denied: []string{"dev"}})
 	got := first(t, f.examine(), "impersonation")
-	want := Finding{"credential broker", "impersonation", Failed, "cluster prod does not let it impersonate group dev, which alice needs",
-		"allow it: apply the roles that kuberelay rbac --config=" + f.path("config.yaml") + " --cluster=prod prints"}
+	want := Finding{
+		Of: "credential broker", Check: "impersonation", Verdict: Failed,
+		Text: "cluster prod does not let it impersonate group dev, which alice needs",
+		Do:   "allow it: apply the roles that kuberelay rbac --config=" + f.path("config.yaml") + " --cluster=prod prints",
+	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}

@@ -41,7 +41,7 @@ func (d *doctor) expiries(cfg *config.Configuration) (all []Finding) {
 			if len(text) == 0 {
 				text = read(c.CAFile)
 			}
-			add("cluster "+cfg.Clusters[i].Name, "authority",
+			add(ClusterHeading(cfg.Clusters[i].Name), "authority",
 				"put the cluster's next CA certificate into its kubeconfig", "the kubeconfig's CA", caExpiry(text))
 		}
 	}

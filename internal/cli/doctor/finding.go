@@ -30,7 +30,16 @@ type Finding struct {
 	Text string `json:"text"`
 	// Do is what to do about it. Empty for OK.
 	Do string `json:"do,omitempty"`
+	// Subject is the Subject of the diagnosis.Problem that the finding reports, if any.
+	Subject string `json:"-"`
 }
+
+// ClusterHeading is [Finding.Of] for a cluster. The headings of its API servers begin with it.
+func ClusterHeading(name string) string { return "cluster " + name }
+
+func serverHeading(cluster, id string) string { return ClusterHeading(cluster) + ", " + id }
+
+func issuerHeading(url string) string { return "issuer " + url }
 
 // findings collects the findings about one subject.
 type findings struct {
@@ -39,15 +48,15 @@ type findings struct {
 }
 
 func (f *findings) ok(check, format string, args ...any) {
-	f.list = append(f.list, Finding{f.of, check, OK, fmt.Sprintf(format, args...), ""})
+	f.list = append(f.list, Finding{Of: f.of, Check: check, Verdict: OK, Text: fmt.Sprintf(format, args...)})
 }
 
 func (f *findings) warn(check, do, format string, args ...any) {
-	f.list = append(f.list, Finding{f.of, check, Warning, fmt.Sprintf(format, args...), do})
+	f.list = append(f.list, Finding{Of: f.of, Check: check, Verdict: Warning, Text: fmt.Sprintf(format, args...), Do: do})
 }
 
 func (f *findings) fail(check, do, format string, args ...any) {
-	f.list = append(f.list, Finding{f.of, check, Failed, fmt.Sprintf(format, args...), do})
+	f.list = append(f.list, Finding{Of: f.of, Check: check, Verdict: Failed, Text: fmt.Sprintf(format, args...), Do: do})
 }
 
 // bySubject moves each finding to the earlier ones about its subject.

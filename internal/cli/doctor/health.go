@@ -136,7 +136,10 @@ func (s *clusterState) verify(servers []*server) (found []Finding) {
 				do = "remove it where you have named it, or check whether the address was reassigned"
 			}
 			target.ready = false
-			found = append(found, Finding{"cluster " + s.config.Name + ", " + target.id, "servers", Warning, "is not used: " + err.Error(), do})
+			found = append(found, Finding{
+				Of: serverHeading(s.config.Name, target.id), Check: "servers", Verdict: Warning,
+				Text: "is not used: " + err.Error(), Do: do,
+			})
 		}
 	}
 	return found

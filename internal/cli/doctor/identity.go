@@ -41,7 +41,7 @@ func (i *identities) shared(cfg *config.Configuration, cluster string) []Finding
 			}
 		}
 	}
-	f := &findings{of: "cluster " + cluster}
+	f := &findings{of: ClusterHeading(cluster)}
 	for _, user := range slices.Sorted(maps.Keys(clients)) {
 		if names := slices.Compact(clients[user]); len(names) > 1 && len(slices.Compact(credentials[user])) > 1 {
 			f.warn("identity", "give each client its own token or certificate, or use impersonation (docs/users.md): "+

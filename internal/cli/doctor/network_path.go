@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/health"
@@ -16,7 +15,7 @@ import (
 func (d *doctor) compareNetworkPaths(found []Finding, states map[string]*clusterState) {
 	advise := func(check, subject, do string) {
 		for i, f := range found {
-			if f.Check == check && strings.Contains(f.Text, subject+": ") {
+			if f.Check == check && f.Subject == subject {
 				found[i].Do = do
 			}
 		}
@@ -24,13 +23,13 @@ func (d *doctor) compareNetworkPaths(found []Finding, states map[string]*cluster
 	for _, c := range d.running.Clusters {
 		reached := slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State != health.Down.String() })
 		if s := states[c.Name]; s != nil && len(s.responsive) > 0 && !reached {
-			advise("served", "cluster "+c.Name+" is not ready",
+			advise("served", c.Name,
 				d.pathAdvice(s.endpoint.Proxy, s.responsive[0].url, "check that it is the proxy-url in "+s.config.Kubeconfig.Path))
 		}
 	}
 	for _, i := range d.running.Issuers {
 		fetched := slices.ContainsFunc(found, func(f Finding) bool {
-			return f.Of == "issuer "+i.URL && f.Check == "keys" && f.Verdict == OK
+			return f.Of == issuerHeading(i.URL) && f.Check == "keys" && f.Verdict == OK
 		})
 		if u, err := url.Parse(i.URL); err == nil && fetched {
 			advise("issuers", i.URL,

@@ -10,17 +10,19 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 )
 
-func TestDoctorSaysWhatOnlyItCanReach(t *testing.T) {
+func TestAdviceNamesTheNetworkPathIfOnlyDoctorReachesAServer(t *testing.T) {
 	const issuer = "https://127.0.0.1:1"
 	proxy, _ := url.Parse("http://ann:canary@proxy:3128")
 	reached := &clusterState{endpoint: &auth.Endpoint{Proxy: http.ProxyURL(proxy)}, responsive: []*server{{}}}
-	d := &doctor{running: admin.Status{Issuers: []admin.IssuerStatus{{URL: issuer}}}}
-	f := &findings{of: "issuer " + issuer}
+	d := &doctor{running: admin.Status{Issuers: []admin.IssuerStatus{{URL: issuer, Error: "timeout"}}}}
 	for _, c := range [][2]string{{"prod", "DOWN"}, {"gone", "DOWN"}, {"refusing", "MISCONFIGURED"}} {
 		d.running.Clusters = append(d.running.Clusters, admin.ClusterStatus{Name: c[0], Upstreams: []admin.UpstreamStatus{{State: c[1]}}})
-		f.fail("served", "unchanged", "cluster %s is not ready: down", c[0])
 	}
-	f.fail("issuers", "unchanged", "it cannot fetch the keys of %s: timeout", issuer)
+	f := &findings{of: issuerHeading(issuer), list: d.statusFindings(d.running)}
+	for i := range f.list {
+		f.list[i].Text = "any wording"
+		f.list[i].Do = "unchanged"
+	}
 	f.ok("keys", "1 key")
 	d.compareNetworkPaths(f.list, map[string]*clusterState{"prod": reached, "gone": {}, "refusing": reached})
 	for i, want := range []string{"doctor can, through the proxy http://proxy:3128:", "unchanged", "unchanged", "doctor can, without a proxy"} {

@@ -82,12 +82,14 @@ func (d *doctor) statusFindings(s admin.Status) []Finding {
 	precise := strings.NewReplacer(
 		diagnosis.Restart, d.howToRestart(), diagnosis.SeeLog, d.whereItLogs(), diagnosis.ConfigFile, d.options.File)
 	for _, p := range diagnosis.Problems(s, time.Now()) {
-		report := f.warn
-		f.of = p.Of
+		verdict := Warning
 		if p.FailsDoctor {
-			report = f.fail
+			verdict = Failed
 		}
-		report(p.Check, precise.Replace(p.Remedy), "%s", strings.ReplaceAll(p.Cause, "\n", "; "))
+		f.list = append(f.list, Finding{
+			Of: p.Of, Check: p.Check, Verdict: verdict, Subject: p.Subject,
+			Text: strings.ReplaceAll(p.Cause, "\n", "; "), Do: precise.Replace(p.Remedy),
+		})
 	}
 	return f.list
 }

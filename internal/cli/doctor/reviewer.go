@@ -161,7 +161,7 @@ func (r reviewer) checkExcessPermissions(ctx context.Context, f *findings, u rba
 // checkProbeUser names the user of a cluster's kubeconfig. It warns if that is an administrator, although only
 // health checks use the kubeconfig.
 func checkProbeUser(ctx context.Context, cfg *config.Configuration, s *clusterState) []Finding {
-	f := &findings{of: "cluster " + s.config.Name}
+	f := &findings{of: ClusterHeading(s.config.Name)}
 	if name, _ := s.whoami(ctx, nil); name != "" { // a refusal is reported for each server
 		f.ok("probe-user", "health checks and discovery authenticate as %s", name)
 	}

@@ -33,7 +33,7 @@ const (
 // server examines one API server, step by step until one fails. A failure of a
 // discovered server does no harm: it is not used.
 func (d *doctor) server(ctx context.Context, s *clusterState, target *server) []Finding {
-	f := &findings{of: "cluster " + s.config.Name + ", " + target.id}
+	f := &findings{of: serverHeading(s.config.Name, target.id)}
 	d.steps(ctx, f, s, target)
 	if target.discovered {
 		for i := range f.list {

@@ -65,7 +65,8 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	return d.withConfigFlag(f.list)
 }
 
-// refused adds the error that the client gets, or the logged error if that has more detail.
+// refused adds the error that the client gets, or the logged error if that has more detail. It splits the
+// text, because the released [identify.Refusal] has no field for the advice.
 func refused(f *findings, check string, err error) {
 	what, do, _ := strings.Cut(err.Error(), "; ")
 	if r, ok := errors.AsType[*identify.Refusal](err); ok && r.Err != nil {

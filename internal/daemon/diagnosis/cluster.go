@@ -26,6 +26,7 @@ func (r *report) cluster(c admin.ClusterStatus) {
 			}
 		}
 		r.fail(Error, "served", remedy, "cluster %s is not ready: %s", c.Name, c.Reason)
+		r.setSubject(c.Name)
 		return
 	}
 	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
@@ -46,7 +47,7 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	severity := Notice
 	remedy := "see that server's log, and compare its flags and files with those of the others"
 	switch {
-	case u.Reason == verify.ErrAwaitingPrimary.Error():
+	case u.Reason == verify.ErrAwaitingPrimary.Error(): // the status has only the text
 		severity = Warning
 		remedy = "check the kubeconfig's server"
 		facts = []string{"is " + u.Reason}

@@ -40,6 +40,7 @@ func (r *report) credentials(s admin.Status) {
 		if i.Error != "" {
 			r.fail(errorIf(refused), "issuers", IssuerRemedy(i.Cause, i.Error),
 				"issuer %s: its tokens %s, because its keys cannot be fetched: %s", i.URL, effect, i.Error)
+			r.setSubject(i.URL)
 		}
 	}
 }

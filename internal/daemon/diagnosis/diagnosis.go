@@ -24,7 +24,8 @@ const (
 	Notice  = "notice"
 )
 
-// Phrases in remedies that doctor makes more precise, since it knows the file and the systemd unit.
+// Phrases in remedies that doctor makes more precise, since it knows the file and the systemd unit. Build
+// remedies from these constants. Do not reword Restart: a process of another release has it in its GossipRemedy.
 const (
 	Restart    = "restart kuberelay"
 	SeeLog     = "see kuberelay's log"
@@ -35,6 +36,7 @@ const (
 type Problem struct {
 	admin.Problem
 	Of          string // doctor's heading
+	Subject     string // the name of the cluster that is not ready, or the URL of the issuer that fails; otherwise ""
 	FailsDoctor bool   // otherwise doctor warns
 }
 
@@ -84,6 +86,9 @@ func (r *report) fail(severity, check, remedy, format string, args ...any) {
 	r.add(severity, check, remedy, format, args...)
 	r.found[len(r.found)-1].FailsDoctor = true
 }
+
+// setSubject sets the Subject of the problem that was added last.
+func (r *report) setSubject(subject string) { r.found[len(r.found)-1].Subject = subject }
 
 // distance formats the time between now and t.
 func (r *report) distance(t time.Time) string { return duration.HumanDuration(r.now.Sub(t).Abs()) }

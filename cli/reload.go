@@ -50,7 +50,7 @@ docs/gossip.md). In both cases, --force applies the change immediately.`,
 					return err
 				}
 				text := reloadText(changed, last, time.Now())
-				if slices.ContainsFunc(slices.Concat(changed, last.Changed), addsClient) {
+				if slices.ContainsFunc(slices.Concat(changed, last.Changed), configdiff.AddsClient) {
 					text += "\n" + rolesHint
 				}
 				_, err = fmt.Fprintln(s.out, text)
@@ -83,11 +83,6 @@ func driftWarnings(s admin.Status, now time.Time) (warnings []string) {
 }
 
 const rolesHint = "A new client may need new roles in the cluster: kuberelay rbac prints them."
-
-// addsClient reports whether a line of a reload's changes announces a new client.
-func addsClient(change string) bool {
-	return strings.HasPrefix(change, "client ") && strings.HasSuffix(change, " added")
-}
 
 // absentUsers returns check's warnings about the Unix users and groups in a process's file. If the
 // caller cannot read that file, unknown names are reported only in the process's log.

@@ -40,6 +40,12 @@ func Changes(old, now *config.Configuration) []string {
 	return append(found, Rights(old, now)...)
 }
 
+// AddsClient reports whether a line of [Changes] announces a new client. The line reaches kuberelay reload
+// as text, possibly from another release. TestAddsClientRecognizesTheReleasedLine pins both sides.
+func AddsClient(change string) bool {
+	return strings.HasPrefix(change, "client ") && strings.HasSuffix(change, " added")
+}
+
 // maxNamed is how many changed entries of one kind are listed; the rest are only counted.
 const maxNamed = 20
 
@@ -60,7 +66,7 @@ func compare[T any](kind string, old, now []T, name func(*T) string) []string {
 		n := name(&now[i])
 		switch o := before[n]; {
 		case o == nil:
-			found = append(found, kind+" "+n+" added")
+			found = append(found, kind+" "+n+" added") // do not reword: see [AddsClient]
 		case !reflect.DeepEqual(*o, now[i]):
 			found = append(found, kind+" "+n+" changed")
 		}

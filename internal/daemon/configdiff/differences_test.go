@@ -1,6 +1,7 @@
 package configdiff
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -52,5 +53,18 @@ func TestWhatNeedsARestart(t *testing.T) {
 	now.Admin.Address = "127.0.0.1:9801"
 	if got, want := NeedRestart(old, now), []string{"admin.address", "log.format", "stateFile", "listeners[].maxHeaderBytes"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestAddsClientRecognizesTheReleasedLine(t *testing.T) {
+	before := &config.Configuration{Clients: []config.Client{{Name: "ann"}}}
+	after := &config.Configuration{Clients: []config.Client{{Name: "bob"}}, Listeners: []config.Listener{{Name: "client"}}}
+	got := map[string]bool{}
+	for _, line := range Changes(before, after) {
+		got[line] = AddsClient(line)
+	}
+	want := map[string]bool{"client bob added": true, "client ann removed": false, "listener client added": false}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -1,10 +1,12 @@
 package configdiff
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/gossip"
 )
 
 func TestDifferencesBetweenHosts(t *testing.T) {
@@ -43,5 +45,18 @@ func TestDifferencesBetweenHosts(t *testing.T) {
 		if got := FromPeer(s, c.peer, now); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestOtherClustersReadsTheReleasedForm(t *testing.T) {
+	hashed := func(hash string) gossip.Configuration {
+		return gossip.Configuration{Sections: map[string]string{"clusters": hash}, Clusters: map[string]string{"prod": hash}}
+	}
+	parts := hashed("1").Differing(hashed("2"))
+	if released := []string{"clusters", "cluster prod"}; !slices.Equal(parts, released) {
+		t.Errorf("the status has %q, want %q", parts, released)
+	}
+	if got := OtherClusters(admin.PeerStatus{ConfigDiffersIn: parts}); !slices.Equal(got, []string{"prod"}) {
+		t.Errorf("got %q, want prod", got)
 	}
 }

@@ -57,6 +57,7 @@ type doctorFlags struct {
 	timeout      time.Duration
 	proxy        config.ProxyFlags
 	conn         connection
+	withoutFile  pflag.FlagSet    // the flags that select a kubeconfig's cluster in place of a configuration file
 	notes        []doctor.Finding // come before the other findings
 	contextName  string           // the examined context; "" with a configuration file
 }
@@ -92,9 +93,12 @@ COMMAND --context=prod --servers=https://10.0.0.12:6443`,
 		addUpstreamFlags(all, &f.proxy)
 		fs.AddFlag(all.Lookup("servers"))
 		fs.AddFlag(all.Lookup("discover-servers"))
+		f.withoutFile.AddFlagSet(fs)
 	})
-	addGroup(cmd, "Connection Options, without a configuration file",
-		func(fs *pflag.FlagSet) { f.conn.addFlags(fs, cmd.Flags()) })
+	addGroup(cmd, "Connection Options, without a configuration file", func(fs *pflag.FlagSet) {
+		f.conn.addFlags(fs, cmd.Flags())
+		f.withoutFile.AddFlagSet(fs)
+	})
 	complete(cmd, "output", "table", "json")
 	complete(cmd, "timeout")
 	complete(cmd, "servers")
@@ -168,8 +172,7 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 	o := doctor.Options{File: f.file, Version: version(), Timeout: f.timeout}
 	connects := false
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		group := flag.Annotations[groupOf]
-		if len(group) > 0 && strings.HasSuffix(group[0], "without a configuration file") {
+		if f.withoutFile.Lookup(flag.Name) != nil {
 			connects = true
 		}
 	})
@@ -202,9 +205,10 @@ func (f *doctorFlags) options(cmd *cobra.Command) (doctor.Options, error) {
 // withContextName replaces the placeholder "cluster default" in headings with the kubeconfig's context.
 // JSON output keeps the placeholder, which scripts may match.
 func withContextName(found []doctor.Finding, name string) []doctor.Finding {
+	placeholder := doctor.ClusterHeading(config.ProxyCluster)
 	named := slices.Clone(found)
 	for i := range named {
-		if rest, ok := strings.CutPrefix(named[i].Of, "cluster default"); ok && name != "" {
+		if rest, ok := strings.CutPrefix(named[i].Of, placeholder); ok && name != "" {
 			named[i].Of = "context " + name + rest
 		}
 	}

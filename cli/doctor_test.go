@@ -97,3 +97,11 @@ func TestDoctorCompletes(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorsTableNamesTheContextInPlaceOfTheDefaultCluster(t *testing.T) {
+	s := fakeapi.New(t, fakeapi.Options{})
+	r := run(t, "kuberelay", "doctor", "--kubeconfig", s.Kubeconfig("token"))
+	if !strings.HasPrefix(r.stdout, "context ") || strings.Contains(r.stdout, "cluster default") {
+		t.Errorf("%+v, want the context in each heading", r)
+	}
+}

@@ -44,6 +44,8 @@ type IdentityError struct {
 	// RetryAfter is the response's Retry-After delay, capped at one minute.
 	RetryAfter time.Duration
 
+	// reason is the server's URL, a space, and what failed. The released type shows it only through Error, from
+	// which package cluster cuts the last part. TestACacheReadReportsItsFailureWithoutTheURL pins both sides.
 	reason string
 }
 

@@ -1,9 +1,15 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
+	"time"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
 func TestServersWithTheSameReasonAreListedTogether(t *testing.T) {
@@ -17,5 +23,30 @@ func TestServersWithTheSameReasonAreListedTogether(t *testing.T) {
 	})
 	if want := "; a, c are MISCONFIGURED (wrong CA); b is DOWN (refused); d is DOWN"; got != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// The status may come from another release than the command that reads it.
+func TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	for _, s := range all {
+		s.Handle(clusteruid.Path, fakeapi.Text(500, "no"))
+	}
+	c := run(t, all, frequentProbes)
+	const released = "not used until the kubeconfig's server has shown which cluster this is"
+	var status admin.ClusterStatus
+	c.await("an upstream has the reason: "+released, func() bool {
+		wait := c.Status()
+		status, _ = wait()
+		return status.Ready && slices.ContainsFunc(status.Upstreams, func(u admin.UpstreamStatus) bool { return u.Reason == released })
+	})
+	want := admin.Problem{
+		Severity: diagnosis.Warning, Check: "upstreams", Remedy: "check the kubeconfig's server",
+		Cause: "API server " + all[1].Addr + " of cluster test is " + released,
+	}
+	got := diagnosis.WithProblems(admin.Status{Clusters: []admin.ClusterStatus{status}}, time.Now()).Problems
+	if !slices.Contains(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -99,6 +99,7 @@ func (t *serverTests) readCache(ctx context.Context, m *member) testRead {
 	if uid != "" || e.Withheld || e.Unauthenticated {
 		return testRead{}
 	}
+	// [health.IdentityError] has the cause only in its text.
 	failure := strings.TrimPrefix(e.Error(), health.ErrIdentityUnknown.Error()+": ")
 	_, failure, _ = strings.Cut(failure, " ") // without the server's URL
 	return testRead{failure: failure, throttled: e.Throttled, retryAfter: e.RetryAfter}

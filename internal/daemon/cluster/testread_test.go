@@ -80,3 +80,24 @@ func TestAPeersReportOpensABreakerUntilTheRepair(t *testing.T) {
 	all[0].Handle(clusteruid.Path)
 	c.await("a closing", func() bool { c.ProbeNow(id); return c.logs.FilterMessage("circuit breaker is closed").Len() > 0 })
 }
+
+func TestACacheReadReportsItsFailureWithoutTheURL(t *testing.T) {
+	t.Parallel()
+	all := servers(t, 2)
+	all[0].Handle(clusteruid.Path, fakeapi.Text(500, "no"))
+	all[1].Down()
+	c := buildWithServers(t, all)
+	for i, want := range []struct{ separator, failure string }{
+		{" ", "returns HTTP 500 to /api/v1/namespaces/kube-system"},
+		{": ", "connection refused"},
+	} {
+		m := c.member(all[i].Addr)
+		released := "cluster identity unknown: " + all[i].URL + want.separator + want.failure
+		if _, got, _ := c.readUID(t.Context(), m); got.Error() != released {
+			t.Errorf("the error is %q, want %q", got.Error(), released)
+		}
+		if got := c.tests.readCache(t.Context(), m); got.failure != want.failure {
+			t.Errorf("the failure is %q, want %q", got.failure, want.failure)
+		}
+	}
+}

@@ -33,6 +33,9 @@ const (
 
 // ErrAwaitingPrimary denies requests to an address while there is no UID to compare it with, and a
 // primary address may still return one.
+//
+// Do not reword it: the text is an upstream's reason in the status, where the commands of other releases
+// recognize it. TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus in package cluster pins both sides.
 var ErrAwaitingPrimary = errors.New("not used until the kubeconfig's server has shown which cluster this is")
 
 // ErrOtherUID is wrapped by the error for an address that returns another cluster's UID.

@@ -21,7 +21,7 @@ import (
 // NFS, and for a file that does not exist yet.
 const pollInterval = time.Second
 
-var watching = guard.At("credential files")
+var fileWatchGuard = guard.At("credential files")
 
 // keeper keeps the credential of one user fresh. It reads the files again when they change, fetches
 // the credential if it comes from a plugin or an API server, and publishes each state as a [Lease].
@@ -122,7 +122,7 @@ func (k *keeper) Run(ctx context.Context) error {
 	for k.rest.Wait(ctx) {
 		select {
 		case <-ticker.C:
-			watching.Do(func() { k.reload(ctx, false) })
+			fileWatchGuard.Do(func() { k.reload(ctx, false) })
 		case <-ctx.Done():
 		}
 	}

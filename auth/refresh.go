@@ -38,8 +38,8 @@ var (
 )
 
 var (
-	fetching   = guard.At("credential fetch")
-	refreshing = guard.At("refused credential")
+	fetchGuard   = guard.At("credential fetch")
+	refreshGuard = guard.At("refused credential")
 )
 
 // call is a refresh in progress that any number of requests wait for.
@@ -161,7 +161,7 @@ func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
 	c := &call{done: make(chan struct{})}
 	s.call = c
 	c.err = guard.ErrPanicked // until the fetch ends in another way
-	fetching.Join(&k.calls, func() { k.fetch(s, c) }, func() { k.finishFetch(s, c) })
+	fetchGuard.GoIn(&k.calls, func() { k.fetch(s, c) }, func() { k.finishFetch(s, c) })
 	return c, nil
 }
 
@@ -295,7 +295,7 @@ func (k *keeper) beginForcedRefresh(ctx context.Context, l *Lease) (*call, error
 	c := &call{done: make(chan struct{})}
 	k.forcedRefresh = c
 	c.err = guard.ErrPanicked // until the refresh ends in another way
-	refreshing.Join(&k.calls, func() { c.err = k.refresh(l) }, func() {
+	refreshGuard.GoIn(&k.calls, func() { c.err = k.refresh(l) }, func() {
 		k.mu.Lock()
 		k.forcedRefresh = nil
 		k.mu.Unlock()

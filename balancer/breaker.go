@@ -210,7 +210,7 @@ func (b *breaker) record(ok bool) {
 	}
 }
 
-var halfOpening = guard.At("breaker")
+var breakerGuard = guard.At("breaker")
 
 // open advances the backoff, and opens the breaker for that time. The caller holds the lock.
 func (b *breaker) open(jitter float64) {
@@ -220,7 +220,7 @@ func (b *breaker) open(jitter float64) {
 	}
 	b.setState(BreakerOpen)
 	opened := b.current()
-	halfOpening.After(b.openTime(jitter), func() {
+	breakerGuard.After(b.openTime(jitter), func() {
 		b.mu.Lock()
 		if b.current() == opened { // the breaker was not closed meanwhile
 			b.setState(BreakerHalfOpen)

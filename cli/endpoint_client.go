@@ -86,7 +86,7 @@ func (f *endpointClient) do(ctx context.Context, method string, request, into an
 	return err
 }
 
-var choosingHost = guard.At("choice of a host")
+var hostChoiceGuard = guard.At("choice of a host")
 
 // choose puts the first host that responds to the front of the list. It asks the next host when one
 // fails or is slow. A refusal counts as a response, so that a revoked client does not try other hosts.
@@ -107,7 +107,7 @@ func (f *endpointClient) choose(ctx context.Context) error {
 		if asked < len(f.hosts) {
 			h := f.hosts[asked]
 			r := result{asked, noResponseError{guard.ErrPanicked}}
-			choosingHost.Go(func() {
+			hostChoiceGuard.Go(func() {
 				r.err = h.send(ctx, http.MethodGet, hosts.Path, nil, new(hosts.List))
 			}, func() { results <- r })
 			asked++

@@ -22,8 +22,8 @@ const (
 )
 
 var (
-	deadlines    = guard.At("deadline of the process")
-	finalLogging = guard.At("last words of the process")
+	exitDeadlineGuard = guard.At("deadline of the process")
+	finalLogGuard     = guard.At("last words of the process")
 )
 
 // exitWatchdog guarantees that the process exits after a signal, even if the daemon's start or stop, a
@@ -52,7 +52,7 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 			late = time.After(e.grace + exitMargin - finalLogTimeout)
 		}
 	}
-	deadlines.GoLoop(context.Background(), func() {
+	exitDeadlineGuard.GoLoop(context.Background(), func() {
 		for {
 			select {
 			case <-begun:
@@ -90,7 +90,7 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 // blocks.
 func (e *exitWatchdog) force(code int) {
 	written := make(chan struct{})
-	finalLogging.Go(func() {
+	finalLogGuard.Go(func() {
 		e.log.Error("kuberelay did not stop in time: forcing it to exit",
 			zap.String("goroutines", stall.Stacks(maxStackBytes)))
 	}, func() { close(written) })

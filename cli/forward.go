@@ -45,7 +45,7 @@ COMMAND -n shop svc/web 8080:80 svc/postgres 5432
 # Forward to a pod selected by label
 COMMAND -l app=web 8080:80`
 
-var endingForward = guard.At("forward: signals")
+var forwardSignalGuard = guard.At("forward: signals")
 
 // newForward returns the command that replaces kubectl port-forward.
 func newForward(s streams) *cobra.Command {
@@ -139,7 +139,7 @@ func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforw
 	defer cancel()
 	signals, stop := notify(false)
 	defer stop()
-	endingForward.GoLoop(ctx, func() {
+	forwardSignalGuard.GoLoop(ctx, func() {
 		select {
 		case <-signals:
 			cancel()

@@ -44,8 +44,8 @@ func openLog(
 }
 
 var (
-	starting = guard.At("start")
-	stopping = guard.At("stop")
+	startGuard = guard.At("start")
+	stopGuard  = guard.At("stop")
 )
 
 // run runs a daemon until a signal stops it or it fails. Requests that had to be cut at
@@ -70,7 +70,7 @@ func (p *program) run() error {
 	}
 	started := make(chan struct{})
 	err = guard.ErrPanicked // replaced unless Start panics
-	starting.Go(func() { err = d.Start(ctx) }, func() { close(started) })
+	startGuard.Go(func() { err = d.Start(ctx) }, func() { close(started) })
 	if s := p.await(signals, started); s != nil {
 		cancel()
 		<-started
@@ -124,7 +124,7 @@ func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
 	defer cancel()
 	stopped := make(chan error, 1)
 	err := guard.ErrPanicked
-	stopping.Go(func() { err = d.Stop(grace) }, func() { stopped <- err })
+	stopGuard.Go(func() { err = d.Stop(grace) }, func() { stopped <- err })
 	for {
 		select {
 		case err := <-stopped:

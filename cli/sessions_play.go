@@ -92,7 +92,7 @@ func (r *castReader) read(ctx context.Context, cmd *cobra.Command, argument stri
 	return asText(read(file))
 }
 
-var endingPlay = guard.At("play signal")
+var playSignalGuard = guard.At("play signal")
 
 func newSessionsPlay(s streams) *cobra.Command {
 	var r castReader
@@ -125,7 +125,7 @@ COMMAND 3fa9c1d2 --identity=auditor.key --idle-limit=0`,
 				playing, stop := untilSignal(ctx)
 				defer stop()
 				// A second signal ends the process, also while it waits for a pipe.
-				endingPlay.OnDone(playing, func() { cancel(); stop() })
+				playSignalGuard.OnDone(playing, func() { cancel(); stop() })
 				return player.Play(playing, s.out, cast)
 			})
 		},

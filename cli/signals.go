@@ -36,7 +36,7 @@ func (i interrupted) code() int {
 	return exitFailure
 }
 
-var aborting = guard.At("abort")
+var abortGuard = guard.At("abort")
 
 // abortQuietly makes the process exit on SIGABRT, which systemd's watchdog sends, without
 // the Go runtime's list of all goroutines: that is some ten lines for each connection, and
@@ -45,7 +45,7 @@ func abortQuietly() (undo func()) {
 	c := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(c, syscall.SIGABRT)
-	aborting.Go(func() {
+	abortGuard.Go(func() {
 		select {
 		case s := <-c:
 			os.Exit(interrupted{s}.code())

@@ -193,14 +193,14 @@ func (v *viewer) text(text string) error {
 	return v.screen.show(fmt.Sprintf("%s, every %v; Ctrl-C ends\n\n%s", v.now().Format(time.TimeOnly), watchInterval, text))
 }
 
-var awaitingSignal = guard.At("status signal")
+var statusSignalGuard = guard.At("status signal")
 
 // untilSignal returns a context that ends with the first signal, and a function that
 // releases its resources.
 func untilSignal(parent context.Context) (context.Context, func()) {
 	signals, stop := notify(false)
 	ctx, cancel := context.WithCancel(parent)
-	awaitingSignal.Go(func() {
+	statusSignalGuard.Go(func() {
 		select {
 		case <-signals:
 		case <-ctx.Done():

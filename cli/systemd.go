@@ -28,8 +28,8 @@ type serviceManager struct {
 }
 
 var (
-	notifying = guard.At("service manager")
-	checking  = guard.At("listener check")
+	serviceManagerGuard = guard.At("service manager")
+	listenerCheckGuard  = guard.At("listener check")
 )
 
 // ready reports that all listeners are bound, and from then on the daemon's health.
@@ -38,7 +38,7 @@ func (m *serviceManager) ready(d *daemon.Daemon) {
 	m.stop = cancel
 	m.failed(m.to.Ready())
 	p := liveness{d}
-	notifying.GoLoop(ctx, func() {
+	serviceManagerGuard.GoLoop(ctx, func() {
 		m.to.Run(ctx, sdnotify.Watch{Status: p.summary, Awake: d.Awake, Check: p.check, Failed: m.hangs})
 	})
 }
@@ -160,7 +160,7 @@ func (p liveness) check(ctx context.Context) error {
 			continue
 		}
 		err := guard.ErrPanicked
-		checking.Go(func() { err = sdnotify.Answers(ctx, address) }, func() { results <- err })
+		listenerCheckGuard.Go(func() { err = sdnotify.Answers(ctx, address) }, func() { results <- err })
 	}
 	var errs []error
 	for range listeners {

@@ -29,7 +29,7 @@ func (g *generation) awaitServers(ctx context.Context) error {
 	return nil
 }
 
-var checkingIdentity = guard.At("comparison of servers")
+var identityCheckGuard = guard.At("comparison of servers")
 
 // checkIdentities fails if the configured servers of a cluster belong to different clusters.
 // The clusters are checked concurrently, so that unresponsive ones delay the start only once.
@@ -37,7 +37,7 @@ func (g *generation) checkIdentities(ctx context.Context) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(g.clusters))
 	for i, c := range g.clusters {
-		checkingIdentity.Join(&all, func() { errs[i] = c.CheckIdentity(ctx) })
+		identityCheckGuard.GoIn(&all, func() { errs[i] = c.CheckIdentity(ctx) })
 	}
 	all.Wait()
 	return errors.Join(errs...)

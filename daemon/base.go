@@ -80,8 +80,8 @@ type lifetime struct {
 
 // loop runs f in the background, and restarts it after a panic. Idle mode cancels f's context, and f is
 // restarted when idle mode ends. Stop waits for f.
-func (l *lifetime) loop(at *guard.Place, f func(context.Context)) {
-	at.Loop(l.ctx, &l.work, func() { l.rest.Run(l.ctx, f) })
+func (l *lifetime) loop(place *guard.Place, f func(context.Context)) {
+	place.GoLoopIn(l.ctx, &l.work, func() { l.rest.Run(l.ctx, f) })
 }
 
 func (l *lifetime) fail(err error) {

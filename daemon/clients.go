@@ -55,19 +55,19 @@ func newClients(b *base) *clients {
 }
 
 var (
-	watchingUsers       = guard.At("users of the system")
-	watchingIssuers     = guard.At("issuers")
-	checkingCredentials = guard.At("check of refused credentials")
+	userWatchGuard       = guard.At("users of the system")
+	issuerWatchGuard     = guard.At("issuers")
+	credentialCheckGuard = guard.At("check of refused credentials")
 )
 
 // start begins the background work. usersChanged is called when a Unix user's ID has changed.
 func (cs *clients) start(usersChanged func()) {
-	cs.life.loop(watchingUsers, func(ctx context.Context) {
+	cs.life.loop(userWatchGuard, func(ctx context.Context) {
 		cs.users.Follow(ctx, func() *identify.Directory { return cs.access.Load().Directory }, usersChanged)
 	})
-	cs.life.loop(tryingImpersonation, cs.tryImpersonation)
-	cs.life.loop(watchingIssuers, cs.watchIssuers)
-	cs.life.loop(checkingCredentials, func(ctx context.Context) {
+	cs.life.loop(impersonationTrialGuard, cs.tryImpersonation)
+	cs.life.loop(issuerWatchGuard, cs.watchIssuers)
+	cs.life.loop(credentialCheckGuard, func(ctx context.Context) {
 		cs.refusals.Run(ctx, credcheck.Options{
 			Log: cs.log.Named("credential"), Event: cs.events.Add,
 			Check: cs.checkCredential, LacksRoles: cs.lacksRoles, Next: cs.nextCredential,

@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var tryingImpersonation = guard.At("trials of impersonation")
+var impersonationTrialGuard = guard.At("trials of impersonation")
 
 // tryImpersonation tests whether the clusters honour impersonation. It does so at startup, after a reload,
 // and when a credential's file has changed.

@@ -58,12 +58,12 @@ func (c *credential) status() admin.CredentialStatus {
 	return s
 }
 
-var watchingCredential = guard.At("credential watch")
+var credentialWatchGuard = guard.At("credential watch")
 
 // start begins to watch the credential's files.
 func (c *credential) start(ctx context.Context) {
 	ctx, c.cancel = context.WithCancel(ctx)
-	watchingCredential.Loop(ctx, &c.work, func() {
+	credentialWatchGuard.GoLoopIn(ctx, &c.work, func() {
 		if err := c.live.Run(ctx); err != nil && ctx.Err() == nil {
 			c.log.Error("credential watch ended", zap.String("credential", c.config.Name), zap.Error(err))
 		}

@@ -96,9 +96,9 @@ func New(cfg *config.Configuration, o Options) (*Daemon, error) {
 }
 
 var (
-	samplingTraffic = guard.At("traffic history")
-	watchingFiles   = guard.At("configuration watch")
-	keepingFiles    = guard.At("files in use")
+	trafficHistoryGuard = guard.At("traffic history")
+	configWatchGuard    = guard.At("configuration watch")
+	fileKeeperGuard     = guard.At("files in use")
 )
 
 // Start opens the listeners and begins to probe and serve. It fails if servers that are configured
@@ -132,9 +132,9 @@ func (d *Daemon) Start(ctx context.Context) error {
 	g.start(d.life.ctx)
 	d.decisions.start()
 	d.clients.start(d.decisions.enforcer.RenewUsers)
-	d.life.loop(samplingTraffic, func(ctx context.Context) { d.status.traffic.Run(ctx, d.metrics.Totals) })
-	d.life.loop(watchingFiles, d.reloader.watchFiles)
-	keepingFiles.Loop(d.life.ctx, &d.life.work, func() { d.files.watch(d.life.ctx) })
+	d.life.loop(trafficHistoryGuard, func(ctx context.Context) { d.status.traffic.Run(ctx, d.metrics.Totals) })
+	d.life.loop(configWatchGuard, d.reloader.watchFiles)
+	fileKeeperGuard.GoLoopIn(d.life.ctx, &d.life.work, func() { d.files.watch(d.life.ctx) })
 	d.host.awaitDecisions(ctx)
 	for _, l := range g.listeners {
 		l.Serve(d.life.ctx, &d.life.work)

@@ -75,21 +75,21 @@ func (d *decisions) newWebhook() *webhook.Notifier {
 }
 
 var (
-	savingDecisions = guard.At("state file")
-	watchingExpiry  = guard.At("expired clients")
-	watchingGrants  = guard.At("grants on request")
-	reportingGrants = guard.At("reports of grants on request")
-	notifying       = guard.At("webhook")
+	stateFileGuard    = guard.At("state file")
+	clientExpiryGuard = guard.At("expired clients")
+	grantExpiryGuard  = guard.At("grants on request")
+	grantReportGuard  = guard.At("reports of grants on request")
+	webhookGuard      = guard.At("webhook")
 )
 
 // start begins the background work.
 func (d *decisions) start() {
-	d.life.loop(savingDecisions, d.store.Run)
-	d.life.loop(watchingExpiry, func(ctx context.Context) { d.enforcer.WatchExpiry(ctx, d.pulse.Of(stuckRequests)) })
-	d.life.loop(watchingGrants, d.grants.WatchExpiry)
-	d.life.loop(reportingGrants, d.grants.RunReports)
-	d.life.loop(notifying, d.webhook.Run)
-	d.life.loop(notifying, d.grants.RunNotices)
+	d.life.loop(stateFileGuard, d.store.Run)
+	d.life.loop(clientExpiryGuard, func(ctx context.Context) { d.enforcer.WatchExpiry(ctx, d.pulse.Of(stuckRequests)) })
+	d.life.loop(grantExpiryGuard, d.grants.WatchExpiry)
+	d.life.loop(grantReportGuard, d.grants.RunReports)
+	d.life.loop(webhookGuard, d.webhook.Run)
+	d.life.loop(webhookGuard, d.grants.RunNotices)
 }
 
 // revoke carries out kuberelay revoke, whose response names the exec sessions that were ended.

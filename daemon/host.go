@@ -74,8 +74,8 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 }
 
 var (
-	sharingLimits = guard.At("shared limits")
-	endingMoved   = guard.At("moved streams")
+	sharedLimitsGuard = guard.At("shared limits")
+	movedStreamsGuard = guard.At("moved streams")
 )
 
 // start opens the relay and joins the peers. It also starts the loop that ends obsolete streams, which
@@ -95,10 +95,10 @@ func (h *host) start(ctx context.Context, counts *admission.Counts) error {
 			Limiters: counts.Limiters, Exchange: h.peers.ExchangeUsage, EndWatches: quota.EndWatches(&h.registry),
 			Pulse: h.pulse.Of(stuckGossip),
 		}
-		h.life.loop(sharingLimits, func(ctx context.Context) { quota.Run(ctx, o) })
-		h.life.loop(readingUIDs, h.readHiddenUIDs)
+		h.life.loop(sharedLimitsGuard, func(ctx context.Context) { quota.Run(ctx, o) })
+		h.life.loop(clusterUIDGuard, h.readHiddenUIDs)
 	}
-	h.life.loop(endingMoved, func(ctx context.Context) { h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry)) })
+	h.life.loop(movedStreamsGuard, func(ctx context.Context) { h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry)) })
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 // not allowed to read.
 const hiddenUIDInterval = 10 * time.Second
 
-var readingUIDs = guard.At("UIDs of clusters")
+var clusterUIDGuard = guard.At("UIDs of clusters")
 
 // clusterHashes returns, by name, a hash of the UID of each cluster whose UID is known.
 func (h *host) clusterHashes(g *generation) map[string]string {
@@ -50,7 +50,7 @@ func (h *host) readHiddenUIDs(ctx context.Context) {
 		uids := make([]string, len(clusters))
 		for i, c := range clusters {
 			if c.Report().UIDHidden && h.hasPeers() {
-				readingUIDs.Join(&work, func() { uids[i] = readUID(ctx, c) })
+				clusterUIDGuard.GoIn(&work, func() { uids[i] = readUID(ctx, c) })
 			}
 		}
 		work.Wait()

@@ -23,14 +23,14 @@ type operators struct {
 	control *control      // nil if it is off
 }
 
-var watchingAdmin = guard.At("admin server watch")
+var adminWatchGuard = guard.At("admin server watch")
 
 func (o *operators) start(ctx context.Context) error {
 	if o.admin != nil {
 		if err := o.admin.Start(o.life.ctx); err != nil {
 			return err
 		}
-		watchingAdmin.Loop(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.admin) })
+		adminWatchGuard.GoLoopIn(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.admin) })
 		o.log.Info("admin server listening", zap.String("address", o.admin.Addr().String()))
 		if !listen.Loopback(o.admin.Addr()) {
 			o.log.Warn("the admin server is not on a loopback address: anyone who reaches it sees the status and the metrics")
@@ -40,7 +40,7 @@ func (o *operators) start(ctx context.Context) error {
 		if err := o.scraped.Start(o.life.ctx); err != nil {
 			return err
 		}
-		watchingAdmin.Loop(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.scraped) })
+		adminWatchGuard.GoLoopIn(o.life.ctx, &o.life.work, func() { o.watchAdmin(o.scraped) })
 		o.log.Info("metrics server listening", zap.String("address", o.scraped.Addr().String()))
 	}
 	if o.control != nil {
@@ -95,8 +95,8 @@ const (
 )
 
 var (
-	servingControl   = guard.At("control socket")
-	acceptingControl = guard.At("control socket accept")
+	controlSocketGuard = guard.At("control socket")
+	controlAcceptGuard = guard.At("control socket accept")
 )
 
 func (c *control) start(ctx context.Context) error {
@@ -109,8 +109,8 @@ func (c *control) start(ctx context.Context) error {
 	c.socket = socket
 	c.log.Info("control socket listening", zap.String("path", c.path))
 	served := context.WithoutCancel(ctx) // until Shutdown
-	servingControl.Loop(served, &c.work, func() {
-		if err := c.server.Serve(acceptingControl.Listener(socket)); err != nil && !errors.Is(err, net.ErrClosed) {
+	controlSocketGuard.GoLoopIn(served, &c.work, func() {
+		if err := c.server.Serve(controlAcceptGuard.Listener(socket)); err != nil && !errors.Is(err, net.ErrClosed) {
 			c.failed(err)
 		}
 	})

@@ -43,7 +43,7 @@ audit: {file: DIR/audit}
 			t.Fatal(err)
 		}
 		defer func() { _ = d.Stop(context.Background()) }()
-		d.life.loop(watchingFiles, d.reloader.watchFiles)
+		d.life.loop(configWatchGuard, d.reloader.watchFiles)
 		after := func(wait time.Duration, wantRejected, wantReloaded int) {
 			t.Helper()
 			time.Sleep(wait)

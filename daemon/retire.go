@@ -34,8 +34,8 @@ var (
 
 // Retirement is repeated after a panic, so that no cluster or credential stays open.
 var (
-	retiringCluster    = guard.At("retired cluster")
-	retiringCredential = guard.At("retired credential")
+	retiredClusterGuard    = guard.At("retired cluster")
+	retiredCredentialGuard = guard.At("retired credential")
 )
 
 // retire ends the parts of the old generation that the next one has not kept.
@@ -51,14 +51,14 @@ func (r *reloader) retire(old, next *generation) {
 			if successor := next.cluster(c.Config().Name); successor != nil && cluster.Same(successor, c) {
 				why = errConnectionChanged
 			}
-			r.life.loop(retiringCluster, func(context.Context) { r.retireCluster(c, why, next.config.Grace) })
+			r.life.loop(retiredClusterGuard, func(context.Context) { r.retireCluster(c, why, next.config.Grace) })
 		}
 	}
 	for _, c := range old.credentials {
 		if next.credentials[c.config.Name] == c {
 			continue
 		}
-		r.life.loop(retiringCredential, func(context.Context) {
+		r.life.loop(retiredCredentialGuard, func(context.Context) {
 			c.close()
 			if r.current.Load().credential(c.config.Name) == nil {
 				r.metrics.CredentialExpiry(c.config.Name, time.Time{}) // no alert about a credential that is gone

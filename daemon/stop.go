@@ -58,14 +58,14 @@ func (g *generation) closeListeners() {
 	}
 }
 
-var endingListener = guard.At("listener end")
+var listenerShutdownGuard = guard.At("listener end")
 
 // finish waits for the requests in flight. If ctx ends first, it aborts them and returns an error.
 func (d *Daemon) finish(ctx context.Context, g *generation) error {
 	var servers sync.WaitGroup
 	for _, l := range g.listeners {
 		if l.Addr() != nil {
-			endingListener.Join(&servers, func() { _ = l.Shutdown(ctx) }) // awaitIdle reports unfinished requests
+			listenerShutdownGuard.GoIn(&servers, func() { _ = l.Shutdown(ctx) }) // awaitIdle reports unfinished requests
 		}
 	}
 	servers.Wait()

@@ -9,8 +9,8 @@ import (
 )
 
 var (
-	called  = guard.At("gossip callback")
-	logging = guard.At("gossip log")
+	callbackGuard = guard.At("gossip callback")
+	logGuard      = guard.At("gossip log")
 )
 
 // recoveringDelegate wraps the delegate for memberlist, which calls it on its own
@@ -21,31 +21,33 @@ type recoveringDelegate struct{ to *delegate }
 func (s recoveringDelegate) NodeMeta(limit int) []byte { return s.to.NodeMeta(limit) }
 
 // NotifyMsg implements [memberlist.Delegate].
-func (s recoveringDelegate) NotifyMsg(raw []byte) { called.Do(func() { s.to.NotifyMsg(raw) }) }
+func (s recoveringDelegate) NotifyMsg(raw []byte) { callbackGuard.Do(func() { s.to.NotifyMsg(raw) }) }
 
 // LocalState implements [memberlist.Delegate].
 func (s recoveringDelegate) LocalState(join bool) (raw []byte) {
-	called.Do(func() { raw = s.to.LocalState(join) })
+	callbackGuard.Do(func() { raw = s.to.LocalState(join) })
 	return raw
 }
 
 // MergeRemoteState implements [memberlist.Delegate].
 func (s recoveringDelegate) MergeRemoteState(raw []byte, join bool) {
-	called.Do(func() { s.to.MergeRemoteState(raw, join) })
+	callbackGuard.Do(func() { s.to.MergeRemoteState(raw, join) })
 }
 
 // GetBroadcasts implements [memberlist.Delegate].
 func (s recoveringDelegate) GetBroadcasts(overhead, limit int) (news [][]byte) {
-	called.Do(func() { news = s.to.GetBroadcasts(overhead, limit) })
+	callbackGuard.Do(func() { news = s.to.GetBroadcasts(overhead, limit) })
 	return news
 }
 
 // NotifyJoin implements [memberlist.EventDelegate].
-func (s recoveringDelegate) NotifyJoin(n *memberlist.Node) { called.Do(func() { s.to.NotifyJoin(n) }) }
+func (s recoveringDelegate) NotifyJoin(n *memberlist.Node) {
+	callbackGuard.Do(func() { s.to.NotifyJoin(n) })
+}
 
 // NotifyLeave implements [memberlist.EventDelegate].
 func (s recoveringDelegate) NotifyLeave(n *memberlist.Node) {
-	called.Do(func() { s.to.NotifyLeave(n) })
+	callbackGuard.Do(func() { s.to.NotifyLeave(n) })
 }
 
 // NotifyUpdate implements [memberlist.EventDelegate].
@@ -55,7 +57,7 @@ func (s recoveringDelegate) NotifyUpdate(n *memberlist.Node) { s.to.NotifyUpdate
 // local node, without which memberlist cannot start.
 func (s recoveringDelegate) NotifyAlive(n *memberlist.Node) error {
 	err := guard.ErrPanicked
-	if called.Do(func() { err = s.to.NotifyAlive(n) }) || n.Name != s.to.known.name {
+	if callbackGuard.Do(func() { err = s.to.NotifyAlive(n) }) || n.Name != s.to.known.name {
 		return err
 	}
 	return nil
@@ -63,7 +65,7 @@ func (s recoveringDelegate) NotifyAlive(n *memberlist.Node) error {
 
 // NotifyConflict implements [memberlist.ConflictDelegate].
 func (s recoveringDelegate) NotifyConflict(existing, other *memberlist.Node) {
-	called.Do(func() { s.to.NotifyConflict(existing, other) })
+	callbackGuard.Do(func() { s.to.NotifyConflict(existing, other) })
 }
 
 // AckPayload implements [memberlist.PingDelegate].
@@ -71,5 +73,5 @@ func (s recoveringDelegate) AckPayload() []byte { return s.to.AckPayload() }
 
 // NotifyPingComplete implements [memberlist.PingDelegate].
 func (s recoveringDelegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
-	called.Do(func() { s.to.NotifyPingComplete(n, rtt, payload) })
+	callbackGuard.Do(func() { s.to.NotifyPingComplete(n, rtt, payload) })
 }

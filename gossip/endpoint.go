@@ -154,7 +154,7 @@ func (e *endpoint) reachable(address netip.AddrPort) bool {
 	return !e.known.removedAt(address.String())
 }
 
-var sending = guard.At("gossip sending")
+var sendGuard = guard.At("gossip sending")
 
 // sendTo sends a message over TCP to the live peers for which wanted is true. Without this, a peer
 // that UDP does not reach would learn of a decision only with the next exchange of all facts.
@@ -171,7 +171,7 @@ func (e *endpoint) sendTo(wanted func(node string) bool, raw []byte) {
 		if !wanted(p.name) {
 			continue
 		}
-		sending.Join(&e.senders, func() {
+		sendGuard.GoIn(&e.senders, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			e.metrics.countSent(sentIntent, len(raw))

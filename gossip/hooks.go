@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
-var notifying = guard.At("gossip notices")
+var notifyGuard = guard.At("gossip notices")
 
 // hookTimeout is how long a hook may run before it counts as stalled. A hook may write a file.
 const hookTimeout = 10 * time.Second
@@ -74,7 +74,7 @@ func (h *hooks) run(ctx context.Context, beat *stall.Beat) {
 				return
 			}
 			beat.Within(hookTimeout)
-			notifying.Do(call)
+			notifyGuard.Do(call)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (k *keyChanger) advance() {
 	}
 }
 
-var askingPeers = guard.At("gossip question for keys")
+var keyQueryGuard = guard.At("gossip question for keys")
 
 // syncWithPeers exchanges all facts with each live peer. If a peer does not respond within the stream timeout, its
 // earlier facts stay in use.
@@ -91,7 +91,7 @@ func (k *keyChanger) syncWithPeers() {
 	}
 	var work sync.WaitGroup
 	for _, address := range k.endpoint.Peers().Alive {
-		askingPeers.Join(&work, func() { _ = k.endpoint.Join(address) })
+		keyQueryGuard.GoIn(&work, func() { _ = k.endpoint.Join(address) })
 	}
 	work.Wait()
 }

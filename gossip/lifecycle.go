@@ -14,10 +14,10 @@ import (
 )
 
 var (
-	opening     = guard.At("gossip opening")
-	maintaining = guard.At("gossip upkeep")
-	rejoining   = guard.At("gossip search")
-	reaching    = guard.At("gossip reachability")
+	openGuard         = guard.At("gossip opening")
+	upkeepGuard       = guard.At("gossip upkeep")
+	searchGuard       = guard.At("gossip search")
+	reachabilityGuard = guard.At("gossip reachability")
 )
 
 // lifecycle tracks whether a mesh has started, left or stopped, and which goroutines it runs.
@@ -70,16 +70,16 @@ func (m *Mesh) Start(ctx context.Context) error {
 	m.known.mu.Unlock()
 	bounded, cancel := context.WithTimeout(ctx, firstListenTimeout)
 	defer cancel()
-	defer opening.OnDone(loops, cancel)()
+	defer openGuard.OnDone(loops, cancel)()
 	err = m.endpoint.open(bounded, c)
 	if err != nil && (ctx.Err() != nil || loops.Err() != nil || !transport.MayPass(err)) {
 		m.life.cancelAll()
 		return err
 	}
-	notifying.Loop(hooks, &m.life.loops, func() { m.hooks.run(hooks, m.options.Pulse.Beat("hooks")) })
-	maintaining.Loop(loops, &m.life.loops, func() { m.maintain(loops) })
+	notifyGuard.GoLoopIn(hooks, &m.life.loops, func() { m.hooks.run(hooks, m.options.Pulse.Beat("hooks")) })
+	upkeepGuard.GoLoopIn(loops, &m.life.loops, func() { m.maintain(loops) })
 	if err != nil {
-		opening.Loop(loops, &m.life.opening, func() {
+		openGuard.GoLoopIn(loops, &m.life.opening, func() {
 			if m.endpoint.retryOpen(loops, c, err) {
 				m.findPeers(loops)
 			}
@@ -93,8 +93,8 @@ func (m *Mesh) Start(ctx context.Context) error {
 // findPeers starts the loops that need an open endpoint.
 func (m *Mesh) findPeers(ctx context.Context) {
 	check := udpCheck{known: m.known, endpoint: m.endpoint, profile: m.options.Profile, found: m.endpoint.delegate.noteUDP}
-	rejoining.Loop(ctx, &m.life.loops, func() { m.expected.search.Run(ctx, m.endpoint) })
-	reaching.Loop(ctx, &m.life.loops, func() { check.run(ctx, m.options.Pulse.Beat("check of UDP")) })
+	searchGuard.GoLoopIn(ctx, &m.life.loops, func() { m.expected.search.Run(ctx, m.endpoint) })
+	reachabilityGuard.GoLoopIn(ctx, &m.life.loops, func() { check.run(ctx, m.options.Pulse.Beat("check of UDP")) })
 }
 
 // Leave tells the peers that this node leaves, so that they do not look for it and

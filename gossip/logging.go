@@ -73,7 +73,7 @@ var debugOnly = []string{
 
 // Write implements [io.Writer]. It takes one line, on any goroutine of memberlist's.
 func (w *logWriter) Write(line []byte) (int, error) {
-	logging.Do(func() { w.write(line) })
+	logGuard.Do(func() { w.write(line) })
 	return len(line), nil
 }
 

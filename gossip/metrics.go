@@ -155,11 +155,11 @@ func (g *gauges) Describe(descs chan<- *prometheus.Desc) {
 	}
 }
 
-var collecting = guard.At("gossip metrics")
+var metricsGuard = guard.At("gossip metrics")
 
 // Collect implements [prometheus.Collector].
 func (g *gauges) Collect(metrics chan<- prometheus.Metric) {
-	collecting.Do(func() { // client_golang runs each collector on its own goroutine
+	metricsGuard.Do(func() { // client_golang runs each collector on its own goroutine
 		t, _ := g.seen.Get()
 		for _, one := range g.all {
 			metrics <- prometheus.MustNewConstMetric(one.desc, prometheus.GaugeValue, float64(one.value(t)))

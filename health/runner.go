@@ -48,7 +48,7 @@ func (r *runner) reconcile(ctx context.Context) {
 	}
 }
 
-var working = guard.At("health watcher")
+var workerGuard = guard.At("health watcher")
 
 // start runs a worker in a new goroutine. If a stopped worker had the same target ID, the new one
 // first waits for it to end, so that the target's changes of state are reported in order.
@@ -57,7 +57,7 @@ func (r *runner) start(ctx context.Context, w *worker) {
 	done := make(chan struct{})
 	previous := r.stopping[w.target.ID]
 	r.active[w] = task{cancel, done}
-	working.Loop(ctx, &r.all, func() {
+	workerGuard.GoLoopIn(ctx, &r.all, func() {
 		if previous != nil {
 			<-previous
 		}

@@ -67,7 +67,7 @@ func (tr *transport) typicalConnectTime() time.Duration {
 	return min(tr.connectTimes[0], cmp.Or(tr.connectTimes[1], tr.connectTimes[0]))
 }
 
-var connecting = guard.At("probe connection")
+var dialGuard = guard.At("probe connection")
 
 // wrapDial adapts dial for [http.Transport]. Dials are canceled with their probe, so that they do not
 // accumulate while packets are dropped. One dial at a time may run for client-go's full dial timeout,
@@ -87,7 +87,7 @@ func (tr *transport) wrapDial(
 		began := time.Now()
 		ph.enter(phaseDial)
 		err = guard.ErrPanicked
-		connecting.Do(func() { c, err = dial(ctx, ph, network, addr) })
+		dialGuard.Do(func() { c, err = dial(ctx, ph, network, addr) })
 		if err == nil {
 			tr.recordConnect(began)
 		}
@@ -183,7 +183,7 @@ func (tr *transport) reconnect(
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var ph phaseTracker
-	defer connecting.After(dialTimeout, func() {
+	defer dialGuard.After(dialTimeout, func() {
 		if ph.load() == phaseDial {
 			cancel()
 		}

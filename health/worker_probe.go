@@ -26,9 +26,9 @@ type probeOutcome struct {
 }
 
 var (
-	probing         = guard.At("health probe")
-	probingLiveness = guard.At("liveness probe")
-	pinging         = guard.At("ping probe")
+	probeGuard         = guard.At("health probe")
+	livenessProbeGuard = guard.At("liveness probe")
+	pingProbeGuard     = guard.At("ping probe")
 )
 
 // panicResult is the result of a probe that panicked. It does not count against the server.
@@ -57,13 +57,13 @@ func (w *worker) startProbe(ctx context.Context, outcomes chan<- probeOutcome) {
 	w.beat.Within(timeout)
 	pingAfter, withPing := w.pingDelay(timeout)
 	o := probeOutcome{result: panicResult}
-	probing.Go(func() {
+	probeGuard.Go(func() {
 		ctx, cancel := context.WithTimeout(w.traceProbeData(ctx), timeout)
 		defer cancel()
 		ping := make(chan bool, 1)
 		if withPing {
 			pingOK := false
-			pinging.Go(func() {
+			pingProbeGuard.Go(func() {
 				select {
 				case <-after(pingAfter):
 					pingOK = w.group.prober.Probe(ctx, w.target, pingPath, fresh).Code != 0
@@ -101,7 +101,7 @@ func (w *worker) startLivenessProbe(ctx context.Context, outcomes chan<- probeOu
 	w.inFlight = true
 	w.beat.Within(timeout)
 	o := probeOutcome{liveness: true, result: panicResult}
-	probingLiveness.Go(func() {
+	livenessProbeGuard.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		o.result = w.group.prober.Probe(ctx, w.target, livezPath, false)

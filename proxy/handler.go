@@ -131,13 +131,13 @@ func (h *Handler) admit(w http.ResponseWriter, r *http.Request) *forward.Request
 	return nil
 }
 
-var beginningWatch = guard.At("beginning of a watch")
+var watchStartGuard = guard.At("beginning of a watch")
 
 // beginOnNewGoroutine calls begin on another goroutine, and waits for it. In HTTP/2, the handler's goroutine
 // stays as long as its watch, and would keep the large stack that begin needs. See docs/adr/0017.
 func (h *Handler) beginOnNewGoroutine(w http.ResponseWriter, r *http.Request) (stream *resume.Stream) {
 	returned := make(chan bool, 1) // closed without a value after a panic
-	beginningWatch.Go(func() {
+	watchStartGuard.Go(func() {
 		defer guard.Aborted()
 		stream = h.begin(w, r)
 		returned <- true

@@ -119,11 +119,11 @@ func (i *Issuer) begin(now time.Time) {
 	i.running = f
 	var keys *keySet
 	err := guard.ErrPanicked
-	fetching.Go(func() { keys, err = i.fetch(i.all.ctx) }, func() { i.finish(f, now, keys, err) })
+	jwksFetchGuard.Go(func() { keys, err = i.fetch(i.all.ctx) }, func() { i.finish(f, now, keys, err) })
 }
 
-// fetching guards a fetch, which ends after twice fetchTimeout at the latest, or with Close.
-var fetching = guard.At("issuer keys")
+// jwksFetchGuard guards a fetch, which ends after twice fetchTimeout at the latest, or with Close.
+var jwksFetchGuard = guard.At("issuer keys")
 
 // finish stores the result of a fetch that began at now.
 func (i *Issuer) finish(f *fetch, now time.Time, keys *keySet, err error) {

@@ -110,7 +110,7 @@ func (m *memberships) find(uid uint32) (*membership, error) {
 		}
 		k = &membership{done: make(chan struct{}), asked: time.Now(), err: guard.ErrPanicked}
 		m.known[uid] = k
-		lookingUp.Go(func() { m.renew(context.Background(), uid, k) }, func() { close(k.done) })
+		userLookupGuard.Go(func() { m.renew(context.Background(), uid, k) }, func() { close(k.done) })
 	}
 	k.used = time.Now()
 	return k, nil
@@ -181,7 +181,7 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	err := guard.ErrPanicked
 	select {
 	case m.slots <- struct{}{}:
-		lookingUp.Do(func() { now, err = m.look(ctx, uid, last) })
+		userLookupGuard.Do(func() { now, err = m.look(ctx, uid, last) })
 		<-m.slots
 	case <-ctx.Done():
 		err = errors.New("the system's user database is slow")
@@ -233,7 +233,7 @@ func (m *memberships) refresh(ctx context.Context) {
 	close(queue)
 	var work sync.WaitGroup
 	for range maxParallelLookups { // a few at a time, so that a new caller's lookup need not wait for all of them
-		lookingUp.Join(&work, func() {
+		userLookupGuard.GoIn(&work, func() {
 			for uid := range queue {
 				m.renew(ctx, uid, all[uid])
 			}

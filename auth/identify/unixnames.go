@@ -84,7 +84,7 @@ func (c *nameCache) refresh(ctx context.Context, names []string) {
 	var work sync.WaitGroup
 	for i, name := range names {
 		found[i].err = guard.ErrPanicked
-		lookingUp.Join(&work, func() {
+		userLookupGuard.GoIn(&work, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			found[i] = c.look(ctx, name)

@@ -26,7 +26,7 @@ const (
 	maxParallelLookups = 8
 )
 
-var lookingUp = guard.At("lookup of users")
+var userLookupGuard = guard.At("lookup of users")
 
 // Users knows the IDs of the system users and groups that identify clients. It is shared by all
 // generations of the configuration, and safe for concurrent use.
@@ -79,7 +79,7 @@ type unixNames struct{ users, groups []string }
 func (u *Users) refresh(ctx context.Context, names unixNames) {
 	var work sync.WaitGroup
 	if len(names.groups) > 0 {
-		lookingUp.Join(&work, func() { u.groups.refresh(ctx, names.groups) })
+		userLookupGuard.GoIn(&work, func() { u.groups.refresh(ctx, names.groups) })
 	}
 	u.Refresh(ctx, names.users)
 	work.Wait()

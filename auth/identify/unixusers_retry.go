@@ -64,7 +64,7 @@ func (u *Users) retry(names unixNames) <-chan struct{} {
 	due := u.retried.Add(retryInterval)
 	u.nextRetry = done
 	u.lastRetry = done
-	lookingUp.Go(func() {
+	userLookupGuard.Go(func() {
 		if previous != nil {
 			<-previous
 		}

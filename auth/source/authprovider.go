@@ -35,7 +35,7 @@ type provider struct {
 	busy chan struct{}
 }
 
-var asking = guard.At("auth provider")
+var authProviderGuard = guard.At("auth provider")
 
 func providerSource(c *rest.Config) (*Source, error) {
 	parts := []string{"auth-provider", c.Host, c.AuthProvider.Name}
@@ -94,7 +94,7 @@ func (p *provider) fetch(ctx context.Context) (*Credential, error) {
 	}
 	done := make(chan result, 1)
 	a := result{err: guard.ErrPanicked}
-	asking.Go(func() { a.authorization, a.err = p.authorization(ctx) }, func() { done <- a; <-p.busy })
+	authProviderGuard.Go(func() { a.authorization, a.err = p.authorization(ctx) }, func() { done <- a; <-p.busy })
 	select {
 	case a := <-done:
 		if a.err != nil {

@@ -28,9 +28,9 @@ const (
 )
 
 var (
-	lookingUp = guard.At("gossip lookup")
-	joining   = guard.At("gossip join")
-	settling  = guard.At("gossip exchange")
+	lookupGuard   = guard.At("gossip lookup")
+	joinGuard     = guard.At("gossip join")
+	exchangeGuard = guard.At("gossip exchange")
 )
 
 // Mesh is the mesh for which a [Search] finds peers.
@@ -266,7 +266,7 @@ func (r *rounds) round(ctx context.Context) {
 		n.busy = true
 		n.at = now
 		l := lookup{seed: seed, err: guard.ErrPanicked}
-		lookingUp.Join(&r.work, func() { l.found, l.err = seed.Resolve(ctx, r.Resolver) }, func() {
+		lookupGuard.GoIn(&r.work, func() { l.found, l.err = seed.Resolve(ctx, r.Resolver) }, func() {
 			select {
 			case r.lookups <- l:
 			case <-ctx.Done():
@@ -320,7 +320,7 @@ func (r *rounds) join(ctx context.Context, addresses []netip.AddrPort, peers Pee
 		}
 		r.joining[address] = true
 		j := joined{address: address, lost: peers.Lost, err: guard.ErrPanicked}
-		joining.Join(&r.work, func() {
+		joinGuard.GoIn(&r.work, func() {
 			select {
 			case r.slots <- struct{}{}:
 			case <-ctx.Done():
@@ -358,7 +358,7 @@ func (r *rounds) settle(ctx context.Context) {
 		return
 	}
 	r.settled = true
-	settling.Join(&r.work, func() {
+	exchangeGuard.GoIn(&r.work, func() {
 		timer := time.NewTimer(r.Interval / 10)
 		defer timer.Stop()
 		select {

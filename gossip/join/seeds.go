@@ -102,7 +102,7 @@ func (s Seed) Resolve(ctx context.Context, r Resolver) ([]netip.AddrPort, error)
 	}
 }
 
-var lookingUpTarget = guard.At("gossip target lookup")
+var targetLookupGuard = guard.At("gossip target lookup")
 
 // lookupTargets looks up all targets concurrently, so that a slow one does not use
 // up the time of the others. The result is in the order of the records.
@@ -113,7 +113,7 @@ func lookupTargets(ctx context.Context, r Resolver, records []*net.SRV) ([]netip
 	slots := make(chan struct{}, 16)
 	for i, record := range records {
 		problems[i] = guard.ErrPanicked
-		lookingUpTarget.Join(&lookups, func() {
+		targetLookupGuard.GoIn(&lookups, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			found[i], problems[i] = lookupHost(ctx, r, strings.TrimSuffix(record.Target, "."), record.Port)

@@ -72,8 +72,8 @@ type Transport struct {
 var _ memberlist.NodeAwareTransport = (*Transport)(nil)
 
 var (
-	accepting = guard.At("gossip accept")
-	receiving = guard.At("gossip packets")
+	acceptGuard  = guard.At("gossip accept")
+	packetsGuard = guard.At("gossip packets")
 )
 
 // Listen opens a TCP and a UDP socket on a.Bind, with the same port. If that port is 0, Listen
@@ -109,8 +109,8 @@ func Listen(ctx context.Context, a Addresses, allowed *AllowList, meter Meter) (
 	}
 	_ = t.udp.SetReadBuffer(1 << 20) // or as much as the kernel allows
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	accepting.Loop(t.ctx, &t.wg, t.accept)
-	receiving.Loop(t.ctx, &t.wg, t.receive)
+	acceptGuard.GoLoopIn(t.ctx, &t.wg, t.accept)
+	packetsGuard.GoLoopIn(t.ctx, &t.wg, t.receive)
 	return t, nil
 }
 

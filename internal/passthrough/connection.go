@@ -58,7 +58,7 @@ func (c *connection) serve() {
 		// This fails only if the client has disconnected.
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period >= 0, Idle: period, Interval: period})
 	}
-	defer serving.OnDone(c.ctx, func() { c.client.Close() })()
+	defer connectionGuard.OnDone(c.ctx, func() { c.client.Close() })()
 	var early []byte
 	var refused *refusal
 	if c.settings.Connect {
@@ -170,7 +170,7 @@ func (c *connection) drain(why error) {
 	if c.draining.Swap(true) {
 		return
 	}
-	serving.Go(func() {
+	connectionGuard.Go(func() {
 		tick := time.NewTicker(drainCheck)
 		defer tick.Stop()
 		ctx, cancel := context.WithTimeout(c.ctx, c.settings.DrainLimit)

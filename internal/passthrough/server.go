@@ -150,7 +150,7 @@ func (l *diverting) Accept() (net.Conn, error) {
 	}
 }
 
-var serving = guard.At("passed connection")
+var connectionGuard = guard.At("passed connection")
 
 // take serves or refuses a connection, unless the listener has another mode. It does not block.
 func (s *Server) take(client net.Conn) bool {
@@ -176,7 +176,7 @@ func (s *Server) take(client net.Conn) bool {
 	case draining:
 		c.drain(errChanged)
 	}
-	serving.Go(c.serve, func() {
+	connectionGuard.Go(c.serve, func() {
 		c.end(nil)
 		s.forget(c)
 		client.Close()

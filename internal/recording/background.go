@@ -19,9 +19,9 @@ const interval = 800 * time.Millisecond
 const openTimeout = 2 * time.Second
 
 var (
-	maintaining = guard.At("directory of recordings")
-	checking    = guard.At("open recordings")
-	syncing     = guard.At("sync of recordings")
+	upkeepGuard = guard.At("directory of recordings")
+	checkGuard  = guard.At("open recordings")
+	syncGuard   = guard.At("sync of recordings")
 )
 
 // Run starts the background work, which ends with ctx. Each task has its own goroutine, so that none
@@ -31,7 +31,7 @@ var (
 func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
 	opened := make(chan struct{})
 	once := new(sync.Once)
-	maintaining.Loop(ctx, work, func() {
+	upkeepGuard.GoLoopIn(ctx, work, func() {
 		for {
 			var next <-chan time.Time // without a directory there is nothing to wake up for
 			if r.maintain() {
@@ -54,8 +54,8 @@ func (r *Recorder) Run(ctx context.Context, work *sync.WaitGroup) {
 }
 
 func (r *Recorder) startWatching(ctx context.Context, work *sync.WaitGroup) {
-	checking.Loop(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check, (*Shell).flush) })
-	syncing.Loop(ctx, work, func() {
+	checkGuard.GoLoopIn(ctx, work, func() { r.eachRecorded(ctx, (*Shell).check, (*Shell).flush) })
+	syncGuard.GoLoopIn(ctx, work, func() {
 		// Flush here too, because the other loop's flush may just miss this round. Then start the
 		// writeback of all files before syncing any, so that the waits for the disk overlap.
 		r.eachRecorded(ctx, (*Shell).flush,

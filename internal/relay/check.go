@@ -26,7 +26,7 @@ type check struct {
 	err  error
 }
 
-var checking = guard.At("check of peers' relays")
+var checkGuard = guard.At("check of peers' relays")
 
 func (r *Relay) keepChecking(ctx context.Context) {
 	var checked []Peer
@@ -62,7 +62,7 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 	var all sync.WaitGroup
 	for i, peer := range peers {
 		results[i] = check{peer, guard.ErrPanicked}
-		checking.Join(&all, func() {
+		checkGuard.GoIn(&all, func() {
 			c, err := r.ask(bounded, peer, request{})
 			results[i].err = err
 			if err == nil {

@@ -29,7 +29,7 @@ func (r *Relay) Dial(ctx context.Context, peer Peer, cluster, server string) (ne
 	return c, nil
 }
 
-var dialing = guard.At("dial through a peer")
+var dialGuard = guard.At("dial through a peer")
 
 // ask sends a request to a peer's relay, and returns the connection if the peer accepts it.
 func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err error) {
@@ -52,7 +52,7 @@ func (r *Relay) ask(ctx context.Context, peer Peer, q request) (_ *conn, err err
 	}
 	below := &socket{Conn: tcp, io: rawio.Of(tcp)}
 	c := &conn{Conn: tls.Client(below, r.settings.Load().clientTLS(peer.Name)), below: below}
-	stop := dialing.OnDone(ctx, func() { tcp.Close() })
+	stop := dialGuard.OnDone(ctx, func() { tcp.Close() })
 	_, err = c.Write(q.encode())
 	release() // a cluster that the peer does not reach must not delay the others
 	if err == nil {

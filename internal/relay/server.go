@@ -27,8 +27,8 @@ type caller struct {
 }
 
 var (
-	accepting = guard.At("relay listener")
-	serving   = guard.At("relayed connection")
+	acceptGuard     = guard.At("relay listener")
+	connectionGuard = guard.At("relayed connection")
 )
 
 // acceptPause is the delay after a failed Accept, as when no file descriptor is left.
@@ -45,8 +45,8 @@ func (r *Relay) Serve(ctx context.Context, open func() (net.Listener, error)) {
 		r.options.Log.Warn("peers will refuse this host's relay", zap.Error(err))
 	}
 	l := r.listen(open)
-	accepting.OnDone(ctx, r.CloseListener)
-	accepting.Loop(ctx, &r.work, func() {
+	acceptGuard.OnDone(ctx, r.CloseListener)
+	acceptGuard.GoLoopIn(ctx, &r.work, func() {
 		for l == nil {
 			select {
 			case <-ctx.Done():
@@ -57,7 +57,7 @@ func (r *Relay) Serve(ctx context.Context, open func() (net.Listener, error)) {
 		}
 		r.accept(ctx, l)
 	})
-	checking.Loop(ctx, &r.work, func() { r.keepChecking(ctx) })
+	checkGuard.GoLoopIn(ctx, &r.work, func() { r.keepChecking(ctx) })
 }
 
 // listen returns the listener; nil after an error.
@@ -143,7 +143,7 @@ func (r *Relay) admit(ctx context.Context, socket net.Conn) {
 	}
 	ctx, end := context.WithCancel(ctx)
 	c := &caller{socket: socket, end: end}
-	serving.OnDone(ctx, func() { socket.Close() })
+	connectionGuard.OnDone(ctx, func() { socket.Close() })
 	r.mu.Lock()
 	r.callers[c] = struct{}{}
 	r.mu.Unlock()
@@ -154,7 +154,7 @@ func (r *Relay) admit(ctx context.Context, socket net.Conn) {
 			r.handshakes.release(host)
 		}
 	}
-	serving.Join(&r.work, func() { r.serve(ctx, c, handshakeDone) }, handshakeDone, end, func() {
+	connectionGuard.GoIn(&r.work, func() { r.serve(ctx, c, handshakeDone) }, handshakeDone, end, func() {
 		socket.Close()
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 	firstBuffer = 64 << 10
 )
 
-var buffering = guard.At("request body's buffer")
+var bufferGuard = guard.At("request body's buffer")
 
 // Buffer reads a body of the given size ahead of its first reader, and returns it. The result is nil if the
 // body does not fit into the memory for retries, if reading fails, or if the client is slow. Either way,
@@ -30,8 +30,8 @@ func (b *Body) Buffer(ctx context.Context, size int64) []byte {
 	}
 	ctx, cancel := context.WithTimeout(ctx, bufferTimeout)
 	defer cancel()
-	stalled := buffering.After(stallTimeout, cancel)
-	buffering.Go(func() {
+	stalled := bufferGuard.After(stallTimeout, cancel)
+	bufferGuard.Go(func() {
 		defer stalled.Stop()
 		for b.readAhead(ctx, size) {
 			stalled.Reset(stallTimeout)

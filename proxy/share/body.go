@@ -50,9 +50,9 @@ func (b *body) attach(f *feed, next int64, e *effects) {
 	b.seat.feed = f.id
 	f.users++
 	e.clients++
-	b.unhook = timing.OnDone(b.ctx, b.interrupt)
+	b.unhook = timerGuard.OnDone(b.ctx, b.interrupt)
 	if !b.deadline.IsZero() {
-		b.timer = timing.After(time.Until(b.deadline), b.interrupt)
+		b.timer = timerGuard.After(time.Until(b.deadline), b.interrupt)
 	}
 }
 

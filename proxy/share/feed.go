@@ -38,8 +38,8 @@ var (
 )
 
 var (
-	feeding = guard.At("shared watch")
-	timing  = guard.At("shared watch's timer")
+	feedGuard  = guard.At("shared watch")
+	timerGuard = guard.At("shared watch's timer")
 )
 
 // feed is a watch at an API server that clients share.
@@ -71,7 +71,7 @@ func (t *topic) start(like *httpclient.Request, via Transport, after uint64) *fe
 	t.feeds = append(t.feeds, f)
 	r := feedRequest(like, f.id, after)
 	err := errNotShareable // the result if run panics
-	feeding.Go(func() { err = f.run(ctx, r) }, func() {
+	feedGuard.Go(func() { err = f.run(ctx, r) }, func() {
 		var e effects
 		t.mu.Lock()
 		defer t.unlock(&e)

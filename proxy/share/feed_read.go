@@ -19,7 +19,7 @@ const readBytes = 16 << 10
 // run sends the feed's request, reads the response into the ring, and returns why the feed has
 // ended. If the request fails, each client sends its own request and so gets its own response.
 func (f *feed) run(ctx context.Context, r *httpclient.Request) error {
-	timeout := timing.After(responseTimeout, f.cancel)
+	timeout := timerGuard.After(responseTimeout, f.cancel)
 	resp, err := f.via.Watch(ctx, r)
 	timeout.Stop()
 	if err != nil {
@@ -32,7 +32,7 @@ func (f *feed) run(ctx context.Context, r *httpclient.Request) error {
 	}
 	h2client.SetResumable(resp.Body, true) // each client continues by itself
 	f.open(resp.Header)
-	defer timing.After(settleTime, f.settle).Stop()
+	defer timerGuard.After(settleTime, f.settle).Stop()
 	err = f.readEvents(resp.Body, framing)
 	if end, _ := ctx.Deadline(); time.Until(end) < time.Second {
 		return ErrRenewal

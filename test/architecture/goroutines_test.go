@@ -140,7 +140,7 @@ func TestEveryGuardWithCleanupHasATestThatPlantsAPanic(t *testing.T) {
 
 // argumentsBeforeCleanup are guard.Place's methods that take funcs to run afterwards, with
 // the number of arguments before those.
-var argumentsBeforeCleanup = map[string]int{"Go": 1, "Join": 2, "OnDone": 2, "Loop": 3}
+var argumentsBeforeCleanup = map[string]int{"Go": 1, "GoIn": 2, "OnDone": 2, "GoLoopIn": 3}
 
 // usesWithCleanup returns the guards in a file that are given funcs to run afterwards, or
 // whose caller looks at the result of Do.
@@ -172,8 +172,8 @@ func TestUsesWithCleanupAreFound(t *testing.T) {
 func f() {
 	plain.Go(f)
 	plain.Do(f)
-	plain.Loop(ctx, group, f)
-	followed.Join(group, f, f)
+	plain.GoLoopIn(ctx, group, f)
+	followed.GoIn(group, f, f)
 	if !checked.Do(f) { plain.Do(f) }
 	once.Do(f)
 }`

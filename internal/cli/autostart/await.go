@@ -11,7 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var awaiting = guard.At("wait for the kubeconfig")
+var kubeconfigWaitGuard = guard.At("wait for the kubeconfig")
 
 // Await serves the sockets while the proxy cannot start. If the process exited instead, systemd would
 // restart it in a loop while clients hang. in must come from [OwnerOnly]. For each connection, Await calls
@@ -34,7 +34,7 @@ func Await(in listen.Inherited, problem func() string) error {
 	}
 	var all sync.WaitGroup
 	for _, l := range sockets {
-		awaiting.Join(&all, func() {
+		kubeconfigWaitGuard.GoIn(&all, func() {
 			defer stop()
 			l.await(problem)
 		})

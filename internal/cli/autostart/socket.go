@@ -29,7 +29,7 @@ const (
 	refusalTimeout = time.Second
 )
 
-var refusing = guard.At("refusal of another user")
+var refusalGuard = guard.At("refusal of another user")
 
 // OwnerOnly returns the inherited sockets under SocketName. They accept only connections from uid. Even
 // root is refused, because a port forwarder that runs as root may serve any user.
@@ -117,7 +117,7 @@ func (o *owner) refuse(c net.Conn, why string) {
 
 // respond sends a Status in the background, and closes the connection. The caller has taken a slot in o.refusals.
 func (o *owner) respond(c net.Conn, code int, reason metav1.StatusReason, text string) {
-	refusing.Go(func() {
+	refusalGuard.Go(func() {
 		body, _ := json.Marshal(metav1.Status{
 			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 			Status:   metav1.StatusFailure, Reason: reason, Code: int32(code),

@@ -58,7 +58,7 @@ type doctor struct {
 	serversOnly bool // skip the checks of API groups and watch progress
 }
 
-var examiningHost = guard.At("doctor of the host")
+var hostCheckGuard = guard.At("doctor of the host")
 
 // Run examines everything, and returns its findings in an order that depends
 // only on the configuration. When ctx ends, so do the checks, as if there had
@@ -83,7 +83,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	host := make(chan []Finding, 1)
 	onHost := panicFindings
 	var ofProcess []Finding
-	examiningHost.Go(func() { onHost, ofProcess = d.host(ctx, cfg) }, func() { host <- onHost })
+	hostCheckGuard.Go(func() { onHost, ofProcess = d.host(ctx, cfg) }, func() { host <- onHost })
 	clusters, states := d.clusters(ctx, cfg.Clusters)
 	defer closeAll(states)
 	credentials := d.credentials(ctx, cfg, states)

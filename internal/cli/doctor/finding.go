@@ -60,7 +60,7 @@ func bySubject(all []Finding) []Finding {
 	return all
 }
 
-var examining = guard.At("doctor")
+var checkGuard = guard.At("doctor")
 
 // panicFindings is the finding of a check that panicked.
 var panicFindings = []Finding{{
@@ -78,7 +78,7 @@ func inParallel[T any](things []T, examine func(T) []Finding) []Finding {
 	var work sync.WaitGroup
 	for i, thing := range things {
 		found[i] = panicFindings
-		examining.Join(&work, func() {
+		checkGuard.GoIn(&work, func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
 			found[i] = examine(thing)

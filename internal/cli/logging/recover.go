@@ -7,7 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var writing = guard.At("log line")
+var writeGuard = guard.At("log line")
 
 // recoveringCore recovers from a panic during logging, for example in a field's String
 // method, so that only the log line is lost. This is needed because libraries log on
@@ -19,7 +19,7 @@ func newLogger(core zapcore.Core) *zap.Logger { return zap.New(recoveringCore{co
 // With implements [zapcore.Core].
 func (s recoveringCore) With(fields []zapcore.Field) zapcore.Core {
 	with := zapcore.Core(s)
-	writing.Do(func() { with = recoveringCore{s.Core.With(fields)} })
+	writeGuard.Do(func() { with = recoveringCore{s.Core.With(fields)} })
 	return with
 }
 
@@ -34,6 +34,6 @@ func (s recoveringCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *z
 // Write implements [zapcore.Core].
 func (s recoveringCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	err := guard.ErrPanicked
-	writing.Do(func() { err = s.Core.Write(e, fields) })
+	writeGuard.Do(func() { err = s.Core.Write(e, fields) })
 	return err
 }

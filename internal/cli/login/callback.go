@@ -26,7 +26,7 @@ const callbackPath = "/callback"
 // shutdownTimeout is how long the callback server may take to send its last page.
 const shutdownTimeout = 2 * time.Second
 
-var receiving = guard.At("login callback")
+var callbackGuard = guard.At("login callback")
 
 // byBrowser has the person log in with a browser on this machine, which the
 // issuer redirects back to a loopback port (RFC 8252 §7.3).
@@ -46,7 +46,7 @@ func (i *issuer) byBrowser(ctx context.Context) (entry, error) {
 	}
 	server := &http.Server{Handler: c, ConnContext: c.connected, ReadHeaderTimeout: callTimeout, MaxHeaderBytes: 64 << 10}
 	served := guard.ErrPanicked // replaced unless Serve panics
-	receiving.Go(func() { served = server.Serve(l) }, func() { c.finish(entry{}, served) })
+	callbackGuard.Go(func() { served = server.Serve(l) }, func() { c.finish(entry{}, served) })
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		defer cancel()

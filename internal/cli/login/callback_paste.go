@@ -16,7 +16,7 @@ func (c *callback) offerPaste() string {
 	if c.Keyboard == nil {
 		return "copy its address, and run here as the same user: curl 'ADDRESS'"
 	}
-	c.reading.Do(func() { receiving.Go(c.readPasted, func() {}) })
+	c.reading.Do(func() { callbackGuard.Go(c.readPasted, func() {}) })
 	return "paste its address into the terminal where you started the login"
 }
 

@@ -26,14 +26,14 @@ const (
 var (
 	errBlocked = errors.New("the node stopped reading after a failed connection to pod")
 
-	checkingSession = guard.At("forward: check of a session")
+	sessionCheckGuard = guard.At("forward: check of a session")
 )
 
 // scheduleCheck is called when the node may have left data unread.
 func (s *session) scheduleCheck() {
 	s.checked.Store(true)
 	if s.checkDue.CompareAndSwap(false, true) {
-		checkingSession.After(checkAfter, s.check)
+		sessionCheckGuard.After(checkAfter, s.check)
 	}
 }
 
@@ -51,7 +51,7 @@ func (s *session) check() {
 	}
 	answered := make(chan struct{}, nodeWorkers)
 	for range nodeWorkers {
-		openingStreams.Go(func() {
+		openStreamsGuard.Go(func() {
 			stream, _ := s.create(http.Header{"Streamtype": {"error"}, "Requestid": {s.nextRequestID()}})
 			streams{errors: stream}.discard()
 		}, func() { answered <- struct{}{} })

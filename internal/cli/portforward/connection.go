@@ -19,7 +19,7 @@ const (
 	maxOpenTimeout   = 16 * time.Second
 )
 
-var interrupting = guard.At("forward: end of a connection")
+var interruptGuard = guard.At("forward: end of a connection")
 
 // A link is a connection that the pod's node has accepted.
 type link struct {
@@ -36,7 +36,7 @@ func (f *forwarder) serve(client *net.TCPConn, t *tracker, i int) {
 	if err != nil {
 		return
 	}
-	stop := interrupting.OnDone(f.ctx, func() {
+	stop := interruptGuard.OnDone(f.ctx, func() {
 		_ = client.Close()
 		l.entry.close()
 	})

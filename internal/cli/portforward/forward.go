@@ -53,8 +53,8 @@ type forwarder struct {
 }
 
 var (
-	accepting = guard.At("forward: local port")
-	serving   = guard.At("forward: connection")
+	acceptGuard     = guard.At("forward: local port")
+	connectionGuard = guard.At("forward: connection")
 )
 
 // Run forwards until ctx ends, and then resets the open connections. Only the start can fail.
@@ -109,8 +109,8 @@ func (f *forwarder) run() error {
 			}
 			for _, l := range listeners {
 				fmt.Fprintf(&lines, "Forwarding from %s -> %d\n", l.Addr(), to.podPorts[i])
-				interrupting.OnDone(f.ctx, func() { _ = l.Close() })
-				accepting.Loop(f.ctx, &f.work, func() { f.accept(l, t, i) })
+				interruptGuard.OnDone(f.ctx, func() { _ = l.Close() })
+				acceptGuard.GoLoopIn(f.ctx, &f.work, func() { f.accept(l, t, i) })
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func (f *forwarder) accept(l *net.TCPListener, t *tracker, i int) {
 	for failing := false; f.ctx.Err() == nil; {
 		client, err := l.AcceptTCP()
 		if err == nil {
-			serving.Join(&f.work, func() { f.serve(client, t, i) }, func() { _ = client.Close() })
+			connectionGuard.GoIn(&f.work, func() { f.serve(client, t, i) }, func() { _ = client.Close() })
 		} else if pause(f.ctx) && !failing { // out of file descriptors, for now
 			f.say("%s: %v", t.Target, err)
 		}

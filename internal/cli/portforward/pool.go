@@ -22,8 +22,8 @@ const (
 const maxPerPod = 3
 
 var (
-	upgrading   = guard.At("forward: upgrade")
-	closingIdle = guard.At("forward: idle session")
+	upgradeGuard     = guard.At("forward: upgrade")
+	idleSessionGuard = guard.At("forward: idle session")
 )
 
 // pool has a session for each pod in use, whatever the number of ports and targets. It opens
@@ -137,7 +137,7 @@ func (p *pool) forget(e *entry) bool {
 // begin starts an upgrade, which counts as a user until it has ended.
 func (p *pool) begin(to *destination) *entry {
 	e := &entry{uid: to.uid, ready: make(chan struct{}), err: guard.ErrPanicked, users: 1}
-	upgrading.Join(p.work, func() { e.session, e.err = p.api.upgrade(p.ctx, to.pod) }, func() {
+	upgradeGuard.GoIn(p.work, func() { e.session, e.err = p.api.upgrade(p.ctx, to.pod) }, func() {
 		if e.err != nil {
 			p.retire(e)
 		}
@@ -169,7 +169,7 @@ func (p *pool) release(e *entry, failed bool) {
 		return
 	}
 	p.idle = append(p.idle, e)
-	e.expiry = closingIdle.After(idleFor, func() { p.closeIdle(func(other *entry) bool { return other == e }) })
+	e.expiry = idleSessionGuard.After(idleFor, func() { p.closeIdle(func(other *entry) bool { return other == e }) })
 	var surplus *entry
 	if e.suspect || !slices.Contains(p.byPod[e.uid], e) {
 		surplus = e

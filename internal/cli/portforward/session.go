@@ -29,9 +29,9 @@ const (
 var (
 	errLost = errors.New("lost connection to pod")
 
-	cancelingUpgrade = guard.At("forward: canceled upgrade")
-	readingFrames    = guard.At("forward: frames of a session")
-	pinging          = guard.At("forward: pings")
+	canceledUpgradeGuard = guard.At("forward: canceled upgrade")
+	frameReaderGuard     = guard.At("forward: frames of a session")
+	pingGuard            = guard.At("forward: pings")
 )
 
 // A session is one upgraded connection to a pod. Each forwarded connection is a pair of
@@ -76,7 +76,7 @@ func (a *api) handshake(
 	if err != nil {
 		return nil, err
 	}
-	stop := cancelingUpgrade.OnDone(ctx, func() { _ = raw.Close() })
+	stop := canceledUpgradeGuard.OnDone(ctx, func() { _ = raw.Close() })
 	conn, err := over(a.request(ctx, http.MethodPost, a.url(pods, pod, "portforward")),
 		func(context.Context, string, string) (net.Conn, error) { return raw, nil })
 	if !stop() {
@@ -90,13 +90,13 @@ func (a *api) handshake(
 		s.close()
 		return nil, err
 	}
-	readingFrames.Go(s.read, func() {
+	frameReaderGuard.Go(s.read, func() {
 		s.close()
 		if !s.lost() { // after a panic: the streams end only when a read has failed
 			s.read()
 		}
 	})
-	pinging.Go(s.ping)
+	pingGuard.Go(s.ping)
 	return s, nil
 }
 

@@ -23,7 +23,7 @@ const (
 var (
 	errStalled = errors.New("the pod's node does not respond")
 
-	openingStreams = guard.At("forward: new streams")
+	openStreamsGuard = guard.At("forward: new streams")
 )
 
 // streams is the stream pair of one forwarded connection. The node reports a failure on the errors stream.
@@ -62,7 +62,7 @@ func (s *session) open(ctx context.Context, port int, openTimeout time.Duration)
 		return time.Since(explained) < dataStreamTimeout
 	})
 	if err != nil {
-		openingStreams.Go(p.discard) // waits if the session is blocked
+		openStreamsGuard.Go(p.discard) // waits if the session is blocked
 		return streams{}, err
 	}
 	return p, nil
@@ -82,7 +82,7 @@ func (s *session) await(
 	returned := make(chan struct{})
 	defer close(returned)
 	// Nobody waits for this goroutine, which ends with its session at the latest.
-	openingStreams.Go(func() { stream, err = s.create(header) }, func() {
+	openStreamsGuard.Go(func() { stream, err = s.create(header) }, func() {
 		close(done)
 		<-returned
 		if overdue {

@@ -23,7 +23,7 @@ const (
 	firstLookupTimeout = 5 * time.Minute
 )
 
-var lookingUp = guard.At("forward: pod lookup")
+var podLookupGuard = guard.At("forward: pod lookup")
 
 // tracker caches a target's destination. Concurrent connections share one lookup.
 type tracker struct {
@@ -87,7 +87,7 @@ func (t *tracker) begin() *lookupCall {
 		last = *t.last
 		timeout = requestTimeout
 	}
-	lookingUp.Join(&t.f.work, func() {
+	podLookupGuard.GoIn(&t.f.work, func() {
 		ctx, cancel := context.WithTimeout(t.f.ctx, timeout)
 		defer cancel()
 		call.to, call.err = t.f.api.lookup(ctx, t.Target, last, waitForReady)

@@ -27,8 +27,8 @@ const (
 var errAborted = errors.New("the pod's node gave no reason")
 
 var (
-	sending            = guard.At("forward: to the pod")
-	readingErrorStream = guard.At("forward: error stream")
+	sendGuard        = guard.At("forward: to the pod")
+	errorStreamGuard = guard.At("forward: error stream")
 )
 
 // A transfer copies between a client and the streams of its link.
@@ -49,15 +49,15 @@ type transfer struct {
 func (c *transfer) run() error {
 	defer c.streams.discard()
 	nodeError := make(chan []byte, 1)
-	readingErrorStream.Join(&c.work, func() {
+	errorStreamGuard.GoIn(&c.work, func() {
 		message, _ := io.ReadAll(io.LimitReader(c.errors, maxErrorBytes)) // a stream's only error is EOF
 		nodeError <- message
 		_ = c.errors.Reset()
 	}, func() { close(nodeError) })
-	sending.Join(&c.work, c.send)
+	sendGuard.GoIn(&c.work, c.send)
 
 	if _, err := io.Copy(writerFunc(c.toClient), c.data); err != nil {
-		sending.Join(&c.work, c.abandon) // waits if the session is blocked
+		sendGuard.GoIn(&c.work, c.abandon) // waits if the session is blocked
 	}
 	c.podEnded.Store(true)
 	// The data stream returns EOF after a clean close, a reset and a lost session alike, so check the error stream.

@@ -22,7 +22,7 @@ import (
 // port that refuses every request; a separate path would not do, because some clients drop the path of a
 // server's URL.
 
-var refusingContexts = guard.At("other contexts")
+var otherContextsGuard = guard.At("other contexts")
 
 // contextPath is followed by a context's index in the URL of its server.
 const contextPath = "/contexts/"
@@ -38,7 +38,7 @@ func (d *Directory) refuseContexts(others []string) (address string, err error) 
 		return "", err
 	}
 	server := &http.Server{
-		Handler: refusingContexts.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		Handler: otherContextsGuard.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			d.refuseContext(w, r, others)
 		})),
 		ReadHeaderTimeout: 10 * time.Second,
@@ -46,10 +46,10 @@ func (d *Directory) refuseContexts(others []string) (address string, err error) 
 		ErrorLog:          log.New(io.Discard, "", 0), // the terminal is the command's
 	}
 	d.refuser = server
-	secure := tls.NewListener(refusingContexts.Listener(l), &tls.Config{
+	secure := tls.NewListener(otherContextsGuard.Listener(l), &tls.Config{
 		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12,
 	})
-	refusingContexts.Join(&d.refusing, func() { _ = server.Serve(secure) }) // until Remove
+	otherContextsGuard.GoIn(&d.refusing, func() { _ = server.Serve(secure) }) // until Remove
 	return l.Addr().String(), nil
 }
 

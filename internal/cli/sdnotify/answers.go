@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var hangingUp = guard.At("listener check end")
+var hangUpGuard = guard.At("listener check end")
 
 // Answers returns nil if an HTTP or HTTPS server responds at an address of this
 // machine before ctx ends, with any status.
@@ -24,7 +24,7 @@ func Answers(ctx context.Context, a net.Addr) error {
 		return err
 	}
 	defer c.Close()
-	stop := hangingUp.OnDone(ctx, func() { c.Close() })
+	stop := hangUpGuard.OnDone(ctx, func() { c.Close() })
 	defer stop()
 	if _, err = io.WriteString(c, listen.SelfTest); err != nil {
 		return noResponseError(ctx, a, err)

@@ -101,8 +101,8 @@ func (u *uploader) Stop(context.Context) error {
 }
 
 var (
-	stopping  = guard.At("trace upload end")
-	uploading = guard.At("trace upload")
+	stopGuard   = guard.At("trace upload end")
+	uploadGuard = guard.At("trace upload")
 )
 
 // UploadTraces implements otlptrace.Client. It logs errors itself, once for any
@@ -110,9 +110,9 @@ var (
 func (u *uploader) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
 	ctx, cancel := context.WithTimeout(ctx, u.settings.timeout)
 	defer cancel()
-	defer stopping.OnDone(u.life, cancel)()
+	defer stopGuard.OnDone(u.life, cancel)()
 	err := guard.ErrPanicked
-	uploading.Do(func() { err = u.send(ctx, spans) })
+	uploadGuard.Do(func() { err = u.send(ctx, spans) })
 	switch collector := zap.String("collector", u.settings.endpoint.Host); {
 	case err != nil && !u.failing.Swap(true):
 		u.log.Warn("traces are lost: cannot send them to the collector", collector, zap.Error(err))

@@ -268,11 +268,11 @@ func (c *Cluster) ServerURL() string { return c.kubeconfig.Endpoint().URL.String
 func (c *Cluster) Route() *forward.Cluster { return c.route }
 
 var (
-	watchingKubeconfig = guard.At("kubeconfig watch")
-	checkingHealth     = guard.At("health checks")
-	reportingBreakers  = guard.At("reports of circuit breakers")
-	discoveringGroups  = guard.At("discovery of API groups")
-	discoveringServers = guard.At("discovery of API servers")
+	kubeconfigWatchGuard = guard.At("kubeconfig watch")
+	healthCheckGuard     = guard.At("health checks")
+	breakerReportGuard   = guard.At("reports of circuit breakers")
+	groupDiscoveryGuard  = guard.At("discovery of API groups")
+	serverDiscoveryGuard = guard.At("discovery of API servers")
 )
 
 // Start begins the background work: probes, discovery, watching files.
@@ -280,32 +280,34 @@ var (
 func (c *Cluster) Start(ctx context.Context) {
 	ctx = c.tasks.start(ctx)
 	c.started.store(time.Now())
-	run := func(what *guard.Place, f func(context.Context)) { what.Loop(ctx, &c.tasks.all, func() { f(ctx) }) }
-	runLogged := func(what *guard.Place, f func(context.Context) error) {
-		run(what, func(ctx context.Context) {
+	run := func(place *guard.Place, f func(context.Context)) {
+		place.GoLoopIn(ctx, &c.tasks.all, func() { f(ctx) })
+	}
+	runLogged := func(place *guard.Place, f func(context.Context) error) {
+		run(place, func(ctx context.Context) {
 			if err := f(ctx); err != nil && ctx.Err() == nil {
-				c.log.Error(what.Name()+" ended", zap.Error(err))
+				c.log.Error(place.Name()+" ended", zap.Error(err))
 			}
 		})
 	}
-	runLogged(watchingKubeconfig, c.kubeconfig.Run)
-	runLogged(checkingHealth, c.group.Run)
-	runLogged(reportingBreakers, c.pool.Run)
-	runLogged(discoveringGroups, func(ctx context.Context) error {
+	runLogged(kubeconfigWatchGuard, c.kubeconfig.Run)
+	runLogged(healthCheckGuard, c.group.Run)
+	runLogged(breakerReportGuard, c.pool.Run)
+	runLogged(groupDiscoveryGuard, func(ctx context.Context) error {
 		logError := func(err error) { c.log.Debug("cannot discover API groups", zap.Error(err)) }
 		return c.groups.Run(ctx, c.hosts.get, 0, logError)
 	})
 	// The gate stops a loop in idle mode, and restarts it afterwards.
-	run(discoveringServers, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.run) })
-	run(discoveringServers, c.hosts.run)
+	run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.run) })
+	run(serverDiscoveryGuard, c.hosts.run)
 	if c.usage.gate != nil {
-		run(checkingHealth, c.usage.run)
+		run(healthCheckGuard, c.usage.run)
 	}
 	if c.router.relay != nil {
-		run(routing, c.router.run)
+		run(routerGuard, c.router.run)
 	}
 	if c.names.lookup != nil {
-		run(discoveringServers, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.run) })
+		run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.run) })
 	}
 }
 

@@ -98,7 +98,7 @@ const (
 	connectProbeWait = 5 * time.Second
 )
 
-var connecting = guard.At("first connection")
+var firstConnectionGuard = guard.At("first connection")
 
 // Connect waits until a started cluster has a connection to the kubeconfig's server, which the first
 // request will use, or until another server responds. The error gives each server's state.
@@ -107,7 +107,7 @@ func (c *Cluster) Connect(ctx context.Context) error {
 	defer cancel()
 	result := make(chan error, 1)
 	failure := errors.New("the kubeconfig's server cannot be used")
-	connecting.Go(func() {
+	firstConnectionGuard.Go(func() {
 		if m := c.members.byName.load(); m != nil {
 			failure = m.upstream.Own().Connect(ctx)
 		}

@@ -65,7 +65,7 @@ func (l *lastAddresses) wrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
 	}
 }
 
-var dialingLast = guard.At("connection to a name's last address")
+var lastAddressDialGuard = guard.At("connection to a name's last address")
 
 // dialEither races a dial by name against a delayed dial to the last address. If both fail, it returns the
 // error of the dial by name.
@@ -81,11 +81,11 @@ func (l *lastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc
 			cancel()
 		}
 	}
-	second := dialingLast.After(nameHeadStart, dialLast)
+	second := lastAddressDialGuard.After(nameHeadStart, dialLast)
 	conn, err := dial(ctx, network, name)
 	lookup, unresolved := errors.AsType[*net.DNSError](err)
 	if unresolved {
-		defer dialingLast.After(l.timeoutAfter(lookup), cancel).Stop()
+		defer lastAddressDialGuard.After(l.timeoutAfter(lookup), cancel).Stop()
 	} else {
 		cancel()
 	}

@@ -74,7 +74,7 @@ func (d directRoute) unreachable() bool {
 	}
 }
 
-var routing = guard.At("routes through peers")
+var routerGuard = guard.At("routes through peers")
 
 // hasRoute reports whether some route through a peer works, or has not been probed yet.
 func (r *router) hasRoute() bool {
@@ -169,7 +169,7 @@ func (r *router) probeRoute(ctx context.Context, id string, m *member) (stop fun
 	evidence := c.group.Evidence(id)
 	limit := evidence.Allow(evidence.Patience())
 	ctx, cancel := context.WithCancel(ctx)
-	late := routing.After(evidence.Patience(), func() {
+	late := routerGuard.After(evidence.Patience(), func() {
 		dialing, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if conn, err := m.dial(dialing); err == nil {

@@ -37,8 +37,8 @@ func (t *tasks) stop() {
 	t.all.Wait()
 }
 
-// runningTasks recovers from panics in every task that [tasks.run] starts.
-var runningTasks = guard.At("cut of streams")
+// taskGuard recovers from panics in every task that [tasks.run] starts.
+var taskGuard = guard.At("cut of streams")
 
 // run calls f in the background if the cluster is running, and returns a func that cancels f's context. f
 // is restarted after a panic, because clients could otherwise wait forever for a server that is gone.
@@ -49,7 +49,7 @@ func (t *tasks) run(f func(context.Context)) context.CancelFunc {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
-	runningTasks.Loop(ctx, &t.all, func() { f(ctx) }, cancel)
+	taskGuard.GoLoopIn(ctx, &t.all, func() { f(ctx) }, cancel)
 	return cancel
 }
 

@@ -35,14 +35,14 @@ func lateRead(timeout time.Duration) testRead {
 	return testRead{failure: fmt.Sprint("no response within ", timeout.Round(100*time.Millisecond)), late: true}
 }
 
-var sendingTestRead = guard.At("test read")
+var testReadGuard = guard.At("test read")
 
 // read sends a test read, and records its result.
 func (t *serverTests) read(ctx context.Context, m *member, kind testKind, timeout time.Duration) testRead {
 	began := time.Now()
 	r := testRead{untested: true} // after a panic
 	if kind == storageTest {
-		sendingTestRead.Do(func() { r = t.readStorage(ctx, m, timeout) })
+		testReadGuard.Do(func() { r = t.readStorage(ctx, m, timeout) })
 	} else {
 		r = t.awaitCacheRead(ctx, m, timeout)
 	}
@@ -80,7 +80,7 @@ func (t *serverTests) awaitCacheRead(ctx context.Context, m *member, timeout tim
 	result := make(chan testRead, 1)
 	t.cluster.tasks.run(func(ctx context.Context) {
 		var sent testRead // a panic does not count against the server
-		sendingTestRead.Do(func() { sent = t.readCache(ctx, m) })
+		testReadGuard.Do(func() { sent = t.readCache(ctx, m) })
 		result <- sent
 	})
 	select {

@@ -16,7 +16,7 @@ import (
 // startIdentityTimeout bounds the check of the servers' identities at start.
 const startIdentityTimeout = 2 * time.Second
 
-var comparing = guard.At("cluster identity")
+var identityCheckGuard = guard.At("cluster identity")
 
 // CheckIdentity returns an error if configured servers turn out to belong to different clusters.
 // If all responses have the same UID, it records them as the servers' cluster identity checks. Servers
@@ -38,7 +38,7 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	responses := make(chan response, len(members))
 	for _, m := range members {
 		r := response{member: m, check: m.record.BeginRead(false)}
-		comparing.Go(func() { r.uid, _, r.credential = c.readUID(ctx, m) }, func() { responses <- r })
+		identityCheckGuard.Go(func() { r.uid, _, r.credential = c.readUID(ctx, m) }, func() { responses <- r })
 	}
 	var succeeded []response
 	for range members {

@@ -45,7 +45,7 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 	return nil
 }
 
-var checkingForWrite = guard.At("identity check for a write")
+var writeCheckGuard = guard.At("identity check for a write")
 
 // mayWrite calls [verify.Record.MayWrite] for the address that a member's connection leads to, and
 // starts a check if that asks for one.
@@ -62,7 +62,7 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 	if decision == verify.StartCheck {
 		failure := health.IdentityError{}
 		err := guard.ErrPanicked
-		checkingForWrite.Go(
+		writeCheckGuard.Go(
 			func() { failure, err = c.checkForWrite(m) },
 			func() { m.record.EndWriteCheck(failure, err, time.Now()) })
 	}

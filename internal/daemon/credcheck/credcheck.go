@@ -139,7 +139,7 @@ type Options struct {
 	Event func(admin.Event)
 }
 
-var checking = guard.At("check of a refused credential")
+var checkGuard = guard.At("check of a refused credential")
 
 // Run checks suspect and refused credentials until ctx ends. Each has at most one check in flight. Checks are
 // independent, so that an unresponsive cluster does not keep another one unready.
@@ -167,7 +167,7 @@ func (m *Monitor) Run(ctx context.Context, o Options) {
 		for use := range due {
 			if _, busy := running.LoadOrStore(use, nil); !busy {
 				m.suspect.Delete(use)
-				checking.Join(&checks, func() { m.check(ctx, o, use) }, func() { running.Delete(use) })
+				checkGuard.GoIn(&checks, func() { m.check(ctx, o, use) }, func() { running.Delete(use) })
 			}
 		}
 	}

@@ -32,7 +32,7 @@ func (w Watched) ImpersonationIgnored() bool {
 	return ignored
 }
 
-var trying = guard.At("trial of impersonation")
+var trialGuard = guard.At("trial of impersonation")
 
 // RunTrials polls wanted until ctx ends, and starts each trial that is new or whose Version has changed. It
 // does not use o.Check.
@@ -78,7 +78,7 @@ func (m *Monitor) RunTrials(ctx context.Context, o Options, wanted func(context.
 func (m *Monitor) begin(ctx context.Context, o Options, use Use, trial Trial) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	trying.Join(&running, func() {
+	trialGuard.GoIn(&running, func() {
 		for pause := interval / 4; !m.try(ctx, o, use, trial); pause = backoff.Next(pause, interval/4, maxPause) {
 			select {
 			case <-ctx.Done():

@@ -23,7 +23,7 @@ func reporter() (r *Reporter, logs *observer.ObservedLogs, events *admin.Events)
 	return &Reporter{Log: zap.New(core), Metrics: admin.NewMetrics(admin.Build{}), Pulse: new(stall.Monitor), Event: events.Add}, logs, events
 }
 
-var place = guard.At("test of faults")
+var testGuard = guard.At("test of faults")
 
 func TestAPanicIsReportedOncePerPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestAPanicIsReportedOncePerPlace(t *testing.T) {
 		var work sync.WaitGroup
 		r.Start(ctx, &work)
 		for range 3 {
-			place.Do(func() { panic("planted") })
+			testGuard.Do(func() { panic("planted") })
 		}
 		lines := logs.FilterField(zap.String("where", "test of faults")).All()
 		if len(lines) != 1 || lines[0].Message != "recovered from a panic" || len(events.Latest()) != 1 {

@@ -31,16 +31,16 @@ type Reporter struct {
 }
 
 var (
-	watching  = guard.At("watch of what stands still")
-	reporting = guard.At("report of what stands still")
+	stallWatchGuard  = guard.At("watch of what stands still")
+	stallReportGuard = guard.At("report of what stands still")
 )
 
 // Start begins to report. Stuck parts are logged on a separate goroutine,
 // because the log itself may be stuck.
 func (r *Reporter) Start(ctx context.Context, work *sync.WaitGroup) {
 	r.stop = guard.Listen(r.panicked)
-	watching.Loop(ctx, work, func() { r.Rest.Run(ctx, r.Pulse.Run) })
-	reporting.Loop(ctx, work, func() { r.Rest.Run(ctx, r.watchStalls) })
+	stallWatchGuard.GoLoopIn(ctx, work, func() { r.Rest.Run(ctx, r.Pulse.Run) })
+	stallReportGuard.GoLoopIn(ctx, work, func() { r.Rest.Run(ctx, r.watchStalls) })
 }
 
 // Stop ends the reports of panics. It may be called without Start.

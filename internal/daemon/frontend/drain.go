@@ -36,7 +36,7 @@ func (l *Listener) CloseConnections() { l.server.Close() }
 func (l *Listener) Retire(ctx context.Context, work *sync.WaitGroup, grace time.Duration) {
 	l.Close()
 	l.passed.Drain(false)
-	retiring.Loop(ctx, work, func() {
+	retiredListenerGuard.GoLoopIn(ctx, work, func() {
 		ctx, cancel := context.WithTimeout(ctx, grace)
 		defer cancel()
 		_ = l.Shutdown(ctx) // fails only when the grace time is over

@@ -82,7 +82,7 @@ func New(c config.Listener, o Options) *Listener {
 	l.passed = passthrough.NewServer(o.Log, l.limiter)
 	full := func(w http.ResponseWriter, _ *http.Request) { o.Full(w, l.limiter.Limit()) }
 	l.server = &h1server.Server{
-		Handler:        handling.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
+		Handler:        requestGuard.Handler(l.limiter.Handler(http.HandlerFunc(l.serve), http.HandlerFunc(full))),
 		MaxHeaderBytes: c.MaxHeaderBytes,
 		HeadTimeout:    readHeaderTimeout,
 		IdleTimeout:    idleTimeout,
@@ -171,11 +171,11 @@ func (l *Listener) CheckBound(c config.Listener) error {
 }
 
 var (
-	serving       = guard.At("listener")
-	accepting     = guard.At("accept")
-	retiring      = guard.At("retired listener")
-	lookingUpPeer = guard.At("connection's peer")
-	handling      = guard.At("request")
+	listenerGuard        = guard.At("listener")
+	acceptGuard          = guard.At("accept")
+	retiredListenerGuard = guard.At("retired listener")
+	peerLookupGuard      = guard.At("connection's peer")
+	requestGuard         = guard.At("request")
 )
 
 // Serve handles each connection of an opened listener in its own goroutine, until the listener is closed.
@@ -183,7 +183,7 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 	l.warnIfExposed()
 	for _, socket := range l.sockets {
 		l.accepting.Add(1)
-		serving.Loop(ctx, work, func() {
+		listenerGuard.GoLoopIn(ctx, work, func() {
 			err := l.serveAll(&proxyProtocolListener{socket, l})
 			if !errors.Is(err, net.ErrClosed) { // by Close
 				l.options.Failed(fmt.Errorf("listener %s: %w", l.Config().Name, err))
@@ -194,7 +194,7 @@ func (l *Listener) Serve(ctx context.Context, work *sync.WaitGroup) {
 
 // serveAll serves the connections of a socket until Accept fails.
 func (l *Listener) serveAll(socket net.Listener) error {
-	return l.server.Serve(accepting.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), l.prepare)))
+	return l.server.Serve(acceptGuard.Listener(listen.Prepared(l.limiter.Listen(l.passed.Divert(socket)), l.prepare)))
 }
 
 // warnIfExposed warns of a single listener that other machines can reach.

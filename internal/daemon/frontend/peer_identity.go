@@ -25,7 +25,7 @@ type connectionKey struct{}
 
 // connected finds out who is at the other end, once for each connection.
 func (l *Listener) connected(ctx context.Context, c net.Conn) (known context.Context) {
-	if !lookingUpPeer.Do(func() { known = l.identified(ctx, c) }) {
+	if !peerLookupGuard.Do(func() { known = l.identified(ctx, c) }) {
 		_ = c.Close() // never serve a peer that could not be looked up
 		return ctx
 	}

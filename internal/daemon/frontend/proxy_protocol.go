@@ -21,7 +21,7 @@ import (
 const headerTimeout = 3 * time.Second
 
 var (
-	readingHeader = guard.At("PROXY header")
+	proxyHeaderGuard = guard.At("PROXY header")
 
 	errUnlisted    = errors.New("the connection begins with a PROXY header, but proxyProtocol.from does not have its address")
 	errManyHeaders = errors.New("too many connections have not sent their PROXY header yet")
@@ -43,7 +43,7 @@ func (b *proxyProtocolListener) Accept() (net.Conn, error) {
 		if !ok || !l.isBalancer(tcp) {
 			return c, err
 		}
-		readingHeader.Join(&l.accepting, func() {
+		proxyHeaderGuard.GoIn(&l.accepting, func() {
 			if c, ok := l.afterHeader(tcp); ok {
 				tcp = nil
 				_ = l.serveAll(&singleConnListener{b.Listener, c}) // always fails, on the second Accept

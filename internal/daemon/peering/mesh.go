@@ -128,10 +128,10 @@ func (m *Mesh) Start(ctx context.Context) error {
 }
 
 var (
-	describing        = guard.At("own description")
-	following         = guard.At("peers' decisions")
-	confirming        = guard.At("receipts for peers")
-	watchingIsolation = guard.At("isolation watch")
+	descriptionGuard    = guard.At("own description")
+	decisionsGuard      = guard.At("peers' decisions")
+	receiptsGuard       = guard.At("receipts for peers")
+	isolationWatchGuard = guard.At("isolation watch")
 )
 
 // Run begins the background work, which ends with ctx.
@@ -139,10 +139,10 @@ func (m *Mesh) Run(ctx context.Context, work *sync.WaitGroup) {
 	if !m.Enabled() {
 		return
 	}
-	describing.Loop(ctx, work, func() { m.description.keepDescribing(ctx) })
-	following.Loop(ctx, work, func() { m.decisions.keepFollowing(ctx) })
-	confirming.Loop(ctx, work, func() { m.decisions.keepConfirming(ctx) })
-	watchingIsolation.Loop(ctx, work, func() { m.observations.watchIsolation(ctx) })
+	descriptionGuard.GoLoopIn(ctx, work, func() { m.description.keepDescribing(ctx) })
+	decisionsGuard.GoLoopIn(ctx, work, func() { m.decisions.keepFollowing(ctx) })
+	receiptsGuard.GoLoopIn(ctx, work, func() { m.decisions.keepConfirming(ctx) })
+	isolationWatchGuard.GoLoopIn(ctx, work, func() { m.observations.watchIsolation(ctx) })
 }
 
 var errGossipSection = errors.New("gossip cannot be enabled or disabled by a reload: restart kuberelay")

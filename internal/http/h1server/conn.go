@@ -54,14 +54,14 @@ func newServerConn(ctx context.Context, s *Server, nc net.Conn) *serverConn {
 	return c
 }
 
-var serving = guard.At("connection's requests")
+var serveGuard = guard.At("connection's requests")
 
 // spawn serves the connection on a new goroutine: it calls first and, if first reports true, serves one
 // request after the other. A panic closes the connection, so that the client does not take a partial response
 // for a complete one.
 func (c *serverConn) spawn(first func(*serverConn) bool) {
 	returned := false
-	serving.Go(func() {
+	serveGuard.Go(func() {
 		defer guard.Aborted()
 		for more := first(c); more; {
 			more = c.serveRequest()

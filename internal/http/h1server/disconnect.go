@@ -102,7 +102,7 @@ func (in *inbound) hangUp() {
 	}
 }
 
-var readingAhead = guard.At("client's leaving")
+var readAheadGuard = guard.At("client's leaving")
 
 // watchDisconnect is called when a request has been read to its end.
 func (in *inbound) watchDisconnect() {
@@ -111,7 +111,7 @@ func (in *inbound) watchDisconnect() {
 	hungUp := in.hungUp
 	if in.forget == nil { // the poller does not watch this connection
 		if in.timer == nil {
-			in.timer = readingAhead.After(readAheadAfter, in.readAhead)
+			in.timer = readAheadGuard.After(readAheadAfter, in.readAhead)
 		} else {
 			in.timer.Reset(readAheadAfter)
 		}

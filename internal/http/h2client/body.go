@@ -57,7 +57,7 @@ func (b *Body) Reused() bool { return b.reused }
 
 // Bind makes the stream end when ctx does. It follows [Body.Unbind]. Neither is safe for concurrent use.
 func (b *Body) Bind(ctx context.Context) {
-	b.unwatch = guard.OnDoneWith(ctx, cancelling, (*Body).cancel, b)
+	b.unwatch = guard.OnDoneWith(ctx, cancelGuard, (*Body).cancel, b)
 }
 
 // Unbind lets the stream outlive its context. It returns false if the context has ended already.

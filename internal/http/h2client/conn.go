@@ -87,8 +87,8 @@ type conn struct {
 }
 
 var (
-	reading  = guard.At("watch connection's reader")
-	checking = guard.At("watch connection's pings")
+	readerGuard = guard.At("watch connection's reader")
+	pingGuard   = guard.At("watch connection's pings")
 )
 
 func newConn(t *Transport, socket net.Conn) *conn {
@@ -110,9 +110,9 @@ func newConn(t *Transport, socket net.Conn) *conn {
 		http2.Setting{ID: http2.SettingMaxHeaderListSize, Val: maxHeaderBytes},
 	)
 	_ = c.framer.WriteWindowUpdate(0, connWindow)
-	c.timer = checking.After(silence.PingAfter, c.check)
+	c.timer = pingGuard.After(silence.PingAfter, c.check)
 	err := guard.ErrPanicked
-	reading.Go(func() { err = c.read() }, func() { c.close(err) })
+	readerGuard.Go(func() { err = c.read() }, func() { c.close(err) })
 	return c
 }
 

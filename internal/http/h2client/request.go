@@ -97,7 +97,7 @@ func (r *Request) appendFields(fields []hpack.HeaderField) []hpack.HeaderField {
 	return fields
 }
 
-var cancelling = guard.At("watch cancellation")
+var cancelGuard = guard.At("watch cancellation")
 
 // open begins a stream that ends with ctx at the latest. Its error is errFull or
 // ErrRefused if another connection may take the request.

@@ -51,7 +51,7 @@ func (b *Body) Response(timeout time.Duration, onInterim func(int, http.Header))
 func (b *Body) awaitHeader(timeout time.Duration) ([]interim, *http.Response, error) {
 	var timer *time.Timer
 	if timeout > 0 {
-		timer = cancelling.After(timeout, b.broadcast)
+		timer = cancelGuard.After(timeout, b.broadcast)
 		defer timer.Stop()
 	}
 	b.c.mu.Lock()

@@ -162,7 +162,7 @@ func (t *Transport) connections() []*conn {
 	return t.conns
 }
 
-var connecting = guard.At("watch connection")
+var dialGuard = guard.At("watch connection")
 
 // join returns the dial under way, or begins one. It returns nil if the connections
 // are no longer those that were tried.
@@ -192,7 +192,7 @@ func (t *Transport) beginDial(e silence.Evidence) {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &dial{began: time.Now(), cancel: cancel, done: make(chan struct{}), err: guard.ErrPanicked}
 	t.dialing = d
-	connecting.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
+	dialGuard.Go(func() { d.conn, d.err = t.dial(ctx) }, func() { t.dialed(d) })
 }
 
 // dial opens a connection and waits for the server's SETTINGS.

@@ -32,7 +32,7 @@ const (
 	stallAfter = 2 * time.Second
 )
 
-var reviewing = guard.At("watch's window")
+var windowGuard = guard.At("watch's window")
 
 // window is the flow control of a [Body]. The connection's mutex guards it, and is held in all
 // methods of this file except review.
@@ -67,7 +67,7 @@ func (w *window) wanted(now time.Time, read int) int {
 func (b *Body) openWindow() {
 	w := &b.window
 	w.lastRead = time.Now()
-	w.active = reviewing.After(period, b.review)
+	w.active = windowGuard.After(period, b.review)
 	w.size = processBudget.reserve(b, largeWindow, 0, newStreamShare)
 	b.updateWindow()
 }
@@ -140,7 +140,7 @@ func (b *Body) consumed(n int) {
 	}
 	wanted := w.wanted(w.lastRead, n)
 	if w.active == nil && wanted >= quietWindow {
-		w.active = reviewing.After(period, b.review)
+		w.active = windowGuard.After(period, b.review)
 	}
 	if w.active != nil {
 		w.size = processBudget.reserve(b, wanted, w.credit+b.unread.size, readStreamShare)

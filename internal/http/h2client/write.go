@@ -19,7 +19,7 @@ const (
 
 var errNotReading = errors.New("the HTTP/2 connection is lost: the server does not read")
 
-var writing = guard.At("watch connection's writer")
+var writerGuard = guard.At("watch connection's writer")
 
 // flush starts the writer goroutine if frames are queued and nothing is writing. The caller holds mu.
 func (c *conn) flush() {
@@ -32,7 +32,7 @@ func (c *conn) flush() {
 	}
 	c.writing = true
 	err := guard.ErrPanicked
-	writing.Go(func() { err = c.write() }, func() {
+	writerGuard.Go(func() { err = c.write() }, func() {
 		if err != nil {
 			c.close(err)
 		}

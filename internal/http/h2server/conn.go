@@ -70,19 +70,19 @@ func newConn(ctx context.Context, o *Options, nc Conn, heads Heads) *conn {
 }
 
 var (
-	timing  = guard.At("HTTP/2 client's deadline")
-	framing = guard.At("HTTP/2 client's frames")
+	deadlineGuard = guard.At("HTTP/2 client's deadline")
+	frameGuard    = guard.At("HTTP/2 client's frames")
 )
 
 func (c *conn) abortAfter(d time.Duration, why violation) *time.Timer {
-	return timing.After(d, func() { c.abort(why) })
+	return deadlineGuard.After(d, func() { c.abort(why) })
 }
 
 // Read and Write are called on goroutines of net/http.
 func (c *conn) Read(p []byte) (n int, err error) {
 	c.in.lock <- struct{}{}
 	defer func() { <-c.in.lock }()
-	if !framing.Do(func() { n, err = c.read(p) }) {
+	if !frameGuard.Do(func() { n, err = c.read(p) }) {
 		err = guard.ErrPanicked
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func (c *conn) Read(p []byte) (n int, err error) {
 }
 
 func (c *conn) Write(p []byte) (_ int, err error) {
-	if !framing.Do(func() { err = c.write(p) }) {
+	if !frameGuard.Do(func() { err = c.write(p) }) {
 		err = guard.ErrPanicked
 	}
 	if err != nil {

@@ -19,7 +19,7 @@ const (
 // run returns when the connection is over. Shutdown takes two steps: gracefulGoAway, and then net/http's
 // GOAWAY. The latter alone would refuse requests in transit, which not every client can retry.
 func (c *conn) run(draining *event, httpServer *http.Server) {
-	defer timing.After(c.options.HeadTimeout*4/5, c.warnIfUnused).Stop()
+	defer deadlineGuard.After(c.options.HeadTimeout*4/5, c.warnIfUnused).Stop()
 	select {
 	case <-c.ctx.Done():
 		return
@@ -43,7 +43,7 @@ func (c *conn) run(draining *event, httpServer *http.Server) {
 	}
 	c.out.queue.disable()
 	c.out.goAwayDue.Store(true)
-	framing.Go(func() { _ = c.flush(nil) }) // net/http notices a broken connection
+	frameGuard.Go(func() { _ = c.flush(nil) }) // net/http notices a broken connection
 	c.await(c.acknowledged.done, replyTime)
 	c.await(nil, lateRequestWait)
 	if !c.started.fired.Load() {

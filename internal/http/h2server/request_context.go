@@ -7,7 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var propagatingCancel = guard.At("end of an HTTP/2 client's request")
+var cancelGuard = guard.At("end of an HTTP/2 client's request")
 
 // requestContext propagates cancellation from net/http's stream context to the handler's context. The latter
 // comes from package cancelable, so deriving contexts from it allocates no map or channel.
@@ -21,7 +21,7 @@ type requestContext struct {
 func (c *requestContext) begin(stream context.Context) (ctx context.Context) {
 	c.stream = stream
 	ctx, c.cancel = cancelable.WithCause(context.WithoutCancel(stream))
-	c.stop = guard.OnDoneWith(stream, propagatingCancel, (*requestContext).propagateCancel, c)
+	c.stop = guard.OnDoneWith(stream, cancelGuard, (*requestContext).propagateCancel, c)
 	c.cancelIfStreamEnded()
 	return ctx
 }

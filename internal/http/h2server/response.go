@@ -18,7 +18,7 @@ const (
 	resetTime = 5 * time.Second
 )
 
-var serving = guard.At("HTTP/2 client's request")
+var requestGuard = guard.At("HTTP/2 client's request")
 
 // ServeHTTP serves one stream.
 func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -30,7 +30,7 @@ func (c *conn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a := &responseWriter{ResponseWriter: w, conn: c}
 	stream := r.Context()
 	returned := false
-	serving.Do(func() {
+	requestGuard.Do(func() {
 		defer guard.Aborted()
 		a.serve(r)
 		returned = true

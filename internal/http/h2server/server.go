@@ -79,7 +79,7 @@ var discardLog = log.New(io.Discard, "", 0)
 func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	c := newConn(ctx, &s.options, nc, heads)
 	defer c.end()
-	framing.Go(c.writeQueued, func() { c.abort(nil) })
+	frameGuard.Go(c.writeQueued, func() { c.abort(nil) })
 	// One server for each connection, as only a whole server can be shut down.
 	httpServer := &http.Server{
 		Handler:           c,

@@ -25,8 +25,8 @@ type Call struct {
 var errLate = &Error{Phase: PhaseHeader, Err: ErrHeaderTimeout}
 
 var (
-	calling = guard.At("late answer")
-	tying   = guard.At("cancellation of a late answer")
+	callGuard       = guard.At("late answer")
+	callCancelGuard = guard.At("cancellation of a late answer")
 )
 
 // DoWithin is [Transport.Do] for a request without a body that the caller may want to hedge. If the response
@@ -84,8 +84,8 @@ func (t *Transport) call(ctx context.Context, x *exchange, r *Request) *Call {
 	c.err = &Error{Phase: PhaseHeader, Addr: t.o.Address, Err: guard.ErrPanicked}
 	own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	c.cancel = cancel
-	c.untie = guard.OnDoneWith(ctx, tying, (*Call).end, c)
-	calling.Go(func() { c.run(own) }, func() {
+	c.untie = guard.OnDoneWith(ctx, callCancelGuard, (*Call).end, c)
+	callGuard.Go(func() { c.run(own) }, func() {
 		if x.c != nil && errors.Is(c.err, guard.ErrPanicked) {
 			t.discard(x.c, false)
 		}

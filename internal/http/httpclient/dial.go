@@ -24,7 +24,7 @@ type dialHistory struct {
 	lastReturned   time.Time // when a connection last came back to the pool
 }
 
-var connecting = guard.At("connection to an API server")
+var dialGuard = guard.At("connection to an API server")
 
 // beginDial makes a connection in the background. t.mu is held.
 func (t *Transport) beginDial(impatient bool) {
@@ -34,7 +34,7 @@ func (t *Transport) beginDial(impatient bool) {
 	t.queue.lastDial = d.began
 	var c *conn
 	err := &Error{Phase: PhaseDial, Addr: t.o.Address, Err: guard.ErrPanicked}
-	connecting.Go(func() { c, err = t.dial(ctx, impatient) }, func() { t.dialed(d, c, err, ctx.Err() != nil) }, cancel)
+	dialGuard.Go(func() { c, err = t.dial(ctx, impatient) }, func() { t.dialed(d, c, err, ctx.Err() != nil) }, cancel)
 }
 
 // dialed gives a new connection to the first request that waits for it, or an error to all of them.

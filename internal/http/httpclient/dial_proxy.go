@@ -82,7 +82,7 @@ type connectProxy struct {
 	tls  *tls.Config // to the proxy; nil: plain
 }
 
-var cancelingProxyDial = guard.At("proxy dial end")
+var proxyDialCancelGuard = guard.At("proxy dial end")
 
 // dialContext is a DialFunc.
 func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -95,7 +95,7 @@ func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (n
 	if p.tls != nil {
 		conn = tls.Client(sock, p.tls)
 	}
-	stop := cancelingProxyDial.OnDone(ctx, func() { _ = sock.SetDeadline(time.Unix(1, 0)) })
+	stop := proxyDialCancelGuard.OnDone(ctx, func() { _ = sock.SetDeadline(time.Unix(1, 0)) })
 	err = p.connect(conn, addr)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)

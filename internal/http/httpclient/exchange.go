@@ -58,7 +58,7 @@ const (
 	withdrawn
 )
 
-var canceling = guard.At("request cancellation")
+var requestCancelGuard = guard.At("request cancellation")
 
 // run sends the request and reads the response headers.
 func (x *exchange) run(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
@@ -146,7 +146,7 @@ func (x *exchange) sendHTTP1(
 
 // bind has the end of ctx close the connection.
 func (x *exchange) bind(ctx context.Context) {
-	x.stop = guard.OnDoneWith(ctx, canceling, (*conn).killWith, x.c)
+	x.stop = guard.OnDoneWith(ctx, requestCancelGuard, (*conn).killWith, x.c)
 }
 
 // unbind undoes bind. It returns false if the context has ended.

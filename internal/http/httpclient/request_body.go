@@ -39,7 +39,7 @@ type sender struct {
 	err     error // valid when done is closed
 }
 
-var sending = guard.At("request body")
+var requestBodyGuard = guard.At("request body")
 
 func startSender(x *exchange, r *Request, timeout time.Duration) *sender {
 	s := &sender{x: x, timeout: timeout, done: make(chan struct{})}
@@ -47,7 +47,7 @@ func startSender(x *exchange, r *Request, timeout time.Duration) *sender {
 	body := r.Body
 	length := r.ContentLength
 	s.err = guard.ErrPanicked // until the sender ends in another way
-	sending.Go(func() {
+	requestBodyGuard.Go(func() {
 		switch {
 		case payload != nil:
 			s.err = s.sendPayload(payload)

@@ -20,13 +20,13 @@ func (silent) Error() string {
 func (silent) Timeout() bool   { return true }
 func (silent) Temporary() bool { return false }
 
-var checkingSilence = guard.At("silent connection")
+var silenceCheckGuard = guard.At("silent connection")
 
 // limitSilence ends the connection if its upstream vanishes, whatever the connection waits for at that time:
 // a write, a response's headers, or the rest of a body.
 func (c *conn) limitSilence() {
 	silence.LimitTCP(c.sock)
-	c.silenceTimer.Store(checkingSilence.After(keepOpenEvery, c.checkSilence))
+	c.silenceTimer.Store(silenceCheckGuard.After(keepOpenEvery, c.checkSilence))
 	if c.cause.Load() != nil { // it was killed meanwhile
 		c.stopSilenceTimer()
 	}

@@ -37,12 +37,12 @@ type Transport struct {
 	dials, reuses atomic.Uint64 // show tests how requests were sent
 }
 
-var sweeping = guard.At("idle connections")
+var idleSweepGuard = guard.At("idle connections")
 
 // New returns a Transport. It opens nothing yet, and has no goroutine.
 func New(o Options) *Transport {
 	t := &Transport{o: o.withDefaults(), conns: make(map[*conn]struct{})}
-	t.idleTimer = sweeping.After(time.Hour, t.sweep)
+	t.idleTimer = idleSweepGuard.After(time.Hour, t.sweep)
 	t.idleTimer.Stop()
 	t.http2 = h2client.New(t.dialHTTP2, t.o.Evidence)
 	t.http2.OnLost = t.o.OnLost

@@ -45,13 +45,13 @@ func (s Server) Foreign(ctx context.Context, addresses []string, previous bool) 
 	found := make([]certificateMatch, len(addresses))
 	var work sync.WaitGroup
 	for i, address := range addresses {
-		examining.Join(&work, func() { found[i] = s.examine(ctx, address) })
+		certificateCheckGuard.GoIn(&work, func() { found[i] = s.examine(ctx, address) })
 	}
 	work.Wait()
 	return (previous || slices.Contains(found, foreign)) && !slices.Contains(found, own)
 }
 
-var examining = guard.At("certificates of discovered API servers")
+var certificateCheckGuard = guard.At("certificates of discovered API servers")
 
 // certificateMatch says whether a server's certificate is the expected one.
 type certificateMatch int

@@ -31,7 +31,7 @@ type Side struct {
 	Arrived func()
 }
 
-var copying = guard.At("relayed bytes")
+var copyGuard = guard.At("relayed bytes")
 
 // Join copies in both directions until both have ended, one fails, or ctx ends. The end of one direction is
 // passed on as a half-close, and a failure as a reset: truncated data must not look complete. Both
@@ -42,12 +42,12 @@ func Join(ctx context.Context, a, b Side) {
 		b.Conn.Close()
 	}
 	defer closeBoth()
-	defer copying.OnDone(ctx, closeBoth)()
+	defer copyGuard.OnDone(ctx, closeBoth)()
 	var halfOpen atomic.Bool
 	// Set once a side was sent all data up to EOF. It must not be reset then, which would drop data in transit.
 	var wholeAtA, wholeAtB atomic.Bool
 	direction := func(from, to Side, whole, wholeBack *atomic.Bool) {
-		copying.Do(func() { whole.Store(pass(from, to.Conn, &halfOpen)) })
+		copyGuard.Do(func() { whole.Store(pass(from, to.Conn, &halfOpen)) })
 		if whole.Load() && closeWrite(to.Conn) {
 			return
 		}
@@ -63,7 +63,7 @@ func Join(ctx context.Context, a, b Side) {
 		closeBoth()
 	}
 	var other sync.WaitGroup
-	copying.Join(&other, func() { direction(b, a, &wholeAtA, &wholeAtB) }, func() {
+	copyGuard.GoIn(&other, func() { direction(b, a, &wholeAtA, &wholeAtB) }, func() {
 		if !halfOpen.Load() { // a panic
 			closeBoth()
 		}

@@ -20,13 +20,13 @@ const (
 	lingerPoll = time.Second
 )
 
-var lingering = guard.At("end of a connection")
+var lingerGuard = guard.At("end of a connection")
 
 // Linger closes a connection without losing what was written to it. It tells the peer that nothing
 // more will come, and discards what the peer sends until the peer closes the connection or exceeds
 // [LingerTimeout]. Linger returns at once, and owns the connection from then on.
 func Linger(c net.Conn) {
-	lingering.Go(func() {
+	lingerGuard.Go(func() {
 		halfClosed := false
 		for layer := c; layer != nil; layer = unwrap(layer) { // TLS ends only its own layer
 			halfClosed = closeWrite(layer) || halfClosed

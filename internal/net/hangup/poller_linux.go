@@ -28,7 +28,7 @@ type Poller struct {
 	watched map[uint64]func() // by key
 }
 
-var polling = guard.At("clients' hang-ups")
+var pollGuard = guard.At("clients' hang-ups")
 
 // Watch calls f once when the peer has closed c or its sending half, or when c
 // breaks, even if there are unread bytes. f must not block. Call forget when c is
@@ -98,7 +98,7 @@ func (p *Poller) open() bool {
 	p.fd = fd
 	p.stop = stop
 	p.watched = make(map[uint64]func())
-	polling.Loop(ctx, &p.running, func() { _ = raw.Read(p.report) }) // until it is closed
+	pollGuard.GoLoopIn(ctx, &p.running, func() { _ = raw.Read(p.report) }) // until it is closed
 	return true
 }
 
@@ -112,7 +112,7 @@ func (p *Poller) report(fd uintptr) (done bool) {
 		}
 		for _, e := range events[:max(n, 0)] {
 			if f := p.take(uint64(uint32(e.Pad))<<32 | uint64(uint32(e.Fd))); f != nil {
-				polling.Do(f) // a panic must not lose the remaining events, which are reported only once
+				pollGuard.Do(f) // a panic must not lose the remaining events, which are reported only once
 			}
 		}
 	}

@@ -143,7 +143,7 @@ func (e Evidence) ConnectionWait(active time.Time) time.Duration {
 	return time.Until(later(active, e.SilentSince).Add(Limit))
 }
 
-var watching = guard.At("connection timeout")
+var timeoutGuard = guard.At("connection timeout")
 
 // Dial calls dial with the timeout quick. For the kubeconfig's server, the timeout extends to
 // [SlowDial] while there is no alternative. A timeout is reported as [context.DeadlineExceeded].
@@ -197,7 +197,7 @@ func (s Source) withTimeout(
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	began := time.Now()
-	watching.Go(func() {
+	timeoutGuard.Go(func() {
 		timer := time.NewTimer(s().Allow(quick))
 		defer timer.Stop()
 		for {

@@ -37,7 +37,7 @@ func StartFailure(err error) int {
 	return ExitNotExecutable
 }
 
-var passingSignals = guard.At("signals for a command")
+var signalGuard = guard.At("signals for a command")
 
 // foreground is the command of [Foreground] while it runs. A process has only one terminal.
 var foreground atomic.Pointer[os.Process]
@@ -59,7 +59,7 @@ func Foreground(cmd *exec.Cmd, signals <-chan os.Signal) (Exit, error) {
 	var passing sync.WaitGroup
 	defer passing.Wait()
 	defer cancel()
-	passingSignals.Loop(ctx, &passing, func() { passSignals(ctx, cmd.Process, signals) })
+	signalGuard.GoLoopIn(ctx, &passing, func() { passSignals(ctx, cmd.Process, signals) })
 
 	if err := cmd.Wait(); cmd.ProcessState == nil {
 		return Exit{Code: 1}, err

@@ -25,13 +25,13 @@ type Output struct {
 
 var errTooMuch = errors.New("the program's output is too long")
 
-var reading = guard.At("program's output")
+var outputGuard = guard.At("program's output")
 
 // Write implements [io.Writer]. Package os/exec calls it on a goroutine of its
 // own.
 func (o *Output) Write(p []byte) (n int, err error) {
 	err = guard.ErrPanicked
-	reading.Do(func() { n, err = o.write(p) })
+	outputGuard.Do(func() { n, err = o.write(p) })
 	return n, err
 }
 

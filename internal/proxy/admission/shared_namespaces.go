@@ -191,7 +191,7 @@ func (l *namespaceList) amend(s shared, resp *http.Response) {
 		l.stop = stop
 		end := s.flight.End
 		why := namespacelist.ErrUnknown // why keeps this value if Follow panics
-		followingNamespaces.Go(func() { why = selection.Follow(ctx) }, func() {
+		namespaceWatchGuard.Go(func() { why = selection.Follow(ctx) }, func() {
 			if ctx.Err() == nil {
 				end(outdated(why))
 			}
@@ -199,7 +199,7 @@ func (l *namespaceList) amend(s shared, resp *http.Response) {
 	}
 }
 
-var followingNamespaces = guard.At("watch of namespaces")
+var namespaceWatchGuard = guard.At("watch of namespaces")
 
 // end stops the tracking that amend has started. l is nil unless the request is a filtered list or
 // watch.

@@ -45,7 +45,7 @@ const (
 	surplusCloseAfter = 10
 )
 
-var recordingSurplus = guard.At("record of a client over its limits")
+var surplusRecordGuard = guard.At("record of a client over its limits")
 
 // Surplus counts the requests that exceed a client's limits, and writes one audit event with their
 // number for each second. A refusal costs the client almost nothing, so one event for each refusal
@@ -66,7 +66,7 @@ func (s *Surplus) add(event func() audit.Event, write func(*audit.Event)) int {
 	if s.n == 0 {
 		s.first = event() // if event panics, nothing is counted
 		s.write = write
-		s.due = recordingSurplus.After(surplusPeriod, s.Flush)
+		s.due = surplusRecordGuard.After(surplusPeriod, s.Flush)
 	}
 	s.n++
 	return s.n

@@ -54,7 +54,7 @@ func (r *Request) neededEtcd(resp *http.Response) bool {
 func (x *exchange) classifyResponse(resp *http.Response) outcome {
 	if needsErrorBody(resp.StatusCode) {
 		cancel := x.at.cancel // x.at may be another attempt when a late timer runs
-		defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+		defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	}
 	if x.shared.joined {
 		return outcomeSharedWatch
@@ -109,7 +109,7 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 		return nil
 	}
 	cancel := x.at.cancel
-	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	// Only an authorizer's 403 shows that no webhook has seen a write.
 	// Source: k8s.io/apiserver, pkg/endpoints/handlers/responsewriters/errors.go.
 	if !bytes.Contains(peekBody(resp), []byte(`" cannot `)) || containsAny(peekBody(resp), denials) {

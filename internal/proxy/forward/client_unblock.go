@@ -18,7 +18,7 @@ const (
 	continueTimeout = 10 * time.Second
 )
 
-var unblocking = guard.At("request end")
+var unblockGuard = guard.At("request end")
 
 // UnblockOnEnd makes sure that ending the request interrupts a blocked write or read, when the
 // client does not read its response or does not send its body. The caller calls release when the
@@ -26,7 +26,7 @@ var unblocking = guard.At("request end")
 func (r *Request) UnblockOnEnd() (release func()) {
 	u := &unblocker{writer: r.Writer, hasBody: r.HTTP.ContentLength != 0, done: make(chan struct{})}
 	r.unblocker = u
-	stop := guard.OnDoneWith(r.HTTP.Context(), unblocking, (*unblocker).requestEnded, u)
+	stop := guard.OnDoneWith(r.HTTP.Context(), unblockGuard, (*unblocker).requestEnded, u)
 	return func() {
 		r.unblocker = nil
 		if !stop() {

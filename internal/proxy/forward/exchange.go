@@ -32,8 +32,8 @@ type exchange struct {
 // may run after [exchange.end] must not hold a reference to the exchange.
 var exchanges = sync.Pool{New: func() any { return new(exchange) }}
 
-// timeouts end attempts that take too long.
-var timeouts = guard.At("attempt timeout")
+// timeoutGuard guards the timers that end attempts that take too long.
+var timeoutGuard = guard.At("attempt timeout")
 
 // outgoing is the request in the form in which it goes upstream.
 type outgoing struct {

@@ -35,7 +35,7 @@ func (x *exchange) deniedImpersonator(resp *http.Response) Impersonator {
 		return nil
 	}
 	cancel := x.at.cancel
-	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	if forbidsImpersonation(peekBody(resp)) {
 		return sender
 	}

@@ -177,7 +177,7 @@ func (x *exchange) send(c *choice) *Failure {
 		x.out.request.Header = x.Tracer.Attempt(u, x.out.request.Header)
 	}
 	if x.Result.Code != 0 { // a stream is being resumed, and its client gets nothing until then
-		defer timeouts.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
+		defer timeoutGuard.After(ResumeTimeout, func() { cancel(ErrSilent) }).Stop()
 	}
 	if x.retry.rescuing {
 		defer limitRescue(cancel)()

@@ -41,8 +41,8 @@ type hedgeLoser struct {
 }
 
 var (
-	errHedgeLost = errors.New("another API server has answered")
-	hedgeLosers  = guard.At("overtaken read")
+	errHedgeLost    = errors.New("another API server has answered")
+	hedgeLoserGuard = guard.At("overtaken read")
 )
 
 // detach lets the attempt finish in the background. cancel is the cancel func of the attempt's
@@ -57,7 +57,7 @@ func (l hedgeLoser) detach(cancel context.CancelCauseFunc) {
 	if l.overtaken {
 		l.settle = l.cluster.lostHedges.add(l.ID(), l.account.Key)
 	}
-	hedgeLosers.Go(l.wait, l.end)
+	hedgeLoserGuard.Go(l.wait, l.end)
 }
 
 // end cancels the attempt and releases everything that it holds.
@@ -119,7 +119,7 @@ func (l hedgeLoser) finish(u *upstream.Upstream) {
 		l.settle()
 	}
 	if resp != nil {
-		defer hedgeLosers.After(loserGrace, func() { l.call.Cancel(errHedgeLost) }).Stop()
+		defer hedgeLoserGuard.After(loserGrace, func() { l.call.Cancel(errHedgeLost) }).Stop()
 		if l.mayPause {
 			l.cluster.noteRetryAfter(u.ID, l.account.Claim, resp)
 		}

@@ -35,7 +35,7 @@ func (l *lostHedges) add(upstream, client string) (settle func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.recent = append(l.recent, lostHedge{upstream, client, settled, settle})
-	hedgeLosers.After(writeDelay, func() {
+	hedgeLoserGuard.After(writeDelay, func() {
 		settle()
 		l.mu.Lock()
 		defer l.mu.Unlock()

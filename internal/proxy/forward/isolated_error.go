@@ -26,7 +26,7 @@ func (x *exchange) hasIsolatedError() bool {
 		return false
 	}
 	cancel := x.at.cancel
-	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	e := newServerError(resp.StatusCode, peekBody(resp))
 	unreachable := strings.Contains(x.Path, "/apis/") && strings.HasPrefix(e.Message, unreachableService)
 	return unreachable || x.failsEverywhere(e)

@@ -135,7 +135,7 @@ func Dispute(c *Cluster, credential *auth.Credential) (accepting, refusing []str
 	return nil, nil
 }
 
-var askingServers = guard.At("check of a disputed credential")
+var credentialCheckGuard = guard.At("check of a disputed credential")
 
 // serversRefusing returns the upstreams that refuse a disputed credential. If that result is old, the servers
 // are asked again in the background, for at most askTimeout.
@@ -147,7 +147,7 @@ func (c *Cluster) serversRefusing(with Credentials) []string {
 	if a.due() {
 		select {
 		case check.turn <- struct{}{}:
-			askingServers.Go(func() { c.askServers(check, with, "") }, func() { <-check.turn })
+			credentialCheckGuard.Go(func() { c.askServers(check, with, "") }, func() { <-check.turn })
 		default:
 		}
 	}
@@ -195,7 +195,7 @@ func (c *Cluster) askServers(check *credentialCheck, with Credentials, except st
 	var asking sync.WaitGroup
 	for i := 0; i < len(servers) && err == nil; i++ {
 		if at, ok := c.Pool.PickMember(servers[i], r); ok {
-			askingServers.Join(&asking, func() {
+			credentialCheckGuard.GoIn(&asking, func() {
 				got, _ := c.callAt(ctx, at, lease, Call{
 					Method: http.MethodGet, Path: "/api", Claim: r.Claim, accept: "application/json",
 					background: true, fresh: true,

@@ -87,7 +87,7 @@ func (x *exchange) rescueOnce() *Failure {
 // limitRescue cancels an attempt after rescueTimeout. Once stop has returned, that has either happened or
 // never will.
 func limitRescue(cancel context.CancelCauseFunc) (stop func()) {
-	timer := timeouts.After(rescueTimeout, func() { cancel(errRescueTimeout) })
+	timer := timeoutGuard.After(rescueTimeout, func() { cancel(errRescueTimeout) })
 	return func() {
 		if !timer.Stop() {
 			cancel(errRescueTimeout)

@@ -41,7 +41,7 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 		return e, false
 	}
 	cancel := x.at.cancel
-	defer timeouts.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	body := peekBody(resp)
 	e = newServerError(resp.StatusCode, body)
 	switch {

@@ -46,9 +46,9 @@ func (r reply) serveUpgrade() bool {
 }
 
 var (
-	endingTunnel = guard.At("tunnel end")
-	passingDown  = guard.At("tunnel from the API server")
-	passingUp    = guard.At("tunnel from the client")
+	tunnelEndGuard  = guard.At("tunnel end")
+	tunnelDownGuard = guard.At("tunnel from the API server")
+	tunnelUpGuard   = guard.At("tunnel from the client")
 )
 
 // tunnel joins the two connections until either side ends. If the server ends first, the client's
@@ -71,7 +71,7 @@ func (r reply) tunnel(tap Tap) {
 
 	// Cancelling the attempt ends the tunnel. The API server's side is closed first, so that the
 	// last frame to the client is known before the client is sent the reason.
-	stop := endingTunnel.OnDone(ctx, func() {
+	stop := tunnelEndGuard.OnDone(ctx, func() {
 		_ = client.SetWriteDeadline(time.Now().Add(tunnelCloseTimeout)) // an error means that it is closed already
 		server.Close()
 	})
@@ -94,8 +94,8 @@ func (r reply) tunnel(tap Tap) {
 	fromClient := make(chan error, 1)
 	upErr := guard.ErrPanicked
 	downErr := guard.ErrPanicked
-	passingDown.Join(&directions, func() { downErr = down.pass(ctx) }, func() { fromServer <- downErr })
-	passingUp.Join(&directions, func() { upErr = up.pass(ctx) }, func() { fromClient <- upErr })
+	tunnelDownGuard.GoIn(&directions, func() { downErr = down.pass(ctx) }, func() { fromServer <- downErr })
+	tunnelUpGuard.GoIn(&directions, func() { upErr = up.pass(ctx) }, func() { fromClient <- upErr })
 	var first error
 	select {
 	case first = <-fromServer:

@@ -78,7 +78,7 @@ func (l cacheList) due(restarts int) bool {
 	return time.Since(l.sent) >= cmp.Or(l.backoff, cacheRenewal)
 }
 
-var startingCaches = guard.At("start of watch caches")
+var watchCacheGuard = guard.At("start of watch caches")
 
 // add registers an open watch, until the returned func is called.
 func (c *watchCaches) add(user *cacheUser, ready func() []ReadyServer) (remove func()) {
@@ -91,7 +91,7 @@ func (c *watchCaches) add(user *cacheUser, ready func() []ReadyServer) (remove f
 	if len(c.watches) == 0 {
 		var ctx context.Context
 		ctx, c.stop = context.WithCancel(context.Background())
-		startingCaches.GoLoop(ctx, func() { c.run(ctx, ready) })
+		watchCacheGuard.GoLoop(ctx, func() { c.run(ctx, ready) })
 	}
 	if c.watches[user.groupResource] == nil {
 		c.watches[user.groupResource] = map[*cacheUser]struct{}{}

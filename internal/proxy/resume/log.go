@@ -27,8 +27,8 @@ type followedLog struct {
 const replayTimeout = 10 * time.Second
 
 var (
-	errNoReplay = errors.New("the lines that the client has did not come again")
-	replayTimer = guard.At("log replay timeout")
+	errNoReplay      = errors.New("the lines that the client has did not come again")
+	replayTimerGuard = guard.At("log replay timeout")
 )
 
 // replaying reports whether the API server has yet to replay lines that the client already has.
@@ -39,7 +39,7 @@ func (l *followedLog) replaying() bool {
 func (l *followedLog) startReplayTimer() {
 	if l.replaying() {
 		cancel := l.source.Canceler()
-		l.replay = replayTimer.After(replayTimeout, func() { cancel(errNoReplay) })
+		l.replay = replayTimerGuard.After(replayTimeout, func() { cancel(errNoReplay) })
 	}
 }
 

@@ -29,9 +29,9 @@ const (
 )
 
 var (
-	errStillOpen = errors.New("the last lines of the log do not end")
-	errTooLong   = errors.New("the last lines of the log are too long to be compared")
-	eofTimer     = guard.At("last lines of a log")
+	errStillOpen  = errors.New("the last lines of the log do not end")
+	errTooLong    = errors.New("the last lines of the log are too long to be compared")
+	eofTimerGuard = guard.At("last lines of a log")
 )
 
 // logEnded handles EOF on a log: it completes the stream if the container has terminated, and otherwise
@@ -86,7 +86,7 @@ func (l *followedLog) containerEnded() bool {
 func (l *followedLog) readLastLines(timeout time.Duration) ([]byte, error) {
 	defer l.source.Discard()
 	cancel := l.source.Canceler()
-	defer eofTimer.After(timeout, func() { cancel(errStillOpen) }).Stop()
+	defer eofTimerGuard.After(timeout, func() { cancel(errStillOpen) }).Stop()
 	body, err := io.ReadAll(io.LimitReader(l.source.Response().Body, maxLastLines))
 	if err != nil || len(body) < maxLastLines {
 		return body, err

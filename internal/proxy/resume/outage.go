@@ -23,7 +23,7 @@ const (
 	maxFormer = 16
 )
 
-var confirming = guard.At("confirmation of a resumed watch")
+var confirmGuard = guard.At("confirmation of a resumed watch")
 
 // outage lasts from the loss of a stream's API server until another one really continues the
 // stream, or until the stream ends. It is counted once, with the result that the client saw,
@@ -77,7 +77,7 @@ func (r *outages) awaitConfirmation(replaying bool) {
 	o.accepted = time.Now()
 	if !replaying { // a log is confirmed at the end of its replay instead
 		gap := o.accepted.Sub(o.began)
-		o.timer = confirming.After(confirmAfter, func() { o.count(report, resumeDone, gap) })
+		o.timer = confirmGuard.After(confirmAfter, func() { o.count(report, resumeDone, gap) })
 	}
 }
 

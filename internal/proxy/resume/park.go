@@ -89,13 +89,13 @@ func (s *Stream) park() {
 	w.OnReady(s.parking.wake)
 }
 
-var woken = guard.At("woken watch")
+var wakeGuard = guard.At("woken watch")
 
 // unpark passes on the events that have arrived, until the watch is parked again or has ended.
 func (s *Stream) unpark() {
 	handedOver := false
 	defer s.closeUnless(&handedOver)
-	returned := woken.Do(func() {
+	returned := wakeGuard.Do(func() {
 		s.state = reading
 		s.run()
 		if s.state == parked {

@@ -26,7 +26,7 @@ type workQueue struct {
 // which first have to grow their stacks.
 const maxIdle = 4
 
-var working = guard.At("worker for watches")
+var workerGuard = guard.At("worker for watches")
 
 // count records that a watch was parked for the first time (1), or has ended (-1).
 func (w *workQueue) count(change int) {
@@ -60,7 +60,7 @@ func (w *workQueue) keepSpare() {
 		w.idle--
 		w.call.Signal()
 	} else {
-		working.GoLoop(context.Background(), w.work)
+		workerGuard.GoLoop(context.Background(), w.work)
 	}
 	w.spare = true
 }

@@ -18,8 +18,8 @@ func (n *notifying) OnEnd(f func()) (stop func() bool) {
 
 func TestAContextThatNotifiesGetsTheFuncs(t *testing.T) {
 	ctx, sum := &notifying{Context: context.Background()}, 0
-	tested.OnDone(ctx, func() { sum++ })
-	OnDoneWith(ctx, tested, func(n int, _ context.Context) { sum += n }, 2)
+	testGuard.OnDone(ctx, func() { sum++ })
+	OnDoneWith(ctx, testGuard, func(n int, _ context.Context) { sum += n }, 2)
 	for _, f := range ctx.funcs {
 		f()
 	}

@@ -4,5 +4,5 @@
 // Every goroutine, timer and context callback of the product starts through a [Place]; test/architecture
 // checks this. A place is a package-level variable, so that all names are known from the start: each is a
 // value of the label "where" of kuberelay_panics_total. Where a place has cleanup of its own, a test plants a
-// panic there.
+// panic there. The variable's name ends in "Guard", as in probeGuard.Go(f).
 package guard

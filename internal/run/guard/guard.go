@@ -66,17 +66,17 @@ func (p *Place) Go(f func(), then ...func()) {
 	}()
 }
 
-// Join runs f on a goroutine that the group waits for.
-func (p *Place) Join(group *sync.WaitGroup, f func(), then ...func()) {
+// GoIn runs f on a new goroutine that the group waits for.
+func (p *Place) GoIn(group *sync.WaitGroup, f func(), then ...func()) {
 	group.Go(func() {
 		defer p.finish(then)
 		p.Do(f)
 	})
 }
 
-// Loop keeps a loop running, as [Place.Keep] does, on a goroutine that the group
+// GoLoopIn keeps a loop running, as [Place.Keep] does, on a goroutine that the group
 // waits for.
-func (p *Place) Loop(ctx context.Context, group *sync.WaitGroup, loop func(), then ...func()) {
+func (p *Place) GoLoopIn(ctx context.Context, group *sync.WaitGroup, loop func(), then ...func()) {
 	group.Go(func() {
 		defer p.finish(then)
 		p.Keep(ctx, loop)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var tested = At("guard's own tests")
+var testGuard = At("guard's own tests")
 
 // heard collects the panics of a test.
 func heard(t *testing.T) func() []Panic {
@@ -30,16 +30,16 @@ func heard(t *testing.T) func() []Panic {
 
 func TestAPanicEndsOnlyTheWorkThatPanicked(t *testing.T) {
 	for name, run := range map[string]func(f func()){
-		"Do":   func(f func()) { tested.Do(f) },
-		"Go":   func(f func()) { tested.Go(f) },
-		"Join": func(f func()) { var g sync.WaitGroup; tested.Join(&g, f); g.Wait() },
+		"Do":   func(f func()) { testGuard.Do(f) },
+		"Go":   func(f func()) { testGuard.Go(f) },
+		"GoIn": func(f func()) { var g sync.WaitGroup; testGuard.GoIn(&g, f); g.Wait() },
 		"After": func(f func()) {
-			tested.After(time.Millisecond, f)
+			testGuard.After(time.Millisecond, f)
 			time.Sleep(time.Second)
 		},
 		"OnDone": func(f func()) {
 			ctx, cancel := context.WithCancel(context.Background())
-			tested.OnDone(ctx, f)
+			testGuard.OnDone(ctx, f)
 			cancel()
 		},
 	} {
@@ -56,7 +56,7 @@ func TestAPanicEndsOnlyTheWorkThatPanicked(t *testing.T) {
 				})
 				time.Sleep(time.Minute)
 				all := panics()
-				if len(all) != 1 || all[0].Where != tested.Name() {
+				if len(all) != 1 || all[0].Where != testGuard.Name() {
 					t.Fatalf("heard %v", all)
 				}
 				if !strings.Contains(string(all[0].Stack), "guard_test.go") {
@@ -71,7 +71,7 @@ func TestALoopThatPanicsStartsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		panics := heard(t)
 		begin, runs := time.Now(), 0
-		tested.Keep(t.Context(), func() {
+		testGuard.Keep(t.Context(), func() {
 			if runs++; runs < 4 {
 				panic("again")
 			}
@@ -80,7 +80,7 @@ func TestALoopThatPanicsStartsAgain(t *testing.T) {
 			t.Errorf("%d runs, %d panics in %v", runs, len(panics()), time.Since(begin))
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		tested.Keep(ctx, func() { cancel(); panic("at the end") })
+		testGuard.Keep(ctx, func() { cancel(); panic("at the end") })
 	})
 }
 
@@ -96,19 +96,19 @@ func TestWhatFollowsIsDoneDespiteAPanic(t *testing.T) {
 		}
 		follow := func() { followed++ }
 		var group sync.WaitGroup
-		tested.Loop(t.Context(), &group, twice, follow)
+		testGuard.GoLoopIn(t.Context(), &group, twice, follow)
 		group.Wait()
-		tested.GoLoop(t.Context(), twice)
+		testGuard.GoLoop(t.Context(), twice)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		ctx, cancel := context.WithCancel(t.Context())
-		OnDoneWith(ctx, tested, func(do func(), of context.Context) {
+		OnDoneWith(ctx, testGuard, func(do func(), of context.Context) {
 			if of.Err() == nil {
 				t.Error("called before the end of its context")
 			}
 			do()
 		}, twice)
-		tested.OnDone(ctx, func() {}, follow)
+		testGuard.OnDone(ctx, func() {}, follow)
 		cancel()
 		time.Sleep(time.Minute)
 		synctest.Wait()
@@ -120,10 +120,10 @@ func TestWhatFollowsIsDoneDespiteAPanic(t *testing.T) {
 
 func TestAPlantedPanicComesOnce(t *testing.T) {
 	panics := heard(t)
-	clear := tested.Plant("planted", 1)
+	clear := testGuard.Plant("planted", 1)
 	ran := 0
 	for range 2 {
-		tested.Do(func() { ran++ })
+		testGuard.Do(func() { ran++ })
 	}
 	if ran != 1 || len(panics()) != 1 || panics()[0].Value != "planted" {
 		t.Errorf("ran %d times, heard %v", ran, panics())
@@ -131,7 +131,7 @@ func TestAPlantedPanicComesOnce(t *testing.T) {
 	if left := clear(); left != 0 {
 		t.Errorf("%d planted panics are left", left)
 	}
-	if !slices.Contains(Places(), tested) {
+	if !slices.Contains(Places(), testGuard) {
 		t.Error("the place is not among all")
 	}
 }
@@ -139,7 +139,7 @@ func TestAPlantedPanicComesOnce(t *testing.T) {
 func TestAListenerThatPanicsDoesNoHarm(t *testing.T) {
 	t.Cleanup(Listen(func(Panic) { panic("the listener's own") }))
 	panics := heard(t)
-	if tested.Do(func() { panic("first") }) || len(panics()) != 1 {
+	if testGuard.Do(func() { panic("first") }) || len(panics()) != 1 {
 		t.Errorf("heard %v", panics())
 	}
 }
@@ -150,14 +150,14 @@ func TestTwoPlacesCannotHaveOneName(t *testing.T) {
 			t.Error("the second one was taken")
 		}
 	}()
-	At(tested.Name())
+	At(testGuard.Name())
 }
 
 // Every request passes several guards.
 func TestAGuardAllocatesNothing(t *testing.T) {
 	n := 0
 	add := func(by int) (sum int) {
-		tested.Do(func() { n += by; sum = n })
+		testGuard.Do(func() { n += by; sum = n })
 		return sum
 	}
 	if got := testing.AllocsPerRun(1000, func() { add(1) }); got != 0 {
@@ -168,6 +168,6 @@ func TestAGuardAllocatesNothing(t *testing.T) {
 func BenchmarkDo(b *testing.B) {
 	n := 0
 	for b.Loop() {
-		tested.Do(func() { n++ })
+		testGuard.Do(func() { n++ })
 	}
 }

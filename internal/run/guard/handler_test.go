@@ -21,7 +21,7 @@ func TestAHandlerThatPanicsEndsItsConnection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			panics := heard(t)
-			h := tested.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { c.answer(w) }))
+			h := testGuard.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { c.answer(w) }))
 			func() {
 				defer func() {
 					if got := recover(); (got == http.ErrAbortHandler) != c.aborts {
@@ -52,7 +52,7 @@ func (l *frail) Accept() (net.Conn, error) {
 
 func TestAnAcceptThatPanicsIsTriedAgain(t *testing.T) {
 	panics := heard(t)
-	l := tested.Listener(&frail{})
+	l := testGuard.Listener(&frail{})
 	_, err := l.Accept()
 	var passes interface{ Temporary() bool } // what net/http asks
 	if !errors.As(err, &passes) || !passes.Temporary() || len(panics()) != 1 {

@@ -22,7 +22,7 @@ func TestTheTextOfAPanicHasNoSecret(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			panics := heard(t)
-			tested.Do(c.fault)
+			testGuard.Do(c.fault)
 			got := panics()[0]
 			if text := got.Text(); text != c.want || strings.Contains(text, "hunter2") {
 				t.Errorf("%q, want %q", text, c.want)

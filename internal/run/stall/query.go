@@ -12,7 +12,7 @@ import (
 // lock is held for microseconds.
 const QueryTimeout = time.Second
 
-var querying = guard.At("status")
+var queryGuard = guard.At("status")
 
 // Query wraps a call that may hang, such as reading state behind a lock. If the call does not return in time,
 // Query returns the previous result. Set the fields before the first Start.
@@ -45,7 +45,7 @@ func (a *Query[T]) Start() (wait func() (value T, current bool)) {
 	timer := time.NewTimer(cmp.Or(a.Timeout, QueryTimeout))
 	done := make(chan T, 1)
 	var end atomic.Int32
-	querying.Go(func() {
+	queryGuard.Go(func() {
 		value := a.Read()
 		a.last.Store(&value)
 		done <- value

@@ -33,9 +33,9 @@ func (c *connections) Describe(to chan<- *prometheus.Desc) { to <- c.open; to <-
 
 // Collect implements [prometheus.Collector].
 func (c *connections) Collect(to chan<- prometheus.Metric) {
-	for listener, now := range c.read() {
-		to <- prometheus.MustNewConstMetric(c.open, prometheus.GaugeValue, float64(now.Open), label(listener))
-		for reason, n := range now.Refused {
+	for listener, counts := range c.read() {
+		to <- prometheus.MustNewConstMetric(c.open, prometheus.GaugeValue, float64(counts.Open), label(listener))
+		for reason, n := range counts.Refused {
 			to <- prometheus.MustNewConstMetric(c.refused, prometheus.CounterValue, float64(n), label(listener), reason)
 		}
 	}

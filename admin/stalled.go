@@ -10,15 +10,15 @@ import (
 // that may itself be stuck has to set it.
 type stalled struct {
 	desc *prometheus.Desc
-	now  func() map[string]bool
+	read func() map[string]bool
 }
 
-// Stalled exports which parts of the process are stuck: now returns all
+// Stalled exports which parts of the process are stuck: read returns all
 // monitored parts, and whether each is stuck. It must not block. Call Stalled
 // once.
-func (m *Metrics) Stalled(now func() map[string]bool) {
+func (m *Metrics) Stalled(read func() map[string]bool) {
 	m.registry.MustRegister(&stalled{prometheus.NewDesc("kuberelay_stalled",
-		"1 for a part of the process that is stuck, 0 for the others.", []string{"what"}, nil), now})
+		"1 for a part of the process that is stuck, 0 for the others.", []string{"what"}, nil), read})
 }
 
 // Describe implements [prometheus.Collector].
@@ -29,7 +29,7 @@ var collecting = guarded.At("metrics")
 // Collect implements [prometheus.Collector].
 func (s *stalled) Collect(metrics chan<- prometheus.Metric) {
 	collecting.Do(func() { // client_golang starts a goroutine for each collector
-		for what, stuck := range s.now() {
+		for what, stuck := range s.read() {
 			metrics <- boolGauge(s.desc, stuck, label(what))
 		}
 	})

@@ -33,15 +33,15 @@ func (f *file) deleted() (last []byte, deleted bool) {
 	if !ok {
 		return nil, false
 	}
-	now, err := w.Stat()
-	if err != nil || !unlinked(now) {
+	current, err := w.Stat()
+	if err != nil || !unlinked(current) {
 		return nil, false
 	}
 	from := f.seen
-	if from > now.Size() { // it was truncated, too
+	if from > current.Size() { // it was truncated, too
 		from = 0
 	}
-	last = make([]byte, min(now.Size()-from, maxCarried))
+	last = make([]byte, min(current.Size()-from, maxCarried))
 	n, _ := w.ReadAt(last, from) // if the file cannot be read, these events are lost too
 	return last[:bytes.LastIndexByte(last[:n], '\n')+1], true
 }

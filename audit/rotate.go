@@ -54,12 +54,12 @@ func (l *Log) needsReopen() bool {
 	}
 	l.beat.Within(slowWrite)
 	defer l.beat.Rest()
-	now, err := os.Stat(l.path)
-	if err != nil || !os.SameFile(now, l.file.info) {
+	current, err := os.Stat(l.path)
+	if err != nil || !os.SameFile(current, l.file.info) {
 		return true
 	}
-	l.file.seen = now.Size()
-	return now.Mode() != l.file.info.Mode() || !fileperm.SameOwner(now, l.file.info)
+	l.file.seen = current.Size()
+	return current.Mode() != l.file.info.Mode() || !fileperm.SameOwner(current, l.file.info)
 }
 
 // Reopen opens the log's path again, after the file was renamed, and closes the

@@ -36,11 +36,11 @@ func (k *keeper) withFiles(ctx context.Context, f func()) {
 func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 	k.fileChecks.Add(1)
 	main := k.files()
-	now := filestate.LookQuietly(ctx, k.watched(main))
-	if !forced && k.trouble == "" && !k.withheld && k.seen.Unchanged(&now) {
+	current := filestate.LookQuietly(ctx, k.watched(main))
+	if !forced && k.trouble == "" && !k.withheld && k.seen.Unchanged(&current) {
 		return
 	}
-	l, err := k.read(main, &now)
+	l, err := k.read(main, &current)
 	_, k.withheld = errors.AsType[withheldError](err)
 	if err != nil {
 		k.settled.Store(nil) // the fix may be in a file that the last good load did not read
@@ -60,7 +60,7 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 		k.trouble = ""
 		k.log.Info(k.subject + " can be read again")
 	}
-	if reported := k.adopt(l, now); recovered && !reported {
+	if reported := k.adopt(l, current); recovered && !reported {
 		k.refreshed("ok") // Otherwise the last result would remain "error".
 	}
 }
@@ -76,8 +76,8 @@ const fallbackServer = "http://localhost:8080"
 
 // read loads the credential. It fails if a kubeconfig file has vanished or is empty, because
 // clientcmd would then silently use [fallbackServer].
-func (k *keeper) read(main []string, now *filestate.State) (*loaded, error) {
-	kubeconfigs := now.Of(main)
+func (k *keeper) read(main []string, current *filestate.State) (*loaded, error) {
+	kubeconfigs := current.Of(main)
 	path, emptied := k.seen.Emptied(&kubeconfigs)
 	if !emptied {
 		return k.load()

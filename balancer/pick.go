@@ -124,8 +124,8 @@ func (s *snapshot[T]) best(buf []*entry[T], r *Request) []*entry[T] {
 // DrainedSince reports whether an operator has begun to drain the attempt's upstream since
 // it was chosen.
 func (p *Pool[T]) DrainedSince(a Attempt[T]) bool {
-	now := find(p.current.Load().entries, a.ID())
-	return now != nil && now.draining && !a.entry.draining
+	latest := find(p.current.Load().entries, a.ID())
+	return latest != nil && latest.draining && !a.entry.draining
 }
 
 // untried appends to buf the entries that the request has not been sent to yet.

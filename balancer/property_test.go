@@ -138,14 +138,14 @@ func (w *walk) finish() {
 
 // counts compares the pool's counts with the attempts in flight.
 func (w *walk) counts() {
-	now := map[string]*member{}
+	current := map[string]*member{}
 	for _, e := range w.pool.current.Load().entries {
-		now[e.id] = e.member
+		current[e.id] = e.member
 	}
 	requests, streams := map[string]int64{}, map[string]int64{}
 	for _, a := range w.inFlight {
 		switch {
-		case now[a.ID()] != a.of: // of one that was removed
+		case current[a.ID()] != a.of: // of one that was removed
 		case a.kind == Watch, a.kind == Upgrade:
 			streams[a.ID()]++
 		default:

@@ -97,8 +97,8 @@ func stalledNeighbour(h *sharedHost) {
 	}
 	var last, unchanged int64
 	testdaemon.Eventually(h.t, "the server's writes block", func() bool {
-		if now := sent.Load(); now != last {
-			last, unchanged = now, 0
+		if current := sent.Load(); current != last {
+			last, unchanged = current, 0
 		}
 		unchanged++
 		return last > 2*watches && unchanged > 10

@@ -192,29 +192,29 @@ func (f *endpointClient) await(ctx context.Context, asked admission.GrantState) 
 		if err != nil {
 			return asked, err
 		}
-		now := admission.GrantState{}
+		current := admission.GrantState{}
 		for _, g := range list {
 			if g.Cluster == asked.Cluster && g.Policy == asked.Policy {
-				now = g
+				current = g
 			}
 		}
 		switch {
-		case now.Request != asked.Request:
-			return asked, requestGoneError(asked.Request, now)
-		case now.For == "":
-			return now, nil
+		case current.Request != asked.Request:
+			return asked, requestGoneError(asked.Request, current)
+		case current.For == "":
+			return current, nil
 		}
 	}
 }
 
 // requestGoneError says why a pending request has disappeared, as far as the queried host knows.
-func requestGoneError(request string, now admission.GrantState) error {
+func requestGoneError(request string, current admission.GrantState) error {
 	request = message.OneLine(request)
 	switch {
-	case now.Request != "":
-		return fmt.Errorf("request %s was replaced by request %s", request, message.OneLine(now.Request))
-	case now.Denied == request:
-		return fmt.Errorf("request %s was refused%s", request, reasonSuffix(now.DeniedReason))
+	case current.Request != "":
+		return fmt.Errorf("request %s was replaced by request %s", request, message.OneLine(current.Request))
+	case current.Denied == request:
+		return fmt.Errorf("request %s was refused%s", request, reasonSuffix(current.DeniedReason))
 	}
 	return fmt.Errorf("request %s was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason", request)
 }

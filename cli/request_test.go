@@ -101,14 +101,14 @@ func TestARequestAndItsApproval(t *testing.T) {
 }
 
 func TestWhyARequestNoLongerWaits(t *testing.T) {
-	for want, now := range map[string]admission.GrantState{
+	for want, state := range map[string]admission.GrantState{
 		"request a was replaced by request b": {Request: "b"},
 		"request a was refused":               {Denied: "a"},
 		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},
 		"request a was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason": {Denied: "b", DeniedReason: "no"},
 	} {
-		if got := requestGoneError("a", now).Error(); got != want {
-			t.Errorf("%+v: %q, want %q", now, got, want)
+		if got := requestGoneError("a", state).Error(); got != want {
+			t.Errorf("%+v: %q, want %q", state, got, want)
 		}
 	}
 }

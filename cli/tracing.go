@@ -42,7 +42,7 @@ func (t traces) forRequests() *proxy.Tracing {
 // end sends the queued spans, unless a second signal has interrupted the shutdown. It
 // returns err.
 func (t traces) end(err error) error {
-	if _, now := errors.AsType[interrupted](err); now || t.on == nil {
+	if _, forced := errors.AsType[interrupted](err); forced || t.on == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)

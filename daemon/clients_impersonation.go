@@ -21,9 +21,9 @@ func (cs *clients) tryImpersonation(ctx context.Context) {
 	var users map[credcheck.Use][]*header.As // computed from g
 	o := credcheck.Options{Log: cs.log.Named("credential"), Event: cs.events.Add}
 	cs.refusals.RunTrials(auth.Unattended(ctx), o, func(ctx context.Context) map[credcheck.Use]credcheck.Trial {
-		if now := cs.current.Load(); now != g {
-			g = now
-			users = impersonated(now.config)
+		if latest := cs.current.Load(); latest != g {
+			g = latest
+			users = impersonated(latest.config)
 		}
 		trials := make(map[credcheck.Use]credcheck.Trial, len(users))
 		for use, whom := range users {

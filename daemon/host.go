@@ -65,8 +65,8 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 			}
 		},
 		Load: func() gossip.Load {
-			now := inFlight(&h.registry)
-			return gossip.Load{InFlight: uint64(now.Requests), Streams: uint64(now.Watches + now.Logs + now.Upgrades)}
+			current := inFlight(&h.registry)
+			return gossip.Load{InFlight: uint64(current.Requests), Streams: uint64(current.Watches + current.Logs + current.Upgrades)}
 		},
 		Admin: adminAddr,
 	})

@@ -26,7 +26,7 @@ func (k kubeconfigFiles) check(ref source.Kubeconfig, onlyUser bool) error {
 		return err
 	}
 	last, known := k[ref]
-	if now := filestate.Look(last.paths); known && last.seen.Unchanged(&now) {
+	if current := filestate.Look(last.paths); known && last.seen.Unchanged(&current) {
 		return nil
 	}
 	delete(k, ref)

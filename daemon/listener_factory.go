@@ -51,8 +51,8 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	record := observe.NewRequests(c.Name, f.metrics, f.log, g.config.Log.AccessLog)
 	o := proxy.Options{
 		Listener: c.Name, Registry: &f.registry, Owner: at, Now: func() *proxy.Handler {
-			now, _ := at.Handler().(*proxy.Handler)
-			return now
+			current, _ := at.Handler().(*proxy.Handler)
+			return current
 		},
 		Recorder: record, Log: f.log, KeepAlive: c.KeepAlive, Tracing: f.options.Tracing,
 	}

@@ -378,8 +378,8 @@ func TestObservationsOutliveAChangeOfTheAuthority(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			now, err := os.ReadFile(path)
-			if string(now) == "second" {
+			current, err := os.ReadFile(path)
+			if string(current) == "second" {
 				restConfig.CAData = slices.Concat(restConfig.CAData, another)
 			}
 			return restConfig, err

@@ -74,8 +74,8 @@ func TestMoreWatchesMoveThanTheGracePeriodHasRoomFor(t *testing.T) {
 			m.watchMany(t, n)
 			m.Reload(func(cfg *config.Configuration) { pointAt(&cfg.Clusters[0], m.Servers[0]) })
 			m.Await("all have moved", func() bool {
-				now, ever := m.replica.Watchers()
-				return now == n && ever >= 2*n
+				open, ever := m.replica.Watchers()
+				return open == n && ever >= 2*n
 			})
 			if ended := m.ended.Load(); ended != 0 {
 				t.Errorf("%d of %d watches have ended", ended, n)

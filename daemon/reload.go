@@ -225,10 +225,10 @@ func (r *reloader) logSwitches(old, next *generation) {
 	}
 	for _, u := range next.updates {
 		before := u.listener.Config()
-		now := u.service.Config
-		if before.Cluster != now.Cluster {
+		current := u.service.Config
+		if before.Cluster != current.Cluster {
 			r.log.Warn("the listener serves another cluster from now on",
-				zap.String("listener", now.Name), zap.String("cluster", now.Cluster), zap.String("previous", before.Cluster))
+				zap.String("listener", current.Name), zap.String("cluster", current.Cluster), zap.String("previous", before.Cluster))
 		}
 	}
 }

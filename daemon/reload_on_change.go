@@ -37,10 +37,10 @@ func (r *reloader) watchFiles(ctx context.Context) {
 		if r.options.Load == nil {
 			continue
 		}
-		now := filestate.Look(files)
+		current := filestate.Look(files)
 		switch {
-		case !seen.Same(&now):
-			seen = now
+		case !seen.Same(&current):
+			seen = current
 			changing = true
 		case changing:
 			changing = false

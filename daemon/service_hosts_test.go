@@ -56,8 +56,8 @@ func TestAProxyFollowsAndRemembersTheHosts(t *testing.T) {
 
 			kill(a.Relay)
 			next("at-b") // a custom resource, under a policy without list and apiservices
-			if now, _ := b.replicas[0].Watchers(); now != 1 {
-				t.Errorf("b has %d watches, want 1", now)
+			if open, _ := b.replicas[0].Watchers(); open != 1 {
+				t.Errorf("b has %d watches, want 1", open)
 			}
 			if got := served(p, http.MethodPost); got != "b" {
 				t.Errorf("served by %s, want b", got)
@@ -222,8 +222,8 @@ func leaveACutOffHost(t *testing.T) bool {
 	}
 	awaitHost(p, used, "DOWN", "the host cannot reach the cluster")
 	next("after")
-	if now, _ := spare.replicas[0].Watchers(); now != 1 {
-		t.Errorf("the other host has %d watches, want 1", now)
+	if open, _ := spare.replicas[0].Watchers(); open != 1 {
+		t.Errorf("the other host has %d watches, want 1", open)
 	}
 	return true
 }

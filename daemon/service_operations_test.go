@@ -49,7 +49,7 @@ func TestAProxyLeavesARemovedHostWithItsWatches(t *testing.T) {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	awaitHosts(p, b)
-	b.Await("the watch has moved", func() bool { now, _ := b.replicas[0].Watchers(); return now == 1 })
+	b.Await("the watch has moved", func() bool { open, _ := b.replicas[0].Watchers(); return open == 1 })
 	next("at-b")
 	a.Await("a is not ready", func() bool { return a.Daemon.Ready() != nil })
 

@@ -37,9 +37,9 @@ func (k *keyChanger) change(wanted []key, force, running bool) error {
 		}
 		peers := k.peerKeys()
 		ids := keyIDs(wanted)
-		now := k.ids()
-		disjoint := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(now, id) })
-		replaces := disjoint && len(now)+len(ids) <= wire.MaxKeys
+		current := k.ids()
+		disjoint := !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(current, id) })
+		replaces := disjoint && len(current)+len(ids) <= wire.MaxKeys
 		if replaces || slices.Equal(ids, keyIDs(k.wanted)) {
 			next = k.towards(wanted, peers)
 		} else if err := k.check(wanted, peers); err != nil {
@@ -51,13 +51,13 @@ func (k *keyChanger) change(wanted []key, force, running bool) error {
 
 // towards returns the keys that come closest to the wanted ones without cutting off a peer.
 func (k *keyring) towards(wanted []key, peers map[string][]string) []key {
-	now := *k.keys.Load()
-	for _, next := range [][]key{wanted, union(wanted, now)} {
+	current := *k.keys.Load()
+	for _, next := range [][]key{wanted, union(wanted, current)} {
 		if k.check(next, peers) == nil {
 			return next
 		}
 	}
-	return union(now, wanted)
+	return union(current, wanted)
 }
 
 // union returns the keys in first, and then the other keys in second.

@@ -39,13 +39,13 @@ func (k *keyring) ids() []string { return keyIDs(*k.keys.Load()) }
 // they are not known.
 func (k *keyring) check(next []key, peers map[string][]string) error {
 	ids := keyIDs(next)
-	now := k.ids()
-	if slices.Equal(ids, now) {
+	current := k.ids()
+	if slices.Equal(ids, current) {
 		return nil
 	}
 	var lack, use []string
 	for name, theirs := range peers {
-		if ids[0] != now[0] && !slices.Contains(theirs, ids[0]) {
+		if ids[0] != current[0] && !slices.Contains(theirs, ids[0]) {
 			lack = append(lack, name)
 		}
 		if len(theirs) > 0 && !slices.Contains(ids, theirs[0]) {

@@ -158,7 +158,7 @@ func after(wait time.Duration) <-chan time.Time {
 	if wait > 0 {
 		return time.After(wait)
 	}
-	now := make(chan time.Time)
-	close(now)
-	return now
+	immediately := make(chan time.Time)
+	close(immediately)
+	return immediately
 }

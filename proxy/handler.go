@@ -83,7 +83,7 @@ func NewHandler(o Options) *Handler {
 		Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
 		Observer: observer{&h.o},
-		Current:  func() *admission.Listener { return &h.now().admission },
+		Current:  func() *admission.Listener { return &h.latest().admission },
 	}
 	if o.RetryWrites != nil {
 		h.admission.AfterWrite = writeretry.Suggest
@@ -91,7 +91,7 @@ func NewHandler(o Options) *Handler {
 			h.admission.AfterWrite = writeretry.Retry(h.admit)
 		}
 	}
-	h.streams = resume.NewListener(func() bool { return h.now().draining.Load() })
+	h.streams = resume.NewListener(func() bool { return h.latest().draining.Load() })
 	return h
 }
 
@@ -148,11 +148,11 @@ func (h *Handler) beginOnNewGoroutine(w http.ResponseWriter, r *http.Request) (s
 	return stream
 }
 
-// now returns the listener's handler after the latest reload.
-func (h *Handler) now() *Handler {
+// latest returns the listener's handler after the latest reload.
+func (h *Handler) latest() *Handler {
 	if h.o.Now != nil {
-		if now := h.o.Now(); now != nil {
-			return now
+		if latest := h.o.Now(); latest != nil {
+			return latest
 		}
 	}
 	return h

@@ -96,14 +96,14 @@ func TestAllowsAgreesWithResolve(t *testing.T) {
 	if err != nil || !before.Allows(own, as) {
 		t.Fatalf("resolved: %v, allowed: %t", err, before.Allows(own, as))
 	}
-	for name, now := range map[string]Allowed{
+	for name, current := range map[string]Allowed{
 		"nothing is allowed any more":    {},
 		"the user is not":                {Groups: before.Groups},
 		"the group is not":               {Users: before.Users},
 		"another user and another group": {Users: []string{"x"}, Groups: []string{"y"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if now.Allows(own, as) {
+			if current.Allows(own, as) {
 				t.Error("it is still allowed")
 			}
 		})

@@ -35,9 +35,9 @@ func TestAllowsKeepsUIDAndExtraOfTheGrant(t *testing.T) {
 		"carol's grant, without": {func(g *User) { *g = User{User: "carol", Groups: []string{"dev"}} }, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			now := grant
-			c.edit(&now)
-			own := mustAs(t, now)
+			current := grant
+			c.edit(&current)
+			own := mustAs(t, current)
 			if got := allowed.Allows(own, herself); got != c.herself {
 				t.Errorf("alice, who had asked for herself: allowed: %t, want %t", got, c.herself)
 			}

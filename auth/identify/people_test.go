@@ -257,8 +257,8 @@ func TestARenamedPersonIsAnother(t *testing.T) {
 	if err := d.Review(&process, time.Now()); reason(t, err) != ReasonUnknownClient {
 		t.Errorf("what the user has open under the old name goes on: %v", err)
 	}
-	if now, err := d.Identify(t.Context(), request(t), local(2001), everything()); err != nil || now.Name() != "dev/ann-b" {
-		t.Errorf("%s, %v, want the new name", now.Name(), err)
+	if current, err := d.Identify(t.Context(), request(t), local(2001), everything()); err != nil || current.Name() != "dev/ann-b" {
+		t.Errorf("%s, %v, want the new name", current.Name(), err)
 	}
 }
 

@@ -177,11 +177,11 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	m.mu.Lock()
 	last := k.member
 	m.mu.Unlock()
-	var now member
+	var current member
 	err := guard.ErrPanicked
 	select {
 	case m.slots <- struct{}{}:
-		userLookupGuard.Do(func() { now, err = m.look(ctx, uid, last) })
+		userLookupGuard.Do(func() { current, err = m.look(ctx, uid, last) })
 		<-m.slots
 	case <-ctx.Done():
 		err = errors.New("the system's user database is slow")
@@ -192,7 +192,7 @@ func (m *memberships) renew(ctx context.Context, uid uint32, k *membership) {
 	k.err = err
 	switch {
 	case err == nil:
-		k.member = now
+		k.member = current
 		k.seen = time.Now()
 	case time.Since(k.seen) > staleLookupTTL:
 		k.member = member{}

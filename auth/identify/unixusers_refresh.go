@@ -77,9 +77,9 @@ func (d *Directory) Absent() (all []string) {
 // description of each change, or d itself if nothing has changed. An ID that belongs to
 // several clients identifies none of them.
 func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
-	now := slices.Clone(d.users)
-	for i := range now {
-		u := &now[i]
+	current := slices.Clone(d.users)
+	for i := range current {
+		u := &current[i]
 		before := *u
 		switch u.uid, u.absent = users.Lookup(u.name); {
 		case u.absent == nil && (u.uid != before.uid || before.absent != nil):
@@ -97,7 +97,7 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 	}
 	renewed := *d
 	renewed.version = version
-	renewed.users = now
+	renewed.users = current
 	renewed.unresolved = renewed.findUnresolved()
 	renewed.uids = make(map[uint32]*uidEntry, len(d.uids))
 	for uid, client := range d.numbers {
@@ -105,7 +105,7 @@ func (d *Directory) Renewed(users *Users) (next *Directory, changes []string) {
 	}
 	disputed := make(map[uint32]bool)
 	renewed.disputed = disputed
-	for _, u := range now {
+	for _, u := range current {
 		if u.absent != nil || u.uid == 0 || u.uid == overflowUID || u.uid == noUID {
 			continue
 		}

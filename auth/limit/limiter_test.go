@@ -171,7 +171,7 @@ func TestSetChangesLimitsAndKeepsCounts(t *testing.T) {
 func TestConcurrentRequestsStayWithinTheLimit(t *testing.T) {
 	const most, workers, rounds = 7, 32, 500
 	l := New(Config{MaxInFlight: most, RequestsPerSecond: 1e9, Burst: 1 << 30})
-	var now, peak, refusals atomic.Int64
+	var inFlight, peak, refusals atomic.Int64
 	var wg sync.WaitGroup
 	for range workers {
 		wg.Go(func() {
@@ -183,10 +183,10 @@ func TestConcurrentRequestsStayWithinTheLimit(t *testing.T) {
 					refusals.Add(1)
 					continue
 				}
-				n := now.Add(1)
+				n := inFlight.Add(1)
 				for p := peak.Load(); n > p && !peak.CompareAndSwap(p, n); p = peak.Load() {
 				}
-				now.Add(-1)
+				inFlight.Add(-1)
 				l.Done(Short)
 			}
 		})

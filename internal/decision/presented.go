@@ -20,7 +20,7 @@ func (s *Store) Remember(holders []string, presented func(client string) []strin
 	for _, p := range before {
 		known[p.Client] = append(known[p.Client], p.Name)
 	}
-	var now []Presented
+	var current []Presented
 	done := make(map[string]bool, len(holders))
 	for _, holder := range holders {
 		if done[holder] {
@@ -31,10 +31,10 @@ func (s *Store) Remember(holders []string, presented func(client string) []strin
 		older := slices.DeleteFunc(known[holder], func(name string) bool { return slices.Contains(lately, name) })
 		names := slices.Concat(older, lately)
 		for _, name := range names[max(0, len(names)-maxPresented):] {
-			now = append(now, Presented{holder, name})
+			current = append(current, Presented{holder, name})
 		}
 	}
-	if !slices.Equal(before, now) {
-		s.changeSoon(func(next *State) { next.Presented = now })
+	if !slices.Equal(before, current) {
+		s.changeSoon(func(next *State) { next.Presented = current })
 	}
 }

@@ -114,8 +114,8 @@ func (s *Store) Keep() (restored bool, err error) {
 
 // changed reports whether another program has changed the file. writing is held.
 func (s *Store) changed() bool {
-	now := filestate.Look([]string{s.path})
-	return !s.file.seen.Same(&now)
+	current := filestate.Look([]string{s.path})
+	return !s.file.seen.Same(&current)
 }
 
 // writeTimeout is how long a write may take before it counts as stuck.

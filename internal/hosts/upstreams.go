@@ -15,8 +15,8 @@ const revokedFor = 30 * time.Second
 // cluster's credential as revoked. Reading takes no lock. The zero value is ready, and a nil *Upstreams has
 // no hosts.
 type Upstreams struct {
-	mu  sync.Mutex // serialises writers
-	now atomic.Pointer[upstreams]
+	mu      sync.Mutex // serialises writers
+	current atomic.Pointer[upstreams]
 }
 
 // upstreams is immutable. Its keys are upstreams' IDs.
@@ -27,8 +27,8 @@ type upstreams struct {
 
 func (u *Upstreams) load() upstreams {
 	if u != nil {
-		if now := u.now.Load(); now != nil {
-			return *now
+		if current := u.current.Load(); current != nil {
+			return *current
 		}
 	}
 	return upstreams{}
@@ -59,7 +59,7 @@ func (u *Upstreams) Revoked(id string) {
 	defer u.mu.Unlock()
 	next := u.copy()
 	next.revoked[id] = time.Now()
-	u.now.Store(next)
+	u.current.Store(next)
 }
 
 // Accepted records that an upstream accepted the credential in a probe that began at the given time, and
@@ -79,7 +79,7 @@ func (u *Upstreams) Accepted(id string, began time.Time, host bool) {
 	if host {
 		next.hosts[id] = true
 	}
-	u.now.Store(next)
+	u.current.Store(next)
 }
 
 // Forget removes an upstream. A revocation that it reported stays in effect.
@@ -89,15 +89,15 @@ func (u *Upstreams) Forget(id string) { u.Accepted(id, time.Time{}, false) }
 func (u *Upstreams) Reset() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.now.Store(nil)
+	u.current.Store(nil)
 }
 
 // copy returns a copy of the state without expired revocations. mu is held.
 func (u *Upstreams) copy() *upstreams {
-	now := u.load()
+	current := u.load()
 	next := &upstreams{map[string]bool{}, map[string]time.Time{}}
-	maps.Copy(next.hosts, now.hosts)
-	maps.Copy(next.revoked, now.revoked)
+	maps.Copy(next.hosts, current.hosts)
+	maps.Copy(next.revoked, current.revoked)
 	maps.DeleteFunc(next.revoked, func(_ string, at time.Time) bool { return time.Since(at) >= revokedFor })
 	return next
 }

@@ -80,8 +80,8 @@ func (c *connection) serve() {
 
 // cluster returns the cluster to dial. A reload may have rebuilt it while the client sent its CONNECT.
 func (c *connection) cluster() Cluster {
-	if now := c.server.settings.Load(); now != nil && now.Cluster.Route.Name == c.settings.Cluster.Route.Name {
-		return now.Cluster
+	if current := c.server.settings.Load(); current != nil && current.Cluster.Route.Name == c.settings.Cluster.Route.Name {
+		return current.Cluster
 	}
 	return c.settings.Cluster
 }
@@ -183,8 +183,8 @@ func (c *connection) drain(why error) {
 			case <-tick.C:
 			}
 			idle += drainCheck
-			if now := c.bytes(); now != before {
-				before = now
+			if current := c.bytes(); current != before {
+				before = current
 				idle = 0
 			}
 		}

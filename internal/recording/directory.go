@@ -104,8 +104,8 @@ func (d *directory) open() error {
 
 func sameFile(f *os.File, path string) bool {
 	open, err1 := f.Stat()
-	now, err2 := os.Stat(path)
-	return err1 == nil && err2 == nil && os.SameFile(open, now)
+	current, err2 := os.Stat(path)
+	return err1 == nil && err2 == nil && os.SameFile(open, current)
 }
 
 // load reads the index, and closes the recordings that a crash has left open. If the index was emptied,

@@ -42,11 +42,11 @@ func createFile(path string, recipients []age.Recipient) (*file, error) {
 // exchange.
 const maxWaiting = 32 << 10
 
-// encode returns the bytes to write for the events, using e's buffers. Unless now is true, it may hold
+// encode returns the bytes to write for the events, using e's buffers. Unless immediate is true, it may hold
 // the events back for a later write, and return nil.
-func (f *file) encode(e *events, now bool) (_ []byte, err error) {
+func (f *file) encode(e *events, immediate bool) (_ []byte, err error) {
 	switch size := len(f.waiting) + len(e.lines); {
-	case !now && size < maxWaiting:
+	case !immediate && size < maxWaiting:
 		if size > cap(f.waiting) && size > maxWaiting/8 { // grow in one step, which leaves less garbage
 			f.waiting = append(make([]byte, 0, maxWaiting), f.waiting...)
 		}
@@ -100,8 +100,8 @@ var errRemoved = errors.New("its file was removed or replaced")
 // checkPresent returns an error if the file was removed or replaced. Writes do not detect that, because they
 // still succeed.
 func (f *file) checkPresent() error {
-	now, err := os.Stat(f.f.Name())
-	replaced := err == nil && !os.SameFile(now, f.info)
+	current, err := os.Stat(f.f.Name())
+	replaced := err == nil && !os.SameFile(current, f.info)
 	if errors.Is(err, fs.ErrNotExist) || replaced {
 		return fmt.Errorf("%s: %w", f.f.Name(), errRemoved)
 	}

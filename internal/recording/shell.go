@@ -142,8 +142,8 @@ func (s *Shell) withDisk(do func(*events) error) error {
 var errSessionLimit = errors.New("its file has reached recording.maxSessionBytes")
 
 // write appends events to the file, within the limits.
-func (s *Shell) write(e *events, now bool) error {
-	b, err := s.file.encode(e, now)
+func (s *Shell) write(e *events, immediate bool) error {
+	b, err := s.file.encode(e, immediate)
 	if err != nil || len(b) == 0 {
 		return err
 	}

@@ -74,21 +74,21 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 	if ctx.Err() != nil {
 		return checkInterval
 	}
-	now := make(map[string]check, len(results))
+	current := make(map[string]check, len(results))
 	for _, c := range results {
-		now[c.peer.Name] = c
+		current[c.peer.Name] = c
 	}
 	r.mu.Lock()
 	before := r.checks
-	r.checks = now
+	r.checks = current
 	r.mu.Unlock()
 	for name := range before {
-		if _, still := now[name]; !still {
+		if _, still := current[name]; !still {
 			r.metrics.reachable.DeleteLabelValues(name)
 		}
 	}
 	next = checkInterval
-	for name, c := range now {
+	for name, c := range current {
 		r.metrics.prepare(name, r.options.Clusters())
 		if c.err == nil {
 			r.metrics.reachable.WithLabelValues(name).Set(1)

@@ -158,21 +158,21 @@ func TestReloadEndsCallersThatAreNoLongerAccepted(t *testing.T) {
 }
 
 func TestConnectionsEndWithTheirServersPlaceInThePool(t *testing.T) {
-	var now atomic.Uint32 // a Refusal
+	var current atomic.Uint32 // a Refusal
 	caller, peer, _ := pair(t, func(r *Relay) {
 		find := r.options.Find
 		r.options.Find = func(cluster, server string) (Connect, Refusal) {
 			connect, _ := find(cluster, server)
-			return connect, Refusal(now.Load())
+			return connect, Refusal(current.Load())
 		}
 	})
 	c := caller.open(peer)
 	for _, stays := range []Refusal{Accepted, Unreachable} {
-		now.Store(uint32(stays))
+		current.Store(uint32(stays))
 		peer.EndRemoved()
 		wantEcho(t, c)
 	}
-	now.Store(uint32(NotInPool))
+	current.Store(uint32(NotInPool))
 	peer.EndRemoved()
 	peer.awaitRefusal("not_in_pool")
 	if got, _ := io.ReadAll(c); len(got) > 0 {

@@ -106,7 +106,7 @@ func TestNoticesSurviveARestart(t *testing.T) {
 		var kept json.RawMessage
 		start := func(ctx context.Context) *Notifier {
 			o, _ := options(to)
-			o.Kept, o.Keep = kept, func(now json.RawMessage) { kept = now }
+			o.Kept, o.Keep = kept, func(state json.RawMessage) { kept = state }
 			n := New(o)
 			go n.Run(ctx)
 			return n

@@ -12,9 +12,9 @@ import (
 // they have only just begun.
 func TestDrainOfAReplacedClusterSparesItsSuccessor(t *testing.T) {
 	var r Registry[string]
-	before, now := new(int), new(int)
+	before, current := new(int), new(int)
 	told := map[*int][]error{}
-	for _, c := range []*int{before, now} {
+	for _, c := range []*int{before, current} {
 		for _, id := range []string{"1", "2"} {
 			f := fly(&r, &upstream.Upstream{Cluster: "a", ID: id}, true)
 			f.Cluster = c
@@ -25,8 +25,8 @@ func TestDrainOfAReplacedClusterSparesItsSuccessor(t *testing.T) {
 		}
 	}
 	r.End(t.Context(), To(before), Drain(&EndedError{Reason: CloseReload, Message: "replaced"}))
-	if len(told[before]) != 2 || len(told[now]) != 0 {
-		t.Fatalf("told %d watches of the old cluster and %d of the new one, want 2 and 0", len(told[before]), len(told[now]))
+	if len(told[before]) != 2 || len(told[current]) != 0 {
+		t.Fatalf("told %d watches of the old cluster and %d of the new one, want 2 and 0", len(told[before]), len(told[current]))
 	}
 	for _, err := range told[before] {
 		if ended, ok := errors.AsType[*EndedError](err); !ok || ended.Reason != CloseReload {

@@ -120,7 +120,7 @@ func (f *Flight[C]) draining() func(error) {
 // End ends the matching requests, and returns their number. If how is paced, 200 streams end each
 // second, or 1,000 if they can be resumed. End returns after the last stream, or when ctx ends.
 func (r *Registry[C]) End(ctx context.Context, which Match, how How) int {
-	var now, moving, ending []func(error) // called after the locks are released
+	var immediate, moving, ending []func(error) // called after the locks are released
 	r.each(func(f *Flight[C]) {
 		if !f.matches(which) {
 			return
@@ -135,15 +135,15 @@ func (r *Registry[C]) End(ctx context.Context, which Match, how How) int {
 		case stream && how.paced:
 			ending = append(ending, end)
 		default:
-			now = append(now, end)
+			immediate = append(immediate, end)
 		}
 	})
-	for _, end := range now {
+	for _, end := range immediate {
 		end(how.cause)
 	}
 	pace(ctx, moving, how.cause, movePace)
 	pace(ctx, ending, how.cause, endPace)
-	return len(now) + len(moving) + len(ending)
+	return len(immediate) + len(moving) + len(ending)
 }
 
 const (

@@ -88,12 +88,12 @@ func TestRevokeMovesWhatCanGoOn(t *testing.T) {
 func TestARequestThatHasMoved(t *testing.T) {
 	var r Registry[string]
 	var f Flight[string]
-	before, now := new(int), new(int)
+	before, current := new(int), new(int)
 	f.Cluster = before
 	r.Add(&f)
 	defer f.Done()
-	f.Move(now, "ann")
-	if r.Uses(before) || !r.Uses(now) || f.Caller != "ann" {
+	f.Move(current, "ann")
+	if r.Uses(before) || !r.Uses(current) || f.Caller != "ann" {
 		t.Errorf("it is at %v as %q", f.Cluster, f.Caller)
 	}
 }

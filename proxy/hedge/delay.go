@@ -32,7 +32,7 @@ const (
 // is ready to use. Delay is safe for concurrent use, but a response that arrives during a rotation
 // may not be counted.
 type Delay struct {
-	now         histogram
+	current     histogram
 	before      histogram
 	renewed     atomic.Int64 // when the delay was last computed, in Unix nanoseconds
 	windowStart atomic.Int64 // when the current window began, in Unix nanoseconds
@@ -44,7 +44,7 @@ type histogram [buckets]atomic.Uint32
 
 // Note records how long a read took until its response headers arrived.
 func (d *Delay) Note(took time.Duration) {
-	d.now[bucketOf(took)].Add(1)
+	d.current[bucketOf(took)].Add(1)
 }
 
 // bucketOf returns the index of the first bucket whose upper bound is at least took.
@@ -87,13 +87,13 @@ func (d *Delay) renew(at int64) {
 	var counts [buckets]uint64
 	var all uint64
 	for i := range counts {
-		counts[i] = uint64(d.now[i].Load()) + uint64(d.before[i].Load())
+		counts[i] = uint64(d.current[i].Load()) + uint64(d.before[i].Load())
 		all += counts[i]
 	}
 	if at-d.windowStart.Load() >= int64(window) {
 		d.windowStart.Store(at)
-		for i := range d.now {
-			d.before[i].Store(d.now[i].Swap(0))
+		for i := range d.current {
+			d.before[i].Store(d.current[i].Swap(0))
 		}
 	}
 	if all < minSamples {

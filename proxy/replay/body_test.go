@@ -30,8 +30,8 @@ func TestBodyIsReadAgainFromItsBeginning(t *testing.T) {
 		t.Error("a short body must stay rewindable")
 	}
 	b.Release()
-	if now := held.Total(); now != before {
-		t.Errorf("%d bytes still counted as held after release, want %d", now, before)
+	if after := held.Total(); after != before {
+		t.Errorf("%d bytes still counted as held after release, want %d", after, before)
 	}
 }
 
@@ -49,8 +49,8 @@ func TestBodyBeyondTheLimitStreamsOnce(t *testing.T) {
 	if _, err := b.Reader().Read(make([]byte, 1)); err != ErrNotKept {
 		t.Errorf("second attempt: %v, want %v", err, ErrNotKept)
 	}
-	if now := held.Total(); now != before {
-		t.Errorf("%d bytes held for a body that is not kept, want %d", now, before)
+	if after := held.Total(); after != before {
+		t.Errorf("%d bytes held for a body that is not kept, want %d", after, before)
 	}
 }
 

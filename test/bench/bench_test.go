@@ -137,7 +137,7 @@ func TestCPUTimeIsThatOfAllThreads(t *testing.T) {
 	go func() {
 		defer close(busy)
 		for time.Since(start) < 10*time.Second {
-			if now, err := cpuTime(pid); err != nil || now > before {
+			if used, err := cpuTime(pid); err != nil || used > before {
 				return
 			}
 		}

@@ -80,14 +80,14 @@ func (d *daemon) checkNothingLeft(ctx context.Context, out io.Writer, o *origins
 	}
 	o.stop()
 	return await(ctx, func() error {
-		now, stacks, err := d.usage(ctx)
+		current, stacks, err := d.usage(ctx)
 		if err != nil {
 			return err
 		}
-		if now.goroutines > first.goroutines+madeOnce || now.descriptors > first.descriptors+madeOnce {
-			return fmt.Errorf("something is left of clients that are gone: %v; at first: %v\n%.8000s", now, first, stacks)
+		if current.goroutines > first.goroutines+madeOnce || current.descriptors > first.descriptors+madeOnce {
+			return fmt.Errorf("something is left of clients that are gone: %v; at first: %v\n%.8000s", current, first, stacks)
 		}
-		fmt.Fprintf(out, "after the clients: %v\n", now)
+		fmt.Fprintf(out, "after the clients: %v\n", current)
 		return nil
 	})
 }

@@ -108,13 +108,13 @@ func (both comparison) phase(ctx context.Context, t *testing.T, name string, run
 		defer stop()
 		for _, c := range both {
 			c.clientCounts = new(clientCounts)
-			var now stored
-			check(t, cluster.Do(ctx, http.MethodGet, c.path("configmaps?limit=1"), nil, &now))
+			var current stored
+			check(t, cluster.Do(ctx, http.MethodGet, c.path("configmaps?limit=1"), nil, &current))
 			for i := range watches {
 				// Different selectors keep kuberelay from sharing the watches. Half of them cannot be resumed.
 				query := fmt.Sprintf("configmaps?watch=true&labelSelector=watcher%%3D%d", i)
 				if i%2 == 0 {
-					query += "&resourceVersion=" + now.Metadata.ResourceVersion
+					query += "&resourceVersion=" + current.Metadata.ResourceVersion
 				}
 				watchers.Go(func() { c.watch(watching, query) })
 			}

@@ -136,17 +136,17 @@ func (c *chaos) awaitCalm(before map[string]float64) {
 	if chaosTime(c.t) == 0 {
 		idle, within = 2*chaosClients, patience
 	}
-	var now map[string]float64
+	var current map[string]float64
 	for end := time.Now().Add(within); time.Now().Before(end); pause(c.t.Context(), 200*time.Millisecond) {
-		now = c.gauges()
+		current = c.gauges()
 		calm := true
-		for name, n := range now {
+		for name, n := range current {
 			calm = calm && n > 0 && n <= before[name]+idle+gaugeSlack
 		}
 		if calm {
-			c.say("at rest: %v, before the load %v", now, before)
+			c.say("at rest: %v, before the load %v", current, before)
 			return
 		}
 	}
-	c.found("%v after the load: %v, want at most %v and %v more", within, now, before, idle+gaugeSlack)
+	c.found("%v after the load: %v, want at most %v and %v more", within, current, before, idle+gaugeSlack)
 }

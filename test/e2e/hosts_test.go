@@ -114,8 +114,8 @@ func TestHostsFailInTurn(t *testing.T) {
 			begun := time.Now()
 			fault.fail(n)
 			f.struck = time.Now()
-			r.await("the client leaves "+name, time.Minute, func(now map[string]upstream) bool {
-				return now[n.address].State != "READY" && now[n.address].Streams == 0
+			r.await("the client leaves "+name, time.Minute, func(current map[string]upstream) bool {
+				return current[n.address].State != "READY" && current[n.address].Streams == 0
 			})
 			left := time.Since(begun)
 			f.goOn()

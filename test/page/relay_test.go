@@ -18,7 +18,7 @@ type relay struct {
 	t      *testing.T
 	base   string // http://127.0.0.1:PORT/
 	addr   string
-	now    atomic.Pointer[admin.Status]
+	status atomic.Pointer[admin.Status]
 	asked  atomic.Int64 // number of status requests
 	server *admin.Server
 }
@@ -34,12 +34,12 @@ func startRelay(t *testing.T, s admin.Status) *relay {
 	return r
 }
 
-func (r *relay) set(s admin.Status) { r.now.Store(&s) }
+func (r *relay) set(s admin.Status) { r.status.Store(&s) }
 
 func (r *relay) start() {
 	r.t.Helper()
 	server, err := admin.New(admin.Config{Address: r.addr}, admin.Options{
-		Status:   func() admin.Status { r.asked.Add(1); return diagnosis.WithProblems(*r.now.Load(), time.Now()) },
+		Status:   func() admin.Status { r.asked.Add(1); return diagnosis.WithProblems(*r.status.Load(), time.Now()) },
 		Ready:    func() error { return nil },
 		Registry: admin.NewMetrics(admin.Build{Version: "v0.3.0"}).Registry(),
 	})

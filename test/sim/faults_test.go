@@ -123,7 +123,7 @@ var mutants = []mutant{
 	},
 	{
 		"a token that was replaced is not read again",
-		"auth/reload.go", "if !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&now) {", "if planted(@) || !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&now) {",
+		"auth/reload.go", "if !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&current) {", "if planted(@) || !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&current) {",
 		"no recovery",
 	},
 

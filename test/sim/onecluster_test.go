@@ -36,15 +36,15 @@ const (
 // atKubeconfigs edits the kubeconfigs of all proxies, and later restores them.
 func atKubeconfigs(edit kubeconfigEdit) trouble {
 	return everywhere(func(s scenario) bool { return s.Single || s.hasProxies() }, func(w *world, on bool) {
-		now, proxies := unedited, slices.Collect(maps.Values(w.proxies))
+		current, proxies := unedited, slices.Collect(maps.Values(w.proxies))
 		if on {
-			now = edit
+			current = edit
 		}
 		if w.Single {
 			proxies = w.relays
 		}
 		for _, r := range proxies {
-			r.order(func() { r.writeKubeconfig(now) })
+			r.order(func() { r.writeKubeconfig(current) })
 		}
 	})
 }

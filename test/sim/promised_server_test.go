@@ -44,7 +44,7 @@ func (w *world) startStageServer(n int) *apiServer {
 // ServeHTTP implements [http.Handler].
 func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	way, query := s.name+"-"+r.Header.Get("Impersonate-Group"), r.URL.Query()
-	now := int(s.now()/stageTick) + 1 // the resource version
+	current := int(s.now()/stageTick) + 1 // the resource version
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set(serverHeader, way)
 	_, _ = io.Copy(io.Discard, r.Body)
@@ -61,14 +61,14 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		defer conn.Close()
 		fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s: %s\r\n\r\n", r.Header.Get("Upgrade"), serverHeader, way)
-		s.stream(conn, now, func(int) string { return way })
+		s.stream(conn, current, func(int) string { return way })
 	case query.Has("watch") && query.Has("labelSelector"): // it matches nothing
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	case query.Has("watch"):
 		after, _ := strconv.Atoi(query.Get("resourceVersion"))
 		if r.Header.Get(incident.NumberHeader) != "" { // it reads only one event
-			after = now - 2
+			after = current - 2
 		}
 		s.stream(w, after+1, func(n int) string {
 			s.blockWithoutEtcd(r)
@@ -88,17 +88,17 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		tail, _ := strconv.Atoi(query.Get("tailLines")) // kuberelay reads the last lines on its own
-		for n := max(1, now-tail+1); n <= now; n++ {
+		for n := max(1, current-tail+1); n <= current; n++ {
 			fmt.Fprintln(w, line(n))
 		}
 	case path.Base(r.URL.Path) == "unanswered":
 		<-r.Context().Done()
 	case r.Method == http.MethodPost:
-		reply(w, http.StatusCreated, configMap(way, now, ""))
+		reply(w, http.StatusCreated, configMap(way, current, ""))
 	case r.URL.Path == collection:
-		reply(w, http.StatusOK, map[string]any{"kind": "ConfigMapList", "apiVersion": "v1", "metadata": map[string]string{"resourceVersion": strconv.Itoa(now)}})
+		reply(w, http.StatusOK, map[string]any{"kind": "ConfigMapList", "apiVersion": "v1", "metadata": map[string]string{"resourceVersion": strconv.Itoa(current)}})
 	default:
-		reply(w, http.StatusOK, configMap(way, now, ""))
+		reply(w, http.StatusOK, configMap(way, current, ""))
 	}
 }
 

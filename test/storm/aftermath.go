@@ -114,8 +114,8 @@ func (s *storm) nothingLeft(ctx context.Context, before measure) {
 		a.kill()
 	}
 	err := r.until(ctx, within, func() error {
-		now, err := r.status(ctx)
-		for _, c := range now.Clusters {
+		current, err := r.status(ctx)
+		for _, c := range current.Clusters {
 			for _, u := range c.Upstreams {
 				if u.State != "DOWN" {
 					err = fmt.Errorf("%s was killed and is %s", u.URL, u.State)
@@ -129,11 +129,11 @@ func (s *storm) nothingLeft(ctx context.Context, before measure) {
 		return
 	}
 	if err := r.until(ctx, within, func() error {
-		now := r.measure(ctx)
-		if now.err != nil {
-			return now.err
+		current := r.measure(ctx)
+		if current.err != nil {
+			return current.err
 		}
-		if more := now.more(before); more != "" {
+		if more := current.more(before); more != "" {
 			return errors.New(more)
 		}
 		return nil
@@ -153,21 +153,21 @@ func (s *storm) nothingLeft(ctx context.Context, before measure) {
 
 // idle returns an error if the process reports anything in flight.
 func (s *storm) idle(ctx context.Context) error {
-	now, err := s.relay.status(ctx)
+	current, err := s.relay.status(ctx)
 	if err != nil {
 		return err
 	}
-	if f := now.InFlight; f.Requests+f.Watches+f.Logs+f.Upgrades != 0 {
+	if f := current.InFlight; f.Requests+f.Watches+f.Logs+f.Upgrades != 0 {
 		return fmt.Errorf("in flight: %+v", f)
 	}
-	for _, c := range now.Clusters {
+	for _, c := range current.Clusters {
 		for _, u := range c.Upstreams {
 			if u.InFlight != 0 || u.Streams != 0 {
 				return fmt.Errorf("at %s: %d requests, %d streams", u.URL, u.InFlight, u.Streams)
 			}
 		}
 	}
-	for _, c := range now.Clients {
+	for _, c := range current.Clients {
 		if c.InFlight != 0 || c.Watches != 0 || c.Upgrades != 0 {
 			return fmt.Errorf("of client %s: %d requests, %d watches, %d upgrades", c.Name, c.InFlight, c.Watches, c.Upgrades)
 		}

@@ -52,9 +52,9 @@ func (a *apiServer) mustUp() {
 
 // weather is when API servers were in trouble: a request then may fail.
 type weather struct {
-	mu    sync.Mutex
-	now   int       // troubles that go on; guarded by mu
-	until time.Time // the end of the last one; guarded by mu
+	mu      sync.Mutex
+	ongoing int       // troubles that go on; guarded by mu
+	until   time.Time // the end of the last one; guarded by mu
 }
 
 // clearing is how long a trouble may still have effects after its end.
@@ -63,13 +63,13 @@ const clearing = 5 * time.Second
 func (w *weather) begin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.now++
+	w.ongoing++
 }
 
 func (w *weather) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.now--
+	w.ongoing--
 	w.until = time.Now()
 }
 
@@ -77,7 +77,7 @@ func (w *weather) end() {
 func (w *weather) fair(begin time.Time) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.now == 0 && begin.Sub(w.until) > clearing
+	return w.ongoing == 0 && begin.Sub(w.until) > clearing
 }
 
 // trouble causes troubles until the context ends; all servers are up then.

@@ -41,12 +41,12 @@ func (p *program) check(allowed []operation) []finding {
 	found := map[string]finding{}
 	orders := map[order]finding{}
 	for _, f := range p.functions {
-		p.walk(f, func(call ssa.CallInstruction, now held) {
-			if len(now) == 0 {
+		p.walk(f, func(call ssa.CallInstruction, holding held) {
+			if len(holding) == 0 {
 				return
 			}
 			for e, s := range p.under(f, call) {
-				for mutex := range now {
+				for mutex := range holding {
 					if _, unlocks := p.exits[call.Common().StaticCallee()].releases[mutex]; unlocks {
 						continue // the helper is checked by itself
 					}

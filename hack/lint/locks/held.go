@@ -124,12 +124,12 @@ func (p *program) walk(f *ssa.Function, see func(ssa.CallInstruction, held)) exi
 	for todo := []*ssa.BasicBlock{f.Blocks[0]}; len(todo) > 0; {
 		b := todo[0]
 		todo = todo[1:]
-		now := maps.Clone(at[b.Index])
+		holding := maps.Clone(at[b.Index])
 		for _, i := range b.Instrs {
-			p.pass(i, now, result.releases)
+			p.pass(i, holding, result.releases)
 		}
 		if _, ok := b.Instrs[len(b.Instrs)-1].(*ssa.Return); ok {
-			for mutex, deferred := range now {
+			for mutex, deferred := range holding {
 				if !deferred {
 					result.leaves[mutex] = false
 				}
@@ -137,9 +137,9 @@ func (p *program) walk(f *ssa.Function, see func(ssa.CallInstruction, held)) exi
 		}
 		attempt, failed := tried(b)
 		for n, next := range b.Succs {
-			then := now
+			then := holding
 			if attempt != "" && n == failed {
-				then = maps.Clone(now)
+				then = maps.Clone(holding)
 				delete(then, attempt)
 			}
 			if merge(&at[next.Index], then) && !slices.Contains(todo, next) {
@@ -151,15 +151,15 @@ func (p *program) walk(f *ssa.Function, see func(ssa.CallInstruction, held)) exi
 		return result
 	}
 	for _, b := range f.Blocks {
-		now := maps.Clone(at[b.Index])
-		if now == nil {
+		holding := maps.Clone(at[b.Index])
+		if holding == nil {
 			continue // not reached
 		}
 		for _, i := range b.Instrs {
 			if call, ok := i.(ssa.CallInstruction); ok {
-				see(call, during(call, now))
+				see(call, during(call, holding))
 			}
-			p.pass(i, now, held{})
+			p.pass(i, holding, held{})
 		}
 	}
 	return result
@@ -167,20 +167,20 @@ func (p *program) walk(f *ssa.Function, see func(ssa.CallInstruction, held)) exi
 
 // during is what is locked while a call runs. A deferred one runs before the
 // Unlocks that were deferred earlier.
-func during(call ssa.CallInstruction, now held) held {
+func during(call ssa.CallInstruction, holding held) held {
 	switch call.(type) {
 	case *ssa.Go:
 		return nil
 	case *ssa.Defer:
-		locked := maps.Clone(now)
+		locked := maps.Clone(holding)
 		maps.DeleteFunc(locked, func(_ string, deferred bool) bool { return !deferred })
 		return locked
 	}
-	return now
+	return holding
 }
 
 // pass changes what is held by what an instruction does.
-func (p *program) pass(i ssa.Instruction, now, releases held) {
+func (p *program) pass(i ssa.Instruction, holding, releases held) {
 	call, ok := i.(ssa.CallInstruction)
 	if !ok {
 		return
@@ -197,17 +197,17 @@ func (p *program) pass(i ssa.Instruction, now, releases held) {
 	case *ssa.Go:
 	case *ssa.Defer:
 		for mutex := range done.releases {
-			now[mutex] = true
+			holding[mutex] = true
 		}
 	default:
 		for mutex := range done.releases {
-			if _, locked := now[mutex]; !locked {
+			if _, locked := holding[mutex]; !locked {
 				releases[mutex] = false
 			}
-			delete(now, mutex)
+			delete(holding, mutex)
 		}
 		for mutex := range done.leaves {
-			now[mutex] = false
+			holding[mutex] = false
 		}
 	}
 }

@@ -66,11 +66,11 @@ func (m *Manager) Run(ctx context.Context, w Watch) {
 // sendStatus sends the status if it has changed. If a message is lost, the next one
 // corrects it.
 func (m *Manager) sendStatus(w Watch, before string) string {
-	now := w.Status()
-	if now != before && m.Status(now) != nil {
+	current := w.Status()
+	if current != before && m.Status(current) != nil {
 		return before
 	}
-	return now
+	return current
 }
 
 // feed notifies the watchdog, unless the check fails; before is the result of

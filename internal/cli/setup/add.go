@@ -88,9 +88,9 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	}
 	r.Proxies = EgressProxies(cfg)
 	if o.Address == "" && o.earlierAddress(cfg.Host) != "" {
-		if now, err := resolveHost(ctx, o.Name, "", false); err == nil && now.Address != r.Host.Address {
+		if current, err := resolveHost(ctx, o.Name, "", false); err == nil && current.Address != r.Host.Address {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s keeps the address %s, although its name now leads to %s: if the host has moved, add --address=%[3]s",
-				now.Name, r.Host.Address, now.Address))
+				current.Name, r.Host.Address, current.Address))
 		}
 	}
 	encoded, err := b.encode()

@@ -59,15 +59,15 @@ func newCA(t *testing.T, file string, bundle []byte) (Renewed, error) {
 // wantOnly fails unless a host can start, trusts only the authority, and has nothing left of before.
 func wantOnly(t *testing.T, file string, a *authority.Authority, before map[string]string) {
 	t.Helper()
-	now := contents(file)
-	for name, text := range now {
+	current := contents(file)
+	for name, text := range current {
 		if text == before[name] {
 			t.Errorf("%s is unchanged", name)
 		}
 	}
-	local := must(clientcmd.Load([]byte(now[clientKubeconfig]))).Clusters["prod"].CertificateAuthorityData
-	if want := string(a.Pair().Certificate); now[authority.CertFile] != want || string(local) != want {
-		t.Errorf("the host trusts\n%sand its users\n%swant\n%s", now[authority.CertFile], local, want)
+	local := must(clientcmd.Load([]byte(current[clientKubeconfig]))).Clusters["prod"].CertificateAuthorityData
+	if want := string(a.Pair().Certificate); current[authority.CertFile] != want || string(local) != want {
+		t.Errorf("the host trusts\n%sand its users\n%swant\n%s", current[authority.CertFile], local, want)
 	}
 	cfg := must(config.Load(file))
 	for _, c := range hostCertificates(cfg) {

@@ -106,10 +106,10 @@ func (r *memberSet) refresh() error {
 		if m.identity != identity { // the kubeconfig has changed
 			m.identity.SetAddresses(nil, time.Now())
 		}
-		if now := wanted[id]; now == nil || now.upstream != m.upstream {
+		if next := wanted[id]; next == nil || next.upstream != m.upstream {
 			m.upstream.Close()
 			c.prober.http.Forget(id)
-		} else if now.retained != m.retained {
+		} else if next.retained != m.retained {
 			c.group.ProbeNow(id)
 		}
 	}

@@ -8,14 +8,14 @@ import (
 
 // Fits reports whether a running cluster can change from one configuration to another. A change of
 // the connection or of the credential requires a new Cluster.
-func Fits(now, next config.Cluster) bool {
-	now.Servers = next.Servers
-	now.Discovery = next.Discovery
-	now.Balancer = next.Balancer
-	now.HealthCheck = next.HealthCheck
-	now.Streams = next.Streams
-	now.Hedge = next.Hedge
-	return now.Equal(next)
+func Fits(current, next config.Cluster) bool {
+	current.Servers = next.Servers
+	current.Discovery = next.Discovery
+	current.Balancer = next.Balancer
+	current.HealthCheck = next.HealthCheck
+	current.Streams = next.Streams
+	current.Hedge = next.Hedge
+	return current.Equal(next)
 }
 
 // Same reports whether two Clusters certainly lead to the same Kubernetes cluster.

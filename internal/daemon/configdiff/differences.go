@@ -14,30 +14,30 @@ import (
 
 // Changes describes how two configurations differ, except for the clusters and credentials
 // that were added or changed.
-func Changes(old, now *config.Configuration) []string {
+func Changes(old, next *config.Configuration) []string {
 	var found []string
-	found = append(found, compare("client", old.Clients, now.Clients, func(c *config.Client) string { return c.Name })...)
-	found = append(found, compare("policy", old.Policies, now.Policies, func(c *policy.Config) string { return c.Name })...)
+	found = append(found, compare("client", old.Clients, next.Clients, func(c *config.Client) string { return c.Name })...)
+	found = append(found, compare("policy", old.Policies, next.Policies, func(c *policy.Config) string { return c.Name })...)
 	found = append(found,
-		compare("issuer", old.Issuers, now.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
+		compare("issuer", old.Issuers, next.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
 	found = append(found,
-		compare("listener", old.Listeners, now.Listeners, func(c *config.Listener) string { return c.Name })...)
-	for _, name := range gone(old.Clusters, now.Clusters, func(c *config.Cluster) string { return c.Name }) {
+		compare("listener", old.Listeners, next.Listeners, func(c *config.Listener) string { return c.Name })...)
+	for _, name := range gone(old.Clusters, next.Clusters, func(c *config.Cluster) string { return c.Name }) {
 		found = append(found, "cluster "+name+" removed")
 	}
-	if fields := changedFields(old.Gossip, now.Gossip); len(fields) > 0 {
+	if fields := changedFields(old.Gossip, next.Gossip); len(fields) > 0 {
 		found = append(found, "gossip changed ("+strings.Join(fields, ", ")+")")
 	}
-	if fields := changedFields(old.Recording, now.Recording); len(fields) > 0 {
+	if fields := changedFields(old.Recording, next.Recording); len(fields) > 0 {
 		found = append(found, "recording changed ("+strings.Join(fields, ", ")+")")
 	}
-	for _, name := range changedFields(*old, *now) {
+	for _, name := range changedFields(*old, *next) {
 		switch name {
 		case "shareLimits", "log", "webhook", "gracePeriod":
 			found = append(found, name+" changed")
 		}
 	}
-	return append(found, Rights(old, now)...)
+	return append(found, Rights(old, next)...)
 }
 
 // maxNamed is how many changed entries of one kind are listed; the rest are only counted.
@@ -53,19 +53,19 @@ func byName[T any](all []T, name func(*T) string) map[string]*T {
 }
 
 // compare lists the configuration entries of one kind that were added, removed or changed.
-func compare[T any](kind string, old, now []T, name func(*T) string) []string {
+func compare[T any](kind string, old, next []T, name func(*T) string) []string {
 	before := byName(old, name)
 	var found []string
-	for i := range now {
-		n := name(&now[i])
+	for i := range next {
+		n := name(&next[i])
 		switch o := before[n]; {
 		case o == nil:
 			found = append(found, kind+" "+n+" added")
-		case !reflect.DeepEqual(*o, now[i]):
+		case !reflect.DeepEqual(*o, next[i]):
 			found = append(found, kind+" "+n+" changed")
 		}
 	}
-	for _, n := range gone(old, now, name) {
+	for _, n := range gone(old, next, name) {
 		found = append(found, kind+" "+n+" removed")
 	}
 	return shorten(found, "of kind "+kind)
@@ -79,9 +79,9 @@ func shorten(lines []string, of string) []string {
 	return lines
 }
 
-// gone lists the names that are in old but not in now.
-func gone[T any](old, now []T, name func(*T) string) []string {
-	have := byName(now, name)
+// gone lists the names that are in old but not in next.
+func gone[T any](old, next []T, name func(*T) string) []string {
+	have := byName(next, name)
 	var names []string
 	for i := range old {
 		if n := name(&old[i]); have[n] == nil {

@@ -14,43 +14,43 @@ func TestChangesNamesTheParts(t *testing.T) {
 		Clients: []config.Client{{Name: "alice"}, {Name: "bob"}}, Clusters: []config.Cluster{{Name: "prod"}},
 		Listeners: []config.Listener{{Name: "team"}},
 	}
-	now := &config.Configuration{
+	next := &config.Configuration{
 		Clients: []config.Client{{Name: "alice"}, {Name: "eve"}}, Listeners: []config.Listener{{Name: "team", Cluster: "test"}},
 		Issuers: []identify.IssuerConfig{{Name: "corp"}}, Policies: []policy.Config{{Name: "view"}}, Log: config.DefaultLog(),
 	}
 	want := []string{"client eve added", "client bob removed", "policy view added", "issuer corp added", "listener team changed", "cluster prod removed", "log changed"}
-	if got := Changes(old, now); !slices.Equal(got, want) {
+	if got := Changes(old, next); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := Changes(now, now); len(got) > 0 {
+	if got := Changes(next, next); len(got) > 0 {
 		t.Errorf("without a change: %q", got)
 	}
 }
 
 func TestChangesNamesTheSettings(t *testing.T) {
 	old := &config.Configuration{Listeners: []config.Listener{{Name: "team"}}}
-	now := &config.Configuration{Listeners: []config.Listener{{Name: "team", AdvertiseURL: "https://a.example.org"}}}
-	now.Webhook.URLFile, now.Grace = "/url", 1
-	g := &now.Gossip
+	next := &config.Configuration{Listeners: []config.Listener{{Name: "team", AdvertiseURL: "https://a.example.org"}}}
+	next.Webhook.URLFile, next.Grace = "/url", 1
+	g := &next.Gossip
 	g.Peers, g.SecretKeyFiles, g.AllowedCIDRs, g.Relay.CAFile = []string{"b"}, []string{"/key"}, []string{"10.1.0.0/24"}, "/ca.crt"
 	want := []string{"listener team changed", "gossip changed (peers, secretKeyFiles, allowedCIDRs, relay)", "webhook changed", "gracePeriod changed"}
-	if got := Changes(old, now); !slices.Equal(got, want) {
+	if got := Changes(old, next); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
 func TestClusterNamesServersAndSettings(t *testing.T) {
-	old, now := config.Cluster{Name: "prod", Servers: []string{"a", "b"}}, config.Cluster{Name: "prod", Servers: []string{"b", "c"}, Discovery: config.DefaultDiscovery()}
-	if got, want := Cluster(old, now), "cluster prod changed (servers added: c; servers removed: a; settings: discovery)"; got != want {
+	old, next := config.Cluster{Name: "prod", Servers: []string{"a", "b"}}, config.Cluster{Name: "prod", Servers: []string{"b", "c"}, Discovery: config.DefaultDiscovery()}
+	if got, want := Cluster(old, next), "cluster prod changed (servers added: c; servers removed: a; settings: discovery)"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
 func TestWhatNeedsARestart(t *testing.T) {
 	old := &config.Configuration{Listeners: []config.Listener{{Name: "team"}}}
-	now := &config.Configuration{Listeners: []config.Listener{{Name: "team", MaxHeaderBytes: 1}}, StateFile: "state.json", Log: config.DefaultLog()}
-	now.Admin.Address = "127.0.0.1:9801"
-	if got, want := NeedRestart(old, now), []string{"admin.address", "log.format", "stateFile", "listeners[].maxHeaderBytes"}; !slices.Equal(got, want) {
+	next := &config.Configuration{Listeners: []config.Listener{{Name: "team", MaxHeaderBytes: 1}}, StateFile: "state.json", Log: config.DefaultLog()}
+	next.Admin.Address = "127.0.0.1:9801"
+	if got, want := NeedRestart(old, next), []string{"admin.address", "log.format", "stateFile", "listeners[].maxHeaderBytes"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 // changedFields returns the YAML names of the fields that differ between two configuration structs. Fields
 // without a YAML name are not compared.
-func changedFields[T any](old, now T) (names []string) {
+func changedFields[T any](old, next T) (names []string) {
 	before := reflect.ValueOf(old)
-	after := reflect.ValueOf(now)
+	after := reflect.ValueOf(next)
 	for i := range before.NumField() {
 		name, _, _ := strings.Cut(before.Type().Field(i).Tag.Get("yaml"), ",")
 		if name != "" && name != "-" && !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
@@ -23,14 +23,14 @@ func changedFields[T any](old, now T) (names []string) {
 }
 
 // Cluster describes how the configuration of a cluster differs.
-func Cluster(old, now config.Cluster) string {
+func Cluster(old, next config.Cluster) string {
 	without := func(all, known []string) string {
 		rest := slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(known, s) })
 		return strings.Join(rest, ", ")
 	}
-	added := without(now.Servers, old.Servers)
-	removed := without(old.Servers, now.Servers)
-	settings := changedFields(old, now)
+	added := without(next.Servers, old.Servers)
+	removed := without(old.Servers, next.Servers)
+	settings := changedFields(old, next)
 	if added != "" || removed != "" {
 		settings = slices.DeleteFunc(settings, func(name string) bool { return name == "servers" })
 	}
@@ -40,5 +40,5 @@ func Cluster(old, now config.Cluster) string {
 			parts = append(parts, p[0]+": "+p[1])
 		}
 	}
-	return "cluster " + now.Name + " changed (" + strings.Join(parts, "; ") + ")"
+	return "cluster " + next.Name + " changed (" + strings.Join(parts, "; ") + ")"
 }

@@ -61,9 +61,9 @@ func describeUncovered(all, others []anonymousAccess, may string) (sentences []s
 }
 
 // listenerPermissions describes the access that was added and removed on listeners without authentication.
-func listenerPermissions(old, now *config.Configuration) (more, less []string) {
+func listenerPermissions(old, next *config.Configuration) (more, less []string) {
 	before := anonymousAccessOf(old)
-	after := anonymousAccessOf(now)
+	after := anonymousAccessOf(next)
 	more = describeUncovered(after, before, mayNow)
 	for _, o := range after {
 		i := slices.IndexFunc(before, o.covers)

@@ -16,10 +16,10 @@ import (
 // Rights describes whose permissions differ between two configurations. Clients with the same change share a
 // sentence. A client's effective permissions also depend on the cluster's RBAC. The last sentences describe
 // changes to recordings: see [AboutRecordings].
-func Rights(old, now *config.Configuration) (sentences []string) {
+func Rights(old, next *config.Configuration) (sentences []string) {
 	of := comparison{
 		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
-		after:  byName(now.Policies, func(p *policy.Config) string { return p.Name }),
+		after:  byName(next.Policies, func(p *policy.Config) string { return p.Name }),
 		known:  make(map[[2]string][]difference),
 	}
 	clients := byName(old.Clients, func(c *config.Client) string { return c.Name })
@@ -33,8 +33,8 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 			same[change] = append(same[change], name)
 		}
 	}
-	for i := range now.Clients {
-		c := &now.Clients[i]
+	for i := range next.Clients {
+		c := &next.Clients[i]
 		before := clients[c.Name]
 		delete(clients, c.Name)
 		if before == nil {
@@ -47,7 +47,7 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 			compare(c.Name, c, &config.Client{})
 		}
 	}
-	sentences, less := listenerPermissions(old, now)
+	sentences, less := listenerPermissions(old, next)
 	for _, change := range order {
 		sentence := message.List(same[change]) + ": " + change
 		if strings.HasPrefix(change, mayNoLonger) {
@@ -57,7 +57,7 @@ func Rights(old, now *config.Configuration) (sentences []string) {
 		}
 	}
 	// Only the removed permissions are shortened. New permissions are always listed in full.
-	return slices.Concat(sentences, shorten(less, "permissions that are gone"), earlierRecordings(old, now))
+	return slices.Concat(sentences, shorten(less, "permissions that are gone"), earlierRecordings(old, next))
 }
 
 const (

@@ -75,9 +75,9 @@ func TestAReloadSaysWhoseRightsChange(t *testing.T) {
 			[]string{"dan: is another user, or in other groups, at cluster prod when using policy ops on request"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			now := base()
-			c.change(now)
-			if diff := cmp.Diff(c.want, Rights(base(), now)); diff != "" {
+			next := base()
+			c.change(next)
+			if diff := cmp.Diff(c.want, Rights(base(), next)); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
 		})
@@ -136,8 +136,8 @@ func TestListenersThatIdentifyNobodyGiveRights(t *testing.T) {
 	unfiltered.Listeners[0].Filter.Disabled = true
 	const connect, act = " connect to cluster prod through listener l", " use the kubeconfig's credential for cluster prod through listener l"
 	for name, c := range map[string]struct {
-		old, now *config.Configuration
-		want     []string
+		old, next *config.Configuration
+		want      []string
 	}{
 		"a wider network":       {with(config.Passthrough, "prod", "10.1.0.0/24"), with(config.Passthrough, "prod", "10.0.0.0/8"), []string{"10.0.0.0/8, outside 10.1.0.0/24: may now" + connect}},
 		"a narrower network":    {with(config.Connect, "prod", "10.0.0.0/8"), with(config.Connect, "prod", "10.1.0.0/24"), []string{"10.0.0.0/8, outside 10.1.0.0/24: may no longer" + connect}},
@@ -149,7 +149,7 @@ func TestListenersThatIdentifyNobodyGiveRights(t *testing.T) {
 		"it stays single":       {with(config.Single, "prod"), with(config.Single, "prod"), nil},
 		"it has another filter": {with(config.Single, "prod"), unfiltered, []string{"anyone who reaches 10.0.0.1:6443: may" + act + ", with another filter"}},
 	} {
-		if diff := cmp.Diff(c.want, Rights(c.old, c.now)); diff != "" {
+		if diff := cmp.Diff(c.want, Rights(c.old, c.next)); diff != "" {
 			t.Errorf("%s: want -, got +:\n%s", name, diff)
 		}
 	}

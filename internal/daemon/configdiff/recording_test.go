@@ -16,16 +16,16 @@ func TestChangesOfRecordingAreNamed(t *testing.T) {
 	}
 	asked := &config.OnRequest{MaxFor: time.Hour}
 	old := with(config.Grant{Cluster: "prod", Policy: "ops"}, config.Grant{Cluster: "prod", Policy: "ops", OnRequest: asked, Record: true})
-	now := with(config.Grant{Cluster: "prod", Policy: "ops", Record: true}, config.Grant{Cluster: "prod", Policy: "ops", OnRequest: asked},
+	next := with(config.Grant{Cluster: "prod", Policy: "ops", Record: true}, config.Grant{Cluster: "prod", Policy: "ops", OnRequest: asked},
 		config.Grant{Cluster: "test", Policy: "ops", Record: true})
-	now.Recording.Input, now.Recording.MaxAge = true, time.Hour
+	next.Recording.Input, next.Recording.MaxAge = true, time.Hour
 	if d := cmp.Diff([]string{
 		"client alice changed",
 		"recording changed (input, maxAge)",
 		"alice: exec sessions are now recorded at cluster prod",
 		"alice: new exec sessions are no longer recorded at cluster prod when using policy ops on request",
 		"alice: may now use cluster test (policy ops); exec sessions are recorded",
-	}, Changes(old, now)); d != "" {
+	}, Changes(old, next)); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
 }
@@ -51,8 +51,8 @@ func TestWhatHappensToEarlierRecordingsIsNamed(t *testing.T) {
 		{{"/a", 2 * time.Hour, 0}, {"/a", time.Hour, 0}}:       {removed + "maxAge is lowered to 1h"},
 		{{"/a", 0, 0}, {"/a", time.Hour, 5000}}:                {removed + "maxAge is lowered to 1h", removed + "maxTotalBytes is lowered to 5000"},
 	} {
-		old, now := with(change[0]), with(change[1])
-		if d := cmp.Diff(want, Rights(&old, &now)); d != "" {
+		old, next := with(change[0]), with(change[1])
+		if d := cmp.Diff(want, Rights(&old, &next)); d != "" {
 			t.Errorf("%v (-want +got):\n%s", change, d)
 		}
 	}

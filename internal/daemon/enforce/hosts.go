@@ -32,8 +32,8 @@ func addedHosts(own *config.Host) (added []peering.Added) {
 	if own == nil {
 		return nil
 	}
-	if now, err := config.ReadHost(own.Path, own.Path); err == nil {
-		own = now
+	if current, err := config.ReadHost(own.Path, own.Path); err == nil {
+		own = current
 	}
 	for _, p := range own.Peers {
 		added = append(added, peering.Added{Node: (&config.Host{Name: p.Name}).Node(), Name: p.Name, Address: p.Address})

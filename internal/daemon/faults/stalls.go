@@ -31,8 +31,8 @@ func (r *Reporter) watchStalls(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		now := r.Pulse.Stalls()
-		for _, s := range now {
+		current := r.Pulse.Stalls()
+		for _, s := range current {
 			if slices.ContainsFunc(reported, s.Same) {
 				continue
 			}
@@ -45,12 +45,12 @@ func (r *Reporter) watchStalls(ctx context.Context) {
 			r.Event(admin.Event{Kind: admin.EventProcess, Text: s.String()})
 		}
 		for _, s := range reported {
-			if !slices.ContainsFunc(now, s.Same) {
+			if !slices.ContainsFunc(current, s.Same) {
 				r.Log.Info("a part of kuberelay is no longer stuck", zap.String("what", s.What), zap.String("part", s.Part))
 				r.Event(admin.Event{Kind: admin.EventProcess, Text: s.Name() + " is no longer stuck"})
 			}
 		}
-		reported = now
+		reported = current
 	}
 }
 

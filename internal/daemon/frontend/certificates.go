@@ -131,7 +131,7 @@ func (c *Certificates) refresh() (changed bool, err error) {
 	if old.failure == "" && old.seen.Unchanged(&look) { // a file that was moved away may come back unchanged
 		return false, nil
 	}
-	now, err := c.read()
+	next, err := c.read()
 	if err != nil {
 		kept := *old
 		kept.failure = err.Error()
@@ -141,11 +141,11 @@ func (c *Certificates) refresh() (changed bool, err error) {
 		}
 		return false, err
 	}
-	if now.same(old) {
-		now.config = old.config // the files were rewritten with the same content
+	if next.same(old) {
+		next.config = old.config // the files were rewritten with the same content
 	}
-	c.current.Store(now)
-	return now.caDigest != old.caDigest, nil
+	c.current.Store(next)
+	return next.caDigest != old.caDigest, nil
 }
 
 // same reports whether the files had the same content.

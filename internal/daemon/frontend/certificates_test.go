@@ -122,8 +122,8 @@ func TestRewrittenCertificatesAreNotReported(t *testing.T) {
 		if _, err := c.refresh(); err != nil {
 			t.Fatal(err)
 		}
-		if now := c.current.Load(); now == before || now.newer(before) {
-			t.Errorf("reloaded: %t, reported: %t", now != before, now.newer(before))
+		if current := c.current.Load(); current == before || current.newer(before) {
+			t.Errorf("reloaded: %t, reported: %t", current != before, current.newer(before))
 		}
 	}
 	writePair(t, files.CertFile, files.KeyFile, "second")

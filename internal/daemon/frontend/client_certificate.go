@@ -46,15 +46,15 @@ type verified struct {
 // verified returns a request's TLS state, with the chains that its client certificate has under the listener's
 // current CAs. A connection is verified once, and again when the CAs change.
 func (l *Listener) verified(r *http.Request) *verified {
-	now := l.service.Load().Certificates.state()
+	current := l.service.Load().Certificates.state()
 	known, ok := r.Context().Value(connectionKey{}).(*connection)
-	if !ok || now == nil {
+	if !ok || current == nil {
 		return new(verified)
 	}
 	v := known.verified.Load()
-	if v == nil || v.by != now.caDigest {
-		v = &verified{*r.TLS, now.caDigest}
-		v.VerifiedChains = now.verify(r.TLS.PeerCertificates)
+	if v == nil || v.by != current.caDigest {
+		v = &verified{*r.TLS, current.caDigest}
+		v.VerifiedChains = current.verify(r.TLS.PeerCertificates)
 		known.verified.Store(v)
 	}
 	return v
@@ -88,12 +88,12 @@ func (l *Listener) withVerifiedCertificate(w http.ResponseWriter, r *http.Reques
 
 // endUntrusted ends the requests whose client certificates do not chain to the current client CAs.
 func (s *Service) endUntrusted() {
-	now := s.Certificates.state()
+	current := s.Certificates.state()
 	trusted := make(map[*x509.Certificate]bool) // one connection may have many requests
 	s.EndCertificates(func(presented []*x509.Certificate) bool {
 		is, known := trusted[presented[0]]
 		if !known {
-			is = len(now.verify(presented)) > 0
+			is = len(current.verify(presented)) > 0
 			trusted[presented[0]] = is
 		}
 		return is

@@ -152,8 +152,8 @@ func TestSteps(t *testing.T) {
 	has := waits.approve("bob", 1, time.Now())
 	half := waits.approve("bob", 2, time.Now())
 	for name, c := range map[string]struct {
-		before, now []Grant
-		want        string
+		before, after []Grant
+		want          string
 	}{
 		"nothing":           {[]Grant{waits, other}, []Grant{waits, other}, ""},
 		"requested":         {nil, []Grant{waits}, "requested ann"},
@@ -166,7 +166,7 @@ func TestSteps(t *testing.T) {
 		"another one's end": {[]Grant{has, other}, []Grant{has}, "refused ben"},
 	} {
 		var got []string
-		for _, s := range steps(c.before, c.now) {
+		for _, s := range steps(c.before, c.after) {
 			got = append(got, fmt.Sprintf("%s %s", s.State, s.Client))
 		}
 		if strings.Join(got, ", ") != c.want {

@@ -74,12 +74,12 @@ func (g Grant) closed() Grant {
 
 // steps returns the grants whose state has changed between two lists, each in its new state. An
 // approval that is not the last one changes no state.
-func steps(before, now []Grant) (changed []Grant) {
+func steps(before, after []Grant) (changed []Grant) {
 	had := make(map[string]Grant, len(before))
 	for _, g := range before {
 		had[g.ID] = g
 	}
-	for _, g := range now {
+	for _, g := range after {
 		was := had[g.ID]
 		delete(had, g.ID)
 		switch {

@@ -202,16 +202,16 @@ var parameters = &secondaryCheck{
 // claim is the check for the parts of a ResourceClaim's status that belong to the scheduler and to drivers.
 var claim = &secondaryCheck{
 	alwaysAllowed: func(w *Write) bool { return mayBindClaims(w) && mayUpdateDevices(w) },
-	check: func(w *Write, now *object, ask Ask) error {
+	check: func(w *Write, current *object, ask Ask) error {
 		old, _, err := stored(w.Path, ask)
 		switch {
 		case err != nil:
 			return err
 		case !mayBindClaims(w) && (old == nil ||
-			!reflect.DeepEqual(old.Status.Allocation, now.Status.Allocation) ||
-			!reflect.DeepEqual(old.Status.ReservedFor, now.Status.ReservedFor)):
+			!reflect.DeepEqual(old.Status.Allocation, current.Status.Allocation) ||
+			!reflect.DeepEqual(old.Status.ReservedFor, current.Status.ReservedFor)):
 			return forbid("changing status.allocation or status.reservedFor needs the verb %s on resourceclaims/binding in all namespaces", w.Info.Verb)
-		case !mayUpdateDevices(w) && (old == nil || !reflect.DeepEqual(old.Status.Devices, now.Status.Devices)):
+		case !mayUpdateDevices(w) && (old == nil || !reflect.DeepEqual(old.Status.Devices, current.Status.Devices)):
 			return forbid("changing status.devices needs the verb arbitrary-node:%s on resourceclaims/driver", w.Info.Verb)
 		}
 		return nil

@@ -29,8 +29,8 @@ func Keep(ctx context.Context, l net.Listener, mode fs.FileMode) (restored bool,
 
 // isFile reports whether path still names the file that info describes.
 func isFile(path string, info fs.FileInfo) bool {
-	now, err := os.Lstat(path)
-	return err == nil && os.SameFile(now, info)
+	current, err := os.Lstat(path)
+	return err == nil && os.SameFile(current, info)
 }
 
 // unixListener is a Unix socket in the file system. While a socket is open, its inode cannot be
@@ -79,9 +79,9 @@ func (l *unixListener) keep(ctx context.Context, mode fs.FileMode) (restored boo
 	if l.closed {
 		return false, nil
 	}
-	if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.info) {
-		l.info = now
-		if now.Mode()&0o222 != 0 || orDefault(mode)&0o222 == 0 { // any other mode is an operator's choice
+	if current, err := os.Lstat(l.path); err == nil && os.SameFile(current, l.info) {
+		l.info = current
+		if current.Mode()&0o222 != 0 || orDefault(mode)&0o222 == 0 { // any other mode is an operator's choice
 			return false, nil
 		}
 		err := os.Chmod(l.path, orDefault(mode)) // connecting requires write permission

@@ -86,8 +86,8 @@ func (s *State) Unchanged(next *State) bool {
 
 // Holds stats the files again, and reports whether they are [State.Unchanged].
 func (s *State) Holds() bool {
-	now := Look(slices.Collect(maps.Keys(s.files)))
-	return s.Unchanged(&now)
+	current := Look(slices.Collect(maps.Keys(s.files)))
+	return s.Unchanged(&current)
 }
 
 // Same reports whether next has the same files with apparently the same

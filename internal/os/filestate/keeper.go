@@ -77,19 +77,19 @@ func (k *Keeper) Round(files []Kept) {
 	k.reports.Store(&reports)
 }
 
-func (k *Keeper) announce(before, now Report) {
-	name := now.What + " " + now.Path
-	log := k.Log.With(zap.String("what", now.What), zap.String("path", now.Path))
+func (k *Keeper) announce(before, after Report) {
+	name := after.What + " " + after.Path
+	log := k.Log.With(zap.String("what", after.What), zap.String("path", after.Path))
 	switch {
-	case now.Err != nil && before.Err == nil:
-		if !errors.As(now.Err, new(Logged)) {
-			log.Error("cannot use a file; trying again every second", zap.Error(now.Err))
+	case after.Err != nil && before.Err == nil:
+		if !errors.As(after.Err, new(Logged)) {
+			log.Error("cannot use a file; trying again every second", zap.Error(after.Err))
 		}
-		k.Event(name + " cannot be used: " + now.Err.Error())
-	case now.Restored > before.Restored:
+		k.Event(name + " cannot be used: " + after.Err.Error())
+	case after.Restored > before.Restored:
 		log.Warn("a file was deleted or changed by another program, and has been recreated")
 		k.Event(name + " was deleted or changed, and has been recreated")
-	case now.Err == nil && before.Err != nil:
+	case after.Err == nil && before.Err != nil:
 		if !errors.As(before.Err, new(Logged)) {
 			log.Info("a file can be used again")
 		}

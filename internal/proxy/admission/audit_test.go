@@ -27,16 +27,16 @@ func TestARefusalDuringAReloadIsAudited(t *testing.T) {
 		}
 		return l
 	}
-	var now atomic.Pointer[admission.Access]
+	var current atomic.Pointer[admission.Access]
 	var with withheld
 	before, after := accessFor(t, &with, nil), accessFor(t, &with, nil)
 	before.Audit, after.Audit = open("before"), open("after")
 	defer after.Audit.Close()
-	now.Store(before)
+	current.Store(before)
 	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
-		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer {
-			now.Store(after)
+			current.Store(after)
 			_ = before.Audit.Close()
 			return &identify.Peer{Loopback: true}
 		},

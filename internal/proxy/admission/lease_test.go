@@ -66,7 +66,7 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				now      atomic.Pointer[admission.Access]
+				current  atomic.Pointer[admission.Access]
 				recorder noted
 				with     vanishing
 				noHold   atomic.Int64
@@ -80,9 +80,9 @@ func TestACredentialThatExpiresBeforeTheAttempt(t *testing.T) {
 			defer log.Close()
 			cluster := testdaemon.ClusterAt(t, readHead) // and breaks off then
 			cluster.Hooks.NoUpstream = func() { noHold.Add(1) }
-			now.Store(accessFor(t, &with, func(a *admission.Access, g *admission.Grant) { g.Cluster, a.Audit = cluster, log }))
+			current.Store(accessFor(t, &with, func(a *admission.Access, g *admission.Grant) { g.Cluster, a.Audit = cluster, log }))
 			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
-				Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 			}})
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, c.path, nil)
@@ -158,7 +158,7 @@ func (r *renewed) Refused(context.Context, *auth.Lease) (*auth.Lease, error) {
 // the client gets no answer.
 func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	t.Parallel()
-	var now atomic.Pointer[admission.Access]
+	var current atomic.Pointer[admission.Access]
 	var recorder noted
 	var attempts atomic.Int32
 	cluster := testdaemon.ClusterAt(t, func(conn net.Conn) {
@@ -172,9 +172,9 @@ func TestOnlyTheLastAttemptsErrorIsReported(t *testing.T) {
 	cluster.Hooks.Outlook = func() (why string, wait, retry bool) { return "", false, true }
 	cluster.Pool.Configure(hold)
 	with := &renewed{refused: func() { cluster.Pool.Set(nil) }}
-	now.Store(accessFor(t, with, func(_ *admission.Access, g *admission.Grant) { g.Cluster = cluster }))
+	current.Store(accessFor(t, with, func(_ *admission.Access, g *admission.Grant) { g.Cluster = cluster }))
 	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
-		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})
 	if w := requestAt(t, h, gateToken); w.Code != 502 {

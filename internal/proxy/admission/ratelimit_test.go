@@ -32,11 +32,11 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var (
-				now      atomic.Pointer[admission.Access]
+				current  atomic.Pointer[admission.Access]
 				recorder noted
 				with     withheld
 			)
-			now.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
+			current.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
 				directory, err := identify.NewDirectory([]identify.Client{{Name: "alice", Match: []identify.Match{
 					tokenMatch(gateToken), {UID: &uid},
 				}}}, identify.Options{})
@@ -48,7 +48,7 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 				a.Clients["alice"].Limiter = limit.New(limit.Config{RequestsPerSecond: 0.001, Burst: 1})
 			}))
 			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
-				Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Unix: true, UIDKnown: true, UID: uid} },
 				Mint: func(string, uint32) (string, time.Time) { return "minted", time.Now() },
 			}})
@@ -69,7 +69,7 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 					t.Fatalf("request %d: answer %d %s, want %d", n, w.Code, w.Body, want)
 				}
 			}
-			if n := now.Load().Clients["alice"].Limiter.Usage().InFlight; n != 0 {
+			if n := current.Load().Clients["alice"].Limiter.Usage().InFlight; n != 0 {
 				t.Errorf("%d requests count as under way", n)
 			}
 		})

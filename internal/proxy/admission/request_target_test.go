@@ -23,11 +23,11 @@ import (
 // and say what is wrong with each.
 func TestBothKindsOfListenerRefuseTargetsThatAreNotPaths(t *testing.T) {
 	var recorder noted
-	var now atomic.Pointer[admission.Access]
-	now.Store(accessFor(t, &withheld{}, nil))
+	var current atomic.Pointer[admission.Access]
+	current.Store(accessFor(t, &withheld{}, nil))
 	single := proxy.NewHandler(proxy.Options{Registry: &admission.Registry{}, Recorder: &recorder, APIPrefix: "/"})
 	shared := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &recorder, Shared: &admission.SharedOptions{
-		Access: &now, Cluster: "test", Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
+		Access: &current, Cluster: "test", Peer: func(*http.Request) *identify.Peer { return &identify.Peer{} },
 	}})
 	for _, c := range []struct {
 		name    string

@@ -128,16 +128,16 @@ func TestRequestsAtTheGatesAreCheckedAgainstAChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var (
 				registry admission.Registry
-				now      atomic.Pointer[admission.Access]
+				current  atomic.Pointer[admission.Access]
 				recorder noted
 				with     withheld
 			)
-			now.Store(accessFor(t, &with, nil))
+			current.Store(accessFor(t, &with, nil))
 			next := accessFor(t, &with, c.edit)
 			h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &registry, Recorder: &recorder, Shared: &admission.SharedOptions{
-				Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+				Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 				Peer: func(*http.Request) *identify.Peer { // asked after the generation was read
-					now.Store(next)
+					current.Store(next)
 					if n := registry.Revoke(func(c *admission.Caller) error { return next.Review(c, time.Now()) }); n != 0 {
 						t.Errorf("the change has found %d requests", n)
 					}
@@ -180,13 +180,13 @@ func requestAt(t *testing.T, h *proxy.Handler, token string) *httptest.ResponseR
 // The handler may still be the one from before a reload. It must not accept evidence
 // that the new generation does not accept at its listener.
 func TestAReloadChangesTheAcceptedEvidenceAtOnce(t *testing.T) {
-	var now atomic.Pointer[admission.Access]
+	var current atomic.Pointer[admission.Access]
 	var with withheld
-	now.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
+	current.Store(accessFor(t, &with, func(a *admission.Access, _ *admission.Grant) {
 		a.Listeners["shared"] = identify.NewAccepted([]identify.Method{identify.OIDC})
 	}))
 	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
-		Access: &now, Cluster: "test", Hosts: []string{"localhost"},
+		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
 		Peer: func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
 	}})
 	if w := requestAt(t, h, gateToken); w.Code != 401 || with.asked.Load() != 0 {

@@ -84,12 +84,12 @@ func awaitWatches(s *testdaemon.Streams, lost, n int, before []int) (peak int) {
 	defer tick.Stop()
 	for sum := 0; sum < n; <-tick.C {
 		sum = 0
-		now := openWatches(s, lost)
-		for i, watchers := range now {
+		current := openWatches(s, lost)
+		for i, watchers := range current {
 			sum += watchers
 			peak = max(peak, watchers-samples[max(0, len(samples)-perSecond)][i])
 		}
-		if samples = append(samples, now); len(samples) > 30*perSecond {
+		if samples = append(samples, current); len(samples) > 30*perSecond {
 			s.T.Fatalf("only %d of %d watches have continued after 30 s: %v", sum, n, count(s.Resumed()))
 		}
 	}

@@ -41,7 +41,7 @@ func (c *counter) yield(gosched func()) {
 		return
 	}
 	gosched()
-	if now := c.calls.Load(); now-n >= busyThreshold {
-		c.until.Store(now + trialEvery)
+	if current := c.calls.Load(); current-n >= busyThreshold {
+		c.until.Store(current + trialEvery)
 	}
 }

@@ -84,11 +84,11 @@ func (c *conn) reset() {
 func (s *Server) await(c *conn, faults ...Fault) bool {
 	for {
 		s.mu.Lock()
-		now, changed := s.fault, s.faultChanged
+		current, changed := s.fault, s.faultChanged
 		s.mu.Unlock()
 		blocked := false
 		for _, f := range faults {
-			blocked = blocked || f == now
+			blocked = blocked || f == current
 		}
 		if !blocked {
 			return true

@@ -112,7 +112,7 @@ func (p *Replica) lacking() bool {
 func (p *Replica) End() { p.h.update(func() { p.end++ }) }
 
 // Watchers returns how many watches the server has, and how many it ever had.
-func (p *Replica) Watchers() (now, ever int) {
+func (p *Replica) Watchers() (open, ever int) {
 	p.h.mu.Lock()
 	defer p.h.mu.Unlock()
 	return p.watchers, p.begun

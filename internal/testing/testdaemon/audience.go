@@ -39,8 +39,8 @@ func (a *Audience) Want(upstream, sharing int) {
 	a.Await(fmt.Sprintf("%d watches, and %d clients of shared ones", upstream, sharing), func() bool {
 		open := 0
 		for _, p := range a.replicas {
-			now, _ := p.Watchers()
-			open += now
+			current, _ := p.Watchers()
+			open += current
 		}
 		return open == upstream && a.Metric(`kuberelay_shared_watch_clients{cluster="test"}`) == sharing
 	})

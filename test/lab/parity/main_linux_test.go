@@ -39,12 +39,12 @@ func TestWorlds(t *testing.T) {
 	}
 	c := startCluster(t, worlds)
 	for len(worlds) > 0 {
-		now := worlds[:min(*batch, len(worlds))]
-		worlds = worlds[len(now):]
+		current := worlds[:min(*batch, len(worlds))]
+		worlds = worlds[len(current):]
 		// All pods of the lab have one log, which has to be quiet until all worlds have come to their end.
 		var running, quiet sync.WaitGroup
-		quiet.Add(len(now))
-		for _, w := range now {
+		quiet.Add(len(current))
+		for _, w := range current {
 			running.Go(func() {
 				done := sync.OnceFunc(quiet.Done)
 				defer done()

@@ -35,7 +35,7 @@ func TestADeadlockEndsWithARestart(t *testing.T) {
 
 func (h *host) endsDeadlock(d deadlock.Deadlock) {
 	h.t.Helper()
-	before, restarts := h.now(), h.property("kuberelay", "NRestarts")
+	before, restarts := h.journalCursor(), h.property("kuberelay", "NRestarts")
 	h.run("touch " + deadlock.Trigger + d.Name)
 	h.await("the deadlock", 30*time.Second, func() string {
 		out, _ := h.try("ls " + deadlock.Trigger + d.Name + " 2>/dev/null")

@@ -51,7 +51,7 @@ func TestOneHost(t *testing.T) {
 	})
 	step("a reload of a bad file fails with the reason, and changes nothing", badReload)
 	step("killed, it is started again", func(t *testing.T, h *host) {
-		before, restarts := h.now(), h.property("kuberelay", "NRestarts")
+		before, restarts := h.journalCursor(), h.property("kuberelay", "NRestarts")
 		h.run("systemctl kill --signal=KILL --kill-who=main kuberelay")
 		h.awaitRestart(restarts)
 		if journal := h.journal(before); !strings.Contains(journal, "Main process exited, code=killed, status=9/KILL") {
@@ -59,7 +59,7 @@ func TestOneHost(t *testing.T) {
 		}
 	})
 	step("stopped with SIGSTOP, it is killed and started again", func(t *testing.T, h *host) {
-		before, restarts := h.now(), h.property("kuberelay", "NRestarts")
+		before, restarts := h.journalCursor(), h.property("kuberelay", "NRestarts")
 		h.run("systemctl kill --signal=STOP --kill-who=main kuberelay")
 		h.awaitRestart(restarts)
 		if journal := h.journal(before); !strings.Contains(journal, "Watchdog timeout") {
@@ -76,7 +76,7 @@ func TestOneHost(t *testing.T) {
 func (h *host) awaitRestart(before string) {
 	h.t.Helper()
 	h.await("a restart", time.Minute, func() string {
-		if now := h.property("kuberelay", "NRestarts"); now == before {
+		if after := h.property("kuberelay", "NRestarts"); after == before {
 			return "it has not restarted"
 		}
 		return ""
@@ -119,7 +119,7 @@ func sessionEnds(t *testing.T, h *host) {
 }
 
 func badReload(t *testing.T, h *host) {
-	before := h.now()
+	before := h.journalCursor()
 	h.run("cp /etc/kuberelay/config.yaml /var/tmp/good && sed 's/mode: shared/mode: sharde/' /var/tmp/good > /etc/kuberelay/config.yaml")
 	out, err := h.try("systemctl reload kuberelay")
 	if err == nil {
@@ -142,7 +142,7 @@ func badReload(t *testing.T, h *host) {
 func fullDisk(t *testing.T, h *host) {
 	h.run("systemctl stop kuberelay && mount -t tmpfs -o size=64k,mode=0750,uid=$(id -u kuberelay),gid=$(id -g kuberelay) tmpfs /var/log/kuberelay && systemctl start kuberelay")
 	h.awaitReady()
-	before := h.now()
+	before := h.journalCursor()
 	h.run("dd if=/dev/zero of=/var/log/kuberelay/full bs=1k count=100 2>/dev/null; truncate -s 0 /var/log/kuberelay/audit.jsonl; dd if=/dev/zero of=/var/log/kuberelay/full2 bs=1k count=100 2>/dev/null; true")
 	as := "runuser -u alice -- curl -s -o /dev/null -w '%{http_code}' "
 	write := as + `-H 'Content-Type: application/json' -d '{"metadata":{"generateName":"disk-"}}' http://127.0.0.1:8001/api/v1/namespaces/default/configmaps`
@@ -166,7 +166,7 @@ func fullDisk(t *testing.T, h *host) {
 func missingCredential(t *testing.T, h *host) {
 	refused := func(want string) {
 		t.Helper()
-		before := h.now()
+		before := h.journalCursor()
 		if out, err := h.try("systemctl daemon-reload && systemctl restart kuberelay"); err == nil {
 			t.Errorf("it has started: %s", out)
 		}

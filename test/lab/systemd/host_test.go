@@ -188,7 +188,7 @@ func (h *host) journal(since string) string {
 	return h.run("journalctl --sync; journalctl --no-pager --output=cat --unit=kuberelay --after-cursor='" + since + "'")
 }
 
-func (h *host) now() (cursor string) {
+func (h *host) journalCursor() (cursor string) {
 	h.t.Helper()
 	out := h.run("journalctl --sync; journalctl --no-pager --lines=1 --show-cursor")
 	_, cursor, _ = strings.Cut(out, "-- cursor: ")

@@ -45,17 +45,17 @@ func (u updater) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		var now source
-		if now, err = u.look(); err != nil {
+		var current source
+		if current, err = u.look(); err != nil {
 			continue
 		}
-		settled := maps.Equal(now, last)
-		last = now
-		if !settled || maps.Equal(now, built) {
+		settled := maps.Equal(current, last)
+		last = current
+		if !settled || maps.Equal(current, built) {
 			continue
 		}
-		fmt.Fprintln(u.log, "building kuberelay:", strings.Join(now.changed(built), ", "))
-		built = now
+		fmt.Fprintln(u.log, "building kuberelay:", strings.Join(current.changed(built), ", "))
+		built = current
 		if u.build(ctx) != nil { // It has printed why.
 			fmt.Fprintln(u.log, "not built; the old one goes on")
 		} else if err := u.restart(ctx); err != nil {

@@ -16,16 +16,16 @@ import (
 func TestEachSaveIsBuiltOnceAndRunsIfThatSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		now := source{"a.go": {size: 1}}
+		current := source{"a.go": {size: 1}}
 		var log strings.Builder
-		var mu sync.Mutex // guards now, events and broken
+		var mu sync.Mutex // guards current, events and broken
 		var events []string
 		var broken error
 		u := updater{
 			look: func() (source, error) {
 				mu.Lock()
 				defer mu.Unlock()
-				return now, nil
+				return current, nil
 			},
 			build: func(context.Context) error {
 				mu.Lock()
@@ -48,7 +48,7 @@ func TestEachSaveIsBuiltOnceAndRunsIfThatSucceeds(t *testing.T) {
 		}()
 		save := func(next source, fails error) []string {
 			mu.Lock()
-			now, events, broken = next, nil, fails
+			current, events, broken = next, nil, fails
 			mu.Unlock()
 			time.Sleep(10 * lookEvery)
 			synctest.Wait()

@@ -13,13 +13,11 @@ FUZZTIME ?= 10s
 
 export GOFLAGS := -buildvcs=false $(GOFLAGS)
 
-# Under each heading, a target with a ## comment gets a line, and the others share one.
+# A ##@ line is a heading, and a target's ## comment is its help line.
 .PHONY: help
 help:
-	@awk -F ':.*## ' 'function flush() { if (rest) print "  make" rest; rest = "" } \
-		/^##@ / { flush(); print (seen++ ? "\n" : "") substr($$0, 5) ":" } \
-		seen && /^[a-z0-9-]+:/ { if (NF > 1) printf "  make %-8s %s\n", $$1, $$2; else { sub(/:.*/, ""); rest = rest (rest ? ", " : " ") $$0 } } \
-		END { flush() }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^##@ / { print (seen++ ? "\n" : "") substr($$0, 5) ":" } \
+		/^[a-z0-9-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 ##@ Every day
 
@@ -84,44 +82,44 @@ nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos mesh".
 	@.ci/nightly $(PARTS)
 
 .PHONY: sim
-sim:
+sim: ## Run daemons through simulated failures: SEEDS=300, or SEED=17.
 	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
 	@go test -tags=slow -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
 
 .PHONY: oracle
-oracle:
+oracle: ## Compare kuberelay with client-go on simulated bad networks.
 	@GOGC=400 go test -tags=slow -count=1 -timeout=2h ./test/sim -run='^TestOracle' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
 
 .PHONY: storm
-storm:
+storm: ## Check responses amid hostile clients and faulty API servers.
 	@go run ./test/storm $(ARGS)
 
 .PHONY: fuzz
-fuzz:
+fuzz: ## Run each fuzz target for FUZZTIME (10s).
 	@hack/fuzz.sh "$(FUZZTIME)" $(ARGS)
 
 .PHONY: chaos
-chaos:
+chaos: ## Run the long end-to-end tests in which API servers fail.
 	@hack/suite.sh chaos $(ARGS)
 
 .PHONY: hosts
-hosts:
+hosts: ## Run the long end-to-end tests in which kuberelay hosts fail.
 	@hack/suite.sh hosts $(ARGS)
 
 .PHONY: parity
-parity:
+parity: ## Compare failures with those of kubectl proxy and HAProxy.
 	@hack/parity.sh $(ARGS)
 
 .PHONY: matrix
-matrix:
+matrix: ## Run end-to-end tests on other Kubernetes versions.
 	@hack/matrix.sh $(ARGS)
 
 .PHONY: node
-node:
+node: ## Test logs, exec and the manifests on a real kubelet.
 	@hack/node.sh $(ARGS)
 
 .PHONY: windows
-windows:
+windows: ## Test the Windows build under Wine.
 	@hack/windows.sh $(ARGS)
 
 ##@ Now and then
@@ -143,22 +141,22 @@ release: ## Make all files of a release, of a tag (TRIAL=1: of any tree).
 	@TRIAL="$(TRIAL)" PLATFORMS="$(PLATFORMS)" hack/release.sh
 
 .PHONY: apidiff
-apidiff:
+apidiff: ## Check that the Go API is compatible with each release.
 	@cd hack/apidiff && go test . && go run . ../.. releases/*.txt
 
 .PHONY: vulncheck
-vulncheck:
+vulncheck: ## Look for known vulnerabilities with govulncheck.
 	@go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/kuberelay
 
 .PHONY: soak
-soak:
+soak: ## Look for leaks under 30 minutes of load.
 	@go run ./test/bench -soak -duration=30m $(ARGS)
 
 .PHONY: pgo
-pgo:
+pgo: ## Regenerate the profile that optimizes release builds.
 	@go run ./test/bench -profile=cmd/kuberelay/release.pgo -duration=7s $(ARGS)
 	@echo "wrote cmd/kuberelay/release.pgo: the next build compiles everything again"
 
 .PHONY: clean
-clean:
+clean: ## Delete bin/ and dist/.
 	@rm -rf bin dist

@@ -1,6 +1,7 @@
 package architecture
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -45,6 +46,23 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 	for _, page := range pages {
 		if page != index && !slices.Contains(listed, page) {
 			t.Errorf("%s does not link to %s", index, page)
+		}
+	}
+}
+
+func TestTheADRIndexHasEachPagesTitle(t *testing.T) {
+	const index = "docs/adr/README.md"
+	pages, err := fs.Glob(os.DirFS(root), "docs/adr/[0-9]*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages found in docs/adr: %v", err)
+	}
+	rows := readPage(t, index)
+	for _, page := range pages {
+		heading, _, _ := strings.Cut(readPage(t, page), "\n")
+		number, title, _ := strings.Cut(strings.TrimPrefix(heading, "# "), ": ")
+		want := fmt.Sprintf("| [%s](%s) | %s |", number, path.Base(page), title)
+		if !strings.Contains(rows, want) {
+			t.Errorf("%s lacks the row %s", index, want)
 		}
 	}
 }

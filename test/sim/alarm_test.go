@@ -12,7 +12,7 @@ import (
 // alarm reads the relays' logs for panics that package net/http has recovered from.
 type alarm struct{ *world }
 
-// withAlarm returns a log that the world reads, too.
+// withAlarm returns a logger that also writes to the world's alarm.
 func (w *world) withAlarm(log *zap.Logger) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewTee(c, alarm{w}) }))
 }

@@ -26,10 +26,9 @@ const (
 	identity   = "/api/v1/namespaces/kube-system" // has the cluster's UID
 	probeToken = "simulated-token-of-the-kubeconfig"
 
-	// requestHeader names a client's request to the API servers, which name it in
-	// their answer.
+	// requestHeader carries the ID of a client's request. API servers echo it in their response.
 	requestHeader = "X-Simulated-Request"
-	// serverHeader names the API server in its answer.
+	// serverHeader names the API server that sent a response.
 	serverHeader = "X-Simulated-Server"
 )
 
@@ -55,7 +54,7 @@ type apiServer struct {
 	uidReads, storageReads atomic.Int64 // of the same namespace, with and without the watch cache
 }
 
-// wire is the key of a request's connection in its context.
+// wire is the context key for a request's connection.
 type wire struct{}
 
 func withWire(ctx context.Context, c net.Conn) context.Context {
@@ -120,7 +119,7 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveProbe answers what relays ask for themselves, as a server of the cluster with a UID.
+// serveProbe responds to a relay's own requests, as a server of the cluster with the given UID.
 func serveProbe(w http.ResponseWriter, r *http.Request, uid string, ready bool) {
 	switch r.URL.Path {
 	case "/livez":
@@ -138,7 +137,7 @@ func serveProbe(w http.ResponseWriter, r *http.Request, uid string, ready bool) 
 	}
 }
 
-// serve answers what clients ask for.
+// serve responds to a client's request.
 func (s *apiServer) serve(w http.ResponseWriter, r *http.Request, id string) {
 	name, object := strings.CutPrefix(r.URL.Path, collection+"/")
 	query := r.URL.Query()
@@ -180,7 +179,7 @@ func (s *apiServer) serve(w http.ResponseWriter, r *http.Request, id string) {
 	}
 }
 
-// toil is the time that a part of a request's processing takes.
+// toil waits as long as one step of processing a request takes.
 func (s *apiServer) toil(what string) {
 	d := s.draw("work "+what) * 5
 	if s.slow.Load() || s.etcd.slow.Load() {
@@ -189,8 +188,8 @@ func (s *apiServer) toil(what string) {
 	time.Sleep(time.Duration(d * float64(time.Millisecond)))
 }
 
-// create carries a create out between two pieces of work, as the API server does whose
-// client may be gone by then. Some it refuses before it has read what is to be created.
+// create stores an object between two delays, even if the client has gone by then, as a real API server does.
+// It refuses some requests before it has read their body.
 func (s *apiServer) create(w http.ResponseWriter, r *http.Request, id string) {
 	if r.ContentLength > 4096 && s.draw("too large "+id) < 0.5 {
 		s.toil(id)
@@ -222,7 +221,8 @@ func (s *apiServer) watch(w http.ResponseWriter, r *http.Request) {
 		names, more := s.etcd.since(version)
 		for _, name := range names {
 			version++
-			// In the order of a real one: the relay does not go on with what it does not know.
+			// The fields are in a real API server's order: the relay does not resume a watch whose format it
+			// does not know.
 			if _, err := fmt.Fprintf(w, `{"type":"ADDED","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":%q,"resourceVersion":"%d"}}}`+"\n", name, version); err != nil {
 				return
 			}

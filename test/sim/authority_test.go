@@ -19,8 +19,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
-// authorityOf is the cluster's certificate authority, and the certificate that all its API
-// servers have, and the listeners that relays advertise.
+// authorityOf holds a cluster's CA, and the certificate that its API servers and the relays' advertised
+// listeners share.
 type authorityOf struct {
 	pem  []byte
 	pair tls.Certificate
@@ -31,7 +31,7 @@ func (a authorityOf) server() *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{a.pair}, NextProtos: []string{"http/1.1"}}
 }
 
-// The authorities of the two clusters are made once: worlds need no others.
+// The CAs of the two clusters are created once, and shared by all worlds.
 var (
 	authority      = sync.OnceValue(func() authorityOf { return newAuthority(0) })
 	otherAuthority = sync.OnceValue(func() authorityOf { return newAuthority(1) })
@@ -54,8 +54,8 @@ func newAuthority(number byte) authorityOf {
 	return authorityOf{pem: signed.PEM, pair: signed.TLS()}
 }
 
-// certificateFiles are what relays read, by name. All have the same key, and another
-// authority for each other than for clients.
+// certificateFiles are the relays' TLS files, by name. All relays have the same key. They use one CA among
+// themselves, and another towards clients.
 var certificateFiles = sync.OnceValue(func() map[string]string {
 	key := authority().pair.PrivateKey.(ed25519.PrivateKey)
 	ca := pki.Sign(&x509.Certificate{

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// why a client must be refused.
+// why is the reason for which a client must be refused.
 type why uint8
 
 const (
@@ -17,7 +17,7 @@ const (
 	expired
 )
 
-// bars are which clients each relay must refuse, since when and why.
+// bars records which clients each relay must refuse, since when, and why.
 type bars struct {
 	mu      sync.Mutex
 	since   map[bar]time.Duration // guarded by mu
@@ -96,7 +96,7 @@ func (b *bars) maybe(client string) bool {
 	return b.touched[client]
 }
 
-// of is when a bar was set.
+// of returns when a bar was set.
 func (b *bars) of(relay int, client string, y why) (since time.Duration, is bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

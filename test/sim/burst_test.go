@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// Rule: no read fails while another server is well, however many reads a dying one holds.
+// Rule: no read fails while another server is healthy, however many reads are in flight at one that dies.
 
 const (
 	readsSurvive = "no read fails while another server is well"
-	// diesAfter is when the server dies that holds a burst. It has answered none of the reads by then.
+	// diesAfter is when the server with the burst dies. It has responded to none of the reads by then.
 	diesAfter = 900 * time.Millisecond
 )
 
-// The deaths of what holds a burst. They are troubles.
+// The troubles that kill the server or host with the burst.
 const (
 	busyServerCrashes = "the busy server has crashed"
 	busyServerFreezes = "the busy server stands still"
@@ -55,7 +55,7 @@ func (s scenario) hasBurst() bool {
 	return slices.ContainsFunc(s.Clients, func(c role) bool { return c.Reads > 0 })
 }
 
-// atBusy is what happens to the server or host that holds most reads when the trouble begins.
+// atBusy returns a trouble for the server or host that has the most reads in flight when the trouble begins.
 func atBusy(set func(s *apiServer, r *relay, on bool)) trouble {
 	return everywhere(scenario.hasBurst, func(w *world, on bool) {
 		if on {
@@ -69,7 +69,7 @@ func atBusy(set func(s *apiServer, r *relay, on bool)) trouble {
 	})
 }
 
-// busiest returns an open attempt of the relay and the server between which most are open.
+// busiest finds the pair of relay and server with the most open attempts, and returns one of those attempts.
 func (l *ledger) busiest() (busy *attempt) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

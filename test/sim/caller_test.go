@@ -41,9 +41,9 @@ type caller struct {
 	lag       time.Duration     // how late it makes each call
 }
 
-// outcome is what a call has come to.
+// outcome is the result of a call.
 type outcome struct {
-	steps   []step // the whole answer; or a stream's head, and then each line
+	steps   []step // the whole response; or a stream's headers, and then each line
 	failure string // why there are no more
 	ended   time.Duration
 }
@@ -104,7 +104,7 @@ func (s *site) clientGo(c *rest.Config, dial func(ctx context.Context, network, 
 // not wait for the start: a client's first call does. stop ends kuberelay.
 func (s *site) throughKuberelay(await bool) (_ caller, stop func()) {
 	front := s.net.listen("kuberelay", "127.0.0.1", 8001)
-	var file string // a service has one
+	var file string // only kuberelay serve has one
 	if s.command == "serve" || s.command == "passthrough" {
 		file = "simulated.yaml"
 	}

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	// answerIn is how long an answer may take, whatever happens: a header timeout of an
-	// API server that stands still, and the retries after it.
+	// answerIn is the longest time that a response may take: the header timeout at a frozen API server, plus
+	// the retries.
 	answerIn = 40 * time.Second
-	// patience is how long clients wait, so that what takes longer is seen.
+	// patience is the clients' timeout. It is well above answerIn, so that a late response is noticed.
 	patience = 3 * time.Minute
-	// cutIn is how soon a stream ends whose client has lost its right, and arrives.
+	// cutIn is how soon a client that has lost its access must see its stream end.
 	cutIn = 1500 * time.Millisecond
 )
 
-// roles are what clients do until a time.
+// roles are the clients' behaviours, by name. Each runs until the given time.
 var roles = map[string]func(c *customer, ctx context.Context, till time.Time){
 	"trade":       func(c *customer, _ context.Context, till time.Time) { c.trade(till) },
 	"upload":      func(c *customer, _ context.Context, till time.Time) { c.upload(till) },
@@ -44,7 +44,7 @@ var roles = map[string]func(c *customer, ctx context.Context, till time.Time){
 	"twins":       func(c *customer, ctx context.Context, _ time.Time) { c.followTogether(ctx) },
 }
 
-// customer is one client of a relay, with requests one after the other.
+// customer is one client of a relay. It sends its requests one after the other.
 type customer struct {
 	*world
 	name    string
@@ -93,7 +93,7 @@ func (c *customer) merge(connections []*customer) {
 	}
 }
 
-// think pauses, for a time that no other client has.
+// think pauses for a random time, so that no two clients act in the same instant.
 func (c *customer) think(most time.Duration) {
 	time.Sleep(time.Duration(c.random.Int64N(int64(most))))
 }
@@ -133,7 +133,7 @@ func (c *customer) hurry(till time.Time) {
 	c.merge(connections)
 }
 
-// reread reads what it has created first.
+// reread creates an object, and then reads it repeatedly.
 func (c *customer) reread(till time.Time) {
 	for n := 0; time.Now().Before(till); n++ {
 		c.think(400 * time.Millisecond)
@@ -145,7 +145,7 @@ func (c *customer) reread(till time.Time) {
 	}
 }
 
-// leave asks, and often does not wait for the answer.
+// leave sends requests, and often cancels them before the response.
 func (c *customer) leave(till time.Time) {
 	for n := 0; time.Now().Before(till); n++ {
 		c.think(300 * time.Millisecond)
@@ -157,17 +157,17 @@ func (c *customer) leave(till time.Time) {
 	}
 }
 
-// answer is what a request has come to.
+// answer is the result of a request.
 type answer struct {
 	code    int
 	header  http.Header
 	name    string // of the object
 	version int    // its resource version
-	request string // that the API server has answered; "": the relay has
+	request string // the ID that the API server has echoed; "": the relay itself responded
 	err     error
 }
 
-// request makes a request to a relay, with a name for it.
+// request builds a request to a relay, and gives it an ID.
 func (c *customer) request(ctx context.Context, r *relay, method, path, body string) (*http.Request, string) {
 	c.asked++
 	id := fmt.Sprintf("%s/%s%d", c.name, strings.TrimPrefix(c.label, c.name), c.asked)
@@ -193,7 +193,7 @@ func (c *customer) ask(ctx context.Context, method, path, body string) answer {
 	return c.askOf(ctx, c.relay, method, path, body)
 }
 
-// askOf makes one request, and checks what holds for any.
+// askOf sends one request, and checks the invariants of all requests.
 func (c *customer) askOf(ctx context.Context, at *relay, method, path, body string) (a answer) {
 	begin := time.Now()
 	r, id := c.request(ctx, at, method, path, body)
@@ -228,8 +228,7 @@ func (c *customer) askOf(ctx context.Context, at *relay, method, path, body stri
 	return a
 }
 
-// refused reports whether the relay has refused a request because of who the client is, and
-// may have.
+// refused reports whether the relay has rightly refused a request because of the client's identity.
 func (c *customer) refused(a answer) bool {
 	return a.request == "" && (a.code == http.StatusForbidden || a.code == http.StatusUnauthorized) && c.bars.maybe(c.name)
 }
@@ -284,7 +283,7 @@ func (c *customer) read(name string) answer {
 // trickled is how much of a body is sent at a time.
 const trickled = 4 << 10
 
-// trickle is a body that its client has not all at once.
+// trickle is a request body that arrives in pieces.
 type trickle struct {
 	*world
 	request string

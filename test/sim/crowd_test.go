@@ -17,9 +17,8 @@ import (
 // batch is how many seeds a process runs.
 const batch = 100
 
-// crowd runs seeds in processes that have one processor each: worlds are independent of each
-// other, and a run repeats best when there is no second one. A process that a world has
-// ended is replaced.
+// crowd runs seeds in child processes with one processor each: worlds are independent, and a run is most
+// repeatable on a single processor. If a world ends its process, crowd starts another.
 type crowd struct {
 	t *testing.T
 
@@ -76,7 +75,7 @@ func (c *crowd) process(from uint64, count int) (done int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	done = count
-	if part.seeds == 0 { // it has not reached its end
+	if part.seeds == 0 { // the process ended before it printed its summary
 		part.failed = 1
 		if still >= from {
 			done = int(still-from) + 1
@@ -96,8 +95,7 @@ func (c *crowd) process(from uint64, count int) (done int) {
 	return done
 }
 
-// follow passes on what a process prints, but for its summary. still is the seed whose world
-// has ended it.
+// follow copies a child's output, except for the summary. still is the seed whose stuck world ended the child.
 func (c *crowd) follow(output io.Reader) (part summary, still uint64) {
 	lines := bufio.NewScanner(output)
 	lines.Buffer(nil, 1<<20)
@@ -119,14 +117,14 @@ func (c *crowd) follow(output io.Reader) (part summary, still uint64) {
 	return part, still
 }
 
-// self is this program, which runs a test.
+// self returns a command that runs one test of this test binary.
 func self(test string, args ...string) *exec.Cmd {
 	command := exec.Command(os.Args[0], append([]string{"-test.run=" + test, "-test.timeout=2h"}, args...)...)
 	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400")
 	return command
 }
 
-// attached has a command print where this process does.
+// attached connects a command's output to that of this process.
 func attached(command *exec.Cmd) *exec.Cmd {
 	command.Stdout, command.Stderr = os.Stderr, os.Stderr
 	return command

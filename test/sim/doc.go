@@ -5,10 +5,11 @@
 // and what operators order meanwhile. So a minute takes a fraction of a second, and a run
 // that finds something can be repeated.
 //
-//   - A scenario is what a seed, or a file in testdata, says about a world. It lists the
-//     events, which are troubles with a time and a place.
-//   - Relays may reach API servers through each other, and clients may have a kuberelay proxy
-//     of their own in front of all relays (hops).
+//   - A world is one run. Its scenario comes from a seed, or from a file in testdata.
+//   - A trouble is a kind of fault or operator's command. A scenario lists events: troubles with
+//     a time and a target.
+//   - A relay is a host that runs kuberelay. Relays may reach API servers through each other, and
+//     clients may have a kuberelay proxy of their own in front of all relays (hops).
 //   - Checkers judge what clients saw (customer), what came to the API servers (ledger), and
 //     how it all ended (judge).
 //   - Four rules have a checker and a file each: onecluster, provedaddress, oneview and

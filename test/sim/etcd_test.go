@@ -10,11 +10,10 @@ import (
 	"time"
 )
 
-// etcd is what the API servers of the cluster have in common: every create that any of
-// them has carried out, in order. The resource version of the n-th is n.
+// etcd is the storage that the API servers share: a log of all creates. The n-th has the resource version n.
 type etcd struct {
 	*world
-	slow, unavailable, throttling atomic.Bool // then all API servers are
+	slow, unavailable, throttling atomic.Bool // faults that affect all API servers
 
 	mu      sync.Mutex
 	created []string        // guarded by mu; names
@@ -27,8 +26,7 @@ func newEtcd(w *world) *etcd {
 	return &etcd{world: w, times: map[string]int{}, changed: make(chan struct{})}
 }
 
-// create adds an object, even one that is there already: that is what the checkers look
-// for.
+// create adds an object even if it exists, so that the checkers can find duplicate writes.
 func (e *etcd) create(name string) (version int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

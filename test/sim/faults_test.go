@@ -2,9 +2,8 @@
 
 package sim
 
-// mutants are faults in the product's code, which a build of its own has, each behind a
-// switch: planted(@) is true if the fault is switched on. Where one no longer applies after a
-// change, plant the same fault in the code as it is now.
+// mutants are bugs that a separate build plants in the product's code, each behind a switch: planted(@) is
+// true if the bug is switched on. If one no longer applies after a change, plant the same bug in the new code.
 var mutants = []mutant{
 	// Locks and lifetimes.
 	{

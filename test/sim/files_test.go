@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// newDirectory makes a world's directory, in memory if the system has such: files are
-// written in the middle of a world, whose clock does not wait for a disk.
+// newDirectory creates a world's directory, on a memory file system if there is one. Files are written while a
+// world runs, and its clock does not wait for a disk.
 func newDirectory(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "kuberelay-sim-")
@@ -29,7 +29,7 @@ func newDirectory(t *testing.T) string {
 
 func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 
-// put replaces a file as a whole, with a time of this world.
+// put replaces a file atomically, and takes its modification time from the simulated clock.
 func (w *world) put(name, content string) {
 	next := w.path(name + ".next")
 	err := os.WriteFile(next, []byte(content), 0o600)
@@ -59,7 +59,7 @@ func (w *world) prepareFiles() {
 // tokenOverlap is how long API servers accept a token that was replaced.
 const tokenOverlap = 2 * time.Second
 
-// tokens are those by which the API servers know the relays.
+// tokens tracks the tokens with which the relays authenticate to the API servers.
 type tokens struct {
 	mu       sync.Mutex
 	latest   int           // guarded by mu

@@ -134,8 +134,8 @@ func (s *site) serveAPI(w http.ResponseWriter, r *http.Request, number int) {
 	}
 }
 
-// servePrivileged answers what the role of a user with few rights does not cover. The API server
-// asks its authorizer's webhook about that.
+// servePrivileged serves the requests that a restricted user's role does not cover. For those, the API server
+// asks its authorization webhook.
 func (s *site) servePrivileged(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case s.has(silentAuthorizer):

@@ -47,8 +47,8 @@ func (w *world) proxyOf(id string) *relay {
 	return w.proxies[client]
 }
 
-// judgeHops checks that the attempts of the two hops add up: only the first relay that a proxy
-// asks may retry. It judges those that were refused one after the other. mu is held.
+// judgeHops checks that the attempts of the two hops do not multiply: only the first relay that a proxy asks
+// may retry. It counts the attempts that were refused in a row. mu is held.
 func (l *ledger) judgeHops(id string, a *attempt) {
 	before := l.requests[id]
 	l.requests[id] = append(before, a)
@@ -58,7 +58,7 @@ func (l *ledger) judgeHops(id string, a *attempt) {
 	}
 }
 
-// revocation is an operator's, at one relay.
+// revocation records an operator's command at one relay.
 type revocation struct {
 	relay  int
 	client string
@@ -83,8 +83,8 @@ func (l *ledger) liftedBy(r revocation, by time.Duration) bool {
 	return slices.ContainsFunc(l.lifts, func(lift revocation) bool { return lift.client == r.client && r.at < lift.at && lift.at <= by })
 }
 
-// judgeRevocations checks that no proxy has gone on at another relay with a watch that a
-// revocation had ended, unless that was lifted.
+// judgeRevocations checks that no proxy has resumed a revoked watch at another relay, unless the revocation
+// was lifted.
 func (l *ledger) judgeRevocations() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

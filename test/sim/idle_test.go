@@ -77,7 +77,7 @@ func TestAnIdleProxyLeavesAServerThatFrozeMeanwhile(t *testing.T) {
 			t.Run(string(kind)+" after "+frozenFor.String(), func(t *testing.T) {
 				p := quietPlan(3, func(p *plan) { p.calls = append(p.calls, call{kind: kind}) })
 				withProxy(t, p, func(c caller) {
-					time.Sleep(10 * time.Second) // all addresses have proved themselves
+					time.Sleep(10 * time.Second) // until all addresses are verified
 					c.makeCall(0)
 					used := c.sightings(func(s sighting) bool { return s.call == 0 })[0].address
 					front := c.fronts[slices.IndexFunc(c.fronts, func(h *host) bool { return h.name == used })]

@@ -21,8 +21,8 @@ const promptly = time.Second
 // doubled its time twice.
 const longestOpen = 30 * time.Second
 
-// judgeRecovery has every client make requests when the faults have been over for a
-// while: all must succeed, and soon, or be refused for a reason.
+// judgeRecovery has every client send requests some time after the faults have ended. Each must succeed
+// promptly, or be rightly refused.
 func (w *world) judgeRecovery(customers []*customer) {
 	for _, r := range w.relays {
 		if d := r.running(); d == nil {
@@ -51,15 +51,15 @@ func (w *world) judgeRecovery(customers []*customer) {
 	}
 }
 
-// judgeProxy checks that a client's proxy uses all relays, and that it gets nowhere if all
-// of them must refuse the client.
+// judgeProxy checks that a client's proxy uses all relays, and that its requests fail if all of them must
+// refuse the client.
 func (c *customer) judgeProxy() {
 	switch refusing := slices.DeleteFunc(slices.Clone(c.relays), func(r *relay) bool { return !c.mustRefuse(r, c.name) }); len(refusing) {
 	case 0:
 		if known := len(c.relay.running().Status().Clusters[0].Upstreams); known != c.Relays {
 			c.finding("no recovery", "the proxy of %s knows %d of %d relays", c.name, known, c.Relays)
 		}
-		if c.relay.awaitRareProbes() { // the proxy has begun to rest meanwhile, and a request ends that
+		if c.relay.awaitRareProbes() { // the proxy has entered idle mode meanwhile, and a request ends that
 			c.ask(context.Background(), http.MethodGet, collection+"?resourceVersion=0", "")
 			c.sleepUntil(c.now() + recovery)
 		}
@@ -109,7 +109,7 @@ func (w *world) judgeDrain(customers []*customer) {
 	}
 	var since time.Duration
 	r.order(func() {
-		for n := range w.servers { // an end of a drain may have come while no process was there
+		for n := range w.servers { // an undrain may have been ordered while the daemon was not running
 			r.drain(n, n == 0)
 		}
 		since = w.now()
@@ -129,8 +129,8 @@ func (w *world) judgeDrain(customers []*customer) {
 	r.finish()
 }
 
-// mustRefuse reports whether a relay has to refuse a client when all is quiet: then what
-// was decided at one of them holds at all.
+// mustRefuse reports whether a relay has to refuse a client after the faults, when each relay's decisions have
+// reached all others.
 func (w *world) mustRefuse(r *relay, client string) bool {
 	for _, other := range w.relays {
 		if _, is := w.bars.of(other.n, client, revoked); is || w.bars.disputed(client) && other.showsRevoked(client) {

@@ -41,7 +41,7 @@ func TestTheFirstCallAfterAChangeOfNetworkSucceeds(t *testing.T) {
 	}
 }
 
-func TestAnAnswerOutlastsTheIdleTimeOfALoadBalancer(t *testing.T) {
+func TestASlowResponseOutlastsALoadBalancersIdleTimeout(t *testing.T) {
 	const work = 58 * time.Second
 	for _, kind := range []callKind{listCall, writeCall} {
 		p := quietPlan(1, func(p *plan) {
@@ -55,7 +55,7 @@ func TestAnAnswerOutlastsTheIdleTimeOfALoadBalancer(t *testing.T) {
 	}
 }
 
-func TestAServiceSparesTheUnusedAddressesOfAName(t *testing.T) {
+func TestServeSparesTheUnusedAddressesOfAName(t *testing.T) {
 	perMinute := func(addresses int) (n int) {
 		withProxy(t, quietPlan(addresses, func(p *plan) { p.command = "serve" }), func(c caller) {
 			time.Sleep(4 * time.Minute)
@@ -68,7 +68,7 @@ func TestAServiceSparesTheUnusedAddressesOfAName(t *testing.T) {
 	}
 }
 
-func TestAProxyUsesTheServerOfItsKubeconfigWhileThatIsWell(t *testing.T) {
+func TestAProxyUsesItsKubeconfigsServerWhileThatIsHealthy(t *testing.T) {
 	for seed := range uint64(6) {
 		withProxy(t, quietPlan(1, func(p *plan) { p.seed, p.private = seed, overVPN }), func(c caller) {
 			public := c.fronts[0]
@@ -91,7 +91,7 @@ func TestAProxyUsesTheServerOfItsKubeconfigWhileThatIsWell(t *testing.T) {
 }
 
 // docs/http.md: Retry-After carries kubectl through a restart, and is left out once the outage is 30 s old.
-func TestRetryAfterEndsWithTheTimeOfARestart(t *testing.T) {
+func TestRetryAfterIsOmittedAfter30SecondsOfAnOutage(t *testing.T) {
 	const from = 10 * time.Second
 	for _, command := range []string{"proxy", "serve"} {
 		p := quietPlan(1, func(p *plan) { p.command, p.faults = command, []fault{{kind: serverAway, from: from, to: forever}} })

@@ -20,7 +20,7 @@ const (
 	hedgeSlack = 5
 )
 
-// ledger has what reached the API servers of each client's request.
+// ledger records the attempts that have reached the API servers for each client request.
 type ledger struct {
 	*world
 
@@ -40,7 +40,7 @@ type ledger struct {
 // ways count the requests that have reached an API server otherwise than directly.
 type ways struct{ throughPeer, twoHops int }
 
-// counts are the times of what happened at one relay, in order.
+// counts holds the times of one relay's requests, retries and hedges, in order.
 type counts struct{ requests, retries, hedges []time.Duration }
 
 // attempt is a request that has reached an API server.
@@ -56,11 +56,11 @@ type attempt struct {
 	watch    bool
 	sent     time.Duration // on the last part of its way
 	over     time.Duration // guarded by ledger.mu; when the API server was done with it
-	// disturbed is that of its client's proxy when it arrived.
+	// disturbed is the value of [process.disturbed] for the client's proxy when the attempt arrived.
 	disturbed time.Duration
 }
 
-// refusedBefore reports whether a relay has had a 503 for it by a time. ledger.mu is held.
+// refusedBefore reports whether the relay had received a 503 for the attempt by t. ledger.mu is held.
 func (a *attempt) refusedBefore(t time.Duration) bool {
 	return a.code == http.StatusServiceUnavailable && a.answered < t && !a.from.clientGone()
 }
@@ -173,7 +173,7 @@ func (l *ledger) arrived(s *apiServer, r *http.Request, id string) *attempt {
 	return a
 }
 
-// last is the latest request, but for watches, that a relay has sent to an API server.
+// last returns the latest request other than a watch that a relay has sent to an API server.
 func (l *ledger) last(relay int, s *apiServer) (id string, sent time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,7 +189,7 @@ func (l *ledger) judge() {
 	l.judgeRevocations()
 }
 
-// settle checks that a relay's process has kept its budgets. The next one has new ones.
+// settle checks that a relay's process has kept its budgets. The next process starts with fresh budgets.
 func (l *ledger) settle(relay int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -201,7 +201,7 @@ func (l *ledger) settle(relay int) {
 	c.retries, c.hedges = nil, nil
 }
 
-// judgeRetries allows for a second's difference, as the relay counts in whole ones.
+// judgeRetries checks the retry budget. It tolerates one second, because the relay counts in whole seconds.
 func (l *ledger) judgeRetries(relay int, spent, requests []time.Duration) {
 	for _, t := range spent {
 		n := within(spent, t-budgetWindow+time.Second, t)

@@ -23,7 +23,7 @@ const (
 )
 
 const (
-	window       = 256 << 10        // bytes that wait for a reader before writers do
+	window       = 256 << 10        // unread bytes at which a writer blocks
 	slowWindow   = 5 << 20          // the same before a slow link, where the kernel's buffers grow
 	kernelGiveUp = 15 * time.Second // without an acknowledgement: TCP_USER_TIMEOUT
 	keepAlive    = 25 * time.Second // until a kernel gives up an end that has sent nothing
@@ -34,7 +34,7 @@ type packet struct {
 	bytes []byte
 	at    time.Duration // when it was sent
 	fate  fate
-	part  int // of the bytes, which arrives before the connection breaks
+	part  int // how many bytes arrive before the connection breaks
 }
 
 // fate is what happens to a packet.
@@ -47,13 +47,11 @@ const (
 	lost         // a part of it arrives; then nothing does while the network is rough
 )
 
-// breaks is the part of the packets with which a connection breaks, while the network is
-// rough.
+// breaks is the probability that a packet breaks its connection, while the network is rough.
 const breaks = 0.01
 
-// packet makes a packet, and draws what happens to it. That depends on what it says, and
-// not on its connection: two requests that are sent at once may have swapped theirs
-// when the run is repeated.
+// packet makes a packet, and draws its fate. The fate depends on the content and not on the connection,
+// because two simultaneous requests may swap connections when the run is repeated.
 func (l *link) packet(from int, p []byte) (sent packet, delay time.Duration) {
 	about := l.gist(p)
 	if from == client {
@@ -73,9 +71,8 @@ func (l *link) packet(from int, p []byte) (sent packet, delay time.Duration) {
 	return sent, l.net.delayAt(l.from, about) + l.passOn(&sent, about)
 }
 
-// passOn does to a packet what a peer does that passes it on for another relay, and returns
-// how long that takes. It garbles what TLS between the two relays does not protect: the
-// bytes that it exchanges with the API server.
+// passOn applies the faults of a relaying peer to a packet, and returns the delay. The peer garbles only the
+// bytes that it exchanges with the API server, which TLS between the two relays does not protect.
 func (l *link) passOn(p *packet, about string) time.Duration {
 	if !l.passedOn.Load() {
 		return 0
@@ -90,16 +87,15 @@ func (l *link) passOn(p *packet, about string) time.Duration {
 	return 0
 }
 
-// disturb notes that not all goes as the client's end has a right to expect.
+// disturb records that the connection has broken or held back a packet. See [process.undisturbed].
 func (l *link) disturb() { l.from.disturbed.Store(int64(l.net.now())) }
 
-// weak reports whether the connection may break by itself: only a relay's to its API servers
-// and to other relays do, so that what a client sees is the relay's doing.
+// weak reports whether the connection may break at random. Only those that a relay has opened do, so that the
+// relay is responsible for every failure that a client sees.
 func (l *link) weak() bool { return l.from.relay }
 
-// gist is what does not differ between two runs: a message's first line, the name of its
-// request, and its body. The order of its header is random, and so are some fields. Of what
-// is encrypted, it is the size, and by which connection it goes.
+// gist returns the parts of a message that are the same in every run: the first line, the request's ID and the
+// body. Headers vary in order and content. For encrypted bytes, it returns their size and their connection.
 func (l *link) gist(p []byte) string {
 	if !l.net.Single {
 		return l.name + strconv.Itoa(len(p))
@@ -133,7 +129,7 @@ type link struct {
 	flows   [2]flow       // guarded by mu; by the end they lead to
 }
 
-// flow is what goes to one end.
+// flow is one direction of a link.
 type flow struct {
 	sent     []packet // on the way
 	late     int      // how many of them should have arrived
@@ -158,7 +154,7 @@ func newLink(n *network, p *process, h *host) *link {
 	return l
 }
 
-// update changes the link and wakes who waits for that.
+// update changes the link, and wakes the goroutines that wait for a change.
 func (l *link) update(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -179,7 +175,7 @@ func (l *link) send(to int, p packet, delay time.Duration) {
 	time.AfterFunc(delay, func() { l.arrive(to) })
 }
 
-// arrive delivers what was sent first.
+// arrive delivers the oldest packet in transit.
 func (l *link) arrive(to int) {
 	still := l.net.standsStill(l.host)
 	severed := l.severed(to)
@@ -253,7 +249,7 @@ func (l *link) reset(err error) {
 
 func (l *link) fail(err error) { l.update(func() { l.reset(err) }) }
 
-// giveUp is what a kernel does that gets no acknowledgement.
+// giveUp simulates the kernel's timeout for unacknowledged data.
 func (l *link) giveUp() {
 	l.update(func() {
 		if l.muted {
@@ -270,8 +266,8 @@ func (l *link) severed(to int) bool {
 	return l.net.isCut(l.from.name, l.host.name)
 }
 
-// abandon is what the kernel at one end does when it has heard nothing for long. The other
-// end learns of it only if it can be reached.
+// abandon drops the connection at one end, as a kernel does after a long silence. The other end notices only
+// if it is reachable.
 func (l *link) abandon(side int, err error) {
 	cutOff, unheard := l.severed(side), l.severed(1-side)
 	l.update(func() {
@@ -291,7 +287,7 @@ func (l *link) abandon(side int, err error) {
 	})
 }
 
-// release lets arrive, one after the other, what was held back.
+// release delivers the packets that were held back, in order.
 func (l *link) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -372,9 +368,9 @@ func (c *conn) Write(p []byte) (n int, err error) {
 	}, &n, &err)
 }
 
-// attempt tries something until it is done, the deadline has passed, or the
-// connection is closed. Who had to wait goes on a moment later, each at its own: when an
-// API server is given up, all requests that wait for it would go on at once.
+// attempt calls try until it is done, the deadline has passed, or the connection is closed. A caller that had
+// to wait continues after a small delay of its own. Otherwise all requests at an abandoned API server would
+// continue in the same instant.
 func (c *conn) attempt(op string, by *time.Time, try func(in, out *flow) bool, n *int, err *error) (int, error) {
 	l := c.link
 	for waited := false; ; waited = true {
@@ -485,5 +481,5 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// plant does to packets what a fault in the relay would do. Its link's lock is held.
+// plant alters a packet to imitate a bug in the relay. It is called with the link's lock held.
 type plant func(l *link, p *packet)

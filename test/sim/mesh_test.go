@@ -15,7 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/transport"
 )
 
-// dropped is the part of the datagrams that gets lost while the network is rough.
+// dropped is the fraction of datagrams that is lost while the network is rough.
 const dropped = 0.05
 
 // endpoint is where a relay gossips. It implements [gossip.Network].
@@ -27,7 +27,7 @@ type endpoint struct {
 	packets   chan *memberlist.Packet
 }
 
-// gossipFrom returns what opens the endpoint of a process.
+// gossipFrom returns the func that opens a process's gossip endpoint.
 func (n *network) gossipFrom(p *process) gossip.Listen {
 	return func(_ context.Context, a transport.Addresses, allowed *transport.AllowList, _ transport.Meter) (gossip.Network, error) {
 		e := &endpoint{

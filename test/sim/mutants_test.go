@@ -31,7 +31,7 @@ const plantedEnv = "KUBERELAY_SIM_PLANTED"
 type mutant struct {
 	name           string
 	file, old, new string // the file, named from the module's root, has the old text once
-	found          string // the kind of finding that is about it, or byOracle
+	found          string // the kind of finding that must reveal it, or byOracle
 }
 
 // byOracle marks a fault for which [TestOracleOfSharing] must fail.

@@ -22,7 +22,7 @@ type network struct {
 	mu        sync.Mutex
 	hosts     map[string]*host     // guarded by mu; by address
 	links     []*link              // guarded by mu; those that are not over
-	cuts      map[[2]string]bool   // guarded by mu; from which name to which nothing arrives
+	cuts      map[[2]string]bool   // guarded by mu; the pairs of sender and receiver whose packets are lost
 	endpoints map[string]*endpoint // guarded by mu; where relays gossip, by address
 }
 
@@ -128,7 +128,7 @@ func (h *host) Close() error {
 // Addr implements [net.Listener].
 func (h *host) Addr() net.Addr { return h.address }
 
-// Duplicate is what the daemon asks of a listener that it inherits.
+// Duplicate lets the daemon use the host as an inherited listener.
 func (h *host) Duplicate() (net.Listener, error) { return h, nil }
 
 // dialFrom returns the dial func of a process.
@@ -137,7 +137,7 @@ func (n *network) dialFrom(p *process) func(ctx context.Context, network, addres
 		failed := func(err error) (net.Conn, error) {
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Source: p.address, Err: err}
 		}
-		for wait := n.delayAt(p, "dial "+p.name+address); ; wait = time.Second { // as often a kernel asks
+		for wait := n.delayAt(p, "dial "+p.name+address); ; wait = time.Second { // as a kernel retransmits its SYN
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
@@ -215,7 +215,7 @@ func (n *network) crash(h *host, down bool) {
 	}
 }
 
-// unplug ends all that a process has to do with others.
+// unplug disconnects a process and its listeners from the network.
 func (n *network) unplug(p *process, listeners ...*host) {
 	p.gone.Store(true)
 	for _, h := range listeners {

@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-// Rule: under the policy sticky, what has worked for a client goes on working while its server
-// is READY, and does not fail the test of its circuit breaker.
+// Rule: under the policy sticky, a request that has worked for a client keeps working, as long as the client's
+// server is READY and passes its circuit breaker's test.
 
 const (
-	// lag is how much later than the others a lagging server learns of a new right.
+	// lag is how much later than the others a lagging server learns of a new permission.
 	lag = 1500 * time.Millisecond
-	// namespaces is the path below which a client needs a right of the namespace's name.
+	// namespaces is the path prefix of the namespaces that each need a permission of the same name.
 	namespaces = "/api/v1/namespaces/granted-"
 )
 
-// rollOut creates a right, as a RoleBinding does, and at once uses it on several connections.
+// rollOut creates a permission, as a RoleBinding does, and at once uses it on several connections.
 func (c *customer) rollOut(till time.Time) {
 	connections := c.connections(4)
 	defer c.merge(connections)
@@ -93,7 +93,7 @@ func (s *apiServer) setLagging(on bool) {
 	}
 }
 
-// serveGranted answers a request that needs a right. The server authorizes from its own cache.
+// serveGranted serves a request that needs a permission. The server authorizes from its own cache.
 func (s *apiServer) serveGranted(w http.ResponseWriter, r *http.Request, id string) {
 	right, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, namespaces), "/")
 	known := s.now()

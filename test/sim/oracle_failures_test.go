@@ -37,13 +37,13 @@ const (
 	// An egress proxy's refusal looks like a limit on connections, so calls wait for the open ones.
 	// Simulated connections have no TCP timeout, and last until the limit for a response's head.
 	connectionsGoneBehindProxy = 66 * time.Second
-	// restsAfter is how long after a call a proxy runs no plugin any more.
+	// restsAfter is how long after a call a proxy is in idle mode, and so runs no plugin.
 	restsAfter = 51 * time.Second
-	// tokenLife is that of the plugin's tokens after the fault.
+	// tokenLife is the lifetime of the plugin's tokens after the fault.
 	tokenLife = 2 * time.Minute
 )
 
-// causes are the words for each cause of a failure. The first that a direct client's error has counts.
+// causes has a pattern for each cause of a failure. The first that matches the direct client's error applies.
 var causes = []*regexp.Regexp{
 	regexp.MustCompile(`no such host`),
 	regexp.MustCompile(`Bad Gateway|egress proxy`), // such a proxy tells no more
@@ -120,7 +120,7 @@ func TestOracleOfFailures(t *testing.T) {
 	}
 }
 
-// ending is what a call with client-go's retries has come to.
+// ending is the result of a call after client-go's retries.
 type ending struct {
 	at  time.Duration
 	err error
@@ -163,7 +163,7 @@ func (o outage) judge(direct, relayed outageResult) (findings []string) {
 		}
 	}
 	for _, ran := range relayed.pluginRuns {
-		wanted := o.command == "serve" || ran <= restsAfter // a service keeps its credential fresh
+		wanted := o.command == "serve" || ran <= restsAfter // kuberelay serve keeps its credential fresh
 		for n, one := range o.calls {
 			wanted = wanted || one.at <= ran && ran <= relayed.endings[n].at+restsAfter
 		}

@@ -31,31 +31,31 @@ var (
 	control = flag.Bool("control", false, "for TestOracle: put a second, slightly later client-go in kuberelay's place; a seed that fails then is unfair")
 )
 
-// rareWorlds are seeds that each need a rule which the first hundred do not. A run of 100 or more
-// seeds includes them.
+// rareWorlds are seeds that test a behaviour which the first hundred do not. A run of 100 or more seeds
+// includes them.
 var rareWorlds = []uint64{
-	129,      // a request that an unproved address refuses does not wait for its busy connections
-	151,      // an unproved address that has left the name must not hold a request
-	278,      // after a rest, the name is looked up before a stream goes to one of its former addresses
-	295,      // a server is not silent while a request has passed since its last timeout
+	129,      // a request that an unverified address refuses does not wait for its busy connections
+	151,      // an unverified address that was removed from DNS must not hold a request
+	278,      // after idle mode, the name is looked up before a stream goes to one of its former addresses
+	295,      // a server is not unresponsive if a request has succeeded since its last timeout
 	319,      // a probe gives up a new connection before it is overdue
 	351,      // a 429 does not show that a failing address has recovered
-	353, 649, // the proof of a DOWN address does not close the kubeconfig's server
-	581,      // a request does not wait for a proof that the kubeconfig's server would not need
+	353, 649, // verifying a DOWN address does not exclude the kubeconfig's server
+	581,      // a request does not wait for an identity check that the kubeconfig's server would not need
 	583,      // an address that is leaving is no reason to give up on the name
 	639,      // a probe waits for a connection that is known to be slow
 	679,      // a slow connection is kept ready at a DEGRADED server too
 	725, 772, // a name's address gets no request before it has answered
-	818,          // a write after a rest is not held up if all servers are slow
+	818,          // a write after idle mode is not held up if all servers are slow
 	833,          // a stream does not join a dial from an outage
-	877,          // a passed connection ends a rest
+	877,          // a passthrough connection ends idle mode
 	917,          // of DEGRADED servers that recover together, the first does not replace the others
 	1004,         // a dial that is given up for a better server is no failure of a DOWN one
 	1024,         // a stream leaves a dial from an outage when the server is back
 	1053,         // a request that has waited out an outage gets its time again
 	1310,         // a read that stays unanswered causes no flood of probes
-	80010,        // a probe's red answer on a new connection shows that the old ones are dead, too
-	80107,        // red answers before an outage do not make one address better than another
+	80010,        // a probe's error response on a new connection also shows that the old connections are dead
+	80107,        // probes' error responses before an outage do not make one address better than another
 	80371,        // a failed request for the UID leaves the HTTP/2 connection in use
 	80636,        // a server whose dial has just timed out is no reason to give up another dial
 	90156, 90613, // reads leave a connection with an overdue ping if another server is READY
@@ -169,7 +169,7 @@ func compare(t *testing.T, p *plan, log *zap.Logger) *comparison {
 
 func (c *comparison) judge() {
 	if c.direct.outcomes == nil || c.relayed.outcomes == nil {
-		return // the world has not come to its end, which is a finding
+		return // the world did not finish, which is already a finding
 	}
 	if c.relayed.turnedAway && (*control || c.command == "passthrough") {
 		return // client-go opens a connection for each call of a first burst, and chance decides which are admitted
@@ -295,8 +295,8 @@ func (c *comparison) reconnectTime(one call) (setup time.Duration) {
 	return 0
 }
 
-// proofTime is how long a write has waited for the cluster's UID, where the API server was slow to
-// show it. That is the price of sending no write to an unproved address.
+// proofTime is how long a write has waited for a slow API server to return the cluster's UID. That is the
+// price of sending no write to an unverified address.
 func (c *comparison) proofTime(n int) (longest time.Duration) {
 	one := c.calls[n]
 	if one.kind != writeCall {

@@ -180,7 +180,7 @@ type repetition struct {
 	first, second *attempt
 }
 
-// needless reports whether the sender has clearly got the first attempt's answer first.
+// needless reports whether the response to the first attempt clearly reached the sender first.
 func (r repetition) needless() bool {
 	l := r.first.ledger
 	l.mu.Lock()
@@ -189,7 +189,7 @@ func (r repetition) needless() bool {
 	return r.first.code == http.StatusOK && seen < l.now() && (r.second.code == 0 || seen < r.second.answered)
 }
 
-// throttle refuses a request as a server does that is overloaded as a whole: without a flow schema.
+// throttle responds like a server that is overloaded as a whole: with a 429 that names no flow schema.
 func throttle(w http.ResponseWriter, id string) {
 	w.Header().Set("Retry-After", strconv.Itoa(int(retryAfter/time.Second)))
 	reply(w, http.StatusTooManyRequests, status("TooManyRequests", http.StatusTooManyRequests, id))

@@ -222,7 +222,7 @@ func (p *plan) drawPath(d dice) {
 	case 2:
 		p.requestRate = 5 + p.addressCount()/2
 	case 3:
-		// Behind a proxy that is slow to connect, the luck of two pools of connections would decide.
+		// Behind a slow egress proxy, the comparison would depend on which connection pool is luckier.
 		p.http1 = !p.egress
 	}
 	if d.oneIn(3) {

@@ -44,7 +44,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 	}
 }
 
-// sendAgain sends a create again whose answer was cut off.
+// sendAgain repeats a create whose response was cut off.
 func sendAgain(l *link, p *packet) {
 	if !l.from.relay || p.fate != cut || !bytes.HasPrefix(p.bytes, []byte("HTTP/1.1 201")) {
 		return
@@ -70,7 +70,7 @@ func loseEvent(l *link, p *packet) {
 	}
 }
 
-// swapAnswer gives the first client an answer of the second one.
+// swapAnswer gives the first client a response that is meant for the second.
 func swapAnswer(l *link, p *packet) {
 	if l.from.name == "c1" && bytes.HasPrefix(p.bytes, []byte("HTTP/1.1 20")) && l.net.draw("swap") < 0.01 {
 		p.bytes = bytes.Replace(p.bytes, []byte(`"name":"c1-`), []byte(`"name":"c2-`), 1)

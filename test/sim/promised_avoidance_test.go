@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-// These tests hold "When clients return" and "When a server is FAILING" in docs/how-failover-works.md.
+// These tests check "When clients return" and "When a server is FAILING" in docs/how-failover-works.md.
 
 func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {
 	anyError := incident.Fault{Extent: incident.Writes, Wrap: incident.Status(500, 0)}
@@ -44,7 +44,7 @@ func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {
 	}
 }
 
-func TestPromisedWhatEndsTheMarkAndBringsClientsBack(t *testing.T) {
+func TestPromisedEventsThatEndTheFailingMarkAndBringClientsBack(t *testing.T) {
 	for name, evidence := range map[string]func(*stage){
 		"none":      func(*stage) {},
 		"a restart": longCell{ending: endRestarted}.end,

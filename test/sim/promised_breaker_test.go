@@ -17,7 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-// These tests hold "Circuit breakers" and "Extra load on API servers" in docs/how-failover-works.md.
+// These tests check "Circuit breakers" and "Extra load on API servers" in docs/how-failover-works.md.
 
 var threeServers = stagePlan{servers: 3, hosts: 1}
 
@@ -79,7 +79,7 @@ func TestPromisedABreakerStaysOpenUntilTheRepair(t *testing.T) {
 	})
 }
 
-func TestPromisedAnOpeningMovesOnlyWaitingReads(t *testing.T) {
+func TestPromisedAnOpeningBreakerMovesOnlyWaitingReads(t *testing.T) {
 	onStage(t, threeServers, func(s *stage) {
 		streams := []*stageStream{s.follow(stageWatch), s.follow(stageLog), s.follow(stageExec)}
 		slow := s.serverOn(streams[0].way)

@@ -102,7 +102,7 @@ func (s *stage) watchThroughPassthrough() (server *apiServer, over func() bool) 
 	return s.serverOn(resp.Header.Get(serverHeader)), ended.Load
 }
 
-// docs/failover.md: the resets of passthrough connections "begin within 7 s".
+// docs/failover.md: passthrough connections are closed, and "That begins within 7 s".
 func TestPromisedPassthroughLeavesAServerWithoutEtcd(t *testing.T) {
 	forEachEtcdLoss(t, withPassthrough(3), func(s *stage, loss etcdLoss) {
 		server, over := s.watchThroughPassthrough()

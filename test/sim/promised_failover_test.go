@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// The tests in the files promised_* hold the times that the manual promises. They see only what a
-// client and an operator see. Where the manual says "a few seconds" or "when the server is DOWN", the
-// limit is the longest time that was measured, rounded up. With -v, they print what they measure, and
-// -args -moments=20 tries more moments.
+// The tests in the files promised_* check the times that the manual promises. They see only what a client and
+// an operator see. Where the manual says "a few seconds" or "when the server is DOWN", the limit is the
+// longest time that was measured, rounded up. With -v, they print what they measure, and -args -moments=20
+// tries more moments.
 
-// promisedFault is a fault that leaves the client another way.
+// promisedFault is a fault after which the client still has a route to the cluster.
 type promisedFault struct {
 	name   string
 	plan   stagePlan
@@ -26,7 +26,7 @@ type promisedFault struct {
 type promisedTimes struct {
 	read, hedged, write time.Duration // until a request that is sent right after it is answered
 	watch, log          time.Duration // until a stream continues
-	reset, upgrade      time.Duration // until an upgraded connection ends, and until a new one stands
+	reset, upgrade      time.Duration // until an upgraded connection ends, and until a new one is open
 }
 
 func promisedFaults() []promisedFault {
@@ -102,8 +102,8 @@ func TestPromisedReadsMove(t *testing.T) {
 	})
 }
 
-// docs/streams.md: a stream continues "at once" if its server is killed. If that is frozen or cut
-// off, "a watch within 4 s; a log when the server is DOWN".
+// docs/streams.md: if its server "is killed, frozen or unreachable", a stream continues "at once, or within
+// seconds". "Failover time" in docs/failover.md has the limits.
 func TestPromisedStreamsContinue(t *testing.T) {
 	for _, q := range []stageRequest{stageWatch, stageLog} {
 		t.Run(q.name, func(t *testing.T) {

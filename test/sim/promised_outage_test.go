@@ -70,7 +70,7 @@ func TestPromisedEndlessPauseFailsRequests(t *testing.T) {
 }
 
 // docs/http.md: kuberelay waits 65 s for "response headers from a live server".
-func TestPromisedPatienceWithALivingServer(t *testing.T) {
+func TestPromisedHeaderTimeoutAtALiveServer(t *testing.T) {
 	onStage(t, stagePlan{servers: 2, proxy: true}, func(s *stage) {
 		q := stageRequest{"a slow write", http.MethodPut, collection + "/unanswered", ""}
 		if a := s.expect(q, http.StatusGatewayTimeout, 65*time.Second+stageTravel); a.took < 65*time.Second {

@@ -81,7 +81,8 @@ func TestPromisedGapsCloseNoPassthroughConnection(t *testing.T) {
 	}
 }
 
-// docs/passthrough.md: "Other listeners keep their times".
+// The early resets of passthrough connections do not apply to other listeners. By docs/http.md, an exec
+// session there waits for an unresponsive server "until it is DOWN".
 func TestPromisedResetsSpareOtherListeners(t *testing.T) {
 	onStage(t, withPassthrough(2), func(s *stage) {
 		overWebSocket := stageWatch
@@ -103,8 +104,9 @@ func TestPromisedResetsSpareOtherListeners(t *testing.T) {
 	})
 }
 
-// docs/failover.md: the 7 s also hold "beside hundreds of other probers". Their first check times out 2 to
-// 3 s after the loss, and its result is repeated for up to 1 s after a stall.
+// docs/failover.md: "Beside many other probers", the resets can take 9 s. They still begin within 7 s if those
+// probers' first check times out 2 to 3 s after the loss, as here. The server repeats that check's result for
+// up to 1 s after a stall.
 func TestPromisedEtcdTimesHoldBesideOtherProbers(t *testing.T) {
 	lose := func(server *apiServer, shownAfter time.Duration) {
 		server.etcdLoss.Store(probesPass)

@@ -17,7 +17,7 @@ import (
 // SECURITY.md: "Failover does not bypass a revocation." The hosts are partitioned, so the other one
 // never hears of it. On a real clock, a pause of the process would make the proxy leave the first
 // host before that could respond.
-func TestARevocationIsNotOutrun(t *testing.T) {
+func TestFailoverDoesNotBypassARevocation(t *testing.T) {
 	for _, first := range []string{"a request", "a watch", "a probe"} {
 		t.Run(first+" finds out", func(t *testing.T) {
 			onStage(t, stagePlan{servers: 1, hosts: 2, proxy: true}, func(s *stage) {
@@ -62,7 +62,7 @@ func TestARevocationIsNotOutrun(t *testing.T) {
 }
 
 // The hosts are partitioned, so the other one never hears that the grant has ended.
-func TestTheEndOfAGrantIsNotOutrun(t *testing.T) {
+func TestFailoverDoesNotBypassTheEndOfAGrant(t *testing.T) {
 	watchOnRequest := func(c *config.Configuration) {
 		c.Policies = append(c.Policies, policy.Config{Name: "get", Rules: []policy.Rule{{Verbs: []string{"get"}, APIGroups: []string{"*"}, Resources: []string{"*"}}}})
 		requested, standing := c.Clients[0].Grants[0], c.Clients[0].Grants[0]

@@ -33,7 +33,7 @@ var stageMoments = flag.Int("moments", 1, "for TestPromised: at how many moments
 // stageTravel is what the packets of a few requests and handshakes may add to a promised time.
 const stageTravel = 50 * time.Millisecond
 
-// stagePlan says what stands between one client and the API servers.
+// stagePlan describes the daemons between one client and the API servers.
 type stagePlan struct {
 	servers     int
 	hosts       int  // of `kuberelay serve`
@@ -42,7 +42,7 @@ type stagePlan struct {
 	moreClients int  // that the hosts know
 	relaying    bool
 	passthrough bool                          // the hosts inherit a socket named raw
-	expires     time.Duration                 // when the client's token does, after warmUp; 0: never
+	expires     time.Duration                 // when the client's token expires, after warmUp; 0: never
 	edit        func(c *config.Configuration) // changes the hosts' defaults
 	policy      balancer.Policy
 	before      func(s *stage) // runs before the daemons start; the client then makes no reads before the test
@@ -256,7 +256,7 @@ func (b cancelingBody) Close() error {
 	return nil
 }
 
-// stageAnswer is the head of an answer, and how long it took.
+// stageAnswer is the start of a response, and how long it took.
 type stageAnswer struct {
 	code   int
 	header http.Header
@@ -265,7 +265,7 @@ type stageAnswer struct {
 
 func (a stageAnswer) way() string { return a.header.Get(serverHeader) }
 
-// ask sends a request. Of a stream, it takes only the head.
+// ask sends a request. For a stream, it reads only the response's headers.
 func (s *stage) ask(q stageRequest) stageAnswer {
 	s.t.Helper()
 	began := time.Now()
@@ -301,7 +301,7 @@ func (s *stage) within(what string, took, limit time.Duration) {
 	}
 }
 
-// await returns how long it takes until something is so, or a minute.
+// await returns how long it takes until a condition holds. It gives up after a minute.
 func (s *stage) await(is func() bool) time.Duration {
 	began := time.Now()
 	for !is() && time.Since(began) < time.Minute {
@@ -363,23 +363,23 @@ func (s *stage) continues(f *stageStream, limit time.Duration) {
 	s.within("the next line of "+f.name, max(f.gap, time.Since(f.last))-stageTick, limit)
 }
 
-// serverOn returns the API server of a way.
+// serverOn returns the API server of a route such as "server1-relay0".
 func (s *stage) serverOn(way string) *apiServer {
 	return s.servers[slices.IndexFunc(s.servers, func(a *apiServer) bool { return strings.HasPrefix(way, a.name+"-") })]
 }
 
-// hostOn returns the host of a way.
+// hostOn returns the host of a route such as "server1-relay0".
 func (s *stage) hostOn(way string) *relay {
 	return s.relays[slices.IndexFunc(s.relays, func(r *relay) bool { return strings.HasSuffix(way, "-"+r.name()) })]
 }
 
-// part loses all packets between two machines.
+// part drops all packets between two machines.
 func (s *stage) part(one, other string) {
 	s.net.cut(one, other, true)
 	s.net.cut(other, one, true)
 }
 
-// stateAt returns the state in which a daemon has an API server.
+// stateAt returns an API server's state, as a daemon sees it.
 func (s *stage) stateAt(r *relay, server *apiServer) string { return s.statusAt(r, server).State }
 
 func (s *stage) statusAt(r *relay, server *apiServer) admin.UpstreamStatus {

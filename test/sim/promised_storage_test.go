@@ -12,7 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-// These tests hold "When a server loses its storage" in docs/failover.md, and the load of the storage test.
+// These tests check "When a server loses its storage" in docs/failover.md, and the load of the storage test.
 
 // storageFault affects the requests that a watch cache cannot serve.
 func storageFault(wrap func(http.Handler) http.Handler) *incident.Fault {

@@ -19,9 +19,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
-// Rule: an address gets a client's request only after it has proved that it leads to the
-// client's cluster. Whatever takes over an address here has a certificate of the same authority.
-// Only a read at the kubeconfig's server needs no proof, while no other address has one.
+// Rule: an address gets a client's request only after it has passed the cluster identity check. The servers
+// that take over an address here have a certificate from the same CA. Only a read at the kubeconfig's server
+// needs no check, while no other address is verified.
 
 // vacancy is how long nothing listens at an address before the second cluster gets it.
 const vacancy = 3 * time.Second

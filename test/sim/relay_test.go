@@ -27,12 +27,12 @@ type relay struct {
 	over   sync.WaitGroup
 	owner  string // the client whose `kuberelay proxy` this is; "": it serves all clients
 
-	// What it does to the bytes that it passes on for its peers.
+	// Faults in the traffic that it relays for its peers.
 	slow, lying atomic.Bool
 
-	shownUID atomic.Uint32 // a bit for each server that has shown it the cluster's UID in this life
+	shownUID atomic.Uint32 // a bit for each server that has returned the cluster's UID to the current process
 
-	// The operator's alone.
+	// Only the operator's goroutine uses these.
 	settings  settings
 	life      int // how often the process was started
 	process   *process
@@ -60,13 +60,13 @@ func (r *relay) ip() string { return fmt.Sprintf("10.1.0.%d", r.n+1) }
 // url is where clients reach it.
 func (r *relay) url() string { return fmt.Sprintf("http://127.0.0.1:%d", 8001+r.n) }
 
-// stateFile differs from life to life: a process that was killed is still there, and
-// must not write any more.
+// stateFile returns a new path after each start: a killed daemon still runs inside the test, and must not
+// overwrite its successor's file.
 func (r *relay) stateFile() string {
 	return filepath.Join(r.dir, fmt.Sprintf("state-%d-%d.json", r.n, r.life))
 }
 
-// order has the operator do something after what was ordered before.
+// order queues a task for the operator.
 func (r *relay) order(do func()) { r.orders <- do }
 
 // finish waits for the operator.
@@ -89,7 +89,7 @@ func (r *relay) set(d *daemon.Daemon) {
 	r.daemon = d
 }
 
-// start starts the process, with the state file of the one before.
+// start starts the process, with its predecessor's state file.
 func (r *relay) start() {
 	if r.running() != nil {
 		return
@@ -147,8 +147,8 @@ func (r *relay) listen(ip string, port int) *host {
 	return h
 }
 
-// kill ends the process as kill -9 does. There is no such thing inside a process: it is
-// cut off from everything, its state file stays as it is now, and it ends in the background.
+// kill imitates kill -9, which is impossible within one process. It disconnects the daemon, preserves its
+// state file, and stops it in the background.
 func (r *relay) kill() {
 	d := r.running()
 	if d == nil {
@@ -169,11 +169,11 @@ func (r *relay) abort(d *daemon.Daemon) {
 	r.work.Go(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		_ = d.Stop(ctx) // that something was cut
+		_ = d.Stop(ctx) // an error only says that requests were aborted
 	})
 }
 
-// stop ends the process as systemd does. When all is quiet, nothing has to be cut.
+// stop ends the process as systemd does. If quiet is true, the daemon must stop without aborting anything.
 func (r *relay) stop(quiet bool) {
 	d := r.running()
 	if d == nil {
@@ -205,7 +205,7 @@ func (r *relay) drain(server int, on bool) {
 	}
 }
 
-// revoke takes a client's rights away, or gives them back.
+// revoke revokes a client, or lifts the revocation.
 func (r *relay) revoke(client int, on bool) {
 	d := r.running()
 	if d == nil {

@@ -23,7 +23,7 @@ import (
 
 // These tests are about a `kuberelay proxy` that no client uses.
 
-// restsWithin is the promised time after a client's last request.
+// restsWithin is how soon after a client's last request a proxy must enter idle mode.
 const restsWithin = 50 * time.Second
 
 // withEditedProxy is [withProxy] for another configuration. changes counts the servers' changes of state.
@@ -74,7 +74,7 @@ func (p countedPlugin) use(cfg *config.Configuration) {
 	}
 }
 
-// expires sets what the plugin says of its token from now on.
+// expires sets the expiry time that the plugin reports from now on.
 func (p countedPlugin) expires(t *testing.T, at time.Time) {
 	t.Helper()
 	answer := fmt.Sprintf(`{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":%q,"expirationTimestamp":%q}}`, probeToken, at.Format(time.RFC3339))
@@ -91,7 +91,7 @@ func (p countedPlugin) runs() int {
 // simulatedEpoch is where the clock of each world begins.
 var simulatedEpoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-func TestARestingProxyRunsNoPlugin(t *testing.T) {
+func TestAnIdleProxyRunsNoPlugin(t *testing.T) {
 	const life = 10 * time.Minute
 	for name, test := range map[string]struct {
 		edit   func(*config.Configuration)
@@ -124,7 +124,7 @@ func TestARestingProxyRunsNoPlugin(t *testing.T) {
 	}
 }
 
-func TestTheFirstReadAfterARestTakesOneRoundTrip(t *testing.T) {
+func TestTheFirstReadAfterIdleModeTakesOneRoundTrip(t *testing.T) {
 	const rtt = 100 * time.Millisecond
 	for name, edit := range map[string]func(*plan){
 		"one address":                    func(*plan) {},
@@ -156,7 +156,7 @@ func wakeups() (n uint64) {
 	return n
 }
 
-func TestAfterEightHoursOfRestNothingHappens(t *testing.T) {
+func TestAProxyDoesNothingAfterEightIdleHours(t *testing.T) {
 	withProxy(t, quietPlan(3, nil), func(c caller) {
 		c.succeeds(t, 0, slack)
 		time.Sleep(8*time.Hour + 5*time.Minute)
@@ -180,7 +180,7 @@ func TestAfterEightHoursOfRestNothingHappens(t *testing.T) {
 	})
 }
 
-func TestTheNextRequestWorksWhateverHappenedDuringARest(t *testing.T) {
+func TestTheNextRequestWorksWhateverHappenedInIdleMode(t *testing.T) {
 	during := func(kind faultKind) func(*plan) {
 		return func(p *plan) { p.faults = []fault{{kind: kind, from: 2 * time.Minute, to: 20 * time.Minute}} }
 	}
@@ -207,7 +207,7 @@ func TestTheNextRequestWorksWhateverHappenedDuringARest(t *testing.T) {
 	}
 }
 
-func TestAReadAfterARestAndAChangeOfNetworkTakesAboutASecond(t *testing.T) {
+func TestAReadAfterIdleModeAndAChangeOfNetworkTakesAboutASecond(t *testing.T) {
 	for _, kind := range []callKind{readCall, listCall} {
 		for _, addresses := range []int{1, 3} {
 			for _, ago := range []time.Duration{0, 20 * time.Second, 50 * time.Second, 10 * time.Minute} {

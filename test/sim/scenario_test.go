@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// scenario is everything about a world that is decided before it begins. Nothing else
-// counts, so one that has found something can be kept in a file, and made smaller.
+// scenario holds all inputs of a world. A failing one can therefore be saved in a file, and shrunk.
 type scenario struct {
 	// Seed decides each delay and each loss, and what clients do next.
 	Seed uint64 `json:"seed"`
@@ -43,7 +42,7 @@ type role struct {
 	Reads int `json:"reads,omitempty"`
 }
 
-// event is something that happens while faults do.
+// event is one occurrence of a trouble.
 type event struct {
 	At   span   `json:"at"`
 	For  span   `json:"for"`
@@ -127,8 +126,7 @@ func scenarioOf(seed uint64) scenario {
 	}
 }
 
-// join may make a service of the relays, with the events without which that would seldom
-// matter.
+// join may make the relays one installation, and adds events that exercise it.
 func (s *scenario) join(random *rand.Rand) {
 	within := func(d time.Duration) span { return span(random.Int64N(int64(d))) }
 	if s.Relaying = random.IntN(3) > 0; s.Relaying {
@@ -145,7 +143,7 @@ func (s *scenario) join(random *rand.Rand) {
 	if random.IntN(2) == 0 {
 		return
 	}
-	// A revocation of which the others do not hear, at each relay: one of them has the watch.
+	// Each relay gets a revocation of which the others do not hear, because any of them may have the watch.
 	s.Clients[0].Does = "watch"
 	for turn, n := range random.Perm(s.Relays) {
 		at := span(turn)*span(badTime/3) + within(2*time.Second)
@@ -155,9 +153,9 @@ func (s *scenario) join(random *rand.Rand) {
 	}
 }
 
-// calmDown makes a world in which all servers stay READY for the first half of the faults, while
-// one of them lags. Only there can checkers tell what kuberelay does without need. Then the servers
-// drop their connections while they throttle, or the second cluster gets an address.
+// calmDown makes a world in which all servers stay READY for the first half of the faults, while one of them
+// lags. Only there can checkers tell that a retry or a move was needless. Then the servers drop their
+// connections while they throttle, or the second cluster gets an address.
 func (s *scenario) calmDown(random *rand.Rand) {
 	s.Calm = true
 	s.Clients = append(s.Clients, role{Does: "roll out", Proxy: s.hasProxies() && random.IntN(2) == 0}, role{Does: "list"}, role{Does: "watch later"})

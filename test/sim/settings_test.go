@@ -28,7 +28,7 @@ const cluster = "simulated"
 // settings are what an operator changes in a relay's configuration file.
 type settings struct {
 	without int          // this API server is not configured, counted from 1; 0: all are
-	gone    map[int]bool // these clients are not
+	gone    map[int]bool // these clients are not configured
 }
 
 func clientName(n int) string { return fmt.Sprintf("c%d", n) }
@@ -89,7 +89,7 @@ func (r *relay) configuration() *config.Configuration {
 	return cfg
 }
 
-// share adds what lets clients be told apart, and the other relays.
+// share adds the clients' identities and the relay's peers to the configuration.
 func (r *relay) share(cfg *config.Configuration) {
 	cfg.StateFile = r.stateFile()
 	cfg.Credentials = []auth.CredentialConfig{{Name: "broker", TokenFile: r.path("token")}}

@@ -15,11 +15,10 @@ import (
 
 var shrinking = flag.Bool("shrink", false, "for TestShrink: make the scenario of -seed smaller, or that of -scenario")
 
-// shrinkFor is how long a scenario may be made smaller.
+// shrinkFor is the time limit for shrinking a scenario.
 const shrinkFor = 3 * time.Minute
 
-// TestShrink makes a scenario as small as it can be while it still finds the same, and
-// writes it into a file.
+// TestShrink reduces a scenario as far as it still has the same finding, and writes it to a file.
 func TestShrink(t *testing.T) {
 	if !*shrinking {
 		return
@@ -59,8 +58,8 @@ func TestShrink(t *testing.T) {
 	fmt.Fprintf(os.Stderr, "To keep it as a test, move %s to test/sim/testdata, and give it a name that says what was wrong.\n", path)
 }
 
-// smaller lists scenarios that have less of everything: half of the events first, then one
-// after the other, then clients, then relays.
+// smaller lists reduced copies of the scenario: first without half of the events, then without single events,
+// clients and relays.
 func (s scenario) smaller() (all []scenario) {
 	for size := (len(s.Events) + 1) / 2; size > 0; size /= 2 {
 		for from := 0; from < len(s.Events); from += size {
@@ -86,11 +85,11 @@ func (s scenario) smaller() (all []scenario) {
 	return all
 }
 
-// found is a line about something that a run has found.
+// found matches a finding in a run's output.
 var found = regexp.MustCompile(`(?m)^[^\n]*?: [0-9][0-9a-zµ.]*s ([^:\n]+): `)
 
-// kindsOf runs a scenario in another process, which may stand still, until it finds
-// something or has no tries left. It returns the kinds of the findings.
+// kindsOf runs a scenario until it has findings or no tries are left, and returns their kinds. It uses a child
+// process, because the world may get stuck.
 func kindsOf(t *testing.T, s scenario, tries int) (kinds []string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "scenario.json")
@@ -104,8 +103,8 @@ func kindsOf(t *testing.T, s scenario, tries int) (kinds []string) {
 	return kinds
 }
 
-// TestKept runs the scenarios that have found something once.
-func TestKept(t *testing.T) {
+// TestSavedScenarios reruns the scenarios in testdata, each of which once found a bug.
+func TestSavedScenarios(t *testing.T) {
 	kept, err := filepath.Glob("testdata/*.json")
 	if err != nil {
 		t.Fatal(err)

@@ -49,8 +49,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// runSeed runs the world of one seed, and prints what it has found at once: a later one
-// may end the process.
+// runSeed runs the world of one seed. It prints the findings at once, because a later world may end the
+// process.
 func runSeed(t *testing.T, seed uint64) *result {
 	r := runScenario(t, scenarioOf(seed))
 	r.print(fmt.Sprintf("seed %d", seed))
@@ -72,7 +72,7 @@ func TestScenario(t *testing.T) {
 	}
 }
 
-// runScenario runs a scenario until it finds something of the kind that is asked for.
+// runScenario repeats a scenario until it has a finding of the requested kind.
 func runScenario(t *testing.T, s scenario) (r *result) {
 	t.Helper()
 	for range *times {
@@ -120,7 +120,7 @@ type summary struct {
 	from                        uint64
 	seeds, good, unsure, failed int
 	relayed, twoHops            int    // seeds in which a request has gone that way
-	first                       uint64 // that has failed
+	first                       uint64 // the first seed that has failed
 }
 
 func (s *summary) add(r *result) {

@@ -31,7 +31,7 @@ import (
 
 const (
 	egressAddress = "10.3.0.1:3128"
-	// privateAddress is what discovery lists if the cluster keeps its API servers to itself.
+	// privateAddress is the address that discovery lists if the API servers are on a private network.
 	privateAddress = "10.4.0.1"
 	// nearby is the latency within a machine, and to the egress proxy.
 	nearby = 100 * time.Microsecond
@@ -61,7 +61,7 @@ type site struct {
 func visit(t *testing.T, p *plan, logger *zap.Logger, do func(s *site)) (findings []string) {
 	defer watch(scenario{Seed: p.seed})()
 	defer func() {
-		if fault := recover(); fault != nil { // synctest's, when goroutines are left that wait for ever
+		if fault := recover(); fault != nil { // synctest panics if goroutines stay blocked
 			findings = append(findings, fmt.Sprintf("0s leaked: %v", fault))
 		}
 	}()
@@ -85,7 +85,7 @@ func visit(t *testing.T, p *plan, logger *zap.Logger, do func(s *site)) (finding
 			w.net.unplug(p)
 		}
 		w.work.Wait()
-		time.Sleep(2 * time.Minute) // what still runs after that stays for ever
+		time.Sleep(2 * time.Minute) // a goroutine that outlasts this has leaked
 		findings = w.findings
 	})
 	return findings
@@ -198,7 +198,7 @@ func (s *site) has(kind faultKind) bool {
 	return is
 }
 
-// wait lets a time pass, and reports whether ctx has lasted for so long.
+// wait sleeps for d, and reports false if ctx ended first.
 func (s *site) wait(ctx context.Context, d time.Duration) bool {
 	if d > 0 {
 		select {
@@ -240,8 +240,8 @@ func (s *site) lookup(ctx context.Context, _, name string) ([]netip.Addr, error)
 	return slices.Concat(v4, v6), nil
 }
 
-// dialer returns what a [net.Dialer] is to a process: it tries the addresses of a name in turn,
-// and those of the second family after 300 ms.
+// dialer imitates [net.Dialer] for a process: it tries the addresses of a name in turn, and those of the
+// second family after 300 ms.
 func (s *site) dialer(p *process) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, _, address string) (net.Conn, error) {
 		name, port, _ := net.SplitHostPort(address)

@@ -14,12 +14,11 @@ import (
 // Usually a world takes a tenth of a second.
 var standstill = flag.Duration("standstill", 90*time.Second, "how long a world may take on a real clock")
 
-// exitStandstill is the exit code of a process with a world that stands still.
+// exitStandstill is the exit code of a process whose world is stuck.
 const exitStandstill = 3
 
-// watch ends the process if a world's clock does not go on: a goroutine runs without an
-// end, or waits for a lock that nobody gives back. Nothing inside the process can end
-// that.
+// watch ends the process if a world's clock stops, because a goroutine spins or is deadlocked on a mutex. The
+// test cannot recover from that.
 func watch(s scenario) (done func() bool) {
 	return time.AfterFunc(*standstill, func() {
 		stacks := make([]byte, 8<<20)

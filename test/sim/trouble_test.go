@@ -11,7 +11,7 @@ import (
 
 // trouble is something that can happen to a world for a while.
 type trouble struct {
-	// between says how many there are of what it can happen to.
+	// between returns the number of possible values for an event's Who and To.
 	between func(s scenario) (who, to int)
 	begin   func(w *world, e event)
 	end     func(w *world, e event) // nil: it is over at once
@@ -97,7 +97,7 @@ func onlyIf(only func(scenario) bool, t trouble) trouble {
 	return t
 }
 
-// everywhere is what happens to the whole world at once.
+// everywhere returns a trouble that affects the whole world at once.
 func everywhere(only func(scenario) bool, set func(w *world, on bool)) trouble {
 	return trouble{
 		only:    only,
@@ -153,7 +153,7 @@ func onPath(set func(n *network, relay, server string, on bool)) trouble {
 	}
 }
 
-// atHost is what happens to a relay's host, whatever its operator does.
+// atHost returns a trouble that affects a relay's machine, without waiting for its operator.
 func atHost(only func(scenario) bool, set func(r *relay, on bool)) trouble {
 	return trouble{
 		only:    only,
@@ -163,8 +163,8 @@ func atHost(only func(scenario) bool, set func(r *relay, on bool)) trouble {
 	}
 }
 
-// atRelay has a relay's operator do something, after what was ordered before. What it is
-// done to is a server, or a client for what is [sharedOnly].
+// atRelay returns a trouble that queues a task for a relay's operator. The task's target is a server, or a
+// client if the trouble is [sharedOnly].
 func atRelay(begin, end func(r *relay, e event)) trouble {
 	t := trouble{
 		between: func(s scenario) (int, int) { return s.Relays, s.Servers },
@@ -198,14 +198,14 @@ func meshOnly(set func(n *network, one, other string, on bool)) trouble {
 	}
 }
 
-// turn is an event's begin or end.
+// turn is the start or the end of an event.
 type turn struct {
 	at    time.Duration
 	event event
 	ends  bool
 }
 
-// happen has all events happen, and end, in a time.
+// happen starts and ends all events within the given time.
 func (w *world) happen(during time.Duration) {
 	var turns []turn
 	for _, e := range w.Events {

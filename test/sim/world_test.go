@@ -23,9 +23,9 @@ import (
 
 const (
 	warmUp  = 2 * time.Second
-	badTime = 20 * time.Second // faults happen
-	// After them, until everything has to work again. Relays that were cut off from each
-	// other need longer: they exchange all they know every 30 s.
+	badTime = 20 * time.Second // how long faults happen
+	// The time from the end of the faults until everything has to work again. Relays that were partitioned
+	// need longer, because they exchange their full state only every 30 s.
 	recovery     = 15 * time.Second
 	meshRecovery = 45 * time.Second
 	// expiryTick is how late a relay may notice that a client's token has expired.
@@ -109,7 +109,7 @@ func run(t *testing.T, s scenario, log *zap.Logger, p plant) (r *result) {
 	r = &result{}
 	defer watch(s)()
 	defer func() {
-		if fault := recover(); fault != nil { // synctest's, when goroutines are left that wait for ever
+		if fault := recover(); fault != nil { // synctest panics if goroutines stay blocked
 			r.findings = append(r.findings, fmt.Sprintf("0s leaked: %v", fault))
 		}
 	}()
@@ -124,13 +124,13 @@ func run(t *testing.T, s scenario, log *zap.Logger, p plant) (r *result) {
 		w.net, w.etcd, w.ledger = newNetwork(w), newEtcd(w), newLedger(w)
 		w.own, w.other = newOwnTraffic(w), &otherCluster{world: w}
 		w.live(r)
-		time.Sleep(time.Minute) // what still runs after that stays for ever
+		time.Sleep(time.Minute) // a goroutine that outlasts this has leaked
 		r.findings, r.history = w.findings, append(w.history, r.history...)
 	})
 	return r
 }
 
-// live is the world's life.
+// live runs the world: the warm-up, the faults, the recovery and the checks.
 func (w *world) live(r *result) {
 	w.prepareFiles()
 	for n := range w.Servers {
@@ -160,7 +160,7 @@ func (w *world) live(r *result) {
 	each(proxies, (*relay).start)
 	w.sleepUntil(warmUp)
 
-	var customers, late []*customer // late are those who make requests when all is quiet again
+	var customers, late []*customer // the late ones send requests after the recovery
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var busy, following sync.WaitGroup

@@ -60,8 +60,8 @@ func (p *Pool[T]) draw(c []*entry[T], roundRobin bool, now time.Duration) *entry
 	return e
 }
 
-// rotated returns the candidates from a first one that is random, but fixed for this pool and these
-// candidates. Otherwise the pools of all nodes would take their round-robin turns in step.
+// rotated returns a copy of c that is rotated by a random offset. The offset is constant for one pool and
+// one list of candidates. Without it, round robin would begin at the same server in every process.
 func (p *Pool[T]) rotated(c []*entry[T]) []*entry[T] {
 	var ids strings.Builder
 	for _, e := range c {

@@ -16,11 +16,12 @@ const (
 	JSON    = "json"
 )
 
-// New returns a logger that writes to f the entries from level (debug, info,
-// warn, error) on, and the level, which may be changed at any time. The format
-// is Console: one line of time, level, message and key=value pairs; JSON: one
-// object a line, with RFC 3339 times in UTC; or Auto: Console if f is a
-// terminal, else JSON.
+// New returns a logger that writes to f, and a handle that changes its level at run time. level is the
+// lowest level to log: debug, info, warn or error. format is one of these:
+//
+//   - [Console]: one line per entry, with the time, level, message and key=value pairs.
+//   - [JSON]: one object per line, with RFC 3339 times in UTC.
+//   - [Auto]: Console if f is a terminal, and otherwise JSON.
 func New(f *os.File, level, format string) (*zap.Logger, zap.AtomicLevel, error) {
 	atomic, err := zap.ParseAtomicLevel(level)
 	if err != nil {

@@ -2,12 +2,17 @@
 // a pool for HTTP/1.1, and those of package h2client. choice.go chooses the connection for each request; see
 // docs/adr/0003.
 //
-// The Transport differs from net/http.Transport in one decision: an HTTP/1.1 connection has no
-// goroutines of its own. The caller's goroutine writes the request and reads
-// the response, which saves four context switches a request. What net/http's
-// background reader detects on idle connections (the peer closed, or sent
-// unsolicited bytes) is checked without waiting when a connection leaves the
-// pool.
+// These are the main differences from net/http.Transport:
+//
+//   - An HTTP/1.1 connection has no goroutines of its own. The caller's goroutine writes the request and
+//     reads the response, which saves four context switches a request. A connection is checked for EOF and
+//     unsolicited bytes when it leaves the pool, and not by a background reader.
+//   - Both protocols are used with the same server, depending on the request.
+//   - Requests avoid connections that may be dead, and queue if the server limits connections.
+//   - An HTTP/1.1 connection sends keepalive bytes while it waits for a slow response.
+//   - An error says how much of the request the server can have seen.
+//
+// A request looks like this:
 //
 //	t := httpclient.New(httpclient.Options{Address: "10.0.0.11:6443", TLS: tlsConfig})
 //	defer t.Close()

@@ -11,8 +11,8 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 )
 
-// People has the persons of a client that stands for many people. Each person is treated as a
-// separate client with the same grants. People is safe for concurrent use.
+// People tracks the members of a group client, which is a client with the field "people". Each member gets
+// a [Client] with the group's grants, but with separate rate limits. People is safe for concurrent use.
 type People struct {
 	client *Client // the client to which the persons belong
 	counts *Counts

@@ -26,9 +26,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/fakemanager"
 )
 
-// The tests named Attack do to a real process what a stranger can do, and look
-// at its memory, its watchdog and the answers that a client gets meanwhile. The race
-// detector multiplies the memory, so they run only without it.
+// The tests named Attack send hostile traffic to a real process. They check its memory, its watchdog, and the
+// responses that a legitimate client gets meanwhile. The race detector multiplies memory use, so they run only
+// without it.
 
 const attackedConfig = `apiVersion: kuberelay/v1alpha1
 kind: Configuration
@@ -69,8 +69,8 @@ type target struct {
 	files    string // directory
 }
 
-// attack starts kuberelay serve with so many file descriptors, a watchdog of
-// nine seconds, and the memory limit of the unit.
+// attack starts kuberelay serve with the given limit on file descriptors, a watchdog of nine seconds, and the
+// systemd unit's memory limit.
 func attack(t *testing.T, descriptors int) *target {
 	t.Helper()
 	a := &target{t: t, api: fakeapi.New(t, fakeapi.Options{}), log: &watched{}, roots: x509.NewCertPool(), files: t.TempDir()}
@@ -103,13 +103,13 @@ clusters: [{name: c, cluster: {server: %q, certificate-authority: ca.crt}}], use
 			t.Logf("its log:\n%.4000s", a.log)
 		}
 	})
-	a.hear("READY=1")
+	a.awaitNotification("READY=1")
 	a.findAddresses()
 	return a
 }
 
-// hear waits for a message to the service manager.
-func (a *target) hear(want string) {
+// awaitNotification waits for a message to the service manager.
+func (a *target) awaitNotification(want string) {
 	a.t.Helper()
 	for !strings.HasPrefix(a.manager.Next(), want) {
 	}
@@ -136,13 +136,13 @@ func (a *target) wantHealthy() {
 	a.t.Helper()
 	a.fetch("/readyz")
 	a.manager.Forget()
-	for range 2 { // one may have been on its way
-		a.hear("WATCHDOG=1")
+	for range 2 { // the first may have been sent before Forget
+		a.awaitNotification("WATCHDOG=1")
 	}
 }
 
-// wantSome checks that one of the series with this prefix is not 0.
-func (a *target) wantSome(prefix string) {
+// wantNonZero checks that one of the series with this prefix is not 0.
+func (a *target) wantNonZero(prefix string) {
 	a.t.Helper()
 	for line := range strings.Lines(a.fetch("/metrics")) {
 		if strings.HasPrefix(line, prefix) && !strings.HasSuffix(line, " 0\n") {
@@ -163,8 +163,8 @@ func (a *target) findAddresses() {
 	a.listener = "127.0.0.1:" + port
 }
 
-// peak is the most memory that the process has had, in MB.
-func (a *target) peak() int {
+// peakMemory returns the process's peak resident memory, in MB.
+func (a *target) peakMemory() int {
 	a.t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.cmd.Process.Pid))
 	if err != nil {
@@ -193,8 +193,8 @@ func (a *target) get(token, path, agent string) (int, error) {
 	return answer.StatusCode, answer.Body.Close()
 }
 
-// ask has alice make requests, and returns how long the slowest took.
-func (a *target) ask(n int) (slowest time.Duration) {
+// getAsAlice sends n requests as the legitimate client alice, and returns how long the slowest took.
+func (a *target) getAsAlice(n int) (slowest time.Duration) {
 	a.t.Helper()
 	for range n {
 		began := time.Now()
@@ -207,9 +207,9 @@ func (a *target) ask(n int) (slowest time.Duration) {
 	return slowest
 }
 
-// strangers opens n connections at an address, and sends on each what talk does.
-// They stay open until the test ends, as far as the process lets them.
-func (a *target) strangers(address string, n int, talk func(net.Conn)) {
+// openConnections opens n unauthenticated connections to an address, and calls talk on each. They stay open until
+// the test ends or the process closes them.
+func (a *target) openConnections(address string, n int, talk func(net.Conn)) {
 	a.t.Helper()
 	var all sync.WaitGroup
 	opened := make(chan net.Conn, n)
@@ -223,9 +223,9 @@ func (a *target) strangers(address string, n int, talk func(net.Conn)) {
 			for range work {
 				c, err := net.DialTimeout("tcp", address, time.Second)
 				if err != nil {
-					continue // its queue is full: the attack has succeeded already
+					continue // the listener's backlog is full
 				}
-				_ = c.SetDeadline(time.Now().Add(2 * time.Second)) // a stranger who was thrown out gets an error
+				_ = c.SetDeadline(time.Now().Add(2 * time.Second)) // talk must not block on a connection that is not served
 				talk(c)
 				opened <- c
 			}
@@ -243,8 +243,9 @@ func (a *target) strangers(address string, n int, talk func(net.Conn)) {
 	}
 }
 
-// head is the begin of a request whose fields take as much memory as they can.
-func head(length int) []byte {
+// unfinishedHeaders returns the start of a request with as many header fields as fit into length bytes, which maximizes the
+// parser's memory. The headers never end.
+func unfinishedHeaders(length int) []byte {
 	const letters = "abcdefghijklmnopqrstuvwxyz0123456789"
 	b := []byte("GET / HTTP/1.1\r\nHost: x\r\n")
 	for i := 0; len(b) < length-6; i++ {
@@ -253,56 +254,56 @@ func head(length int) []byte {
 	return b
 }
 
-// overTLS sends b over TLS.
+// overTLS returns a func that sends b over TLS.
 func (a *target) overTLS(b []byte) func(net.Conn) {
 	return func(c net.Conn) {
-		_, _ = tls.Client(c, &tls.Config{RootCAs: a.roots, ServerName: "localhost"}).Write(b) // it may be refused meanwhile
+		_, _ = tls.Client(c, &tls.Config{RootCAs: a.roots, ServerName: "localhost"}).Write(b) // the process may close the connection meanwhile
 	}
 }
 
-func TestAttackWithLongHeads(t *testing.T) {
+func TestAttackWithLargeHeaders(t *testing.T) {
 	t.Parallel()
 	a := attack(t, 4096)
-	before := a.peak()
-	a.ask(3)
-	a.strangers(a.listener, 60, a.overTLS(head(1<<20)))
-	slowest := a.ask(10)
-	t.Logf("60 heads of 1 MiB: %d MB, then %d MB; an innocent client waits %v at most", before, a.peak(), slowest)
-	if grown := a.peak() - before; grown > 200 {
+	before := a.peakMemory()
+	a.getAsAlice(3)
+	a.openConnections(a.listener, 60, a.overTLS(unfinishedHeaders(1<<20)))
+	slowest := a.getAsAlice(10)
+	t.Logf("60 heads of 1 MiB: %d MB, then %d MB; an innocent client waits %v at most", before, a.peakMemory(), slowest)
+	if grown := a.peakMemory() - before; grown > 200 {
 		t.Errorf("60 strangers made it take %d MB more", grown)
 	}
 	a.wantHealthy()
 }
 
-func TestAttackWithManyHeadsThatNeverEnd(t *testing.T) {
+func TestAttackWithManyUnfinishedHeaders(t *testing.T) {
 	t.Parallel()
 	a := attack(t, 4096)
-	before := a.peak()
-	a.ask(3)
-	a.strangers(a.listener, 500, a.overTLS(head(60<<10)))
-	slowest := a.ask(10)
-	t.Logf("500 heads of 60 KiB: %d MB, then %d MB; an innocent client waits %v at most", before, a.peak(), slowest)
-	if grown := a.peak() - before; grown > 400 {
+	before := a.peakMemory()
+	a.getAsAlice(3)
+	a.openConnections(a.listener, 500, a.overTLS(unfinishedHeaders(60<<10)))
+	slowest := a.getAsAlice(10)
+	t.Logf("500 heads of 60 KiB: %d MB, then %d MB; an innocent client waits %v at most", before, a.peakMemory(), slowest)
+	if grown := a.peakMemory() - before; grown > 400 {
 		t.Errorf("500 strangers made it take %d MB more", grown)
 	}
 	a.wantHealthy()
 }
 
-// TestAttackOnTheAdminServer keeps more connections open than it may have: those
-// that idle after an answer, and those that never ask.
+// TestAttackOnTheAdminServer exceeds the admin server's connection limit. Half of the connections are idle
+// after one response, and the others never send a request.
 func TestAttackOnTheAdminServer(t *testing.T) {
 	t.Parallel()
 	a := attack(t, 2048)
-	a.strangers(a.admin, 300, func(c net.Conn) {
+	a.openConnections(a.admin, 300, func(c net.Conn) {
 		_, _ = io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n") // it may be refused
 		_, _ = c.Read(make([]byte, 1<<10))
 	})
-	a.strangers(a.admin, 300, func(net.Conn) {})
+	a.openConnections(a.admin, 300, func(net.Conn) {})
 	began := time.Now()
 	a.fetch("/readyz")
-	t.Logf("600 connections: /readyz takes %v, %d MB", time.Since(began), a.peak())
-	a.wantSome(`kuberelay_connections_refused_total{listener="(admin)"`)
-	a.ask(3)
+	t.Logf("600 connections: /readyz takes %v, %d MB", time.Since(began), a.peakMemory())
+	a.wantNonZero(`kuberelay_connections_refused_total{listener="(admin)"`)
+	a.getAsAlice(3)
 	a.wantHealthy()
 }
 
@@ -345,8 +346,8 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 			}
 		}
 	}))
-	a.ask(3)
-	before := a.peak()
+	a.getAsAlice(3)
+	before := a.peakMemory()
 	const watches = 200
 	for range watches {
 		a.openWatch("/api/v1/namespaces/a/pods?watch=1")
@@ -356,37 +357,37 @@ func TestAttackWithWatchesThatNobodyReads(t *testing.T) {
 		if time.Now().After(end) {
 			t.Fatalf("%d of %d watches have begun", begun.Load(), watches)
 		}
-		a.ask(1)
+		a.getAsAlice(1)
 	}
-	for was := int64(-1); was != sent.Load(); { // until nobody takes more
+	for was := int64(-1); was != sent.Load(); { // until all buffers are full
 		was = sent.Load()
-		a.ask(50)
+		a.getAsAlice(50)
 	}
-	t.Logf("%d watches: %d MB, then %d MB, of %d MB that were sent", watches, before, a.peak(), sent.Load()>>20)
+	t.Logf("%d watches: %d MB, then %d MB, of %d MB that were sent", watches, before, a.peakMemory(), sent.Load()>>20)
 	if sent.Load() < watches<<10 {
 		t.Error("hardly anything was sent: this was no attack")
 	}
 	// docs/streams.md allows 256 MiB. Each watch may add a megabyte, with its garbage.
-	if grown := a.peak() - before; grown > 256+watches {
+	if grown := a.peakMemory() - before; grown > 256+watches {
 		t.Errorf("%d watches that nobody reads took %d MB", watches, grown)
 	}
-	a.wantSome(`kuberelay_connections{listener="team"`)
+	a.wantNonZero(`kuberelay_connections{listener="team"`)
 	a.wantHealthy()
 }
 
 func TestAttackWithSilentConnections(t *testing.T) {
 	t.Parallel()
 	a := attack(t, 2048)
-	a.ask(3)
+	a.getAsAlice(3)
 	began := time.Now()
-	a.strangers(a.listener, 2500, func(net.Conn) {})
+	a.openConnections(a.listener, 2500, func(net.Conn) {})
 	open := time.Since(began)
-	slowest := a.ask(10)
-	t.Logf("2500 silent connections in %v: an innocent client waits %v at most, %d MB", open, slowest, a.peak())
-	if peak := a.peak(); peak > 200 {
+	slowest := a.getAsAlice(10)
+	t.Logf("2500 silent connections in %v: an innocent client waits %v at most, %d MB", open, slowest, a.peakMemory())
+	if peak := a.peakMemory(); peak > 200 {
 		t.Errorf("it took %d MB", peak)
 	}
-	a.wantSome(`kuberelay_connections_refused_total{listener="team"`)
+	a.wantNonZero(`kuberelay_connections_refused_total{listener="team"`)
 	a.wantHealthy()
 }
 
@@ -408,25 +409,25 @@ func TestAttackOnTheAuditLog(t *testing.T) {
 			}
 		})
 	}
-	slowest := a.ask(10)
+	slowest := a.getAsAlice(10)
 	flood.Wait()
-	seconds := 2 + int(time.Since(began)/time.Second) // one may have begun before, and one ends later
-	a.wantSome(`kuberelay_denied_total{reason="limit"`)
-	a.wantHealthy() // which takes longer than the second for which refusals are summed up
+	seconds := 2 + int(time.Since(began)/time.Second) // plus a partial second at each end
+	a.wantNonZero(`kuberelay_denied_total{reason="limit"`)
+	a.wantHealthy() // this also outlasts the second in which refusals are merged into one event
 
 	record, err := os.ReadFile(filepath.Join(a.files, "audit.jsonl"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	events := strings.Count(string(record), `"code":429`)
-	t.Logf("%d refused requests: %d events, %d kB of audit log, %d MB; an innocent client waits %v at most", refused.Load(), events, len(record)>>10, a.peak(), slowest)
+	t.Logf("%d refused requests: %d events, %d kB of audit log, %d MB; an innocent client waits %v at most", refused.Load(), events, len(record)>>10, a.peakMemory(), slowest)
 	if refused.Load() != senders*each-1 || events == 0 || events > seconds {
 		t.Errorf("want all requests but one to be refused, and 1 to %d events", seconds)
 	}
 }
 
-// TestAttackOnTheAccessLog has a stranger send the longest path and user agent that
-// fit into a head, made of bytes that take six each in JSON.
+// TestAttackOnTheAccessLog has an unauthenticated client send the longest path and user agent that fit into
+// the headers. Each of their bytes takes six bytes in JSON.
 func TestAttackOnTheAccessLog(t *testing.T) {
 	t.Parallel()
 	a := attack(t, 2048)
@@ -436,7 +437,7 @@ func TestAttackOnTheAccessLog(t *testing.T) {
 			t.Fatalf("a stranger gets %d, %v", code, err)
 		}
 	}
-	slowest := a.ask(10)
+	slowest := a.getAsAlice(10)
 	a.log.await(t, "/flood")
 	a.wantHealthy()
 
@@ -444,7 +445,7 @@ func TestAttackOnTheAccessLog(t *testing.T) {
 	for line := range strings.Lines(a.log.String()) {
 		longest = max(longest, len(line))
 	}
-	t.Logf("%d requests of 60 kB: the longest line has %d bytes, %d MB; an innocent client waits %v at most", requests, longest, a.peak(), slowest)
+	t.Logf("%d requests of 60 kB: the longest line has %d bytes, %d MB; an innocent client waits %v at most", requests, longest, a.peakMemory(), slowest)
 	if longest > 9<<10 {
 		t.Error("want no more than two fields of 4 KiB, and short ones")
 	}

@@ -15,9 +15,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// TestWhatHangsIsEndedByForce has a program that does nothing when it is told to
+// TestAHungShutdownIsEndedByForce has a program that does nothing when it is told to
 // end: in its start, its stop, or a reload.
-func TestWhatHangsIsEndedByForce(t *testing.T) {
+func TestAHungShutdownIsEndedByForce(t *testing.T) {
 	const grace = 10 * time.Second
 	for _, c := range []struct {
 		name    string
@@ -76,7 +76,7 @@ func TestWhatHangsIsEndedByForce(t *testing.T) {
 	}
 }
 
-func TestWhoIsNotToldToEndIsLeftAlone(t *testing.T) {
+func TestTheExitWatchdogIgnoresOtherSignals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := exitWatchdog{log: zap.NewNop(), ends: func(s os.Signal) bool { return s != syscall.SIGHUP }, exit: func(int) { t.Error("it has ended") }}
 		caught, done := make(chan os.Signal, 2), make(chan struct{})

@@ -111,7 +111,7 @@ func TestStatusEndsWithAPanic(t *testing.T) {
 	wantTold(t, "status signal", execute(t, cmd).stderr)
 }
 
-func TestWhatHangsIsEndedByForceDespiteAPanic(t *testing.T) {
+func TestAHungShutdownIsEndedByForceDespiteAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plant.At(t, "last words of the process")
 		caught, exited := make(chan os.Signal, 1), make(chan int, 1)

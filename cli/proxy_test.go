@@ -33,7 +33,7 @@ func TestProxyErrorsAreKubectls(t *testing.T) {
 		{"a flag without its value", []string{"-u"}, 1, "error: flag needs an argument: 'u' in -u" + see},
 		{"a bad pattern", []string{"--accept-hosts=["}, 255, `^F\d{4} [\d:.]{15} +\d+ \w+\.go:\d+\] Error compiling re: error parsing regexp: missing closing \]: ` + "`\\[`" + ` \(in --accept-hosts, .*\)\n$`},
 		{"a socket and a port", []string{"--unix-socket=s", "--port=9000"}, 1, "error: cannot set --unix-socket and --port at the same time\n"},
-		{"a port that is none", []string{"--port=70000", "--server=http://127.0.0.1:1"}, 1, "error: listen tcp: address 70000: invalid port\n"},
+		{"a port out of range", []string{"--port=70000", "--server=http://127.0.0.1:1"}, 1, "error: listen tcp: address 70000: invalid port\n"},
 		{"an absent kubeconfig", []string{"--kubeconfig=/nonexistent/config"}, 1, "error: stat /nonexistent/config: no such file or directory\n"},
 		{"a malformed kubeconfig", []string{"--kubeconfig=" + malformed}, 1, `^error: error loading config file "` + malformed + `": .*\n$`},
 		{"an unknown context", []string{"--context=nope"}, 1, "error: context \"nope\" does not exist\n"},
@@ -42,7 +42,7 @@ func TestProxyErrorsAreKubectls(t *testing.T) {
 		{"a server without a scheme", []string{"-s", "127.0.0.1:18080"}, 1, `^Unable to connect to the server: first path segment in URL cannot contain colon \(server "127.0.0.1:18080" .*\)\n$`},
 		{"two ways to authenticate", []string{"--username=a", "--password=hunter2", "--token=b"}, 1, "error: more than one authentication method found for ; found [token basicAuth], only one is allowed\n"},
 		{"an absent certificate authority", []string{"--certificate-authority=/nonexistent/ca"}, 1, "error: unable to read certificate-authority /nonexistent/ca for  due to open /nonexistent/ca: no such file or directory\n"},
-		{"a group of nobody", []string{"--as-group=g"}, 1, "error: requesting uid, groups or user-extra for  without impersonating a user\n"},
+		{"a group without a user", []string{"--as-group=g"}, 1, "error: requesting uid, groups or user-extra for  without impersonating a user\n"},
 		{"an extra without a value", []string{"--as=a", "--as-user-extra=k"}, 1, "error: --as-user-extra: \"k\": want KEY=VALUE\n"},
 		{"two bad values", []string{"--servers=h:1", "--policy=best"}, 1, `^error: --servers: "h:1": .*\nerror: --policy: "best": .*\n$`},
 	} {
@@ -62,8 +62,7 @@ func TestProxyErrorsAreKubectls(t *testing.T) {
 	}
 }
 
-// same compares text with what is wanted, which is a regular expression if it
-// begins with ^.
+// same reports whether text equals want, or matches it if want is a regular expression that begins with ^.
 func same(want, text string) bool {
 	if strings.HasPrefix(want, "^") {
 		return regexp.MustCompile(want).MatchString(text)
@@ -84,7 +83,7 @@ func TestPortInUse(t *testing.T) {
 	}
 }
 
-func TestServesAndEndsWithASignal(t *testing.T) {
+func TestProxyServesUntilASignal(t *testing.T) {
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, "path "+r.URL.Path)
 	}))
@@ -106,8 +105,8 @@ func TestServesAndEndsWithASignal(t *testing.T) {
 	}
 }
 
-// TestStaysUnderNohup ignores a hangup where nohup asked for that.
-func TestStaysUnderNohup(t *testing.T) {
+// nohup starts a process with SIGHUP ignored, and the proxy must leave it so.
+func TestProxyIgnoresSIGHUPUnderNohup(t *testing.T) {
 	nohup, err := exec.LookPath("nohup")
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +126,7 @@ func TestStaysUnderNohup(t *testing.T) {
 	}
 }
 
-func TestServesOnASocket(t *testing.T) {
+func TestProxyServesOnAUnixSocket(t *testing.T) {
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok") }))
 	defer upstream.Close()
 	path := filepath.Join(t.TempDir(), "s")
@@ -149,7 +148,7 @@ func TestServesOnASocket(t *testing.T) {
 	}
 }
 
-func TestNoKubeconfigIsLocalhost(t *testing.T) {
+func TestProxyStartsWithoutAKubeconfig(t *testing.T) {
 	p := serveWith(t, "--port=0", "--discover-servers=false")
 	p.signal(syscall.SIGTERM)
 	if r := p.wait(); r.code != 0 {
@@ -157,7 +156,8 @@ func TestNoKubeconfigIsLocalhost(t *testing.T) {
 	}
 }
 
-// hanging is an API server that answers nothing but its health until it closes.
+// hanging starts an API server that never responds to /hang, and reports each such request on asked. All other
+// paths get 200.
 func hanging(t *testing.T) (url string, asked <-chan struct{}) {
 	c, end := make(chan struct{}, 1), make(chan struct{})
 	upstream := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -174,7 +174,7 @@ func hanging(t *testing.T) (url string, asked <-chan struct{}) {
 	return upstream.URL, c
 }
 
-func TestSecondSignalEndsAtOnce(t *testing.T) {
+func TestASecondSignalEndsTheProxyAtOnce(t *testing.T) {
 	url, asked := hanging(t)
 	p := serveWith(t, "--port=0", "--server="+url, "--grace-period=1h")
 	ended := make(chan struct{})
@@ -189,7 +189,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	receive(t, "end of the request", ended)
 }
 
-func TestGracePeriodCutsWhatIsLeft(t *testing.T) {
+func TestTheEndOfTheGracePeriodAbortsOpenRequests(t *testing.T) {
 	url, asked := hanging(t)
 	p := serveWith(t, "--port=0", "--server="+url, "--grace-period=100ms")
 	ended := make(chan struct{})
@@ -242,7 +242,7 @@ func TestKubeconfigThatIsMissingIsNamed(t *testing.T) {
 	}
 }
 
-func TestThatThereIsNoKubeconfigIsSaid(t *testing.T) {
+func TestProxyAndDoctorWarnWithoutAKubeconfig(t *testing.T) {
 	const want = "no kubeconfig found (KUBECONFIG, ~/.kube/config); using localhost:8080"
 	if r := execute(t, command(t, "kuberelay", "proxy", "--port=70000")); strings.Count(r.stderr, want) != 1 {
 		t.Errorf("proxy: standard error %q, want %q", r.stderr, want)
@@ -256,7 +256,7 @@ func TestThatThereIsNoKubeconfigIsSaid(t *testing.T) {
 	}
 }
 
-func TestUnheededFlagsWarnWhereKubectlHeedsThem(t *testing.T) {
+func TestIgnoredFlagsWarnOnlyIfKubectlProxyUsesThem(t *testing.T) {
 	r := execute(t, command(t, "kuberelay", "proxy", "--port=70000", "--server=http://127.0.0.1:1", "--match-server-version", "--profile=cpu", "-n", "ns",
 		"--cache-dir=/x", "--warnings-as-errors", "--disable-compression", "--vmodule=a=1", "--request-timeout=1s", "--log_flush_frequency=1s"))
 	for _, want := range []string{"--match-server-version has no effect", "--profile has no effect", "invalid port"} {
@@ -283,7 +283,7 @@ func get(t *testing.T, transport http.RoundTripper, url string) string {
 	return string(body)
 }
 
-// ask makes a request of which only that it ends matters.
+// ask sends a GET, waits until it ends, and ignores the result.
 func ask(url string) {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if res, err := (&http.Client{Transport: transport}).Get(url); err == nil {

@@ -130,7 +130,7 @@ func TestWrongRequests(t *testing.T) {
 	}
 }
 
-func TestWhoLoggedIn(t *testing.T) {
+func TestLoginUID(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "loginuid")
 	for text, want := range map[string]int64{"1001": 1001, "0": 0, "4294967295": -1, "": -1} {
 		write(t, file, text)

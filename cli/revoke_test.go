@@ -54,7 +54,7 @@ func TestNoCommandEchoesASecret(t *testing.T) {
 	}
 }
 
-func TestWhatEachHostHasDone(t *testing.T) {
+func TestTheOutputNamesTheEffectAtEachHost(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "output")
 	out, err := os.Create(path)
 	if err != nil {

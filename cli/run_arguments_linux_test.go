@@ -61,7 +61,7 @@ func TestASlipInRunsCommandLineStartsNothing(t *testing.T) {
 	}
 }
 
-func TestWhatRunTellsBeforeItStartsItsCommand(t *testing.T) {
+func TestRunMessagesBeforeItStartsItsCommand(t *testing.T) {
 	t.Parallel()
 	kubeconfig := "--kubeconfig=" + fakeapi.New(t, fakeapi.Options{}).Kubeconfig(realToken)
 	home := t.TempDir()

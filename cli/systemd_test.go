@@ -58,7 +58,7 @@ func TestSentenceForTheServiceManager(t *testing.T) {
 	}
 }
 
-func TestWhatStandsStillStarvesTheWatchdog(t *testing.T) {
+func TestAStallStarvesTheWatchdog(t *testing.T) {
 	alive := httptest.NewServer(http.NotFoundHandler())
 	defer alive.Close()
 	s := stub{

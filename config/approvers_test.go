@@ -11,9 +11,9 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-// TestItIsClearWhoAnApproverIs: Ann's Unix user and her ID token have no name in common, so that
+// TestApproversMustBeUnambiguous: Ann's Unix user and her ID token have no name in common, so that
 // only the configuration can know that they are one person's.
-func TestItIsClearWhoAnApproverIs(t *testing.T) {
+func TestApproversMustBeUnambiguous(t *testing.T) {
 	many := &identify.People{Prefix: "corp:"}
 	type approvers = map[string][]string
 	for name, c := range map[string]struct {

@@ -200,7 +200,7 @@ func TestBadFlagsAreNamed(t *testing.T) {
 	}
 }
 
-func TestWhatKubectlAccepts(t *testing.T) {
+func TestProxyFlagsThatKubectlAccepts(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(*ProxyFlags)

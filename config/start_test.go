@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
-func TestWhatKeepsServeFromStarting(t *testing.T) {
+func TestProblemsThatKeepServeFromStarting(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {

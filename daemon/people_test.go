@@ -140,7 +140,7 @@ func TestARevokedPersonStaysOut(t *testing.T) {
 	}
 }
 
-func TestWhoCannotBeRevoked(t *testing.T) {
+func TestRevokeRejectsInvalidNames(t *testing.T) {
 	t.Parallel()
 	r := startTeam(t, 1)
 	for name, want := range map[string]string{

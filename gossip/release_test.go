@@ -62,7 +62,7 @@ func recorded(t *testing.T) (r recording) {
 	return r
 }
 
-func TestWhatIsSentIsWhatAReleaseWasSeenToAccept(t *testing.T) {
+func TestSentMessagesMatchThoseThatAReleaseAccepted(t *testing.T) {
 	r := recorded(t)
 	decoded := func(all [][]byte) (messages []*wire.Message) {
 		for _, raw := range all {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWhatConstrainedImpersonationRefuses(t *testing.T) {
+func TestUsersThatConstrainedImpersonationRefuses(t *testing.T) {
 	type extra = map[string][]string
 	for name, c := range map[string]struct {
 		user User

@@ -61,8 +61,7 @@ func TestTemplateForAPerson(t *testing.T) {
 	}
 }
 
-// FuzzGroupPattern compares with regular expressions.
-func TestTemplatesThatSuitNobody(t *testing.T) {
+func TestInvalidTemplatesAreRejected(t *testing.T) {
 	person := User{User: PersonMark}
 	for name, c := range map[string]struct {
 		template Template

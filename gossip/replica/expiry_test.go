@@ -92,7 +92,7 @@ func TestEndedDecisionsMakeRoomForNewOnes(t *testing.T) {
 	}
 }
 
-func TestWhatWouldLockSomebodyOutStaysUndoneFor400Days(t *testing.T) {
+func TestRevocationsAndRemovalsStayUndoneFor400Days(t *testing.T) {
 	const day = 24 * time.Hour
 	start := time.Now()
 	at := wire.Milliseconds(start)

@@ -51,7 +51,7 @@ func TestChangesBetweenTwoStates(t *testing.T) {
 	}
 }
 
-func TestWhatIsSentToThePeers(t *testing.T) {
+func TestDecisionsThatAreSentToThePeers(t *testing.T) {
 	now := time.Now()
 	alice := gossip.ClientID("alice")
 	for name, c := range map[string]struct {

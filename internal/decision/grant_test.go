@@ -138,9 +138,9 @@ func TestAPeersRevocationEndsGrants(t *testing.T) {
 	}
 }
 
-// TestWhatIsNotRevokedEndsNothing: peers would take another lift for the end of a revocation that
+// TestLiftingALiftedRevocationSendsNothing: peers would take another lift for the end of a revocation that
 // they have missed.
-func TestWhatIsNotRevokedEndsNothing(t *testing.T) {
+func TestLiftingALiftedRevocationSendsNothing(t *testing.T) {
 	s := openStore(t, "")
 	s.Settle([]gossip.Intent{{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), By: "b", Counter: 2}}, nil, &Known{})
 	must(t, s.Unrevoke("dev"))

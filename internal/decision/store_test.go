@@ -134,7 +134,7 @@ func TestDecisionsThatCannotBeSaved(t *testing.T) {
 	}
 }
 
-func TestWhatIsInEffectIsLoggedAtStart(t *testing.T) {
+func TestDecisionsInEffectAreLoggedAtStart(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	s, err := Open("", zap.New(core), stall.Subject{})
 	if err != nil {

@@ -114,7 +114,7 @@ func TestHowAShellEnded(t *testing.T) {
 	}
 }
 
-func TestWhatEndedAShell(t *testing.T) {
+func TestARecordingNamesWhatEndedItsSession(t *testing.T) {
 	r := newRig(t, Config{})
 	for _, c := range []struct {
 		status string

@@ -52,7 +52,7 @@ func TestAnEncryptedRecordingIsOnDiskWithinASecond(t *testing.T) {
 	})
 }
 
-func TestWhatWaitsForEncryptionIsKeptWhenALimitEndsTheShell(t *testing.T) {
+func TestOutputAwaitingEncryptionIsKeptWhenALimitEndsTheSession(t *testing.T) {
 	key := keyOfVersion1(t).(*age.X25519Identity)
 	for name, config := range map[string]Config{"maxSessionBytes": {MaxSessionBytes: minLimitBytes}, "maxTotalBytes": {MaxTotalBytes: minLimitBytes}} {
 		config.Input, config.Recipients = true, []string{key.Recipient().String()}
@@ -67,7 +67,7 @@ func TestWhatWaitsForEncryptionIsKeptWhenALimitEndsTheShell(t *testing.T) {
 	}
 }
 
-func TestWhatWaitsForEncryptionIsSyncedInTheSameRound(t *testing.T) {
+func TestOutputAwaitingEncryptionIsSyncedInTheSameRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{Recipients: []string{keyOfVersion1(t).(*age.X25519Identity).Recipient().String()}})
 		r.start()

@@ -38,7 +38,7 @@ func offering(protocols string) func(*Request) {
 	return func(r *Request) { r.HTTP.Header = http.Header{protocolField(r.WebSocket): {protocols}} }
 }
 
-func TestWhatCannotBeTappedIsRefused(t *testing.T) {
+func TestASessionThatCannotBeRecordedIsRefused(t *testing.T) {
 	r := newRig(t, Config{})
 	r.wantRefusal(`its sub-protocol "v6.channel.k8s.io" is not known`, offering("base64url.bearer.authorization.k8s.io.dG9rZW4, v6.channel.k8s.io"))
 	r.wantRefusal(`its sub-protocol "SPDY/3.1+v4.channel.k8s.io" is not known`, offering("SPDY/3.1+v4.channel.k8s.io"))

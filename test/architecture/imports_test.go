@@ -80,7 +80,7 @@ func TestImportsPointDownward(t *testing.T) {
 	}
 }
 
-func TestWhatTheLayersForbid(t *testing.T) {
+func TestImportsThatTheLayersForbid(t *testing.T) {
 	layers := readLayers(t)
 	for _, tt := range []struct{ pkg, imported, want string }{
 		{"daemon", "health", ""},

@@ -34,7 +34,7 @@ func wanted(t *testing.T) []string {
 	return all
 }
 
-func TestItFindsExactlyTheExpectedViolations(t *testing.T) {
+func TestCheckFindsExactlyTheExpectedViolations(t *testing.T) {
 	p, err := load(".", []string{"./testdata/pool", "./testdata/user"})
 	if err != nil {
 		t.Fatal(err)

@@ -213,7 +213,7 @@ func TestAFailureOfAnyStepLeavesEverythingAsItWas(t *testing.T) {
 	m.unchanged(before)
 }
 
-func TestWhatIsRefusedChangesNothing(t *testing.T) {
+func TestARefusedRequestChangesNothing(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer busy.Close()

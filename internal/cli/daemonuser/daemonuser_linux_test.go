@@ -147,7 +147,7 @@ func TestNamed(t *testing.T) {
 	}
 }
 
-func TestWhoNeedsRoot(t *testing.T) {
+func TestNeedsRoot(t *testing.T) {
 	if err := NeedsRoot(install(t, nil)); err != nil {
 		t.Errorf("the owner of the files: %v", err)
 	}

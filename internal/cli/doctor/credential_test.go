@@ -88,7 +88,7 @@ func brokered(t *testing.T, v *reviews) (*fakeapi.Server, *folder) {
 	return s, newFolder(t, s)
 }
 
-func TestWhatGrantsNeedIsReviewed(t *testing.T) {
+func TestThePermissionsThatGrantsNeedAreReviewed(t *testing.T) {
 	v := &reviews{}
 	_, f := brokered(t, v)
 	found := f.examine(
@@ -152,7 +152,7 @@ func TestARoleThatAllowsEverythingIsReported(t *testing.T) {
 	}
 }
 
-func TestWhatTheClusterDoesNotAllowIsNamed(t *testing.T) {
+func TestDeniedImpersonationIsNamed(t *testing.T) {
 	_, f := brokered(t, &reviews{denied: []string{"dev"}})
 	got := first(t, f.examine(), "impersonation")
 	want := Finding{"credential broker", "impersonation", Failed, "cluster prod does not let it impersonate group dev, which alice needs",

@@ -104,7 +104,7 @@ func TestAHostIsTrustedOnlyUnderTheAuthorityWithTheHash(t *testing.T) {
 	wantError(t, err, "64 hexadecimal digits")
 }
 
-func TestWhatIsNoKuberelayIsRefused(t *testing.T) {
+func TestAServerThatIsNoKuberelayIsRefused(t *testing.T) {
 	a := must(authority.New())
 	for _, c := range []struct {
 		code int

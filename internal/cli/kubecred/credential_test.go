@@ -34,7 +34,7 @@ func certificateUntil(expiry time.Time) api.AuthInfo {
 	return api.AuthInfo{ClientCertificateData: pair.PEM, ClientKeyData: pair.KeyPEM}
 }
 
-func TestWhatCannotBeCopiedIsRefusedWithItsReason(t *testing.T) {
+func TestACredentialThatCannotBeCopiedIsRefusedWithItsReason(t *testing.T) {
 	for reason, user := range map[string]api.AuthInfo{
 		"exec plugin":         {Exec: &api.ExecConfig{Command: "false"}},
 		"auth provider":       {AuthProvider: &api.AuthProviderConfig{Name: "oidc"}},

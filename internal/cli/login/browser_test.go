@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestWhoHasABrowser(t *testing.T) {
+func TestBrowserDetection(t *testing.T) {
 	for _, c := range []struct {
 		system, variable string
 		want             bool

@@ -67,7 +67,7 @@ func TestAnIssuerThatIsAwayIsNotNeededYet(t *testing.T) {
 	f.fails("does not renew the token: HTTP status 502")
 }
 
-func TestWhoIsLoggedOutLogsInAgain(t *testing.T) {
+func TestARejectedRefreshTokenStartsANewLogin(t *testing.T) {
 	f := newFixture(t)
 	f.mustToken()
 	f.issuer.Token = func(w http.ResponseWriter, form url.Values) bool {

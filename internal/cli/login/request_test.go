@@ -90,7 +90,7 @@ func TestTheIssuersPage(t *testing.T) {
 	}
 }
 
-func TestWhatKuberelayAddedIsLeftOutIfItIsRefused(t *testing.T) {
+func TestAddedParametersAreLeftOutIfTheIssuerRefusesThem(t *testing.T) {
 	const notAllowed = `{"error":"not_allowed","error_description":"Offline tokens not allowed for the user or client"}`
 	refuseOnce := func(f *fixture) {
 		f.issuer.Token = func(w http.ResponseWriter, _ url.Values) bool {

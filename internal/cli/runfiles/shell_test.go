@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestWhatIsAShell(t *testing.T) {
+func TestIsShell(t *testing.T) {
 	for line, want := range map[string]bool{"/bin/bash": true, "zsh -l": true, "sh -i": true, "PowerShell.exe": true, "cmd /c dir": false, "bash -c true": false, "bash script": false, "k9s": false} {
 		if got := IsShell(strings.Fields(line)); got != want {
 			t.Errorf("%s: %t, want %t", line, got, want)

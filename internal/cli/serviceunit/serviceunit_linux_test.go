@@ -11,7 +11,7 @@ import (
 
 const shipped = "../../../systemd/kuberelay.service"
 
-func TestWhatTheUnitDoesNotAllow(t *testing.T) {
+func TestSettingsThatTheUnitDoesNotAllow(t *testing.T) {
 	defer func(files []string) { unitFiles = files }(unitFiles)
 	for text, want := range map[string]string{
 		"credentials: [{exec: {command: /home/ann/bin/login}}]": "cannot see /home/ann/bin/login,",

@@ -51,7 +51,7 @@ func bundleOf(t *testing.T, recordings ...recording.Stored) io.Reader {
 	return bundle
 }
 
-func TestWhatASearchFinds(t *testing.T) {
+func TestSearchResults(t *testing.T) {
 	file := strings.Replace(header, `"title"`, `"command":"psql -c DROP\nTABLE a","title"`, 1) + strings.Join([]string{
 		`[0.0,"r","12x5"]`, `[1.0,"o","$ DROP TAB"]`, `[2.5,"i","drop table\u0003\r"]`, `[3.0,"o","LE \rb\r\n"]`,
 		`[4.0,"o","x\ty\u001b]52;c;eA==\u0007\u202e\r\n1234567890a 日本\r\n"]`,

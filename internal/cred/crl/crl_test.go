@@ -100,7 +100,7 @@ func TestCertificatesAreRevokedByTheirOwnAuthority(t *testing.T) {
 	}
 }
 
-func TestWhatListsDoNotSayIsNotGood(t *testing.T) {
+func TestACertificateThatNoCRLCoversIsNotGood(t *testing.T) {
 	root := issue(t, nil, "root", 1, signer)
 	between := issue(t, root, "between", 2, signer)
 	other := issue(t, nil, "other", 3, signer)

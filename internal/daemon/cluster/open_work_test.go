@@ -24,7 +24,7 @@ func withToken(o *Options) {
 	}
 }
 
-func TestWhatFailsAReadFromStorage(t *testing.T) {
+func TestResponsesThatFailAReadFromStorage(t *testing.T) {
 	t.Parallel()
 	type result struct{ fails, served, pauses bool }
 	for name, c := range map[string]struct {

@@ -46,7 +46,7 @@ func TestClusterNamesServersAndSettings(t *testing.T) {
 	}
 }
 
-func TestWhatNeedsARestart(t *testing.T) {
+func TestFieldsThatNeedARestart(t *testing.T) {
 	old := &config.Configuration{Listeners: []config.Listener{{Name: "team"}}}
 	next := &config.Configuration{Listeners: []config.Listener{{Name: "team", MaxHeaderBytes: 1}}, StateFile: "state.json", Log: config.DefaultLog()}
 	next.Admin.Address = "127.0.0.1:9801"

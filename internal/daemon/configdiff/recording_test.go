@@ -30,7 +30,7 @@ func TestChangesOfRecordingAreNamed(t *testing.T) {
 	}
 }
 
-func TestWhatHappensToEarlierRecordingsIsNamed(t *testing.T) {
+func TestTheEffectOnEarlierRecordingsIsNamed(t *testing.T) {
 	type settings struct {
 		directory string
 		maxAge    time.Duration

@@ -45,7 +45,7 @@ func TestAPanicIsReportedOncePerPlace(t *testing.T) {
 	})
 }
 
-func TestWhatIsStuckIsReported(t *testing.T) {
+func TestTheReporterReportsAStallAndItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, logs, events := reporter()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -63,7 +63,7 @@ func TestWhatIsStuckIsReported(t *testing.T) {
 			t.Errorf("status %+v", s)
 		}
 		stuck := logs.FilterMessageSnippet("is stuck").All()
-		if len(stuck) != 1 || !strings.Contains(stuck[0].ContextMap()["goroutines"].(string), "TestWhatIsStuckIsReported") {
+		if len(stuck) != 1 || !strings.Contains(stuck[0].ContextMap()["goroutines"].(string), "TestTheReporterReportsAStallAndItsEnd") {
 			t.Errorf("log %v, want a line with all stacks", stuck)
 		}
 		beat.Rest()

@@ -114,8 +114,8 @@ func TestAClockThatJumpsProlongsNothing(t *testing.T) {
 	}
 }
 
-// TestWhatForgersCannotGrant: a decision has to name exactly whom and what it is about.
-func TestWhatForgersCannotGrant(t *testing.T) {
+// TestForgedGrantsAreRefused: a decision has to name exactly whom and what it is about.
+func TestForgedGrantsAreRefused(t *testing.T) {
 	now := time.Now()
 	good := gossip.Intent{
 		Kind: gossip.Grant, Target: gossip.GrantID("dev/ann", "prod", "all"), Name: "dev/ann", On: true,

@@ -47,7 +47,7 @@ func value(t *testing.T, metrics *admin.Metrics, name, label string) (sum float6
 	return sum
 }
 
-func TestWhatTheEndOfARequestCounts(t *testing.T) {
+func TestMetricsOfAFinishedRequest(t *testing.T) {
 	caller := &admission.Caller{Identity: identify.Identity{Client: "dev", Person: "ann"}, Grant: new(admission.Grant)}
 	for _, c := range []struct {
 		kind          string

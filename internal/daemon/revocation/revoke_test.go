@@ -128,7 +128,7 @@ func TestAnOrderReportsWhatItHasNotChanged(t *testing.T) {
 	}
 }
 
-func TestWhoMayGiveRightsBack(t *testing.T) {
+func TestOperatorsWhoMayLiftARevocation(t *testing.T) {
 	for name, c := range map[string]struct {
 		user    uint32
 		record  error

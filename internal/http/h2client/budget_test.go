@@ -74,7 +74,7 @@ func TestAnEvictedStreamNeverEndsCleanly(t *testing.T) {
 	})
 }
 
-func TestWhatIsLeftOfLargeWindowsCannotExceedTheBound(t *testing.T) {
+func TestRemaindersOfLargeWindowsCannotExceedTheBound(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		p := s.sending()
 		var all []*Body

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestWhatCountsAsADownload(t *testing.T) {
+func TestDownloadDetection(t *testing.T) {
 	for _, short := range []bool{true, false} {
 		play(t, func(t *testing.T, s *scene) {
 			s.send(Request{Target: "/", Host: "a", Short: short})

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/http2"
 )
 
-func TestWhatIsSentOfARequest(t *testing.T) {
+func TestRequestEncoding(t *testing.T) {
 	play(t, func(t *testing.T, s *scene) {
 		long := strings.Repeat("~", 3*frameSize)
 		s.send(Request{Target: "/a%2Fb?watch=1", Host: "a:6443", Header: http.Header{

@@ -66,7 +66,7 @@ func TestNothingElseIsReported(t *testing.T) {
 	<-reported
 }
 
-func TestWhatCannotBeWatched(t *testing.T) {
+func TestConnectionsThatCannotBeWatched(t *testing.T) {
 	var p Poller
 	pipe, _ := net.Pipe()
 	closed, open := pair(t)

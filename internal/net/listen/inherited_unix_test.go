@@ -165,7 +165,7 @@ func TestSocketsOfSystemdAreServed(t *testing.T) {
 	}
 }
 
-func TestWhatSystemdPasses(t *testing.T) {
+func TestDescriptorsThatSystemdPasses(t *testing.T) {
 	_, good := socket(t, "tcp", "127.0.0.1:0")
 	datagram, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {

@@ -133,7 +133,7 @@ func TestMissingDirectoryIsReported(t *testing.T) {
 	}
 }
 
-func TestWhatIsInUseIsLeftAlone(t *testing.T) {
+func TestASocketPathInUseIsLeftAlone(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		make func(t *testing.T, path string)

@@ -56,7 +56,7 @@ func history(seed uint64, withCause func(context.Context) (context.Context, cont
 }
 
 // The bubble also fails if package context has needed a goroutine to follow a parent.
-func TestItBehavesLikeAStandardContext(t *testing.T) {
+func TestWithCauseBehavesLikeAStandardContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := range uint64(1000) {
 			if got, want := history(seed, WithCause), history(seed, context.WithCancelCause); got != want {

@@ -84,8 +84,8 @@ func TestALoopThatPanicsStartsAgain(t *testing.T) {
 	})
 }
 
-// TestWhatFollowsIsDoneDespiteAPanic: others wait for it.
-func TestWhatFollowsIsDoneDespiteAPanic(t *testing.T) {
+// Other goroutines wait for the cleanup, and would hang without it.
+func TestCleanupRunsDespiteAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		panics := heard(t)
 		runs, followed := 0, 0

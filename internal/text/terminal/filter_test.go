@@ -42,7 +42,7 @@ var dropped = map[string]string{
 	"a query within a colour":       "\x1b[3\x1b[6n",
 }
 
-func TestWhatReachesBeyondTheScreenIsDropped(t *testing.T) {
+func TestFilterDropsSequencesThatReachBeyondTheScreen(t *testing.T) {
 	for name, text := range dropped {
 		t.Run(name, func(t *testing.T) {
 			if whole, pieces := string(new(Filter).Pass("a"+text+"b")), inPieces(new(Filter), "a"+text+"b"); whole != "ab" || pieces != "ab" {
@@ -52,7 +52,7 @@ func TestWhatReachesBeyondTheScreenIsDropped(t *testing.T) {
 	}
 }
 
-func TestWhatDrawsIsPassed(t *testing.T) {
+func TestFilterPassesTextAndDrawingSequences(t *testing.T) {
 	for text, want := range map[string]string{
 		"größe 日本\t\b\r\n": "",
 		"\x1b[1;38;2;1;2;3m\x1b[4:3m\x1b[m\x1b[5;9H\x1b[;9H\x1b[2J\x1b[K\x1b[2;9r\x1b[3L\x1b[2T\x1b[s\x1b[u": "",

@@ -51,7 +51,7 @@ type Control struct {
 	reports chan struct{} // semaphore for concurrent calls of Operated
 }
 
-var lookingUpPeer = guarded.At("control socket peer")
+var peerLookupGuard = guarded.At("control socket peer")
 
 // NewControl prepares the server. It does not serve yet.
 func NewControl(o ControlOptions) (*Control, error) {
@@ -82,7 +82,7 @@ func NewControl(o ControlOptions) (*Control, error) {
 		if o.PeerUID == nil {
 			return ctx
 		}
-		lookingUpPeer.Do(func() {
+		peerLookupGuard.Do(func() {
 			if uid, ok := o.PeerUID(conn); ok {
 				ctx = context.WithValue(ctx, uidKey{}, uid)
 			}

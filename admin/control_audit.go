@@ -93,7 +93,7 @@ const (
 	maxReports = 64
 )
 
-var reporting = guarded.At("report of an operation")
+var reportGuard = guarded.At("report of an operation")
 
 // recordOutcome logs an operation and reports it to Operated. It waits at most reportTimeout, so that an
 // operator who removes permissions gets a response even while the audit log's disk hangs.
@@ -111,7 +111,7 @@ func (c *Control) recordOutcome(ctx context.Context, o Operated) {
 		return
 	}
 	done := make(chan struct{})
-	reporting.Go(func() { c.options.Operated(o) }, func() { <-c.reports }, func() { close(done) })
+	reportGuard.Go(func() { c.options.Operated(o) }, func() { <-c.reports }, func() { close(done) })
 	select {
 	case <-done:
 	case <-time.After(reportTimeout):

@@ -19,7 +19,7 @@ const (
 	cancelGrace = time.Second
 )
 
-var operating = guarded.At("operation of the control socket")
+var operationGuard = guarded.At("operation of the control socket")
 
 // errFailed is the error of an operation that panicked. The log has the
 // details.
@@ -51,7 +51,7 @@ func (c *Control) perform(ctx context.Context, limit time.Duration, do func(cont
 	defer late.Stop()
 	done := make(chan result, 1)
 	outcome := result{err: errFailed} // replaced unless do panics
-	operating.Go(func() { outcome.value, outcome.err = do(ctx) }, cancel, func() { done <- outcome })
+	operationGuard.Go(func() { outcome.value, outcome.err = do(ctx) }, cancel, func() { done <- outcome })
 	select {
 	case r := <-done:
 		return r.value, r.err

@@ -41,7 +41,7 @@ func (f *files) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (f *files) Collect(to chan<- prometheus.Metric) {
-	collecting.Do(func() {
+	metricsGuard.Do(func() {
 		for _, s := range f.read() {
 			path := strings.ToValidUTF8(s.Path, "?") // not truncated, so that labels stay unique
 			failing := 0.0

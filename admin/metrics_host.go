@@ -29,7 +29,7 @@ func (h *hostState) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements [prometheus.Collector].
 func (h *hostState) Collect(to chan<- prometheus.Metric) {
-	collecting.Do(func() {
+	metricsGuard.Do(func() {
 		clusters, drained := h.read()
 		to <- boolGauge(h.drained, drained)
 		for cluster, able := range clusters {

@@ -153,7 +153,7 @@ func (o Options) hostAdvice() string {
 
 func newHTTP(h http.Handler, errorLog *log.Logger) *http.Server {
 	return &http.Server{
-		Handler:           handling.Handler(h),
+		Handler:           requestGuard.Handler(h),
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
@@ -164,10 +164,10 @@ func newHTTP(h http.Handler, errorLog *log.Logger) *http.Server {
 }
 
 var (
-	serving   = guarded.At("admin server")
-	accepting = guarded.At("admin server accept")
-	ending    = guarded.At("admin server end")
-	handling  = guarded.At("admin request")
+	serveGuard   = guarded.At("admin server")
+	acceptGuard  = guarded.At("admin server accept")
+	stopGuard    = guarded.At("admin server end")
+	requestGuard = guarded.At("admin request")
 )
 
 // Start binds the address and begins to serve. Its error names the option and
@@ -189,10 +189,10 @@ func (s *Server) Start(ctx context.Context) error {
 	if s.options.MetricsOnly {
 		l = proxyheader.Ignore(l)
 	}
-	release := ending.OnDone(ctx, func() { _ = s.http.Close() })
+	release := stopGuard.OnDone(ctx, func() { _ = s.http.Close() })
 	s.err = guarded.ErrPanicked // replaced unless Serve panics
-	serving.Go(func() {
-		if err := s.http.Serve(accepting.Listener(l)); !errors.Is(err, http.ErrServerClosed) {
+	serveGuard.Go(func() {
+		if err := s.http.Serve(acceptGuard.Listener(l)); !errors.Is(err, http.ErrServerClosed) {
 			s.err = fmt.Errorf("admin server on %s: %w", l.Addr(), err)
 			return
 		}

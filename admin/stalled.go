@@ -24,11 +24,11 @@ func (m *Metrics) Stalled(read func() map[string]bool) {
 // Describe implements [prometheus.Collector].
 func (s *stalled) Describe(descs chan<- *prometheus.Desc) { descs <- s.desc }
 
-var collecting = guarded.At("metrics")
+var metricsGuard = guarded.At("metrics")
 
 // Collect implements [prometheus.Collector].
 func (s *stalled) Collect(metrics chan<- prometheus.Metric) {
-	collecting.Do(func() { // client_golang starts a goroutine for each collector
+	metricsGuard.Do(func() { // client_golang starts a goroutine for each collector
 		for what, stuck := range s.read() {
 			metrics <- boolGauge(s.desc, stuck, label(what))
 		}

@@ -66,7 +66,8 @@ func newHost(b *base, d *decisions, adminAddr func() net.Addr) (h *host, err err
 		},
 		Load: func() gossip.Load {
 			current := inFlight(&h.registry)
-			return gossip.Load{InFlight: uint64(current.Requests), Streams: uint64(current.Watches + current.Logs + current.Upgrades)}
+			streams := current.Watches + current.Logs + current.Upgrades
+			return gossip.Load{InFlight: uint64(current.Requests), Streams: uint64(streams)}
 		},
 		Admin: adminAddr,
 	})
@@ -98,7 +99,9 @@ func (h *host) start(ctx context.Context, counts *admission.Counts) error {
 		h.life.loop(sharedLimitsGuard, func(ctx context.Context) { quota.Run(ctx, o) })
 		h.life.loop(clusterUIDGuard, h.readHiddenUIDs)
 	}
-	h.life.loop(movedStreamsGuard, func(ctx context.Context) { h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry)) })
+	h.life.loop(movedStreamsGuard, func(ctx context.Context) {
+		h.moves.Run(ctx, h.peers.AnnounceMoves, quota.EndMoved(&h.registry))
+	})
 	return nil
 }
 

@@ -228,7 +228,8 @@ func (r *reloader) logSwitches(old, next *generation) {
 		current := u.service.Config
 		if before.Cluster != current.Cluster {
 			r.log.Warn("the listener serves another cluster from now on",
-				zap.String("listener", current.Name), zap.String("cluster", current.Cluster), zap.String("previous", before.Cluster))
+				zap.String("listener", current.Name), zap.String("cluster", current.Cluster),
+				zap.String("previous", before.Cluster))
 		}
 	}
 }

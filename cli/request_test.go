@@ -101,14 +101,14 @@ func TestARequestAndItsApproval(t *testing.T) {
 }
 
 func TestWhyARequestNoLongerWaits(t *testing.T) {
-	for want, now := range map[string]admission.GrantState{
+	for want, state := range map[string]admission.GrantState{
 		"request a was replaced by request b": {Request: "b"},
 		"request a was refused":               {Denied: "a"},
 		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},
 		"request a was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason": {Denied: "b", DeniedReason: "no"},
 	} {
-		if got := requestGoneError("a", now).Error(); got != want {
-			t.Errorf("%+v: %q, want %q", now, got, want)
+		if got := requestGoneError("a", state).Error(); got != want {
+			t.Errorf("%+v: %q, want %q", state, got, want)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestWrongRequests(t *testing.T) {
 	}
 }
 
-func TestWhoLoggedIn(t *testing.T) {
+func TestLoginUID(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "loginuid")
 	for text, want := range map[string]int64{"1001": 1001, "0": 0, "4294967295": -1, "": -1} {
 		write(t, file, text)

@@ -8,7 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
-var watchingReadiness = guard.At("readiness")
+var readinessGuard = guard.At("readiness")
 
 // watchReadiness acts on this host's readiness once a second, until ctx ends.
 func (d *Daemon) watchReadiness(ctx context.Context) {

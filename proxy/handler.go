@@ -87,7 +87,7 @@ func NewHandler(o Options) *Handler {
 		Name: o.Listener, Registry: o.Registry, Owner: o.Owner, Shared: o.Shared,
 		Cluster: o.Cluster, Filter: o.Filter, APIPrefix: o.APIPrefix, Static: o.Static, StaticPrefix: o.StaticPrefix,
 		Observer: observer{&h.o},
-		Current:  func() *admission.Listener { return &h.now().admission },
+		Current:  func() *admission.Listener { return &h.latest().admission },
 	}
 	if o.RetryWrites != nil {
 		h.admission.AfterWrite = writeretry.Suggest
@@ -95,7 +95,7 @@ func NewHandler(o Options) *Handler {
 			h.admission.AfterWrite = writeretry.Retry(h.admit)
 		}
 	}
-	h.streams = resume.NewListener(func() bool { return h.now().draining.Load() })
+	h.streams = resume.NewListener(func() bool { return h.latest().draining.Load() })
 	return h
 }
 
@@ -135,13 +135,13 @@ func (h *Handler) admit(w http.ResponseWriter, r *http.Request) *forward.Request
 	return nil
 }
 
-var beginningWatch = guard.At("beginning of a watch")
+var watchStartGuard = guard.At("beginning of a watch")
 
 // beginOnNewGoroutine calls begin on another goroutine, and waits for it. In HTTP/2, the handler's goroutine
 // stays as long as its watch, and would keep the large stack that begin needs. See docs/adr/0017.
 func (h *Handler) beginOnNewGoroutine(w http.ResponseWriter, r *http.Request) (stream *resume.Stream) {
 	returned := make(chan bool, 1) // closed without a value after a panic
-	beginningWatch.Go(func() {
+	watchStartGuard.Go(func() {
 		defer guard.Aborted()
 		stream = h.begin(w, r)
 		returned <- true
@@ -152,11 +152,11 @@ func (h *Handler) beginOnNewGoroutine(w http.ResponseWriter, r *http.Request) (s
 	return stream
 }
 
-// now returns the listener's handler after the latest reload.
-func (h *Handler) now() *Handler {
+// latest returns the listener's handler after the latest reload.
+func (h *Handler) latest() *Handler {
 	if h.o.Now != nil {
-		if now := h.o.Now(); now != nil {
-			return now
+		if latest := h.o.Now(); latest != nil {
+			return latest
 		}
 	}
 	return h

@@ -58,7 +58,7 @@ func (c *connection) serve() {
 		// This fails only if the client has disconnected.
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: period >= 0, Idle: period, Interval: period})
 	}
-	defer serving.OnDone(c.ctx, func() { c.client.Close() })()
+	defer connectionGuard.OnDone(c.ctx, func() { c.client.Close() })()
 	var early []byte
 	var refused *refusal
 	if c.settings.Connect {
@@ -80,8 +80,8 @@ func (c *connection) serve() {
 
 // cluster returns the cluster to dial. A reload may have rebuilt it while the client sent its CONNECT.
 func (c *connection) cluster() Cluster {
-	if now := c.server.settings.Load(); now != nil && now.Cluster.Route.Name == c.settings.Cluster.Route.Name {
-		return now.Cluster
+	if current := c.server.settings.Load(); current != nil && current.Cluster.Route.Name == c.settings.Cluster.Route.Name {
+		return current.Cluster
 	}
 	return c.settings.Cluster
 }
@@ -170,7 +170,7 @@ func (c *connection) drain(why error) {
 	if c.draining.Swap(true) {
 		return
 	}
-	serving.Go(func() {
+	connectionGuard.Go(func() {
 		tick := time.NewTicker(drainCheck)
 		defer tick.Stop()
 		ctx, cancel := context.WithTimeout(c.ctx, c.settings.DrainLimit)
@@ -183,8 +183,8 @@ func (c *connection) drain(why error) {
 			case <-tick.C:
 			}
 			idle += drainCheck
-			if now := c.bytes(); now != before {
-				before = now
+			if current := c.bytes(); current != before {
+				before = current
 				idle = 0
 			}
 		}

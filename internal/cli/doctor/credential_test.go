@@ -88,7 +88,7 @@ func brokered(t *testing.T, v *reviews) (*fakeapi.Server, *folder) {
 	return s, newFolder(t, s)
 }
 
-func TestWhatGrantsNeedIsReviewed(t *testing.T) {
+func TestThePermissionsThatGrantsNeedAreReviewed(t *testing.T) {
 	v := &reviews{}
 	_, f := brokered(t, v)
 	found := f.examine(

@@ -51,22 +51,6 @@ func splitField(err error) (field string, rest error) {
 	return "", err
 }
 
-// addGossip is addFields for package gossip, whose errors name the field only at the start of their
-// text, as in "peers[0]: ". TestGossipErrorsAreReportedAtTheirFields pins that form.
-func (p *problems) addGossip(err error) {
-	for _, err := range message.SplitErrors(err) {
-		m := fieldName.FindStringSubmatch(err.Error())
-		if m == nil {
-			p.add("gossip", err)
-			continue
-		}
-		text := strings.TrimPrefix(err.Error(), m[0])
-		p.add("gossip."+m[1], &trimmed{err, text})
-	}
-}
-
-var fieldName = regexp.MustCompile(`^([a-z][a-zA-Z0-9]*(?:\[\d+\])?(?:\.[a-z][a-zA-Z0-9]*(?:\[\d+\])?)*): `)
-
 // trimmed is an error whose text leaves out what the Problem's file or path already says.
 type trimmed struct {
 	err  error

@@ -26,7 +26,7 @@ func TestGossipErrorsAreReportedAtTheirFields(t *testing.T) {
 	c := gossip.Config{BindAddress: "127.0.0.1:port", AllowedCIDRs: []string{"x"}}
 	c.Relay.CAFile = "/ca.crt"
 	var p problems
-	p.addGossip(c.Validate())
+	p.addFields("gossip", c.Validate())
 	var paths []string
 	for _, problem := range p {
 		paths = append(paths, problem.Path)

@@ -57,7 +57,7 @@ func (c *Configuration) checkStart(p *problems) {
 	})
 	// A reload does not resolve gossip's addresses: it must not depend on a name server.
 	if !slices.ContainsFunc(*p, func(known *strictyaml.Problem) bool { return strings.HasPrefix(known.Path, "gossip") }) {
-		p.addGossip(c.Gossip.Check(ctx))
+		p.addFields("gossip", c.Gossip.Check(ctx))
 	}
 	c.checkRelayStart(ctx, p)
 	c.checkCollisions(p)

@@ -56,7 +56,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 	c.Log.validate("log", p)
 	p.addFields("audit", c.Audit.Validate())
 	p.addFields("recording", c.Recording.Validate())
-	p.addGossip(c.Gossip.Validate())
+	p.addFields("gossip", c.Gossip.Validate())
 	if c.ShareLimits && !c.Gossip.Enabled() {
 		p.add("shareLimits",
 			errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))

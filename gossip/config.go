@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/gossip/join"
 	"github.com/kuberelay/kuberelay/gossip/transport"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // DefaultLabel is the label of a mesh unless another is configured.
@@ -97,14 +98,14 @@ func (c Config) Validate() error {
 	}
 	if len(c.Peers) > maxPeers {
 		problems = append(problems,
-			fmt.Errorf("peers: %d: want at most %d; a host name or exec: can stand for many", len(c.Peers), maxPeers))
+			message.FieldErrorf("peers", "%d: want at most %d; a host name or exec: can stand for many", len(c.Peers), maxPeers))
 	}
 	for i, peer := range c.Peers {
 		_, err := join.ParseSeed(peer)
 		problems = append(problems, field(fmt.Sprintf("peers[%d]", i), err))
 	}
 	if len(c.AllowedCIDRs) > maxCIDRs {
-		problems = append(problems, fmt.Errorf("allowedCIDRs: %d: want at most %d", len(c.AllowedCIDRs), maxCIDRs))
+		problems = append(problems, message.FieldErrorf("allowedCIDRs", "%d: want at most %d", len(c.AllowedCIDRs), maxCIDRs))
 	}
 	for i, cidr := range c.AllowedCIDRs {
 		_, err := transport.ParseCIDR(cidr)
@@ -129,7 +130,7 @@ func (c Config) nodeName() (string, error) {
 		err = wire.CheckName(name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("nodeName: the host name is not a valid node name (%w): specify one", err)
+		return "", message.FieldErrorf("nodeName", "the host name is not a valid node name (%w): specify one", err)
 	}
 	return name, nil
 }
@@ -138,7 +139,7 @@ func field(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", name, err)
+	return &message.FieldError{Field: name, Err: err}
 }
 
 func validateLabel(label string) error {

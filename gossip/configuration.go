@@ -78,7 +78,8 @@ func (m *Mesh) configurationOf(node string) Configuration {
 }
 
 // Differing returns the sorted names of the sections that both configurations have, with
-// different hashes, and then "cluster NAME" for each name under which they have different clusters.
+// different hashes, and then "cluster NAME" for each name under which they have different clusters. That form
+// reaches the status, where configdiff.OtherClusters parses it.
 func (c Configuration) Differing(other Configuration) []string {
 	return append(differingKeys("", c.Sections, other.Sections), differingKeys("cluster ", c.Clusters, other.Clusters)...)
 }

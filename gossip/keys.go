@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -68,10 +69,10 @@ func loadKeys(files []string) ([]key, error) {
 	for i, file := range files {
 		k, err := loadKey(file)
 		if err != nil {
-			return nil, fmt.Errorf("secretKeyFiles[%d]: %w", i, err)
+			return nil, message.FieldErrorf(fmt.Sprintf("secretKeyFiles[%d]", i), "%w", err)
 		}
 		if j := slices.IndexFunc(keys, func(other key) bool { return *other.secret == *k.secret }); j >= 0 {
-			return nil, fmt.Errorf("secretKeyFiles[%d]: %s holds the same key as %s", i, file, files[j])
+			return nil, message.FieldErrorf(fmt.Sprintf("secretKeyFiles[%d]", i), "%s holds the same key as %s", file, files[j])
 		}
 		keys = append(keys, k)
 	}

@@ -41,7 +41,7 @@ func (c Config) validateRelay() error {
 		if value != "" {
 			return nil
 		}
-		return fmt.Errorf("relay.%s: is missing: want %s", name, want)
+		return field("relay."+name, fmt.Errorf("is missing: want %s", want))
 	}
 	return errors.Join(
 		field("relay.bindAddress", c.validateRelayAddress()),

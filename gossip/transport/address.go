@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Addresses are where a node listens, and where its peers reach it.
@@ -52,14 +53,14 @@ func Resolve(
 	var err error
 	if advertise != "" {
 		if a.Advertise, err = resolveOne(ctx, advertise, resolver); err != nil {
-			return a, fmt.Errorf("advertiseAddress: %w", err)
+			return a, message.FieldErrorf("advertiseAddress", "%w", err)
 		}
 	}
 	if bind == "" {
 		if !a.Advertise.IsValid() {
 			ip, err := defaultAddress(host)
 			if err != nil {
-				return a, fmt.Errorf("bindAddress: %w", err)
+				return a, message.FieldErrorf("bindAddress", "%w", err)
 			}
 			a.Advertise = netip.AddrPortFrom(ip, DefaultPort)
 		}
@@ -68,11 +69,11 @@ func Resolve(
 	}
 	name, port, err := SplitHostPort(bind)
 	if err != nil {
-		return a, fmt.Errorf("bindAddress: %w", err)
+		return a, message.FieldErrorf("bindAddress", "%w", err)
 	}
 	if !Unspecified(name) {
 		if a.Bind, err = resolveOne(ctx, bind, resolver); err != nil {
-			return a, fmt.Errorf("bindAddress: %w", err)
+			return a, message.FieldErrorf("bindAddress", "%w", err)
 		}
 		if !a.Advertise.IsValid() {
 			a.Advertise = a.Bind
@@ -87,7 +88,7 @@ func Resolve(
 	if !a.Advertise.IsValid() {
 		ip, err := defaultAddress(host)
 		if err != nil {
-			return a, fmt.Errorf("advertiseAddress: bindAddress %s means all addresses, and %w", bind, err)
+			return a, message.FieldErrorf("advertiseAddress", "bindAddress %s means all addresses, and %w", bind, err)
 		}
 		a.Advertise = netip.AddrPortFrom(ip, port)
 	}

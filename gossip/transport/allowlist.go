@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // AllowList holds the networks that peers may be in. It is safe for concurrent
@@ -36,7 +38,7 @@ func (a *AllowList) Check(advertise netip.AddrPort) error {
 	if a.Allows(advertise.Addr()) {
 		return nil
 	}
-	return fmt.Errorf("allowedCIDRs: this node's own address, %v, is not in any of them: peers with the same list would refuse it",
+	return message.FieldErrorf("allowedCIDRs", "this node's own address, %v, is not in any of them: peers with the same list would refuse it",
 		advertise.Addr())
 }
 

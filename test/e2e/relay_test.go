@@ -44,7 +44,13 @@ func startRelay(t testing.TB, args ...string) *relay {
 // startRelayWith is like startRelay, with a command prefix that runs the process.
 func startRelayWith(t testing.TB, launcher []string, args ...string) *relay {
 	t.Helper()
-	command := slices.Concat(launcher, []string{kuberelay, "proxy", "--port=0", "--admin-address=127.0.0.1:0", "--log-format=json"}, args)
+	return startProxyCommand(t, append(slices.Clone(launcher), kuberelay), args...)
+}
+
+// startProxyCommand is like startRelayWith, for a command that ends with any kuberelay program.
+func startProxyCommand(t testing.TB, program []string, args ...string) *relay {
+	t.Helper()
+	command := slices.Concat(program, []string{"proxy", "--port=0", "--admin-address=127.0.0.1:0", "--log-format=json"}, args)
 	r := launchCommand(t, exec.Command(command[0], command[1:]...))
 	addr, err := r.process.Address(t.Context(), launch.Proxy)
 	if err != nil {

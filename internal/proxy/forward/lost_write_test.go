@@ -14,7 +14,7 @@ import (
 
 var retryWrites = testdaemon.EditListener(func(l *config.Listener) { l.RetryWrites = new(true) })
 
-func TestWhatCountsAsLost(t *testing.T) {
+func TestOnlyALostResponseRepeatsAWrite(t *testing.T) {
 	t.Parallel()
 	fromHost := func(s answer.Status) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Write(w, r.Header.Get("Audit-Id")) })

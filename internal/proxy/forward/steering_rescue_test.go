@@ -35,7 +35,7 @@ var (
 		"storage is (re)initializing: failed to list *core.Secret: unable to transform key", 1)
 )
 
-func TestWhatFollowsAnErrorAtOneServer(t *testing.T) {
+func TestRescueAndSteeringAfterAnErrorAtOneServer(t *testing.T) {
 	const (
 		rescued, steered, ignored = "ab200 ab200", "a500 b200", "a500 a500"
 		watch, exec               = "GET " + inWeb + "/secrets?watch=true", "POST " + inWeb + "/pods/a/exec"

@@ -47,7 +47,7 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	severity := Notice
 	remedy := "see that server's log, and compare its flags and files with those of the others"
 	switch {
-	case u.Reason == verify.ErrAwaitingPrimary.Error(): // the status has only the text
+	case awaitsPrimary(u.Reason):
 		severity = Warning
 		remedy = "check the kubeconfig's server"
 		facts = []string{"is " + u.Reason}
@@ -76,6 +76,13 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	if facts != nil {
 		r.add(severity, "upstreams", remedy, "API server %s of cluster %s %s", u.ID, c.Name, strings.Join(facts, "; "))
 	}
+}
+
+// awaitsPrimary reports whether a server is unused only because of the kubeconfig's server. The status has only the
+// text of the error, to which package health may append a remark.
+func awaitsPrimary(reason string) bool {
+	return strings.HasPrefix(reason, verify.ErrAwaitingPrimary.Error()) ||
+		strings.HasPrefix(reason, verify.ErrPrimaryHasNoGrant.Error())
 }
 
 // onlyOlderBeside reports whether a server has the version in use, and the other READY ones have older versions.

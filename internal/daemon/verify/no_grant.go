@@ -15,6 +15,7 @@ import (
 var ErrNoGrant = errors.New("the host has no grant for this client")
 
 // ErrPrimaryHasNoGrant denies requests to the other addresses while such a host is primary, and no UID is known.
+// Package diagnosis recognizes its text in the status, so do not reword it.
 var ErrPrimaryHasNoGrant = errors.New(
 	"not used while the kubeconfig's server responds, but has no grant for this client and so names no cluster")
 

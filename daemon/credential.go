@@ -53,6 +53,8 @@ func (c *credential) status() admin.CredentialStatus {
 	switch {
 	case unavailable.ReasonOf(err) == unavailable.Unreadable:
 		s.Error = string(unavailable.Unreadable) + ", so its clients get 503"
+	case err != nil && unavailable.ReasonOf(err) == unavailable.NotFetched:
+		s.Error = "the last refresh failed, so its clients get 503; the log says why"
 	case c.failing.Load():
 		s.Error = "the last refresh failed; the log says why"
 	}
@@ -90,7 +92,7 @@ func (g *generation) credentialOf(grant *config.Grant) *credential {
 }
 
 // unavailableCredential returns the credential that a request with a grant would lack, and why. For a service
-// account token that is due, it may be the credential that requests the token. Otherwise an idle client's token
+// account token that has expired or was never requested, it may be the credential that requests the token. Otherwise an idle client's token
 // would keep a host ready that serves nobody.
 func (g *generation) unavailableCredential(grant *config.Grant) (*credential, error) {
 	c := g.credentialOf(grant)

@@ -37,7 +37,7 @@ type host struct {
 	notice  hosts.Notice              // lets clients' probes notice a drain or a stop
 	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
 
-	reconnects readiness.Reconnects                        // see [Daemon.exchangeReadiness]
+	reconnects readiness.Reconnects                        // see [host.exchangeReadiness]
 	lateUIDs   atomic.Pointer[map[*cluster.Cluster]string] // see [host.readHiddenUIDs]
 }
 

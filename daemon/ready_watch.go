@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -14,6 +16,7 @@ var readinessGuard = guard.At("readiness")
 func (d *Daemon) watchReadiness(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	var previous map[string]error
 	for {
 		select {
 		case <-ctx.Done():
@@ -24,29 +27,49 @@ func (d *Daemon) watchReadiness(ctx context.Context) {
 		for _, c := range g.clusters {
 			d.clients.fetchForReadiness(g, c.Config().Name)
 		}
-		if d.host.peers.Enabled() {
-			d.exchangeReadiness(g)
+		current := d.networkReadiness(g)
+		d.host.logReadiness(previous, current)
+		d.host.exchangeReadiness(current)
+		previous = current
+	}
+}
+
+// networkReadiness returns the result of /readyz for each cluster whose clients a load balancer can send here.
+func (d *Daemon) networkReadiness(g *generation) map[string]error {
+	results := make(map[string]error)
+	state := d.clients.readiness(g, nil)
+	for _, c := range g.clusters {
+		if name := c.Config().Name; state.OnNetwork(name) {
+			results[name] = d.readyFor(g, c)
+		}
+	}
+	return results
+}
+
+// logReadiness logs the changes of readiness. Their causes have warnings of their own.
+func (h *host) logReadiness(previous, current map[string]error) {
+	for cluster, err := range current {
+		switch wasReady := previous[cluster] == nil; {
+		case wasReady && err != nil:
+			h.log.Info("this host is not ready", zap.String("cluster", cluster), zap.String("reason", err.Error()))
+		case !wasReady && err == nil:
+			h.log.Info("this host is ready", zap.String("cluster", cluster))
 		}
 	}
 }
 
 // exchangeReadiness publishes this host's readiness, and compares it with that of its peers.
-func (d *Daemon) exchangeReadiness(g *generation) {
+func (h *host) exchangeReadiness(current map[string]error) {
 	var ready, readyElsewhere []string
-	state := d.clients.readiness(g, nil)
-	for _, c := range g.clusters {
-		name := c.Config().Name
-		if !state.OnNetwork(name) {
-			continue // no load balancer can send clients here
-		}
-		if d.readyFor(g, c) == nil {
-			ready = append(ready, name)
-		} else if d.host.peers.HasReadyPeer(name) {
-			readyElsewhere = append(readyElsewhere, name)
+	for cluster, err := range current {
+		if err == nil {
+			ready = append(ready, cluster)
+		} else if h.peers.HasReadyPeer(cluster) {
+			readyElsewhere = append(readyElsewhere, cluster)
 		}
 	}
-	d.host.peers.SetReady(ready)
-	d.host.reconnects.Update(readyElsewhere, time.Now())
+	h.peers.SetReady(ready)
+	h.reconnects.Update(readyElsewhere, time.Now())
 }
 
 // fetchForReadiness fetches the credentials that keep this host unready for a cluster, because such a host gets no

@@ -99,8 +99,10 @@ func TestAHostWhoseCredentialIsRefusedIsLeftUntilItIsAcceptedAgain(t *testing.T)
 	if err, status := used.Daemon.Ready(), used.Daemon.Status().Credentials[0]; err == nil || !status.Refused || status.Error != "refused by cluster test: replace it" {
 		t.Errorf("ready: %v; status %+v", err, status)
 	}
+	used.Await("the log says so", func() bool { return used.Logs.FilterMessage("this host is not ready").Len() > 0 })
 	accepted.Store(true)
 	awaitHosts(p, a, b)
+	used.Await("the log says so", func() bool { return used.Logs.FilterMessage("this host is ready").Len() > 0 })
 }
 
 func TestAWatchThatIsOpenedAgainCountsOnce(t *testing.T) {

@@ -248,11 +248,11 @@ func TestAServiceIsBoundedAndRemembered(t *testing.T) {
 		s.Heard(from, listing("", names...))
 		s.Follow(nil, time.Now())
 	}
-	if first, own := s.Cluster("first", false), s.Cluster("own", true); first != "first" || own != "own" {
+	if first, own := s.Cluster("first:8443", "first", false), s.Cluster("own:8443", "own", true); first != "first" || own != "own" {
 		t.Errorf("the cluster is %s, then %s", first, own)
 	}
 	next := NewService(nil, s.Memory())
-	if n, cluster := len(next.Members()), next.Cluster("another", false); len(s.learned) != Max || n != Max || cluster != "own" {
+	if n, cluster := len(next.Members()), next.Cluster("another:8443", "another", false); len(s.learned) != Max || n != Max || cluster != "own" {
 		t.Errorf("%d hosts; after a restart %d of the cluster %s", len(s.learned), n, cluster)
 	}
 }

@@ -59,6 +59,7 @@ var problems = map[Problem]string{
 	NoAudit:      "the host cannot write its audit log",
 	Unidentified: "the host does not know its cluster's UID yet",
 
+	// Package diagnosis recognizes these in the status: see TestHostsAreDiagnosedFromTheirReasons.
 	RefusedCredential: "the cluster refuses the credential that the host has for this client",
 	NoCredential:      "the host cannot obtain the credential that it uses for this client",
 }

@@ -24,6 +24,7 @@ type Service struct {
 
 	cluster   string // the hosts' name for the cluster; from the kubeconfig's server, or from a verified host
 	firstName string // the name that the first listed host has reported, while its verification is pending
+	firstID   string // that host
 }
 
 // savedState is the form in which a [Service] is kept across restarts.
@@ -93,11 +94,14 @@ func idOf(valid string) string {
 // Cluster records the name for the cluster that a host of the kubeconfig or of --servers has reported, and returns
 // the name that all should report. That name comes from the kubeconfig's own server or, until that server has one,
 // from the first other host.
-func (s *Service) Cluster(name string, own bool) string {
+func (s *Service) Cluster(id, name string, own bool) string {
 	if own {
 		s.cluster = name
 	}
-	s.firstName = cmp.Or(s.firstName, name)
+	if s.firstName == "" {
+		s.firstName = name
+		s.firstID = id
+	}
 	return cmp.Or(s.cluster, s.firstName)
 }
 
@@ -108,12 +112,13 @@ func (s *Service) VerifiedCluster() string { return s.cluster }
 // Heard records the report from an upstream's probe. Pass nil if there was no trusted report.
 func (s *Service) Heard(id string, r *Report) {
 	delete(s.reports, id)
-	if r == nil {
-		s.firstName = "" // it may be this upstream's
-		return
+	if id == s.firstID {
+		s.firstName = ""
 	}
-	s.reports[id] = *r
-	s.cluster = cmp.Or(s.cluster, r.Cluster)
+	if r != nil {
+		s.reports[id] = *r
+		s.cluster = cmp.Or(s.cluster, r.Cluster)
+	}
 }
 
 // Standing is an upstream's health and load.

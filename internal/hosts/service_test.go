@@ -82,13 +82,17 @@ func TestIsRefusedCredential(t *testing.T) {
 func TestOnlyAVerifiedHostNamesTheCluster(t *testing.T) {
 	s := NewService(nil, []byte(`{"cluster":"","urls":["https://learned:8443"]}`)) // as v0.9.0 saves it without a grant
 	s.Heard("first:8443", &Report{})
-	s.Cluster("lab", false)
+	s.Cluster("lab:8443", "lab", false)
 	s.Heard("lab:8443", nil)
 	if name := NewService(nil, s.Memory()).VerifiedCluster(); name != "" {
 		t.Errorf("a refused host has named the cluster %q", name)
 	}
-	if name := s.Cluster("prod", false); name != "prod" {
+	if name := s.Cluster("prod:8443", "prod", false); name != "prod" {
 		t.Errorf("the next host has to report %q", name)
+	}
+	s.Heard("first:8443", nil)
+	if name := s.Cluster("lab:8443", "lab", false); name != "prod" {
+		t.Errorf("during that host's verification, another has to report %q", name)
 	}
 	s.Heard("prod:8443", &Report{Cluster: "prod"})
 	if name := NewService(nil, s.Memory()).VerifiedCluster(); name != "prod" {

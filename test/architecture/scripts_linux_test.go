@@ -116,7 +116,7 @@ func TestHelpNamesEveryTarget(t *testing.T) {
 	c := newCheckout(t, "Makefile", suites, "hack/tools.sh")
 	help, _ := c.run("make help")
 	for _, target := range makeRule.FindAllStringSubmatch(readPage(t, "Makefile"), -1) {
-		if name := target[1]; name != "help" && !regexp.MustCompile(`(make|,) `+name+`\b`).MatchString(help) {
+		if name := target[1]; name != "help" && !regexp.MustCompile(`make `+name+`\b`).MatchString(help) {
 			t.Errorf("make help lacks %s", name)
 		}
 	}

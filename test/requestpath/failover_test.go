@@ -32,7 +32,11 @@ func TestARequestIsRetriedIfThatIsSafe(t *testing.T) {
 
 			wantResponse(t, got, 200, "ok")
 			wantReceived(t, r, pods, 2)
-			for _, attempt := range r.Seen(name) {
+			attempts := r.Seen(name)
+			if len(attempts) != 2 {
+				t.Errorf("%d attempts had the request's headers, want 2", len(attempts))
+			}
+			for _, attempt := range attempts {
 				if attempt.BodyHash != fakeapi.HashOf([]byte(test.body)) {
 					t.Errorf("an attempt had a different body of %d bytes", attempt.BodyBytes)
 				}

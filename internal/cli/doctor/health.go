@@ -48,6 +48,8 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 		f.fail(check, renew, refusedAtReadyz)
 	case r.Code == 0:
 		f.fail(check, "see the API server's own log", "no response: %v", r.Err)
+	case r.Kind != health.Pass && r.Host != nil:
+		f.fail(check, "ask kuberelay's operator to check that host", "the server is not ready (%d): %s", r.Code, r.Host.Problem.Describe())
 	case r.Kind != health.Pass:
 		f.fail(check, "see the API server's own log, and check etcd",
 			"the server is not ready (%d)%s", r.Code, strings.TrimSuffix(": "+strings.Join(r.FailedChecks, ", "), ": "))

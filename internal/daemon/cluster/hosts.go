@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -182,6 +183,9 @@ func applyHostReport(r health.Result, path string) health.Result {
 	case problem == "", path == "/livez" && problem != hosts.CutOff:
 		r.Kind = health.Pass
 		r.Err = nil
+		if r.Host.NoGrant() {
+			r.Note = verify.ErrNoGrant.Error()
+		}
 	default:
 		r.Kind = health.NotReady
 		r.Err = errors.New(problem.Describe())

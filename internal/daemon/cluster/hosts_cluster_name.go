@@ -22,7 +22,7 @@ func (f *hostDiscovery) checkClusterName(m *member, r *hosts.Report) error {
 	}
 	want := f.hostList.VerifiedCluster()
 	if learned := m.advertised && !m.listed; !learned {
-		want = f.hostList.Cluster(r.Cluster, m.source == admin.SourceKubeconfig)
+		want = f.hostList.Cluster(m.upstream.ID, r.Cluster, m.source == admin.SourceKubeconfig)
 	}
 	comparableUIDs := r.UID != "" && uid != ""
 	switch {

@@ -23,17 +23,17 @@ func TestImpersonationIsTriedUntilTheClusterSeesIt(t *testing.T) {
 			asks, ignored bool
 		}
 		var (
-			m     Monitor
-			now   atomic.Pointer[step]
-			asked atomic.Bool
+			m       Monitor
+			current atomic.Pointer[step]
+			asked   atomic.Bool
 		)
 		use := Use{"broker", "prod"}
-		now.Store(new(step))
+		current.Store(new(step))
 		go m.RunTrials(t.Context(), Options{Log: zap.NewNop(), Event: func(admin.Event) {}}, func(context.Context) map[Use]Trial {
-			if now.Load().version == 0 {
+			if current.Load().version == 0 {
 				return nil
 			}
-			return map[Use]Trial{use: {now.Load().version, func(context.Context) error { asked.Store(true); return now.Load().answer }}}
+			return map[Use]Trial{use: {current.Load().version, func(context.Context) error { asked.Store(true); return current.Load().answer }}}
 		})
 		for _, s := range []step{
 			{"no answer", 1, io.EOF, true, false},
@@ -45,7 +45,7 @@ func TestImpersonationIsTriedUntilTheClusterSeesIt(t *testing.T) {
 			{"removed", 0, io.EOF, false, false},
 			{"forbidden", 3, whoami.ErrForbidden, true, false},
 		} {
-			now.Store(&s)
+			current.Store(&s)
 			time.Sleep(maxPause + 10*interval)
 			synctest.Wait()
 			asks, ignored := asked.Swap(false), m.Watch(use, nil).ImpersonationIgnored()

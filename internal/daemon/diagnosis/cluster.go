@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // cluster adds the problems of a cluster and its API servers.
@@ -30,7 +31,11 @@ func (r *report) cluster(c admin.ClusterStatus) {
 		return
 	}
 	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
-		r.add(Error, "upstreams", "check etcd, and the load on the API servers", "cluster %s has only DEGRADED API servers left", c.Name)
+		remedy := "check etcd, and the load on the API servers"
+		if slices.ContainsFunc(c.Upstreams, lacksCredential) {
+			remedy = "ask kuberelay's operator to repair the hosts' credential"
+		}
+		r.add(Error, "upstreams", remedy, "cluster %s has only DEGRADED API servers left", c.Name)
 	}
 	if c.Failing {
 		r.add(Error, "requests", "read the error that a client gets, and see docs/runbooks.md#kuberelayerrorratiohigh",
@@ -76,6 +81,11 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	if facts != nil {
 		r.add(severity, "upstreams", remedy, "API server %s of cluster %s %s", u.ID, c.Name, strings.Join(facts, "; "))
 	}
+}
+
+// lacksCredential reports whether an upstream is a host whose credential for this proxy does not work.
+func lacksCredential(u admin.UpstreamStatus) bool {
+	return u.Reason == hosts.NoCredential.Describe() || u.Reason == hosts.RefusedCredential.Describe()
 }
 
 // awaitsPrimary reports whether a server is unused only because of the kubeconfig's server. The status has only the

@@ -73,7 +73,8 @@ func TestANewGrantEndsWritesOnAHostsOpenConnections(t *testing.T) {
 	opened := f.now
 	want(t, "a write without the grant", f.at[1].Covers(opened), true)
 	f.advance(time.Second)
-	effects, _ := f.probe(1, grantsLab, noReply)
+	effects, err := f.probe(1, grantsLab, noReply)
+	want(t, "the reason", err, ErrPrimaryHasNoGrant)
 	want(t, "its connections are closed", effects.CloseAll, true)
 	want(t, "a write with it", f.at[1].Covers(opened), false)
 }
@@ -90,4 +91,11 @@ func TestAWriteIsRefusedOnlyIfNoHostHasAGrant(t *testing.T) {
 
 	f.wantError(t, 2, grantsProd, nil)
 	f.wantError(t, 1, lacksGrant, ErrNoGrant)
+}
+
+func TestOnlyAPrimaryHostWithoutAGrantHidesTheUID(t *testing.T) {
+	for i, wantHidden := range []bool{true, false} {
+		_, hidden := threeHosts().after(i, lacksGrant, noReply).UID()
+		want(t, "hidden", hidden, wantHidden)
+	}
 }

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -60,8 +61,8 @@ func (in *incoming) serveHosts(escaped string) {
 	default:
 		report := shared.Report(cluster)
 		report.List = shared.List()
-		if report.Problem == "" {
-			report.Problem = client.credentialProblem(cluster)
+		if report.Problem == "" || report.Problem == hosts.Degraded { // the health checks may use the same credential
+			report.Problem = cmp.Or(client.credentialProblem(cluster), report.Problem)
 		}
 		if report.Problem == hosts.NoCredential { // the proxy will send no request that could fetch it
 			grant := client.Grants[cluster]

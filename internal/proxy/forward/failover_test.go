@@ -239,8 +239,8 @@ func TestAServerWithABadCertificateGetsNoRequest(t *testing.T) {
 				}
 			}
 			r.AwaitState(bound, "MISCONFIGURED")
-			if now := len(r.Servers[bound].Requests()); now != seen {
-				t.Errorf("%d requests reached the server with the bad certificate", now-seen)
+			if current := len(r.Servers[bound].Requests()); current != seen {
+				t.Errorf("%d requests reached the server with the bad certificate", current-seen)
 			}
 			if reason := r.State(bound).Reason; !strings.Contains(reason, "certificate") {
 				t.Errorf("reason %q, want it to name the certificate", reason)

@@ -102,6 +102,9 @@ breaker) ## Servers break in every way, on the simulated clock (15 min).
 long-incidents) ## A server stays broken for hours, on the simulated clock (5 min).
 	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestLongIncidents$' "$@" ./test/sim -args -all-incidents -standstill=10m
 	;;
+host-incidents) ## One of three hosts cannot serve, on the simulated clock (2 min).
+	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestHostIncidents$' "$@" ./test/sim -args -all-incidents
+	;;
 prometheus) ## The alert rules and the dashboard on a real Prometheus.
 	hack/prometheus.sh scrape
 	;;

@@ -13,7 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-var allIncidents = flag.Bool("all-incidents", false, "for TestIncidents and TestStreamIncidents: run every cell, instead of one for each fault")
+var allIncidents = flag.Bool("all-incidents", false, "for the tables of incidents: run every cell, instead of a sample")
 
 // incidentCell breaks some of three API servers in one way, under one kind of traffic.
 type incidentCell struct {

@@ -46,6 +46,8 @@ type stagePlan struct {
 	edit        func(c *config.Configuration) // changes the hosts' defaults
 	policy      balancer.Policy
 	before      func(s *stage) // runs before the daemons start; the client then makes no reads before the test
+
+	options func(r *relay, o *daemon.Options) // changes the options of each daemon; may be nil
 }
 
 // stage is a world with default settings and a good network, in which a test causes one fault and
@@ -172,6 +174,9 @@ func (s *stage) start(r *relay, load func() (*config.Configuration, error)) {
 		if s.Relaying {
 			o.Inherited["peers"] = append(o.Inherited["peers"], r.listen(r.ip(), 7947))
 		}
+	}
+	if s.plan.options != nil {
+		s.plan.options(r, &o)
 	}
 	c, err := load()
 	if err == nil {

@@ -17,6 +17,7 @@ func awaitFiles(o keeperOptions, c CredentialConfig) *keeper {
 	k := emptyKeeper(o)
 	k.awaiting = true
 	k.loaded = notLoaded(c.Files(), nil)
+	k.takeSnapshot()
 	k.load = func() (*loaded, error) {
 		if k.awaiting && c.Exec != nil { // a load accepts a missing plugin, which the status would then not show
 			if _, err := exec.LookPath(c.Exec.Command); err != nil {

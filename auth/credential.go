@@ -94,18 +94,16 @@ func OpenCredential(o CredentialOptions) (*Credential, error) {
 func (c *Credential) Lease(ctx context.Context) (*Lease, error) { return c.keeper.Lease(ctx) }
 
 // Err returns an [*UnavailableError] if no usable credential is held, because it has expired, its files cannot
-// be read, or its last fetch has failed. It fetches nothing, and returns nil if a fetch is merely due.
+// be read, or its last fetch has failed. It takes no lock, fetches nothing, and
+// returns nil if a fetch is merely due.
 func (c *Credential) Err() error {
-	k := c.keeper
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	s := c.keeper.snapshot.Load()
 	now := time.Now()
-	if l := k.lease.Load(); l != nil && l.validity.Usable(now) {
+	if s.lease != nil && s.lease.validity.Usable(now) {
 		return nil
 	}
-	s := k.loaded.source
-	if err := cmp.Or(k.cannotFetch(s, now), s.err); err != nil {
-		return k.unavailable(s, err)
+	if err := cmp.Or(s.cannotFetch(now), s.fetchErr); err != nil {
+		return c.keeper.unavailable(s.source, err)
 	}
 	return nil
 }

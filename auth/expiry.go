@@ -10,7 +10,6 @@ func (c *Credential) Expiry() (at time.Time, fromFile bool) { return c.keeper.cu
 func (k *Kubeconfig) Expiry() (at time.Time, fromFile bool) { return k.currentExpiry() }
 
 func (k *keeper) currentExpiry() (at time.Time, fromFile bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.expiry, k.loaded.source.Fetch == nil
+	s := k.snapshot.Load()
+	return s.expiry, s.fromFile
 }

@@ -29,7 +29,8 @@ var fileWatchGuard = guard.At("credential files")
 type keeper struct {
 	keeperOptions
 
-	lease atomic.Pointer[Lease] // what requests read; nil until the credential is fetched
+	lease    atomic.Pointer[Lease]    // what requests read; nil until the credential is fetched
+	snapshot atomic.Pointer[snapshot] // stored under mu
 
 	settled    atomic.Pointer[filestate.State] // a lock-free copy of seen, set after publishing; nil after a failed load
 	fileChecks atomic.Uint64                   // how many checks of the files have begun
@@ -154,6 +155,7 @@ func (k *keeper) publish(change func()) {
 		k.expiry = expiry
 		k.due = append(k.due, func() { k.onExpiry(k.name, expiry) })
 	}
+	k.takeSnapshot()
 }
 
 // refreshed queues a call of onRefresh, which [keeper.notify] runs.

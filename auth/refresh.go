@@ -122,31 +122,13 @@ func (k *keeper) replaced(s *sourceState) bool {
 	return k.loaded.source != s
 }
 
-// cannotFetch returns why only a change of the files can provide a new credential. It returns nil if a fetch
-// can. mu is held.
-func (k *keeper) cannotFetch(s *sourceState, now time.Time) error {
-	missing := !k.missingSince.IsZero()
-	graceOver := !now.Before(k.missingSince.Add(fileGrace))
-	switch {
-	case s.unusable != nil:
-		return s.unusable
-	case missing && (s.Fetch == nil || graceOver):
-		err := errors.New("its file is unusable, and the last content is no longer used: restore the file")
-		return permanentError{error: unavailable.Unreadable.Wrap(err)}
-	case s.Fetch == nil:
-		err := fmt.Errorf("expired at %s: replace it", k.expiry.UTC().Format(time.RFC3339))
-		return permanentError{error: unavailable.Expired.Wrap(err)}
-	}
-	return nil
-}
-
-// begin joins or starts the fetch of s. mu is held.
+// begin joins or starts the fetch of s, which is the current source. mu is held.
 func (k *keeper) begin(ctx context.Context, s *sourceState) (*call, error) {
 	if s.call != nil {
 		return s.call, nil
 	}
 	now := time.Now()
-	if err := k.cannotFetch(s, now); err != nil {
+	if err := k.snapshot.Load().cannotFetch(now); err != nil {
 		return nil, err
 	}
 	switch {
@@ -227,6 +209,7 @@ func (k *keeper) failed(s *sourceState, c *call, err error, took time.Duration) 
 	}
 	s.pause.extend(time.Now())
 	first := s.failures == 1
+	k.takeSnapshot()
 	k.mu.Unlock()
 	k.onRefresh(k.name, "error")
 	if first && k.ctx.Err() == nil { // further failures in a row usually have the same reason

@@ -114,6 +114,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 		k.mu.Lock()
 		old.source.resetBackoff()
 		old.files = l.files
+		k.takeSnapshot()
 		k.mu.Unlock()
 		return reported
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// ErrNoGrantAnywhere is why a proxy refuses a write itself: see [Report.NoGrant].
+// ErrNoGrantAnywhere is why a proxy refuses a write itself: see [NoGrant].
 var ErrNoGrantAnywhere = errors.New("no host has a grant for this client")
 
 // RevokedMessage is the message of the 401 for a revoked client, in all releases.

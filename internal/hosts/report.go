@@ -31,7 +31,7 @@ type Report struct {
 
 // NoGrant reports whether the host has no grant for the client, and so says nothing about its cluster. It is false
 // for a nil report.
-func (r *Report) NoGrant() bool { return r != nil && r.Cluster == "" && r.UID == "" && !r.UIDHidden }
+func NoGrant(r *Report) bool { return r != nil && r.Cluster == "" && r.UID == "" && !r.UIDHidden }
 
 // Problem is why clients should prefer other hosts.
 type Problem string

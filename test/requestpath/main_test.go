@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/config"

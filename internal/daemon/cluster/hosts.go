@@ -183,7 +183,7 @@ func applyHostReport(r health.Result, path string) health.Result {
 	case problem == "", path == "/livez" && problem != hosts.CutOff:
 		r.Kind = health.Pass
 		r.Err = nil
-		if r.Host.NoGrant() {
+		if hosts.NoGrant(r.Host) {
 			r.Note = verify.ErrNoGrant.Error()
 		}
 	default:

@@ -17,7 +17,7 @@ func (f *hostDiscovery) checkClusterName(m *member, r *hosts.Report) error {
 	uid, _ := m.identity.UID()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.origin != m.upstream.Origin || r.NoGrant() {
+	if f.origin != m.upstream.Origin || hosts.NoGrant(r) {
 		return nil
 	}
 	want := f.hostList.VerifiedCluster()

@@ -81,7 +81,7 @@ func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 	defer c.tasks.onStop(cancel)()
 	if c.hosts.upstreams.Is(m.upstream.ID) { // a host reports the UID in its response to a probe
 		r := c.prober.Probe(ctx, m.target(), c.config.Load().HealthCheck.Path, false)
-		if r.Host.NoGrant() {
+		if hosts.NoGrant(r.Host) {
 			return health.IdentityError{}, verify.ErrNoGrant
 		}
 		return health.IdentityError{Unauthenticated: r.Kind == health.Credential}, cmp.Or(r.Err, health.ErrIdentityUnknown)

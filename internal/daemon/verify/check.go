@@ -120,13 +120,13 @@ func (r *Record) needsUIDDespiteRefusal(p Probe, a snapshot, now time.Time) bool
 
 // readReport converts the report with which a host responds to a probe.
 func (r *Record) readReport(report *hosts.Report, now time.Time) response {
-	if report.UID != "" || report.Problem == hosts.Unidentified || report.NoGrant() || r.emptySince.IsZero() {
+	if report.UID != "" || report.Problem == hosts.Unidentified || hosts.NoGrant(report) || r.emptySince.IsZero() {
 		r.emptySince = now
 	}
 	switch {
 	case report.UID != "":
 		return response{kind: hasUID, uid: report.UID, hostReport: true}
-	case report.NoGrant():
+	case hosts.NoGrant(report):
 		return response{kind: noGrant, hostReport: true}
 	case report.UIDHidden, now.Sub(r.emptySince) >= emptyReportGrace:
 		return response{kind: forbidden, hostReport: true,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // A host without a grant for the client does not say which cluster it serves, and responds to requests with 403.
@@ -25,10 +26,10 @@ func (r *Record) noteGrant(p Probe) {
 		r.gone = p.Down && p.Kind != health.Local
 		return
 	}
-	if r.noGrant && !p.Host.NoGrant() {
+	if r.noGrant && !hosts.NoGrant(p.Host) {
 		r.verifiedUntil = time.Time{} // its open connections may now lead to any cluster
 	}
-	r.noGrant = p.Host.NoGrant()
+	r.noGrant = hosts.NoGrant(p.Host)
 	r.gone = false
 }
 

@@ -71,7 +71,7 @@ func TestARequestThatIsEndedAfterItsAttemptHasFailedGetsTheReason(t *testing.T) 
 		ctx, end := context.WithCancelCause(t.Context())
 		end(&flight.EndedError{Reason: flight.CloseRevoked, Message: "the client was revoked"})
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, c.method, "/api/v1/pods", nil)
-		x := &exchange{Request: &Request{Writer: w, HTTP: r, Target: target.Parse(c.method, r.URL.Path, "")}}
+		x := &exchange{Request: &Request{Listener: new(Listener), Writer: w, HTTP: r, Target: target.Parse(c.method, r.URL.Path, "")}}
 		x.attempt.Attempt, _ = poolOf(&upstream.Upstream{ID: "a"}).Pick(balancer.Request{})
 		x.attempt.outcome, x.attempt.err = c.o, errors.New("the connection has failed")
 		x.Fail(*x.finalFailure())

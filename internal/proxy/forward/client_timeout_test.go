@@ -28,6 +28,7 @@ func TestALongerTimeoutOfTheClientsCounts(t *testing.T) {
 		x := &exchange{Request: &Request{HTTP: r, Cluster: cluster, Listener: &Listener{},
 			Target: target.Parse(r.Method, path, query)}}
 		x.out.scheme = u.URL.Scheme // the header is built already
+		x.out.headerValid = true
 		x.Classify()
 		if x.prepare(u); x.out.request.HeaderTimeout != want {
 			t.Errorf("%q: the answer may take %v, want %v", query, x.out.request.HeaderTimeout, want)

@@ -39,7 +39,7 @@ var errTestRevoked = &flight.EndedError{Reason: flight.CloseRevoked, Message: "r
 func revocable(t *testing.T) (r *Request, client net.Conn, revoke func()) {
 	client, server := net.Pipe()
 	ctx, cancel := context.WithCancelCause(t.Context())
-	r = &Request{Writer: pipeWriter{server}, HTTP: httptest.NewRequestWithContext(ctx, http.MethodPut, "/", strings.NewReader("{}"))}
+	r = &Request{Listener: new(Listener), Writer: pipeWriter{server}, HTTP: httptest.NewRequestWithContext(ctx, http.MethodPut, "/", strings.NewReader("{}"))}
 	t.Cleanup(r.UnblockOnEnd())
 	return r, client, func() { cancel(errTestRevoked) }
 }

@@ -209,7 +209,6 @@ func TestParityProxyURL(t *testing.T) {
 				"watch":   "GET /api/v1/pods?watch=1 HTTP/1.1\nHost: localhost",
 				"upgrade": "GET " + testdaemon.PortForward + " HTTP/1.1\nHost: localhost" + testdaemon.WebSocket,
 			} {
-				before := via.tunnels.Load()
 				if got := r.Ask(t, request+"\n"+testdaemon.MarkHeader+": "+mark); got.Code != 200 && got.Code != 101 {
 					t.Fatalf("%s: answer %d %q", mark, got.Code, got.Body)
 				}
@@ -217,9 +216,10 @@ func TestParityProxyURL(t *testing.T) {
 					q.Header.Get("Authorization") != "Bearer "+testdaemon.Token {
 					t.Errorf("%s: headers %v", mark, q.Header)
 				}
-				if made := via.tunnels.Load() - before; mark == "upgrade" && made < 1 {
-					t.Error("no tunnel was made for the upgrade")
-				}
+			}
+			// The upgrade may take a dial that began before it, so only the totals show that it has a tunnel.
+			if r.One("upgrade").Reused {
+				t.Error("the upgrade has no connection of its own")
 			}
 			if _, accepted := r.Servers[0].Connections(); accepted > via.tunnels.Load() {
 				t.Errorf("the server accepted %d connections, and only %d came through the proxy", accepted,

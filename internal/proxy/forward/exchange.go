@@ -61,7 +61,9 @@ type attempt struct {
 	latency  time.Duration       // the time from sending to the response headers; negative if none arrived
 	outcome  outcome
 
-	tunnelError *steering.ServerError // see [execError]
+	serverError     steering.ServerError // see [attempt.readServerError]
+	serverErrorRead bool
+	tunnelError     *steering.ServerError // see [execError]
 }
 
 // breakerOutcome returns what the circuit breaker counts for the attempt.

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
-	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
 // invalidApply begins the message of the 500 for a server-side apply with an unknown field, or a wrong type.
@@ -25,9 +24,7 @@ func (x *exchange) hasIsolatedError() bool {
 	if resp.StatusCode < http.StatusInternalServerError || !x.comparable() {
 		return false
 	}
-	cancel := x.attempt.cancel
-	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
-	e := newServerError(resp.StatusCode, peekBody(resp))
+	e := x.attempt.readServerError()
 	unreachable := strings.Contains(x.Path, "/apis/") && strings.HasPrefix(e.Message, unreachableService)
 	return unreachable || x.failsEverywhere(e)
 }

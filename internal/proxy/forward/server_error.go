@@ -40,10 +40,8 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 	if timeout && (x.HTTP.Method == http.MethodHead || expired) {
 		return e, false
 	}
-	cancel := x.attempt.cancel
-	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
-	body := peekBody(resp)
-	e = newServerError(resp.StatusCode, body)
+	e = x.attempt.readServerError()
+	body := peekBody(resp) // it has arrived by now
 	switch {
 	case !failedAdmission(e) && fromEtcd.MatchString(e.Message):
 		x.Cluster.storageFailed(x.attempt.ID())
@@ -56,6 +54,18 @@ func (x *exchange) comparableError() (e steering.ServerError, ok bool) {
 		return e, false
 	}
 	return e, true
+}
+
+// readServerError returns the error in the attempt's response. Only the first call waits for the body and parses it.
+func (a *attempt) readServerError() steering.ServerError {
+	if a.serverErrorRead {
+		return a.serverError
+	}
+	cancel := a.cancel
+	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
+	a.serverError = newServerError(a.resp.StatusCode, peekBody(a.resp))
+	a.serverErrorRead = true
+	return a.serverError
 }
 
 func (c *Cluster) storageFailed(id string) {

@@ -81,6 +81,8 @@ type Daemon struct {
 
 // New builds a daemon. It reads the files that the configuration names, but opens no connection.
 // After an error, nothing is left open.
+//
+// The daemon reads cfg, and each result of [Options.Load], for as long as it runs. Do not modify them.
 func New(cfg *config.Configuration, o Options) (*Daemon, error) {
 	if err := credscope.CheckStart(cfg); err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,7 +101,10 @@ func TestHostsAreListedToIdentifiedClientsOnly(t *testing.T) {
 		t.Errorf("groups of a cluster without a grant: %d %s", got.Code, got.Body)
 	}
 
-	b.config.Listeners[0].AdvertiseURL = ""
+	next := *b.config
+	next.Listeners = slices.Clone(next.Listeners)
+	next.Listeners[0].AdvertiseURL = ""
+	b.file.Store(&next)
 	if _, err := b.Daemon.Reload(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +384,7 @@ func TestAStartingHostKnowsItsPeersRevocationsOrSaysThatItDoesNot(t *testing.T) 
 		t.Fatal(err)
 	}
 	b := s.plan("b", 1)
-	b.Relay = s.run(b.config, b.Servers, "")
+	s.startWithoutWaiting(b)
 	b.URL, b.Client = "https://"+b.id, a.Client
 	// Until b has its cluster's UID, it fails the probe for that reason and names no other.
 	var got testdaemon.Reply

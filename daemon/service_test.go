@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,9 +51,10 @@ type service struct {
 // bastion is one host of a service.
 type bastion struct {
 	*testdaemon.Relay
-	id       string // host:port of its listener
-	config   *config.Configuration
-	replicas []*fakeapi.Replica // of widgets
+	id       string                               // host:port of its listener
+	config   *config.Configuration                // must not be modified while the host runs
+	file     atomic.Pointer[config.Configuration] // what a reload reads
+	replicas []*fakeapi.Replica                   // of widgets
 }
 
 func newService(t *testing.T) *service {
@@ -110,12 +112,13 @@ func (s *service) certificate(ca *fakeapi.CA) *config.ListenerTLS {
 	return &config.ListenerTLS{CertFile: s.file(string(cert)), KeyFile: s.file(string(key)), ClientCAFile: s.file(string(s.ca.PEM))}
 }
 
-func (s *service) run(cfg *config.Configuration, servers []*fakeapi.Server, cache string) *testdaemon.Relay {
+// run starts a daemon. It calls load for its configuration, and again at each reload.
+func (s *service) run(load func() *config.Configuration, servers []*fakeapi.Server, cache string) *testdaemon.Relay {
 	s.t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
-	d, err := daemon.New(cfg, daemon.Options{
+	d, err := daemon.New(load(), daemon.Options{
 		Log: zap.New(core), CacheDirectory: cache,
-		ConfigFile: s.file(""), Load: func() (*config.Configuration, error) { return cfg, nil },
+		ConfigFile: s.file(""), Load: func() (*config.Configuration, error) { return load(), nil },
 	})
 	if err != nil {
 		s.t.Fatal(err)
@@ -129,9 +132,16 @@ func (s *service) run(cfg *config.Configuration, servers []*fakeapi.Server, cach
 	return r
 }
 
+// startWithoutWaiting starts a host, whose API servers may not be READY yet.
+func (s *service) startWithoutWaiting(b *bastion) {
+	s.t.Helper()
+	b.file.Store(b.config)
+	b.Relay = s.run(b.file.Load, b.Servers, "")
+}
+
 func (s *service) start(b *bastion) *bastion {
 	s.t.Helper()
-	b.Relay = s.run(b.config, b.Servers, "")
+	s.startWithoutWaiting(b)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(s.ca.PEM)
 	b.URL, b.Client = "https://"+b.id, &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
@@ -199,7 +209,7 @@ func (s *service) proxy(l *laptop) *testdaemon.Relay {
 	c := &cfg.Clusters[0]
 	c.HealthCheck.Interval, c.HealthCheck.Timeout = 100*time.Millisecond, 15*time.Second
 	l.edit(c)
-	return s.run(cfg, nil, l.cache)
+	return s.run(func() *config.Configuration { return cfg }, nil, l.cache)
 }
 
 // rarely keeps probes and hedges from finding out what a test wants requests to find out.

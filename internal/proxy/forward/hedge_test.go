@@ -134,22 +134,34 @@ func TestAHedgesErrorDoesNotReplaceALateSuccess(t *testing.T) {
 	}
 }
 
-// The first server responds shortly after the hedge has won.
+// The first server responds shortly after the hedge has won. An HTTP/1.1 connection can be reused only if that
+// response is read to its end.
 func TestAHedgeLosersConnectionIsUsedAgain(t *testing.T) {
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2), testdaemon.Hedging)
-	slow, release := r.HangOne(fakeapi.Text(http.StatusOK, strings.Repeat("x", 20_000)))
+	r := testdaemon.Start(t, withoutHTTP2(t, 2), testdaemon.Hedging)
+	hung, release := r.HangOne(fakeapi.Text(http.StatusOK, strings.Repeat("x", 20_000)))
 	if got := r.Do("GET", testdaemon.HedgedPath, ""); got.Code != http.StatusOK {
 		t.Fatalf("got %+v, want 200", got)
 	}
 	release()
 	awaitHedgeLosers(r)
-	_, before := r.Servers[slow].Connections()
-	for range 5 {
-		r.Do("GET", "/api/v1/nodes/any?resourceVersion=0", "") // such a read does not leave its server
+	slow := r.Servers[hung]
+	loser := slow.Requests("GET " + testdaemon.HedgedPath)[0]
+
+	// The daemon's own requests open connections too. One read for each takes all that are idle.
+	const path = "/api/v1/nodes/any"
+	open, _ := slow.Connections()
+	respond := make(chan struct{})
+	slow.Handle("GET "+path, fakeapi.Until(respond, fakeapi.Text(http.StatusOK, "{}")))
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	defer close(respond)
+	for range open {
+		reads.Go(func() { r.Do("GET", path+"?resourceVersion=0", "") }) // such a read does not leave its server
 	}
-	if _, after := r.Servers[slow].Connections(); after != before {
-		t.Errorf("%d new connections, want none", after-before)
-	}
+	reusesConnection := func(q fakeapi.Request) bool { return q.Conn == loser.Conn && q.Seq > loser.Seq }
+	r.Await("another request on the loser's connection", func() bool {
+		return slices.ContainsFunc(slow.Requests(), reusesConnection)
+	})
 }
 
 // Both attempts must be cancelled, and count against neither server.

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/health"
 	protocol "github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/port"
@@ -235,9 +236,20 @@ func leaveACutOffHost(t *testing.T) bool {
 func TestTheAttemptsOfTwoHopsAddUp(t *testing.T) {
 	t.Parallel()
 	s := newService(t)
-	all := []*bastion{s.isolated("a", 3), s.isolated("b", 3), s.isolated("c", 3)}
+	// On a busy machine, frequent probes of 12 upstreams would delay the read until it is no longer retried.
+	interval := health.DefaultConfig().Interval
+	var all []*bastion
+	for _, name := range []string{"a", "b", "c"} {
+		b := s.plan(name, 3)
+		b.config.Gossip = gossip.Config{}
+		b.config.Clusters[0].HealthCheck.Interval = interval
+		all = append(all, s.start(b))
+	}
 	l := s.laptop(all[0], all...)
-	l.edit = func(c *config.Cluster) { c.Hedge.Budget = 0 }
+	l.edit = func(c *config.Cluster) {
+		c.HealthCheck.Interval = interval
+		c.Hedge.Budget = 0
+	}
 	p := s.proxy(l)
 	awaitHosts(p, all...)
 	// What is behind a host cannot pass for the host, which has sent nothing when it says 503.

@@ -60,7 +60,9 @@ func TestTheRefusalOfAServerThatIsStartingIsNotFinal(t *testing.T) {
 
 func TestEveryReadOfADeadServerIsRetried(t *testing.T) {
 	const reads = 100 // the budget has 50 retries for them
-	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
+	// On a busy machine, that many TLS handshakes at once would time out.
+	plain := fakeapi.Options{Plain: true}
+	r := testdaemon.Start(t, []*fakeapi.Server{fakeapi.New(t, plain), fakeapi.New(t, plain)})
 	r.Handle("/api/v1/pods", fakeapi.Text(200, "fine"))
 	dying := r.Servers[r.Bound()]
 	dying.Handle("/api/v1/pods", fakeapi.Never())

@@ -231,16 +231,18 @@ func TestAServerWithABadCertificateGetsNoRequest(t *testing.T) {
 			r.Handle("GET /api/v1/pods", fakeapi.Text(200, "fine"))
 			bound := r.Bound()
 			r.Servers[bound].SetCertificate(kind)
+			_, lastGood := r.Servers[bound].Connections()
 			r.Servers[bound].CutConnections()
-			seen := len(r.Servers[bound].Requests())
 			for range 10 {
 				if got := r.Do("GET", "/api/v1/pods", ""); got.Code != 200 {
 					t.Errorf("read: %+v", got)
 				}
 			}
 			r.AwaitState(bound, "MISCONFIGURED")
-			if current := len(r.Servers[bound].Requests()); current != seen {
-				t.Errorf("%d requests reached the server with the bad certificate", current-seen)
+			for _, q := range r.Servers[bound].Requests() {
+				if q.Conn > lastGood {
+					t.Errorf("%s reached the server with the bad certificate", q.Target)
+				}
 			}
 			if reason := r.State(bound).Reason; !strings.Contains(reason, "certificate") {
 				t.Errorf("reason %q, want it to name the certificate", reason)

@@ -48,6 +48,9 @@ func startRun(t *testing.T, s *fakeapi.Server, script string, flags ...string) *
 	r.cmd.Stderr = &r.stderr
 	r.stdin, _ = r.cmd.StdinPipe()
 	out, _ := r.cmd.StdoutPipe()
+	if err := out.(*os.File).SetReadDeadline(time.Now().Add(deadline)); err != nil {
+		t.Fatal(err)
+	}
 	r.stdout = bufio.NewScanner(out)
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -58,7 +61,7 @@ func startRun(t *testing.T, s *fakeapi.Server, script string, flags ...string) *
 func (r *underRun) line() string {
 	r.t.Helper()
 	if !r.stdout.Scan() {
-		r.t.Fatalf("the command prints no further line; standard error: %s", &r.stderr)
+		r.t.Fatalf("the command prints no further line (%v); standard error: %s", r.stdout.Err(), &r.stderr)
 	}
 	return r.stdout.Text()
 }
@@ -182,7 +185,16 @@ func TestRunPrintsItsAccessLog(t *testing.T) {
 
 func TestRunPassesEachSignalOnce(t *testing.T) {
 	t.Parallel()
-	const script = `for s in INT TERM HUP USR1; do trap "echo $s" $s; done; trap 'exit 3' USR2; echo started; while :; do read -r line; done`
+	// The shell waits for a cat that survives the group's signals. With read, dash would miss a signal that
+	// arrives just before it blocks.
+	const script = `
+		trap '' INT TERM
+		exec 3<&0
+		cat <&3 >/dev/null 2>&1 &
+		for s in INT TERM HUP USR1; do trap "echo $s" $s; done
+		trap 'exit 3' USR2
+		echo started
+		until wait; do :; done`
 	r := startRun(t, fakeapi.New(t, fakeapi.Options{}), script)
 	r.line()
 	pid := r.cmd.Process.Pid

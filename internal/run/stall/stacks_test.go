@@ -25,7 +25,7 @@ func TestDumpShowsGoroutinesThatWaitForLocksFirst(t *testing.T) {
 		waitForLock(&mu, "a secret", &all)
 	}
 	var dump string
-	for !strings.Contains(dump, "3 × [sync.Mutex.Lock") { // until all have come to the lock
+	for !strings.Contains(dump, "3 × [sync.Mutex.Lock") || strings.Contains(dump, "[runnable") { // until all are blocked
 		dump = Stacks(4 << 10)
 	}
 	mu.Unlock()

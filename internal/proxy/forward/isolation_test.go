@@ -73,8 +73,10 @@ func TestSharedOneClientCannotExhaustTheRetryBudget(t *testing.T) {
 	}
 	// The budget covers nine to ten seconds, and a busy machine may take longer.
 	most := 70 + 23*int(time.Since(begun)/(9*time.Second))
-	if n := r.Received("GET " + testdaemon.Pods + "/crash"); n < 50 || n > most {
-		t.Errorf("39 requests were sent %d times, want some 62: the client's share", n)
+	// A reset of a reused connection can look like an idle timeout, whose retry the budget does not count.
+	exempt := r.Metric(`kuberelay_retries_total{cluster="test",reason="stale"}`)
+	if n := r.Received("GET " + testdaemon.Pods + "/crash"); n < 50 || n-exempt > most {
+		t.Errorf("39 requests were sent %d times, want some 62 (the client's share) and %d exempt retries", n, exempt)
 	}
 	if got := r.Do("GET", testdaemon.Pods+"/lost-once", "", "Authorization",
 		"Bearer "+testdaemon.AliceToken); got.Code != 200 {

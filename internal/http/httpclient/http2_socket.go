@@ -60,5 +60,5 @@ func (s *http2Socket) Uncork() error {
 // NetConn returns the underlying connection, like [crypto/tls.Conn.NetConn].
 func (s *http2Socket) NetConn() net.Conn { return s.Conn }
 
-// HungUp tells package h2client that the server has closed the connection.
-func (s *http2Socket) HungUp() bool { return hangup.Happened(s.Conn) }
+// HungUp tells package h2client that the server, or an egress proxy or peer before it, has closed the connection.
+func (s *http2Socket) HungUp() bool { return hangup.Happened(rawio.Unwrap(s.Conn)) }

@@ -3,6 +3,8 @@ package silence
 import (
 	"net"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 // LimitTCP makes the kernel close a connection whose peer acknowledges nothing for [Limit]. This
@@ -40,7 +42,7 @@ func KeepAlive(c net.Conn, idle time.Duration) {
 //
 // The result is false for a connection that is not TCP, unless it has this method itself.
 func SourceUnchanged(c net.Conn) bool {
-	switch c := unwrapConn(c).(type) {
+	switch c := rawio.Unwrap(c).(type) {
 	case interface{ SourceUnchanged() bool }:
 		return c.SourceUnchanged()
 	case *net.TCPConn:
@@ -59,16 +61,6 @@ func SourceUnchanged(c net.Conn) bool {
 
 // underlyingTCP returns the TCP connection beneath TLS and other wrappers, or nil if there is none.
 func underlyingTCP(c net.Conn) *net.TCPConn {
-	tcp, _ := unwrapConn(c).(*net.TCPConn)
+	tcp, _ := rawio.Unwrap(c).(*net.TCPConn)
 	return tcp
-}
-
-func unwrapConn(c net.Conn) net.Conn {
-	for {
-		layer, ok := c.(interface{ NetConn() net.Conn })
-		if !ok {
-			return c
-		}
-		c = layer.NetConn()
-	}
 }

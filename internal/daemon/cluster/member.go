@@ -193,7 +193,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	if m.relayed() {
 		dial = c.dialThrough(id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
-		dial, err = httpclient.ProxyDial(m.proxy, dial, nil)
+		dial, err = httpclient.ProxyDial(m.proxy, dial, endpoint.TLS)
 	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifiesCerts(endpoint) {
 		dial = c.names.lastAddresses.wrapDial(dial)
 	}

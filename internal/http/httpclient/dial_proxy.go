@@ -1,6 +1,7 @@
 package httpclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -28,9 +29,9 @@ type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 // and password are sent as Proxy-Authorization or as SOCKS credentials, and
 // never appear in an error.
 //
-// dial reaches the proxy; nil means NewDialer. tlsConfig is for the https
-// scheme; nil means the system's roots. Its ServerName is set to the proxy's
-// host.
+// dial reaches the proxy; nil means NewDialer. tlsConfig is the kubeconfig's, and may be nil. An https proxy
+// is trusted if client-go would trust it with that configuration, or if it has a certificate for its own
+// name from the kubeconfig's CA or the system's.
 func ProxyDial(proxyURL *url.URL, dial DialFunc, tlsConfig *tls.Config) (DialFunc, error) {
 	if dial == nil {
 		dial = NewDialer().DialContext
@@ -39,17 +40,11 @@ func ProxyDial(proxyURL *url.URL, dial DialFunc, tlsConfig *tls.Config) (DialFun
 		return nil, fmt.Errorf("proxy URL %s has no host", proxyURL.Redacted())
 	}
 	switch proxyURL.Scheme {
-	case "http":
-		p := &connectProxy{addr: proxyAddr(proxyURL, "80"), auth: basicAuth(proxyURL.User), dial: dial}
-		return p.dialContext, nil
-	case "https":
-		if tlsConfig == nil {
-			tlsConfig = &tls.Config{}
+	case "http", "https":
+		p := &connectProxy{addr: ProxyAddress(proxyURL), auth: basicAuth(proxyURL.User), dial: dial}
+		if proxyURL.Scheme == "https" {
+			p.tls = proxyTLS(proxyURL.Hostname(), tlsConfig)
 		}
-		tlsConfig = tlsConfig.Clone()
-		tlsConfig.ServerName = proxyURL.Hostname()
-		tlsConfig.NextProtos = []string{"http/1.1"}
-		p := &connectProxy{addr: proxyAddr(proxyURL, "443"), auth: basicAuth(proxyURL.User), dial: dial, tls: tlsConfig}
 		return p.dialContext, nil
 	case "socks5", "socks5h":
 		return socksDial(proxyURL, dial), nil
@@ -58,12 +53,28 @@ func ProxyDial(proxyURL *url.URL, dial DialFunc, tlsConfig *tls.Config) (DialFun
 		proxyURL.Redacted(), proxyURL.Scheme)
 }
 
-func proxyAddr(u *url.URL, defaultPort string) string {
-	port := u.Port()
-	if port == "" {
-		port = defaultPort
+// EgressDial returns a DialFunc that takes the same route to a server as requests do: [ProxyDial] if proxyFor
+// returns a proxy for the server, and otherwise dial. Use it in place of [http.Transport.Proxy], which would
+// verify an https proxy as if it were the server.
+func EgressDial(server *url.URL, proxyFor func(*http.Request) (*url.URL, error), dial DialFunc, tlsConfig *tls.Config) DialFunc {
+	if dial == nil {
+		dial = NewDialer().DialContext
 	}
-	return net.JoinHostPort(u.Hostname(), port)
+	via, err := proxyFor(&http.Request{URL: server, Header: http.Header{}})
+	if err == nil && via != nil {
+		dial, err = ProxyDial(via, dial, tlsConfig)
+	}
+	if err != nil {
+		return func(context.Context, string, string) (net.Conn, error) { return nil, err }
+	}
+	return dial
+}
+
+var proxyPorts = map[string]string{"http": "80", "https": "443", "socks5": "1080", "socks5h": "1080"}
+
+// ProxyAddress returns a proxy's host:port, with its scheme's default port if the URL has none.
+func ProxyAddress(u *url.URL) string {
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), proxyPorts[u.Scheme]))
 }
 
 func basicAuth(user *url.Userinfo) string {
@@ -139,7 +150,7 @@ func (p *connectProxy) connect(conn net.Conn, addr string) error {
 
 // socksDial returns a DialFunc over a SOCKS5 proxy.
 func socksDial(u *url.URL, dial DialFunc) DialFunc {
-	addr := proxyAddr(u, "1080")
+	addr := ProxyAddress(u)
 	var auth *proxy.Auth
 	if u.User != nil {
 		password, _ := u.User.Password()

@@ -224,3 +224,31 @@ func TestProxyDialIsBounded(t *testing.T) {
 		})
 	}
 }
+
+func TestEgressDialTakesTheKubeconfigsRoute(t *testing.T) {
+	server := &url.URL{Scheme: "https", Host: "api.test:6443"}
+	for proxyURL, want := range map[string]string{
+		"":                       "api.test:6443",
+		"http://proxy.test":      "proxy.test:80",
+		"https://proxy.test":     "proxy.test:443",
+		"socks5://proxy.test":    "proxy.test:1080",
+		"http://proxy.test:3128": "proxy.test:3128",
+		"ftp://proxy.test":       "",
+		"://":                    "",
+	} {
+		choose := func(*http.Request) (*url.URL, error) {
+			if proxyURL == "" {
+				return nil, nil
+			}
+			return url.Parse(proxyURL)
+		}
+		dialed := ""
+		dial := httpclient.EgressDial(server, choose, func(_ context.Context, _, address string) (net.Conn, error) {
+			dialed = address
+			return nil, io.EOF
+		}, nil)
+		if _, err := dial(t.Context(), "tcp", server.Host); err == nil || dialed != want {
+			t.Errorf("proxy %q: dialed %q with the error %v, want %q", proxyURL, dialed, err, want)
+		}
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/net/http2"
+
 	"github.com/kuberelay/kuberelay/internal/testing/h2wire"
 )
 
@@ -58,7 +60,10 @@ func TestAWriteDeadlineResetsAStreamThatIsNotRead(t *testing.T) {
 func TestAWriteDeadlineClosesAConnectionThatIsNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := accept(t, 4)
-		f.Client = h2wire.New(f.wire)
+		// With the default windows, flow control can stop the response before the connection is full.
+		const window = 1 << 30
+		f.Client = h2wire.New(f.wire, http2.Setting{ID: http2.SettingInitialWindowSize, Val: window})
+		_ = f.WriteWindowUpdate(0, window)
 		f.get("/endless")
 		f.wantEnd(errNotReading, time.Second+resetTime)
 	})

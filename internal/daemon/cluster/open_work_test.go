@@ -104,3 +104,26 @@ func TestStreamsLeaveAServerWithoutKMS(t *testing.T) {
 	c.awaitCall("move watches " + id)
 	c.awaitCall("end stale " + id)
 }
+
+func TestAThrottledOrUnsentCacheReadExcusesALateStorageRead(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(*fakeapi.Server){
+		"a 429":             func(s *fakeapi.Server) { s.Handle(clusteruid.Path, fakeapi.APF()) },
+		"no new connection": (*fakeapi.Server).Down,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			all := servers(t, 1)
+			fault(all[0])
+			c := buildWithServers(t, all, withToken)
+			defer c.prober.Forget(all[0].Addr)
+			ctx := c.tasks.start(t.Context())
+			queue := queueCheck{tests: &c.tests, server: c.member(all[0].Addr), deadline: time.Now().Add(time.Minute)}
+			stop := queue.accompany(ctx)
+			defer stop()
+			if !queue.mayQueue(ctx) {
+				t.Error("the storage read would count against the server")
+			}
+		})
+	}
+}

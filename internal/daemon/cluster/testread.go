@@ -15,7 +15,8 @@ import (
 // A server fails the test if it fails that read before and after another server has served it. That opens its
 // circuit breaker, and keeps it from closing.
 //
-// testread_schedule.go says when a test begins, and testread_request.go sends the reads.
+// testread_schedule.go says when a test begins, and testread_request.go sends the reads. testread_queue.go tells
+// lost storage from a full queue.
 
 // testKind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
 // look like an overload, and a slow etcd would hide a broken server.
@@ -119,8 +120,11 @@ type test struct {
 
 // run stops reading as soon as the server cannot fail the test.
 func (t test) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	queue := &queueCheck{tests: t.serverTests, server: t.server, deadline: time.Now().Add(queueCheckTimeout)}
 	timeout := testParameters[t.kind].timeout
-	r := t.read(ctx, t.server, t.kind, timeout)
+	r := t.readServer(ctx, timeout, queue)
 	if !t.counts(r) {
 		t.noFailure(r)
 		return
@@ -134,12 +138,24 @@ func (t test) run(ctx context.Context) {
 		t.neitherServes(theirs)
 		return
 	}
-	r = t.read(ctx, t.server, t.kind, max(timeout, slowFactor*theirs.took))
+	r = t.readServer(ctx, max(timeout, slowFactor*theirs.took), queue)
+	if r.late && queue.mayQueue(ctx) {
+		r = testRead{untested: true}
+	}
 	if t.counts(r) && t.cluster.breaker(t.other) == balancer.BreakerClosed {
 		t.fail(r)
 	} else {
 		t.noFailure(r)
 	}
+}
+
+// readServer sends a read to the tested server.
+func (t test) readServer(ctx context.Context, timeout time.Duration, queue *queueCheck) testRead {
+	if t.kind == storageTest && t.other != nil {
+		stop := queue.accompany(ctx)
+		defer stop()
+	}
+	return t.read(ctx, t.server, t.kind, timeout)
 }
 
 // counts reports whether a read has failed, for a reason that this test is meant to find.

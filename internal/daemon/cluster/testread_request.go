@@ -111,13 +111,11 @@ func (t *serverTests) readStorage(ctx context.Context, m *member, timeout time.D
 	if has, err := t.hasCredential(ctx, m); !has {
 		return testRead{untested: true, refused: err == nil}
 	}
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, memberKey{}, m), storageReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storageReadTimeout)
 	defer cancel()
-	var connected time.Time
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = time.Now() }})
-	r := t.cluster.prober.storage.Probe(ctx, m.target(), clusteruid.Path, false)
+	r, waited, sent := t.getBesideProbes(ctx, m, clusteruid.Path)
 	switch {
-	case connected.IsZero(), r.Unconnected, r.CredentialErr != nil, r.Kind == health.Local: // the open connections may work
+	case !sent: // the open connections may work
 		return testRead{untested: true}
 	case r.Code == http.StatusTooManyRequests:
 		return testRead{throttled: true, retryAfter: r.RetryAfter}
@@ -126,12 +124,25 @@ func (t *serverTests) readStorage(ctx context.Context, m *member, timeout time.D
 		return testRead{failure: fmt.Sprintf("returns HTTP %d to %s", r.Code, clusteruid.Path), retryAfter: r.RetryAfter}
 	case r.Code >= http.StatusMultipleChoices:
 		return testRead{untested: true, refused: true}
-	case r.Kind == health.Timeout, time.Since(connected) > timeout:
+	case r.Kind == health.Timeout, waited > timeout:
 		return lateRead(min(timeout, storageReadTimeout))
 	case r.Err != nil:
 		return testRead{failure: r.Err.Error()}
 	}
 	return testRead{}
+}
+
+// getBesideProbes sends a GET that may hang, without occupying the probes' connection. waited leaves out the time to
+// connect. sent is false if the request has not reached the server with a credential.
+func (t *serverTests) getBesideProbes(ctx context.Context, m *member, target string) (r health.Result, waited time.Duration, sent bool) {
+	var connected time.Time
+	ctx = context.WithValue(ctx, memberKey{}, m)
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = time.Now() }})
+	r = t.cluster.prober.storage.Probe(ctx, m.target(), target, false)
+	if connected.IsZero() || r.Unconnected || r.CredentialErr != nil || r.Kind == health.Local {
+		return r, 0, false
+	}
+	return r, time.Since(connected), true
 }
 
 // hasCredential reports whether a request of the health checks would carry a credential now.

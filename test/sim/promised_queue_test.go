@@ -1,0 +1,63 @@
+//go:build slow && !race
+
+package sim
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/incident"
+)
+
+// These tests check that a full queue of API Priority and Fairness is not taken for lost storage.
+
+// rejectAfter is a queue that rejects each request after a time.
+func rejectAfter(wait time.Duration) func(http.Handler) http.Handler {
+	return func(h http.Handler) http.Handler { return incident.Delay(wait)(incident.Status(429, 1)(h)) }
+}
+
+// queueUntilTimeout is a queue that rejects nothing. Only the request's own timeout ends the wait.
+func queueUntilTimeout(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		timeout, err := time.ParseDuration(r.URL.Query().Get("timeout"))
+		if err != nil {
+			timeout = time.Minute
+		}
+		incident.Delay(timeout)(incident.Status(504, 0)(h)).ServeHTTP(w, r)
+	})
+}
+
+func TestPromisedAQueueEndsNothing(t *testing.T) {
+	for name, queue := range map[string]func(http.Handler) http.Handler{
+		"requests are served late":   incident.Delay(7 * time.Second),
+		"requests are rejected late": rejectAfter(15 * time.Second),
+		"requests time out":          queueUntilTimeout,
+		"further requests are rejected at once": func(h http.Handler) http.Handler {
+			return storageFault(incident.Delay(15 * time.Second)).Wrap(rejectAfter(0)(h))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, withPassthrough(2), func(s *stage) {
+				server, over := s.watchThroughPassthrough()
+				s.inject(&incident.Fault{Extent: incident.API, Wrap: queue}, server)
+				time.Sleep(3 * time.Minute)
+				s.staysOpen(over)
+				if server.injector.Injected.Load() == 0 {
+					s.t.Error("no request has waited")
+				}
+				if openings := s.openings(server); len(openings) > 0 {
+					s.t.Errorf("the breaker has opened: %v", openings)
+				}
+			})
+		})
+	}
+}
+
+func TestPromisedConnectionsLeaveAServerThatRespondsOnlyToProbes(t *testing.T) {
+	onStage(t, withPassthrough(2), func(s *stage) {
+		server, over := s.watchThroughPassthrough()
+		s.inject(&incident.Fault{Extent: incident.API, Wrap: incident.Delay(time.Hour)}, server)
+		s.within("the reset", s.await(over), 30*time.Second)
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 )
 
 // factories make the parts of a generation.
@@ -34,6 +35,7 @@ func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cl
 	next := &generation{
 		config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg),
 		issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential), shared: credscope.Shared(cfg),
+		byName: make(map[string]*cluster.Cluster), grantIndex: readiness.IndexGrants(cfg),
 	}
 	next.sections = cfg.SectionHashes()
 	next.changedAt = changedAt(r.options.ConfigFile, old, next.sections)
@@ -74,7 +76,7 @@ func (b *builder) addClusters() error {
 		if err != nil {
 			return fmt.Errorf("cluster %s: %w", c.Name, err)
 		}
-		b.next.clusters = append(b.next.clusters, built)
+		b.next.addCluster(built)
 		b.next.fresh.clusters = append(b.next.fresh.clusters, built)
 		text := "cluster " + c.Name + " added"
 		if kept != nil {
@@ -87,7 +89,7 @@ func (b *builder) addClusters() error {
 
 // keep adds an old cluster to the next generation, and prepares the change of its settings.
 func (b *builder) keep(kept *cluster.Cluster, c config.Cluster) error {
-	b.next.clusters = append(b.next.clusters, kept)
+	b.next.addCluster(kept)
 	if kept.Config().Equal(c) {
 		return nil
 	}

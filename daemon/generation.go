@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
@@ -25,6 +26,8 @@ type generation struct {
 	files       configdiff.Files     // the state of the named files when the generation was built
 	issuerCAs   map[string]time.Time // expiry times, by file path
 	clusters    []*cluster.Cluster
+	byName      map[string]*cluster.Cluster // the same clusters
+	grantIndex  readiness.GrantIndex
 	credentials map[string]*credential
 	shared      map[string]bool // see [credscope.Shared]
 	listeners   []*frontend.Listener
@@ -57,7 +60,12 @@ func (g *generation) cluster(name string) *cluster.Cluster {
 	if g == nil {
 		return nil
 	}
-	return cluster.Find(g.clusters, name)
+	return g.byName[name]
+}
+
+func (g *generation) addCluster(c *cluster.Cluster) {
+	g.clusters = append(g.clusters, c)
+	g.byName[c.Config().Name] = c
 }
 
 // credential returns the named credential, or nil.

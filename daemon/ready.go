@@ -20,7 +20,7 @@ import (
 // it is not drained, and [Daemon.Stop] has not been called.
 func (d *Daemon) Ready() error {
 	g := d.current.Load()
-	return d.readyFor(g, g.clusters...)
+	return d.readyCheck(g).err(g.clusters...)
 }
 
 // clusterReady is [Daemon.Ready] for this host and one cluster, whatever the state of the others.
@@ -34,20 +34,36 @@ func (d *Daemon) clusterReady(name string) error {
 		}
 		return missing
 	}
-	return d.readyFor(g, c)
+	return d.readyCheck(g).err(c)
 }
 
-func (d *Daemon) readyFor(g *generation, clusters ...*cluster.Cluster) error {
-	if d.life.stopping.Load() {
+// readyCheck has the state that the readiness of all clusters depends on, at one moment.
+type readyCheck struct {
+	stopping bool
+	hostErr  error
+	clients  *readiness.Host
+}
+
+func (d *Daemon) readyCheck(g *generation) readyCheck {
+	check := readyCheck{
+		stopping: d.life.stopping.Load(),
+		hostErr:  d.hostFailure(g),
+		clients:  d.clients.readiness(g, d.files.brokenSockets()),
+	}
+	if !d.host.drainedSince().IsZero() {
+		check.hostErr = errors.Join(check.hostErr, errHostDrained)
+	}
+	return check
+}
+
+// err returns the result of /readyz for some clusters.
+func (r readyCheck) err(clusters ...*cluster.Cluster) error {
+	if r.stopping {
 		return errStopping
 	}
-	errs := []error{d.hostFailure(g)}
-	if !d.host.drainedSince().IsZero() {
-		errs = append(errs, errHostDrained)
-	}
-	state := d.clients.readiness(g, d.files.brokenSockets())
+	errs := []error{r.hostErr}
 	for _, c := range clusters {
-		errs = append(errs, state.Err(c.Config().Name), c.Ready())
+		errs = append(errs, r.clients.Err(c.Config().Name), c.Ready())
 	}
 	return errors.Join(errs...)
 }
@@ -85,13 +101,13 @@ func (cs *clients) readiness(g *generation, sockets error) *readiness.Host {
 	now := time.Now()
 	access := cs.access.Load()
 	h := &readiness.Host{
-		Config: g.config, Now: now, Sockets: sockets,
+		Config: g.config, GrantIndex: g.grantIndex, Now: now, Sockets: sockets,
 		Revoked:       func(client string) bool { return access.RevocationOf(client, now) != "" },
 		CredentialErr: func(grant *config.Grant) error { return cs.grantFailure(g, grant) },
 	}
 	for _, l := range g.listeners {
 		expires, _ := l.Expiries()
-		h.Listeners = append(h.Listeners, &readiness.Listener{Config: l.Config(), Addr: l.Addr(), Expires: expires})
+		h.AddListener(&readiness.Listener{Config: l.Config(), Addr: l.Addr(), Expires: expires})
 	}
 	for _, issuer := range access.Directory.Issuers() {
 		if s := issuer.State(); s.Keys == 0 {

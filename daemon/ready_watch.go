@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/credcheck"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -23,24 +24,24 @@ func (d *Daemon) watchReadiness(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		g := d.current.Load()
-		for _, c := range g.clusters {
-			d.clients.fetchForReadiness(g, c.Config().Name)
-		}
-		current := d.networkReadiness(g)
+		current := d.checkReadiness()
 		d.host.logReadiness(previous, current)
 		d.host.exchangeReadiness(current)
 		previous = current
 	}
 }
 
-// networkReadiness returns the result of /readyz for each cluster whose clients a load balancer can send here.
-func (d *Daemon) networkReadiness(g *generation) map[string]error {
+// checkReadiness returns the result of /readyz for each cluster whose clients a load balancer can send here. For all
+// clusters, it also starts fetching the credentials that are missing.
+func (d *Daemon) checkReadiness() map[string]error {
+	g := d.current.Load()
+	check := d.readyCheck(g)
 	results := make(map[string]error)
-	state := d.clients.readiness(g, nil)
 	for _, c := range g.clusters {
-		if name := c.Config().Name; state.OnNetwork(name) {
-			results[name] = d.readyFor(g, c)
+		name := c.Config().Name
+		g.fetchForReadiness(check.clients.Grants(name).Failing)
+		if check.clients.OnNetwork(name) {
+			results[name] = check.err(c)
 		}
 	}
 	return results
@@ -74,8 +75,8 @@ func (h *host) exchangeReadiness(current map[string]error) {
 
 // fetchForReadiness fetches the credentials that keep this host unready for a cluster, because such a host gets no
 // request that would.
-func (cs *clients) fetchForReadiness(g *generation, cluster string) {
-	for _, grant := range cs.readiness(g, nil).Grants(cluster).Failing {
+func (g *generation) fetchForReadiness(failing []*config.Grant) {
+	for _, grant := range failing {
 		if c, err := g.unavailableCredential(grant); err != nil {
 			credcheck.StartFetch(c.live, g.shared[c.config.Name])
 		}

@@ -81,7 +81,7 @@ func (m *Monitor) all() []Use {
 // Err returns an error if the latest check has found that the cluster refuses the credential. Missing
 // roles count only for a grant that impersonates.
 func (m *Monitor) Err(use Use, impersonates bool) error {
-	if !slices.Contains(m.all(), use) {
+	if _, refused := slices.BinarySearchFunc(m.all(), use, compare); !refused {
 		return nil
 	}
 	if !impersonates && m.advice(use) == missingRoles {

@@ -1,10 +1,13 @@
 package readiness
 
 import (
+	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
@@ -26,34 +29,78 @@ func (l *Listener) onNetwork() bool {
 	return !listen.Loopback(l.Addr) || behindBalancer
 }
 
-// serves reports whether the listener serves a cluster, at its root or under /clusters/NAME.
-func (l *Listener) serves(cluster string) bool {
-	return l.Config.Cluster == cluster || l.Config.Mode == config.Shared
+// listenerSet is what readiness depends on in some listeners. The zero value is the empty set.
+type listenerSet struct {
+	exists       bool
+	needsNoGrant bool              // one of them is not shared
+	methods      []identify.Method // that any of them accepts
+	expired      error             // names those whose certificate has expired
 }
 
-// listenersOf returns the listeners to which a cluster's clients are sent. Local listeners count only if
-// there is no network listener. Listeners with another default cluster count only if no other listener
-// remains.
-func (h *Host) listenersOf(cluster string) []*Listener {
-	all := filter(h.Listeners, func(l *Listener) bool { return l.serves(cluster) })
-	return prefer(prefer(all, (*Listener).onNetwork), func(l *Listener) bool {
-		return l.Config.Cluster == cluster || l.Config.Cluster == ""
-	})
+func (s listenerSet) union(other listenerSet) listenerSet {
+	s.exists = s.exists || other.exists
+	s.needsNoGrant = s.needsNoGrant || other.needsNoGrant
+	if other.expired != nil {
+		s.expired = errors.Join(s.expired, other.expired)
+	}
+	for _, method := range other.methods {
+		if !slices.Contains(s.methods, method) {
+			s.methods = append(slices.Clip(s.methods), method)
+		}
+	}
+	return s
+}
+
+// listenerIndex finds a cluster's listeners without looking at those of the other clusters.
+type listenerIndex struct {
+	byCluster map[string]listenerSet // by their default cluster, or ""
+	shared    listenerSet            // these serve every cluster under /clusters/NAME
+}
+
+func (x *listenerIndex) add(cluster string, l listenerSet) {
+	if x.byCluster == nil {
+		x.byCluster = make(map[string]listenerSet)
+	}
+	x.byCluster[cluster] = x.byCluster[cluster].union(l)
+	if !l.needsNoGrant {
+		x.shared = x.shared.union(l)
+	}
+}
+
+// serving returns all listeners that serve a cluster.
+func (x *listenerIndex) serving(cluster string) listenerSet {
+	return x.shared.union(x.byCluster[cluster])
+}
+
+// preferred returns the listeners to which a cluster's clients are sent. Listeners with another default cluster
+// count only if no other listener remains.
+func (x *listenerIndex) preferred(cluster string) listenerSet {
+	if own := x.byCluster[cluster].union(x.byCluster[""]); own.exists {
+		return own
+	}
+	return x.shared
+}
+
+// AddListener adds the state of a listener. [Host.Now] must be set.
+func (h *Host) AddListener(l *Listener) {
+	set := listenerSet{exists: true, needsNoGrant: l.Config.Mode != config.Shared, methods: l.Config.Identify}
+	if h.expired(l.Expires) {
+		set.expired = fmt.Errorf("the certificate of listener %s has expired", l.Config.Name)
+	}
+	h.allListeners.add(l.Config.Cluster, set)
+	if l.onNetwork() {
+		h.networkListeners.add(l.Config.Cluster, set)
+	}
 }
 
 // OnNetwork reports whether a cluster's clients can reach the host from other machines.
-func (h *Host) OnNetwork(cluster string) bool {
-	return slices.ContainsFunc(h.listenersOf(cluster), (*Listener).onNetwork)
-}
+func (h *Host) OnNetwork(cluster string) bool { return h.networkListeners.preferred(cluster).exists }
 
-// prefer returns the listeners that match, or all if none does.
-func prefer(all []*Listener, matches func(*Listener) bool) []*Listener {
-	if some := filter(all, matches); len(some) > 0 {
-		return some
+// listenersErr returns why clients cannot arrive at a cluster's listeners, or nil. Local listeners count only if
+// there is no network listener.
+func (h *Host) listenersErr(cluster string) error {
+	if network := h.networkListeners.preferred(cluster); network.exists {
+		return network.expired
 	}
-	return all
-}
-
-func filter(all []*Listener, matches func(*Listener) bool) []*Listener {
-	return slices.DeleteFunc(slices.Clone(all), func(l *Listener) bool { return !matches(l) })
+	return errors.Join(h.Sockets, h.allListeners.preferred(cluster).expired)
 }

@@ -18,11 +18,11 @@ import (
 // maxCauses bounds the causes in an error, since each client may have a credential of its own.
 const maxCauses = 5
 
-// Host is the state of a host at one moment. Config and the functions are required.
+// Host is the state of a host at one moment. Config, GrantIndex and the functions are required.
 type Host struct {
-	Config    *config.Configuration
-	Listeners []*Listener
-	Now       time.Time
+	Config     *config.Configuration
+	GrantIndex GrantIndex // of Config
+	Now        time.Time
 	// Sockets is why nobody can connect to a listener's Unix socket, or nil.
 	Sockets error
 	// Keyless has the URLs of the issuers for which the host has no usable JWKS.
@@ -31,21 +31,13 @@ type Host struct {
 	CredentialErr func(*config.Grant) error
 	// Revoked reports whether an operator has revoked a client.
 	Revoked func(client string) bool
+
+	allListeners, networkListeners listenerIndex
 }
 
 // Err returns why a load balancer should send no clients of a cluster to the host, or nil.
 func (h *Host) Err(cluster string) error {
-	var errs []error
-	if !h.OnNetwork(cluster) {
-		errs = append(errs, h.Sockets)
-	}
-	for _, l := range h.listenersOf(cluster) {
-		if h.expired(l.Expires) {
-			errs = append(errs, fmt.Errorf("the certificate of listener %s has expired", l.Config.Name))
-		}
-	}
-	errs = append(errs, h.Grants(cluster).causes...)
-	return errors.Join(errs...)
+	return errors.Join(h.listenersErr(cluster), errors.Join(h.Grants(cluster).causes...))
 }
 
 // Grants says on which grants a host's readiness for a cluster depends. It is zero if the cluster has no clients, or
@@ -68,19 +60,17 @@ func (g *Grants) addFailing(grant *config.Grant, cause error) {
 
 // Grants looks for a grant with which the host can serve a client of a cluster.
 func (h *Host) Grants(cluster string) Grants {
-	all := filter(h.Listeners, func(l *Listener) bool { return l.serves(cluster) })
 	// Local clients count only if no client can arrive over the network.
-	for _, listeners := range [][]*Listener{filter(h.listenersOf(cluster), (*Listener).onNetwork), all} {
-		var methods []identify.Method
-		for _, l := range listeners {
-			if l.Config.Mode != config.Shared {
-				return Grants{}
-			}
-			methods = append(methods, l.Config.Identify...)
+	for _, listeners := range []listenerSet{h.networkListeners.preferred(cluster), h.allListeners.serving(cluster)} {
+		if listeners.needsNoGrant {
+			return Grants{}
+		}
+		if !listeners.exists {
+			continue
 		}
 		// A grant with onRequest is usually not in use, so it counts only if there are no other grants.
 		for _, onRequest := range []bool{false, true} {
-			grants := h.grantsWith(cluster, identify.NewAccepted(methods), onRequest)
+			grants := h.grantsWith(cluster, identify.NewAccepted(listeners.methods), onRequest)
 			if grants.Usable != nil || grants.Failing != nil {
 				return grants
 			}
@@ -93,24 +83,20 @@ func (h *Host) Grants(cluster string) Grants {
 // and for the grants either with or without onRequest.
 func (h *Host) grantsWith(cluster string, accepted identify.Accepted, onRequest bool) Grants {
 	var grants Grants
-	for i := range h.Config.Clients {
-		client := &h.Config.Clients[i]
-		for j := range client.Grants {
-			grant := &client.Grants[j]
-			if grant.Cluster != cluster || (grant.OnRequest != nil) != onRequest || h.Revoked(client.Name) {
+	for _, g := range h.GrantIndex[cluster] {
+		if (g.grant.OnRequest != nil) != onRequest {
+			continue
+		}
+		for i := range g.client.Match {
+			match := &g.client.Match[i]
+			if !accepted.Has(methodOf(match)) || h.expired(match.Expires) || h.Revoked(g.client.Name) {
 				continue
 			}
-			for k := range client.Match {
-				match := &client.Match[k]
-				if !accepted.Has(methodOf(match)) || h.expired(match.Expires) {
-					continue
-				}
-				err := h.failure(match, grant)
-				if err == nil {
-					return Grants{Usable: grant}
-				}
-				grants.addFailing(grant, err)
+			err := h.failure(match, g.grant)
+			if err == nil {
+				return Grants{Usable: g.grant}
 			}
+			grants.addFailing(g.grant, err)
 		}
 	}
 	return grants

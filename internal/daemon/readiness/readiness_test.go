@@ -29,13 +29,27 @@ func client(name string, match identify.Match) config.Client {
 	return config.Client{Name: name, Match: []identify.Match{match}, Grants: []config.Grant{{Cluster: "prod", Credential: name}}}
 }
 
+// testHost can be edited until Err is called.
+type testHost struct {
+	Host
+	Listeners []*Listener
+}
+
+func (h *testHost) Err(cluster string) error {
+	h.GrantIndex = IndexGrants(h.Config)
+	for _, l := range h.Listeners {
+		h.AddListener(l)
+	}
+	return h.Host.Err(cluster)
+}
+
 // newHost has the clients team and ci on the network, and ann on the machine. No listener accepts
 // the certificate of robot.
-func newHost(refused ...string) *Host {
+func newHost(refused ...string) *testHost {
 	listener := func(name, cluster string, addr net.Addr, methods ...identify.Method) *Listener {
 		return &Listener{Config: config.Listener{Name: name, Cluster: cluster, Mode: config.Shared, Identify: methods}, Addr: addr}
 	}
-	return &Host{
+	host := Host{
 		Now: time.Now(),
 		Config: &config.Configuration{
 			Issuers: []identify.IssuerConfig{{Name: "corp", URL: issuer}},
@@ -46,11 +60,6 @@ func newHost(refused ...string) *Host {
 				client("robot", identify.Match{Certificate: &identify.CertificateMatch{}}),
 			},
 		},
-		Listeners: []*Listener{
-			prod:    listener("prod", "prod", &net.TCPAddr{}, identify.Bearer, identify.OIDC),
-			staging: listener("staging", "staging", &net.TCPAddr{}, identify.Bearer, identify.OIDC),
-			local:   listener("local", "prod", &net.UnixAddr{}, identify.UID),
-		},
 		Revoked: func(string) bool { return false },
 		CredentialErr: func(g *config.Grant) error {
 			if slices.Contains(refused, g.Credential) {
@@ -59,21 +68,29 @@ func newHost(refused ...string) *Host {
 			return nil
 		},
 	}
+	return &testHost{
+		Host: host,
+		Listeners: []*Listener{
+			prod:    listener("prod", "prod", &net.TCPAddr{}, identify.Bearer, identify.OIDC),
+			staging: listener("staging", "staging", &net.TCPAddr{}, identify.Bearer, identify.OIDC),
+			local:   listener("local", "prod", &net.UnixAddr{}, identify.UID),
+		},
+	}
 }
 
 func TestAHostIsReadyWhileItCanServeAClientThatMayArrive(t *testing.T) {
-	type changes []func(*Host)
+	type changes []func(*testHost)
 	past := time.Now().Add(-time.Hour)
-	keyless := func(h *Host) { h.Keyless = []string{issuer} }
-	noNetwork := func(h *Host) { h.Listeners[prod].Addr, h.Listeners[staging].Addr = loopback, loopback }
-	brokenSocket := func(h *Host) { h.Sockets = errors.New("no socket") }
-	expire := func(n int) func(*Host) { return func(h *Host) { h.Listeners[n].Expires = past } }
-	edit := func(n int, change func(*config.Listener)) func(*Host) {
-		return func(h *Host) { change(&h.Listeners[n].Config) }
+	keyless := func(h *testHost) { h.Keyless = []string{issuer} }
+	noNetwork := func(h *testHost) { h.Listeners[prod].Addr, h.Listeners[staging].Addr = loopback, loopback }
+	brokenSocket := func(h *testHost) { h.Sockets = errors.New("no socket") }
+	expire := func(n int) func(*testHost) { return func(h *testHost) { h.Listeners[n].Expires = past } }
+	edit := func(n int, change func(*config.Listener)) func(*testHost) {
+		return func(h *testHost) { change(&h.Listeners[n].Config) }
 	}
 	passes := func(l *config.Listener) { l.Mode = config.Passthrough }
-	onRequest := func(n int) func(*Host) {
-		return func(h *Host) { h.Config.Clients[n].Grants[0].OnRequest = new(config.OnRequest) }
+	onRequest := func(n int) func(*testHost) {
+		return func(h *testHost) { h.Config.Clients[n].Grants[0].OnRequest = new(config.OnRequest) }
 	}
 	const both = "refused team\nrefused ci"
 	for _, c := range []struct {
@@ -86,22 +103,22 @@ func TestAHostIsReadyWhileItCanServeAClientThatMayArrive(t *testing.T) {
 		{"an issuer has no keys, but a token works", "", changes{keyless}, ""},
 		{"only a local client is left", "team ci", nil, both},
 		{"each client fails for another reason", "ci", changes{keyless}, "cluster prod: this host has no keys of issuer " + issuer + "\nrefused ci"},
-		{"a client has a second match", "ci", changes{keyless, func(h *Host) {
+		{"a client has a second match", "ci", changes{keyless, func(h *testHost) {
 			h.Config.Clients[0].Match = append(h.Config.Clients[0].Match, identify.Match{TokenSHA256: "other"})
 		}}, ""},
-		{"a client has a second grant", "team ci", changes{func(h *Host) {
+		{"a client has a second grant", "team ci", changes{func(h *testHost) {
 			h.Config.Clients[0].Grants = append(h.Config.Clients[0].Grants, config.Grant{Cluster: "prod", Credential: "emergency"})
 		}}, ""},
 		{"only a grant with onRequest is left", "team", changes{onRequest(1)}, "refused team"},
 		{"all grants have onRequest, and one works", "team", changes{onRequest(0), onRequest(1)}, ""},
 		{"all grants have onRequest, and none works", "team ci", changes{onRequest(0), onRequest(1)}, both},
 		{"a client with a certificate is left", "team ci", changes{edit(prod, func(l *config.Listener) { l.Identify = identify.Methods()[1:] })}, ""},
-		{"the last client uses another cluster", "team", changes{func(h *Host) { h.Config.Clients[1].Grants[0].Cluster = "staging" }}, "refused team"},
-		{"the last client's token has expired", "team", changes{func(h *Host) { h.Config.Clients[1].Match[0].Expires = past }}, "refused team"},
-		{"the last client is revoked", "team", changes{func(h *Host) { h.Revoked = func(name string) bool { return name == "ci" } }}, "refused team"},
-		{"a common cause is named once", "team", changes{func(h *Host) { h.Config.Clients[1].Grants[0].Credential = "team" }}, "refused team"},
-		{"the cluster has no clients", "", changes{keyless, func(h *Host) { h.Config.Clients = nil }}, ""},
-		{"the cluster has only local clients", "ann", changes{func(h *Host) { h.Config.Clients = h.Config.Clients[2:] }}, "refused ann"},
+		{"the last client uses another cluster", "team", changes{func(h *testHost) { h.Config.Clients[1].Grants[0].Cluster = "staging" }}, "refused team"},
+		{"the last client's token has expired", "team", changes{func(h *testHost) { h.Config.Clients[1].Match[0].Expires = past }}, "refused team"},
+		{"the last client is revoked", "team", changes{func(h *testHost) { h.Revoked = func(name string) bool { return name == "ci" } }}, "refused team"},
+		{"a common cause is named once", "team", changes{func(h *testHost) { h.Config.Clients[1].Grants[0].Credential = "team" }}, "refused team"},
+		{"the cluster has no clients", "", changes{keyless, func(h *testHost) { h.Config.Clients = nil }}, ""},
+		{"the cluster has only local clients", "ann", changes{func(h *testHost) { h.Config.Clients = h.Config.Clients[2:] }}, "refused ann"},
 		{"without a network listener, a local client is enough", "team ci", changes{noNetwork}, ""},
 		{"without a network listener, all fail", "team ci ann", changes{noNetwork}, both + "\nrefused ann"},
 		{"a loopback listener has a shared name", "team ci", changes{noNetwork, edit(prod, func(l *config.Listener) { l.SharedName = "k8s" })}, both},
@@ -112,7 +129,7 @@ func TestAHostIsReadyWhileItCanServeAClientThatMayArrive(t *testing.T) {
 		{"its certificate has expired", "", changes{expire(prod)}, "the certificate of listener prod has expired"},
 		{"other listeners' certificates have expired", "", changes{expire(staging), expire(local)}, ""},
 		{"a listener without a cluster counts", "", changes{expire(staging), edit(staging, func(l *config.Listener) { l.Cluster = "" })}, "the certificate of listener staging has expired"},
-		{"it is only served under /clusters", "", changes{expire(staging), func(h *Host) { h.Listeners = h.Listeners[staging:] }}, "the certificate of listener staging has expired"},
+		{"it is only served under /clusters", "", changes{expire(staging), func(h *testHost) { h.Listeners = h.Listeners[staging:] }}, "the certificate of listener staging has expired"},
 		{"a socket is broken", "", changes{brokenSocket}, ""},
 		{"without a network listener, a socket is broken", "", changes{noNetwork, brokenSocket}, "no socket"},
 	} {

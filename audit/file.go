@@ -15,7 +15,7 @@ import (
 
 // file is an open log. It is not safe for concurrent use.
 type file struct {
-	w io.WriteCloser // *os.File, except in tests
+	w io.WriteCloser // *os.File, except for standard output and in tests
 	// torn means that the file ends in the middle of a line.
 	torn bool
 	info fs.FileInfo // describes w at the time it was opened; nil if w is not a file

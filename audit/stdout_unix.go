@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 )
 
 // standardOutput returns a duplicate of the standard output descriptor. On a broken pipe, a write to
@@ -16,5 +18,17 @@ func standardOutput() (io.WriteCloser, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("duplicate standard output", err)
 	}
-	return os.NewFile(uintptr(fd), "standard output"), nil
+	return duplicateOutput{os.NewFile(uintptr(fd), "standard output"), sigpipe.KeepFatal()}, nil
+}
+
+// duplicateOutput keeps SIGPIPE fatal while it is open. A pipe cannot be reopened, so a process that has lost the
+// collector of both its logs would otherwise serve without any record.
+type duplicateOutput struct {
+	*os.File
+	undoKeepFatal func()
+}
+
+func (o duplicateOutput) Close() error {
+	defer o.undoKeepFatal()
+	return o.File.Close()
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -83,7 +81,7 @@ COMMAND --remove --context=staging`,
 				return err
 			}
 			// A signal ends the step in progress, and the earlier ones are undone.
-			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
 			request := autostart.Request{
 				Files: conn.rules().GetLoadingPrecedence(), Context: conn.overrides.CurrentContext, Port: int(port),

@@ -117,7 +117,7 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 		return err
 	}
 	defer restore()
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	o.ForClients = localKubeconfig(ctx)
 	o.Print = printTo(s.out)

@@ -40,7 +40,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, stop := untilSignal(cmd.Context())
+			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
 			o.Name = args[0]
 			o.ForClients = localKubeconfig(ctx)

@@ -16,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/cli/portforward"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -119,6 +120,7 @@ func completeTarget(_ *cobra.Command, _ []string, begun string) (types []string,
 
 // runForward forwards through a daemon that only this process can reach, until a signal.
 func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforward.Options, warnings []string) error {
+	defer sigpipe.Catch()()
 	cfg, more, err := conn.configure(flags)
 	if err != nil {
 		return err

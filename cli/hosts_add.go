@@ -35,7 +35,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			if term.IsTerminal(int(s.out.Fd())) {
 				return &usageError{cmd, errors.New("the bundle is secret, and is not shown on a terminal: add > FILE to the command")}
 			}
-			ctx, stop := untilSignal(cmd.Context())
+			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
 			o.Name = args[0]
 			o.Known = knownMembers(ctx, o.Config)

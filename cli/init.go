@@ -223,7 +223,7 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 		return err
 	}
 	defer restore()
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	if err := f.checkIssuer(ctx); err != nil {
 		return err
@@ -348,7 +348,7 @@ func printTo(out *os.File) func([]byte) error {
 
 // grow prepares an existing installation for further hosts.
 func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	r, err := setup.Grow(ctx, f.Options)
 	if err != nil {

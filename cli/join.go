@@ -30,7 +30,7 @@ systemctl enable --now kuberelay`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("BUNDLE"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			ctx, stop := untilSignal(cmd.Context())
+			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
 			o := setup.JoinOptions{Bundle: os.Stdin, Packaged: packagedLayout(), ForClients: localKubeconfig(ctx)}
 			if dir != "" {

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
@@ -218,6 +219,7 @@ func (u *ignoredFlags) warnings() []string {
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
 func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
+	defer sigpipe.Catch()()
 	var p program
 	conn.service = activated
 	if activated {

@@ -117,7 +117,7 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 		return err
 	}
 	defer restore()
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	o.ForClients = localKubeconfig(ctx)
 	r, err := setup.Renew(ctx, o)

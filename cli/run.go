@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/cli/runfiles"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/os/subprocess"
 )
 
@@ -141,6 +142,7 @@ func (e *commandError) Error() string { return fmt.Sprintf("exit code %d", e.cod
 
 // run serves for as long as the command runs. If kuberelay itself fails, exit is the zero value.
 func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err error) {
+	defer sigpipe.Catch()()
 	if _, err := exec.LookPath(args[0]); err != nil {
 		return subprocess.Exit{Code: subprocess.StartFailure(err)}, fmt.Errorf("cannot run %q: %w",
 			args[0], errors.Unwrap(err))

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 )
 
 const serveLong = `Run the kuberelay daemon with the clusters and listeners in a configuration
@@ -57,6 +58,7 @@ func newServe(s streams) *cobra.Command {
 // runServe serves until a signal stops it. Once all listeners are bound, it prints one line for each.
 // The lines go to standard output, or to standard error if the audit log uses standard output.
 func runServe(s streams, file string) (err error) {
+	defer sigpipe.Catch()() // an audit log on standard output overrides this
 	manager := serviceManager{log: zap.NewNop()}
 	if manager.to, err = sdnotify.Systemd(); err != nil {
 		return err
@@ -96,12 +98,12 @@ func runServe(s streams, file string) (err error) {
 			if cfg.Audit.File == audit.StandardOutput {
 				out = s.err
 			}
+			var lines strings.Builder // one write, because a reader may end after the first line
 			for _, l := range cfg.Listeners {
-				if _, err := fmt.Fprintf(out, "Serving %s on %s\n", l.Name, d.Addr(l.Name)); err != nil {
-					return err
-				}
+				fmt.Fprintf(&lines, "Serving %s on %s\n", l.Name, d.Addr(l.Name))
 			}
-			return nil
+			_, err := out.WriteString(lines.String())
+			return err
 		},
 	}
 	err = p.run()

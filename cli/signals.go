@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"context"
 	"os"
 	"os/signal"
 	"syscall"
 
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -18,6 +20,33 @@ func notify(reloads bool) (signals <-chan os.Signal, stop func()) {
 		signal.Notify(c, syscall.SIGHUP)
 	}
 	return c, func() { signal.Stop(c) }
+}
+
+var statusSignalGuard = guard.At("status signal")
+
+// untilSignal returns a context that ends with the first signal, and a function that
+// releases its resources.
+func untilSignal(parent context.Context) (context.Context, func()) {
+	signals, stop := notify(false)
+	ctx, cancel := context.WithCancel(parent)
+	statusSignalGuard.Go(func() {
+		select {
+		case <-signals:
+		case <-ctx.Done():
+		}
+	}, cancel)
+	return ctx, func() { cancel(); stop() }
+}
+
+// rollBackOnSignal is [untilSignal] for a command that rolls its changes back after an error. It also makes
+// a closed output such an error.
+func rollBackOnSignal(parent context.Context) (context.Context, func()) {
+	undoCatch := sigpipe.Catch()
+	ctx, stop := untilSignal(parent)
+	return ctx, func() {
+		stop()
+		undoCatch()
+	}
 }
 
 // reload reports whether a signal reloads the configuration. Any other stops the program.

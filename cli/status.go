@@ -13,7 +13,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
-	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
 )
@@ -191,22 +190,6 @@ func (v *viewer) text(text string) error {
 	}
 	v.last = text
 	return v.screen.show(fmt.Sprintf("%s, every %v; Ctrl-C ends\n\n%s", v.now().Format(time.TimeOnly), watchInterval, text))
-}
-
-var statusSignalGuard = guard.At("status signal")
-
-// untilSignal returns a context that ends with the first signal, and a function that
-// releases its resources.
-func untilSignal(parent context.Context) (context.Context, func()) {
-	signals, stop := notify(false)
-	ctx, cancel := context.WithCancel(parent)
-	statusSignalGuard.Go(func() {
-		select {
-		case <-signals:
-		case <-ctx.Done():
-		}
-	}, cancel)
-	return ctx, func() { cancel(); stop() }
 }
 
 // watch shows the status at each tick until ctx ends. It waits for a process that

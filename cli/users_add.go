@@ -98,7 +98,7 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool
 		return err
 	}
 	defer restore()
-	ctx, stop := untilSignal(cmd.Context())
+	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	o.PrintRoles = func(r *setup.AddedUser) error { return printUserRoles(ctx, s, r, o.ClusterRole) }
 	if !samePerson {

@@ -46,7 +46,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 			return slices.Compact(names), cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, stop := untilSignal(cmd.Context())
+			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
 			r, err := setup.RemoveUser(ctx, file, args[0])
 			if err != nil {

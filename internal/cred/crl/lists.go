@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"slices"
 	"time"
 )
 
@@ -15,7 +14,7 @@ import (
 type Lists struct {
 	All        []*List
 	digest     [sha256.Size]byte   // of the file
-	revokedCAs []*x509.Certificate // CAs that another CA's list revokes
+	revokedCAs []*x509.Certificate // CAs that a list revokes, or whose issuers are all revoked
 }
 
 // List is the revocation list of one CA.
@@ -56,25 +55,6 @@ func (l *Lists) listOf(authority *x509.Certificate) *List {
 	return nil
 }
 
-// findRevokedCAs finds the CAs that are themselves revoked. They are trust anchors, so a verified chain does
-// not include their issuers.
-func (l *Lists) findRevokedCAs(authorities []*x509.Certificate) error {
-	for _, a := range authorities {
-		for _, list := range l.All {
-			if !bytes.Equal(a.RawIssuer, list.authority.RawSubject) || a.CheckSignatureFrom(list.authority) != nil {
-				continue
-			}
-			switch {
-			case list.revokes(a):
-				l.revokedCAs = append(l.revokedCAs, a)
-			case !list.scope.covers(a) && l.listOf(a) != list:
-				return list.uncovered(a)
-			}
-		}
-	}
-	return nil
-}
-
 func (l *List) uncovered(c *x509.Certificate) error {
 	return fmt.Errorf("the revocation list of the CA %s is only for some of its certificates (issuing distribution point), and not for that of %s; use the complete list",
 		l.Issuer, nameOf(c.Subject))
@@ -104,7 +84,7 @@ func (l *Lists) Check(chains [][]*x509.Certificate, now time.Time) error {
 }
 
 func (l *Lists) check(chain []*x509.Certificate, now time.Time) (unknown error) {
-	if slices.ContainsFunc(l.revokedCAs, chain[len(chain)-1].Equal) {
+	if l.isRevokedCA(chain[len(chain)-1]) {
 		return ErrRevoked
 	}
 	for n, c := range chain[:len(chain)-1] {

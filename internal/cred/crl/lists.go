@@ -118,8 +118,9 @@ func (l *Lists) After(before *Lists) error {
 	return nil
 }
 
-// precedes reports whether l was issued before other. The CRL number decides if both were issued in the
-// same second, or if the CA's clock was set back. If the numbering has restarted, the time decides.
+// precedes reports whether l was issued before other. The time decides, and the CRL number within one second.
+// An earlier time with a higher number is ambiguous: the CA's clock was set back, or its numbering has
+// restarted since. Such a list counts as newer only if it lifts no revocation.
 func (l *List) precedes(other *List) bool {
 	order := 0
 	if l.number != nil && other.number != nil {
@@ -128,7 +129,19 @@ func (l *List) precedes(other *List) bool {
 	if l.Issued.Equal(other.Issued) {
 		return order < 0
 	}
-	return l.Issued.Before(other.Issued) && order <= 0
+	if l.Issued.After(other.Issued) {
+		return false
+	}
+	return order <= 0 || !l.revokesAllOf(other)
+}
+
+func (l *List) revokesAllOf(other *List) bool {
+	for serial := range other.revoked {
+		if _, found := l.revoked[serial]; !found {
+			return false
+		}
+	}
+	return true
 }
 
 func (l *List) edition() string {

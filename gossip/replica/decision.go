@@ -21,15 +21,12 @@ type Target struct {
 // TargetOf returns what d is about.
 func TargetOf(d *wire.Decision) Target { return Target{d.GetKind(), string(d.GetTarget())} }
 
-// Decide merges an operator's decision, from this node or another.
+// Decide merges an operator's decision, from this node or another. A full replica then forgets its oldest
+// decision that is not in effect. The result is [Full] if that is d itself, or if there is none.
 func (r *Replica) Decide(d *wire.Decision, now time.Time) Result {
 	r.Count(d.GetCounter())
 	target := TargetOf(d)
-	before, ok := r.decisions[target]
-	if !ok && len(r.decisions) >= wire.MaxDecisions && !r.evict(now) {
-		return Full
-	}
-	if ok {
+	if before, ok := r.decisions[target]; ok {
 		if order := compareDecisions(d, before); order < 0 {
 			return Older
 		} else if order == 0 {
@@ -37,6 +34,14 @@ func (r *Replica) Decide(d *wire.Decision, now time.Time) Result {
 		}
 	}
 	r.decisions[target] = d
+	if len(r.decisions) <= wire.MaxDecisions {
+		return Changed
+	}
+	evicted := cmp.Or(r.oldestInactive(now), d)
+	delete(r.decisions, TargetOf(evicted))
+	if evicted == d {
+		return Full
+	}
 	return Changed
 }
 
@@ -81,14 +86,16 @@ func (r *Replica) Decision(target Target) *wire.Decision { return r.decisions[ta
 
 // Decisions returns the winning decision about each target, ordered by target.
 func (r *Replica) Decisions() []*wire.Decision {
-	return slices.SortedFunc(maps.Values(r.decisions), func(a, b *wire.Decision) int {
-		return cmp.Or(cmp.Compare(a.GetKind(), b.GetKind()), bytes.Compare(a.GetTarget(), b.GetTarget()))
-	})
+	return slices.SortedFunc(maps.Values(r.decisions), compareTargets)
 }
 
-// evict forgets the oldest decision that was withdrawn or has ended. It reports
-// whether there was one.
-func (r *Replica) evict(now time.Time) bool {
+func compareTargets(a, b *wire.Decision) int {
+	return cmp.Or(cmp.Compare(a.GetKind(), b.GetKind()), bytes.Compare(a.GetTarget(), b.GetTarget()))
+}
+
+// oldestInactive returns the oldest decision that was withdrawn or has ended, or nil. All nodes must choose the
+// same one, or they would send each other what they have forgotten forever.
+func (r *Replica) oldestInactive(now time.Time) *wire.Decision {
 	var oldest *wire.Decision
 	var since uint64
 	for _, d := range r.decisions {
@@ -96,14 +103,11 @@ func (r *Replica) evict(now time.Time) bool {
 		if err == nil && v.GetOn() && !ended(v, now) {
 			continue
 		}
-		if at := v.GetAtMs(); oldest == nil || at < since { // counters of grants are not comparable with others
+		at := v.GetAtMs() // counters of grants are not comparable with others
+		if oldest == nil || cmp.Or(cmp.Compare(at, since), compareTargets(d, oldest)) < 0 {
 			oldest = d
 			since = at
 		}
 	}
-	if oldest == nil {
-		return false
-	}
-	delete(r.decisions, TargetOf(oldest))
-	return true
+	return oldest
 }

@@ -25,6 +25,7 @@ func TargetOf(d *wire.Decision) Target { return Target{d.GetKind(), string(d.Get
 // decision that is not in effect. The result is [Full] if that is d itself, or if there is none.
 func (r *Replica) Decide(d *wire.Decision, now time.Time) Result {
 	r.Count(d.GetCounter())
+	d = retained(d, now)
 	target := TargetOf(d)
 	if before, ok := r.decisions[target]; ok {
 		if order := compareDecisions(d, before); order < 0 {

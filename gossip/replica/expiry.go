@@ -30,7 +30,7 @@ const (
 // other nodes. If another node's clock is wrong, that node forgets d earlier or later than its
 // peers, which do not bring d back.
 func Over(d *wire.Decision, now time.Time) bool {
-	v, err := d.Verdict()
+	v, err := retained(d, now).Verdict()
 	keep := KeepWithdrawn
 	if kind := d.GetKind(); kind == wire.Decision_REVOKE || kind == wire.Decision_REMOVE {
 		keep = keepLifted
@@ -39,6 +39,26 @@ func Over(d *wire.Decision, now time.Time) bool {
 		return true
 	}
 	return !v.GetOn() && now.Sub(wire.Time(v.GetAtMs())) >= keep
+}
+
+// retained returns the form in which d is remembered. That is d, except for an access request that expired
+// more than [keepEnded] ago. The request has replaced the record that the previous one was ended, and a node
+// that was away could still bring that grant back. So the request turns into that withdrawal again.
+//
+// Keeping the request itself would outrank new requests at nodes up to v0.10.0, which forget it and count
+// from 1. A withdrawal with the request's own counter would end an approval that this node has missed.
+func retained(d *wire.Decision, now time.Time) *wire.Decision {
+	if d.GetKind() != wire.Decision_GRANT || d.GetCounter() <= 1 {
+		return d
+	}
+	v, err := d.Verdict()
+	if err != nil || !ended(v, now.Add(-keepEnded)) {
+		return d
+	}
+	return &wire.Decision{
+		Kind: d.GetKind(), Target: d.GetTarget(), Counter: d.GetCounter() - 1, By: d.GetBy(),
+		Body: wire.Body(&wire.Verdict{AtMs: v.GetAtMs(), Name: v.GetName()}),
+	}
 }
 
 func ended(v *wire.Verdict, now time.Time) bool {
@@ -62,5 +82,11 @@ func (r *Replica) Expire(now time.Time, ttl time.Duration, presence func(node st
 			delete(r.runs, node)
 		}
 	}
-	maps.DeleteFunc(r.decisions, func(_ Target, d *wire.Decision) bool { return Over(d, now) })
+	for target, d := range r.decisions {
+		if Over(d, now) {
+			delete(r.decisions, target)
+		} else {
+			r.decisions[target] = retained(d, now)
+		}
+	}
 }

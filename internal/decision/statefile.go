@@ -38,10 +38,10 @@ func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
 	if s.state, err = ReadState(path); err != nil {
 		return nil, fmt.Errorf("stateFile %w", err)
 	}
-	s.file.recorded = s.state.Recorded
 	if s.state.Host != s.host || time.Now().Before(s.state.Recorded.Add(-MaxSkew)) {
 		s.state.forgetGrants()
 	}
+	s.file.state = s.state
 	return s, nil
 }
 
@@ -81,7 +81,7 @@ func ReadState(path string) (State, error) {
 // stateFile is the file as this process last read or wrote it.
 type stateFile struct {
 	seen     filestate.State
-	recorded time.Time
+	state    State
 	restored bool // a write has replaced another program's change, and Keep has not reported that yet
 }
 
@@ -99,8 +99,8 @@ func (s *Store) Keep() (restored bool, err error) {
 	defer s.writing.Unlock()
 	if s.changed() {
 		// The next process may have started while this one lets its last requests finish.
-		if found, err := ReadState(s.path); err == nil && found.Host == s.host && found.Recorded.After(s.file.recorded) {
-			return false, errors.New("another kuberelay has written the file since: give each its own stateFile")
+		if _, newer := s.newerFile(); newer {
+			return false, errOtherProcess
 		}
 		state := s.Snapshot()
 		if err := s.write(&state); err != nil {
@@ -197,6 +197,9 @@ func (s *Store) write(state *State) error {
 	}
 	s.beat.Within(writeTimeout)
 	defer s.beat.Rest()
+	if s.undoesOtherProcess(state) {
+		return errOtherProcess
+	}
 	state.Recorded = time.Now().UTC()
 	state.Host = s.host
 	raw, err := json.MarshalIndent(state, "", "  ")
@@ -214,6 +217,6 @@ func (s *Store) write(state *State) error {
 	if !seen.Exists(s.path) {
 		return errors.New("the file was deleted as soon as it was written")
 	}
-	s.file = stateFile{seen, state.Recorded, restored}
+	s.file = stateFile{seen, *state, restored}
 	return nil
 }

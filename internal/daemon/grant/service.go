@@ -54,8 +54,9 @@ type Service struct {
 	reports     chan Grant // changes of state, for the events, the log and the audit log
 	notices     chan Grant // the same for the webhook, which must not wait for the audit log
 
-	ledger ledger // guarded by the lock on decisions
-	begun  bool   // likewise: Refresh has been called
+	ledger    ledger  // guarded by the lock on decisions
+	begun     bool    // likewise: Refresh has been called
+	announced []Grant // likewise: the grants as of the last announcement
 
 	configured atomic.Pointer[configured]
 	current    atomic.Pointer[[]Grant] // pending and active, oldest first
@@ -88,7 +89,7 @@ func (s *Service) Configure(cfg *config.Configuration) {
 // the changes. It returns the active grants, for [admission.Access].
 func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
-	before := *s.current.Swap(&next)
+	s.current.Store(&next)
 	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
 	holders := make([]string, 0, len(next))
 	active := make(map[admission.GrantName]admission.Granted)
@@ -98,18 +99,20 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 			active[admission.GrantName(g.GrantName)] = admission.Granted{Request: g.ID, Until: g.Until}
 		}
 	}
-	// The first call only loads the grants from the state file, so there is nothing to announce. The
-	// clients and this host's name are not known yet either.
+	// The first call only loads the grants from the state file: the audit log and this host's name are not known
+	// yet. The next call announces what has happened to them while kuberelay was stopped.
 	if !s.begun {
 		s.begun = true
+		s.announced = slices.Concat(next, s.ledger.over)
 		return active
 	}
 	if s.ledger.dropExpired(s.o.Store, s.o.Host()) {
 		s.o.ExchangeSoon()
 	}
-	for _, g := range steps(before, next) {
+	for _, g := range steps(s.announced, next) {
 		s.announce(g)
 	}
+	s.announced = next
 	s.o.Store.Remember(holders, s.o.Access.Load().Presented)
 	return active
 }

@@ -124,7 +124,10 @@ func newDeny(s streams) *cobra.Command {
 
 If the request is already active, the access ends within a second, and so do the
 watches and sessions that use it. The client keeps its other permissions. To
-remove those too, use "kuberelay revoke".` + approverHelp,
+remove those too, use "kuberelay revoke".
+
+You can also end access that a configuration change has suspended. The log and
+the events in "kuberelay status" have its ID.` + approverHelp,
 		Example:               "COMMAND 3fa9c1d2e0 --reason='not during the freeze'",
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("REQUEST"),
@@ -139,14 +142,7 @@ remove those too, use "kuberelay revoke".` + approverHelp,
 				if err != nil {
 					return err
 				}
-				if g.Waits() {
-					_, err = fmt.Fprintf(s.out, "Request %s of %s for policy %q is refused.\n",
-						message.OneLine(g.Request), message.OneLine(g.Client), g.Policy)
-				} else {
-					_, err = fmt.Fprintf(s.out, "%s no longer has %s on cluster %s.\n",
-						message.OneLine(g.Client), message.OneLine(g.Policy), message.OneLine(g.Cluster))
-				}
-				if err != nil {
+				if _, err := fmt.Fprintln(s.out, describeDenied(g)); err != nil {
 					return err
 				}
 				return writeHosts(s, g.Hosts, describeApplied)
@@ -158,6 +154,19 @@ remove those too, use "kuberelay revoke".` + approverHelp,
 	})
 	complete(cmd, "reason")
 	return cmd
+}
+
+// describeDenied says what a denial has refused or ended.
+func describeDenied(g admin.GrantStatus) string {
+	client := message.OneLine(g.Client)
+	request := message.OneLine(g.Request)
+	switch {
+	case g.Waits():
+		return fmt.Sprintf("Request %s of %s for policy %q is refused.", request, client, g.Policy)
+	case g.Policy == "": // the grant is no longer configured
+		return fmt.Sprintf("%s no longer has the access of request %s.", client, request)
+	}
+	return fmt.Sprintf("%s no longer has %s on cluster %s.", client, message.OneLine(g.Policy), message.OneLine(g.Cluster))
 }
 
 // requestsOf returns completions for the access requests that satisfy can.

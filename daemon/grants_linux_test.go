@@ -294,7 +294,7 @@ func TestPersonsWhoseNamesHaveSlashes(t *testing.T) {
 	}
 }
 
-// TestAReloadNarrowsGrants: what is in effect ends if the configuration no longer has it so.
+// TestAReloadNarrowsGrants: what is in effect is suspended if the configuration no longer has it so.
 func TestAReloadNarrowsGrants(t *testing.T) {
 	t.Parallel()
 	for name, edit := range map[string]func(*config.Client){
@@ -317,6 +317,7 @@ func TestAReloadNarrowsGrants(t *testing.T) {
 			if r.allowed() {
 				t.Error("it is still allowed")
 			}
+			r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Verb == "suspended" })
 		})
 	}
 }

@@ -18,6 +18,15 @@ type GrantName struct {
 // Target returns the ID of the grant in gossip messages.
 func (n GrantName) Target() string { return gossip.GrantID(n.Client, n.Cluster, n.Policy) }
 
+// GrantKey identifies a grant in the store. Unlike a [GrantName], it is known without the configuration.
+type GrantKey struct {
+	Client string // or CLIENT/PERSON
+	Target string // see [GrantName.Target]
+}
+
+// Key returns the key under which the grant is stored.
+func (n GrantName) Key() GrantKey { return GrantKey{n.Client, n.Target()} }
+
 // MaxSkew is how far this host's clock may be behind that of the host that decided.
 const MaxSkew = 5 * time.Minute
 
@@ -48,16 +57,16 @@ func (s *Store) Grant(i gossip.Intent) error {
 func (s *Store) Request(i gossip.Intent) { s.changeSoon(func(next *State) { next.queue(i) }) }
 
 // EndGrant denies a request, or ends a grant.
-func (s *Store) EndGrant(name GrantName) error {
-	return s.change(true, func(next *State) { next.endGrant(name.Client, name.Target()) })
+func (s *Store) EndGrant(key GrantKey) error {
+	return s.change(true, func(next *State) { next.endGrant(key.Client, key.Target) })
 }
 
 // Withdraw is like [Store.EndGrant], but saves in the background. Use it when no operator awaits the
 // result.
-func (s *Store) Withdraw(names ...GrantName) {
+func (s *Store) Withdraw(keys ...GrantKey) {
 	s.changeSoon(func(next *State) {
-		for _, name := range names {
-			next.endGrant(name.Client, name.Target())
+		for _, key := range keys {
+			next.endGrant(key.Client, key.Target)
 		}
 	})
 }

@@ -180,11 +180,11 @@ func TestStepsOfARequestHaveOneCounter(t *testing.T) {
 	sent(1)
 	must(t, s.Grant(approved("ann")))
 	sent(1)
-	must(t, s.EndGrant(name))
+	must(t, s.EndGrant(name.Key()))
 	sent(1)
 	s.Request(second)
 	sent(2)
-	s.Withdraw(name)
+	s.Withdraw(name.Key())
 	sent(2)
 }
 

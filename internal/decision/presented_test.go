@@ -44,7 +44,7 @@ func TestAWithdrawnGrantIsNotSent(t *testing.T) {
 	if len(s.Snapshot().Pending) != 1 {
 		t.Fatal("the request is not there")
 	}
-	if s.Withdraw(name); len(s.Snapshot().Pending) > 0 {
+	if s.Withdraw(name.Key()); len(s.Snapshot().Pending) > 0 {
 		t.Errorf("%+v is left", s.Snapshot().Pending)
 	}
 }

@@ -12,6 +12,7 @@ const (
 	Requested = "requested"
 	Granted   = "granted"
 	Refused   = "refused"
+	Suspended = "suspended"
 	Ended     = "ended"
 )
 
@@ -43,6 +44,9 @@ type body struct {
 func (n *Notice) text() string {
 	client := n.Client
 	what := fmt.Sprintf("%s on cluster %s", n.Policy, n.Cluster)
+	if n.Policy == "" { // the grant is no longer configured
+		what = "the access of request " + n.Request
+	}
 	if strings.ContainsAny(client, ` "`) { // a single word needs no quotes
 		client = strconv.Quote(client)
 	}
@@ -60,6 +64,9 @@ func (n *Notice) text() string {
 			client, what, n.Until.UTC().Format(time.RFC3339), by, n.Reason)
 	case Refused:
 		text = fmt.Sprintf("%s does not get %s: the request was refused, or not approved in time", client, what)
+	case Suspended:
+		text = fmt.Sprintf("To end this suspended access, run kuberelay deny %s. %s regains %s if the configuration permits it again",
+			n.Request, client, what)
 	default:
 		text = fmt.Sprintf("%s no longer has %s", client, what)
 	}

@@ -131,3 +131,10 @@ func TestSentencesOfAllEvents(t *testing.T) {
 		}
 	}
 }
+
+func TestASuspendedGrantWithoutAPolicyIsNamedByItsRequest(t *testing.T) {
+	n := Notice{Event: Suspended, Request: "3fa9", Client: "ann"}
+	if got, want := n.text(), "kuberelay deny 3fa9. ann regains the access of request 3fa9 if"; !strings.Contains(got, want) {
+		t.Errorf("%s\nwant %s", got, want)
+	}
+}

@@ -31,16 +31,17 @@ func (s *Service) Approve(ctx context.Context, id string, by admin.Operator) (st
 // ApproveAs adds an approval to the request that has the ID. The requester cannot approve, nor
 // can anybody who is revoked.
 func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status admin.GrantStatus, err error) {
+	var target string
 	for again := true; again; {
 		var approvedBy []string
 		var earlier []Approver // looked up before the lock is taken, as the user database may be slow
-		if g, err := s.byID(id); err == nil {
+		if g, err := byID(s.all(), id); err == nil {
 			approvedBy = g.ApprovedBy
 			earlier = s.approversOf(g).resolve(ctx, s.o.Users, g.ApprovedBy)
 		}
 		again = false
 		err = s.o.Decide(ctx, func() error {
-			g, err := s.byID(id)
+			g, err := byID(s.all(), id)
 			if err != nil {
 				return err
 			}
@@ -53,18 +54,18 @@ func (s *Service) ApproveAs(ctx context.Context, id string, by Approver) (status
 			}
 			next := g.approve(by.recordedName(t.Approvals), t.Approvals, time.Now())
 			status = s.operatorView(next)
+			target = g.stored.Target
 			return errors.Join(s.o.Store.Grant(next.intent()), s.o.Commit())
 		})
 	}
-	return s.confirmed(ctx, status, err)
+	return s.confirmed(ctx, target, status, err)
 }
 
 // confirmed adds to the result of an approval or a denial which hosts have applied it.
-func (s *Service) confirmed(ctx context.Context, status admin.GrantStatus, err error) (admin.GrantStatus, error) {
+func (s *Service) confirmed(ctx context.Context, target string, status admin.GrantStatus, err error) (admin.GrantStatus, error) {
 	applied := err == nil || errors.Is(err, decision.ErrNotSaved) || errors.Is(err, peering.ErrNotSent)
 	if applied && s.o.Confirmed != nil {
-		name := decision.GrantName{Client: status.Client, Cluster: status.Cluster, Policy: status.Policy}
-		status.Hosts = s.o.Confirmed(ctx, name.Target())
+		status.Hosts = s.o.Confirmed(ctx, target)
 	}
 	return status, err
 }
@@ -100,25 +101,27 @@ func (s *Service) checkApproval(g *Grant, needs int, by Approver, earlier []Appr
 	return nil
 }
 
-// Deny refuses a pending request, or ends an active grant. The client can read the reason.
+// Deny refuses a pending request, or ends an active or suspended grant. The client can read the reason.
 func (s *Service) Deny(ctx context.Context, id, reason string) (status admin.GrantStatus, err error) {
+	var target string
 	err = s.o.Decide(ctx, func() error {
-		g, err := s.byID(id)
+		g, err := byID(s.withSuspended(), id)
 		if err != nil {
 			return err
 		}
 		status = s.operatorView(*g)
+		target = g.stored.Target
 		s.refusals.add(refusal{id, g.GrantName, reason})
-		return errors.Join(s.o.Store.EndGrant(g.GrantName), s.o.Commit())
+		return errors.Join(s.o.Store.EndGrant(g.stored), s.o.Commit())
 	})
-	return s.confirmed(ctx, status, err)
+	return s.confirmed(ctx, target, status, err)
 }
 
 // Decide implements [admission.Approving].
 func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission.Approval) (admission.RequestState, error) {
 	// A caller who is not an approver must not learn whether the request exists.
 	unknown := forbidden("there is no such request of which %s is an approver: kuberelay requests lists them", by.Name())
-	if !slices.ContainsFunc(s.Requests(by), func(r admission.RequestState) bool { return r.Request == a.Request }) {
+	if !s.isApprover(by, a.Request) {
 		return admission.RequestState{}, unknown
 	}
 	if err := checkReason(a.Reason); err != nil {
@@ -148,12 +151,22 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission
 	return admission.RequestState(status), err
 }
 
-// byID returns the pending or active grant that has the ID. A request that has lapsed since the
+// isApprover reports whether the configuration lists a caller as an approver of the request that has the ID.
+func (s *Service) isApprover(by *identify.Identity, id string) bool {
+	g, err := byID(s.withSuspended(), id)
+	if err != nil {
+		return false
+	}
+	_, listed := s.approversOf(g).entry(callerOf(s.directory(), by))
+	return listed
+}
+
+// byID returns the grant that has the ID. A request that has lapsed since the
 // last [Service.Refresh] is not found.
-func (s *Service) byID(id string) (*Grant, error) {
+func byID(all []Grant, id string) (*Grant, error) {
 	missing := &admin.NotFoundError{Kind: "request", Name: id}
 	now := time.Now()
-	for _, g := range s.all() {
+	for _, g := range all {
 		if !now.Before(g.Until) {
 			continue
 		}

@@ -17,7 +17,7 @@
 // # On several hosts
 //
 //   - A host honours a grant only if it has the same names for the client, cluster and policy, and
-//     if the grant satisfies its own maxFor and approvals.
+//     if the grant satisfies its own maxFor and approvals. Otherwise the grant is [Suspended] there.
 //   - If one host denied a request and another approved it while they were separated, the request
 //     is denied.
 //   - If the client requested the same grant again while the hosts were separated, the newer

@@ -20,22 +20,31 @@ type moment struct {
 // ledger remembers when each active grant ends by the monotonic clock, so that no change of the
 // wall clock prolongs a grant. The zero value is ready; it is not safe for concurrent use.
 type ledger struct {
-	ends  map[string]time.Duration // by ID, as moment.up
-	over  []Grant                  // the active grants that the last call of grants found expired
-	early bool                     // that call omitted a grant that is dated in the future
+	ends  map[string]time.Duration                 // by ID, as moment.up
+	names map[decision.GrantKey]decision.GrantName // for grants that a reload removes: the store has only a hash
+
+	over        []Grant // the active grants that the last call of grants found expired
+	unpermitted []Grant // the other approved grants that it omitted because of the configuration
+	early       bool    // that call omitted a grant that is dated in the future
 }
 
 // grants returns the pending and active grants, oldest first. Grants that the local
 // configuration does not permit are omitted.
 func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Grant) {
 	ends := make(map[string]time.Duration)
+	names := make(map[decision.GrantKey]decision.GrantName)
 	l.over = nil
+	l.unpermitted = nil
 	l.early = false
 	for _, i := range s.Grants() {
-		g, terms, ok := offered.resolve(i)
-		if !ok {
+		if !wellFormed(i) {
 			continue
 		}
+		g, permitted := offered.resolve(i)
+		if name, known := l.names[g.stored]; known && g.Policy == "" {
+			g.GrantName = name
+		}
+		names[g.stored] = g.GrantName
 		future := now.wall.Before(g.Since.Add(-decision.MaxSkew))
 		l.early = l.early || future
 		if g.State == Active {
@@ -52,11 +61,17 @@ func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Gra
 				continue
 			}
 		}
-		if !i.Expired(now.wall) && !future && !s.Refuses(g.Client, now.wall) && terms.permit(&g) {
+		switch {
+		case i.Expired(now.wall), future, s.Refuses(g.Client, now.wall):
+			continue
+		case permitted:
 			all = append(all, g)
+		case g.State == Active:
+			l.unpermitted = append(l.unpermitted, g)
 		}
 	}
 	l.ends = ends
+	l.names = names
 	slices.SortStableFunc(all, func(a, b Grant) int { return a.Since.Compare(b.Since) })
 	return all
 }
@@ -65,11 +80,11 @@ func (l *ledger) grants(s decision.State, offered offers, now moment) (all []Gra
 // does not bring them back. Only the grants that this host has decided end on the peers as well,
 // since this host's clock may be ahead. It reports whether there is anything to send to the peers.
 func (l *ledger) dropExpired(store *decision.Store, host string) (send bool) {
-	var own []decision.GrantName
+	var own []decision.GrantKey
 	var foreign []string
 	for _, g := range l.over {
 		if g.By == "" || g.By == host {
-			own = append(own, g.GrantName)
+			own = append(own, g.stored)
 		} else {
 			foreign = append(foreign, g.ID)
 		}

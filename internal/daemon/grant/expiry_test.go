@@ -74,7 +74,7 @@ func TestAGrantFromItsRequestToItsEnd(t *testing.T) {
 	if got := list(new(ledger).grants(s.Snapshot(), nil, at(0))); got != "" {
 		t.Errorf("where it is not configured: %q", got)
 	}
-	must(t, s.EndGrant(asked("dev/ann").GrantName))
+	must(t, s.EndGrant(asked("dev/ann").Key()))
 	if got := list(new(ledger).grants(s.Snapshot(), configured, at(0))); got != "" {
 		t.Errorf("once it was ended: %q", got)
 	}

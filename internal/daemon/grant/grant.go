@@ -24,8 +24,12 @@ const (
 	// Denied means that a pending request will never be active: an approver denied it, the
 	// client withdrew it or was revoked, nobody approved it in time, or its terms changed.
 	Denied State = webhook.Refused
-	// Ended means that a grant is no longer active: it has expired, an approver or the client ended it, the client
-	// was revoked, or the configuration no longer permits it.
+	// Suspended means that this host's configuration does not permit an approved grant. The grant is active again
+	// if the configuration permits it before it ends. This state is neither stored nor sent to the peers, whose
+	// configurations may differ during a rollout.
+	Suspended State = webhook.Suspended
+	// Ended means that a grant will never be active again: it has expired, an approver or the client ended it, or
+	// the client was revoked.
 	Ended State = webhook.Ended
 )
 
@@ -33,6 +37,7 @@ const (
 type Grant struct {
 	// ID is the same in all states of a request. The next request has another one.
 	ID string
+	// GrantName lacks the cluster and the policy if no configuration of this process has offered the grant.
 	decision.GrantName
 	State  State
 	Reason string
@@ -46,6 +51,8 @@ type Grant struct {
 	ApprovedBy []string
 	// By is the host that made the last decision; "" if that was this host, without gossip.
 	By string
+
+	stored decision.GrantKey // unset until the grant has been read from the store
 }
 
 // approve adds an approval, and activates the grant if it needs no further one. An empty name
@@ -62,7 +69,7 @@ func (g Grant) approve(approver string, needs int, now time.Time) Grant {
 	return g
 }
 
-// closed returns a pending or active grant in its final state.
+// closed returns a grant in its final state.
 func (g Grant) closed() Grant {
 	if g.State == Pending {
 		g.State = Denied
@@ -82,8 +89,9 @@ func steps(before, after []Grant) (changed []Grant) {
 	for _, g := range after {
 		was := had[g.ID]
 		delete(had, g.ID)
+		approved := was.State == Active || was.State == Suspended
 		switch {
-		case was.State == Active && g.State == Pending: // by a peer's decision
+		case approved && g.State == Pending: // by a peer's decision
 			changed = append(changed, was.closed())
 		case was.State != g.State:
 			changed = append(changed, g)
@@ -110,6 +118,7 @@ func (g Grant) intent() gossip.Intent {
 // fromIntent is the inverse of [Grant.intent].
 func fromIntent(i gossip.Intent, name decision.GrantName) Grant {
 	g := Grant{ID: i.Request, GrantName: name, State: Active, Reason: i.Reason, Since: i.At, Until: i.Until, By: i.By}
+	g.stored = decision.GrantKey{Client: i.Name, Target: i.Target}
 	if i.Wanted != 0 {
 		g.State = Pending
 		g.Wanted = i.Wanted

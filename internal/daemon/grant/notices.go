@@ -1,6 +1,7 @@
 package grant
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -91,6 +92,7 @@ func (s *Service) sendNotice(g Grant) {
 }
 
 func (s *Service) textOf(g Grant) string {
+	access := cmp.Or(g.Policy, "the access of request "+g.ID)
 	switch g.State {
 	case Pending:
 		return fmt.Sprintf("requests %s for %s: %s", g.Policy, message.Duration(g.Wanted), g.Reason)
@@ -100,6 +102,9 @@ func (s *Service) textOf(g Grant) string {
 			by = "approved by " + strings.Join(g.ApprovedBy, ", ")
 		}
 		return fmt.Sprintf("has %s until %s, %s: %s", g.Policy, g.Until.UTC().Format(time.RFC3339), by, g.Reason)
+	case Suspended:
+		return fmt.Sprintf("%s is suspended while the configuration does not permit it; to end it, run kuberelay deny %s",
+			access, g.ID)
 	case Denied:
 		text := fmt.Sprintf("request %s for policy %q is ", g.ID, g.Policy)
 		if terms, found := s.offers().find(g.GrantName); found && terms.isOutdated(&g) {
@@ -110,7 +115,7 @@ func (s *Service) textOf(g Grant) string {
 		}
 		return text + "refused"
 	}
-	return "no longer has " + g.Policy
+	return "no longer has " + access
 }
 
 // The annotations that only the events of writeAudit have.
@@ -119,10 +124,10 @@ const (
 	annotationApprovedBy = "kuberelay/grant-approved-by" // the approvers of an access request
 )
 
-// writeAudit writes an audit event about an access request that has begun or ended on this
+// writeAudit writes an audit event about an access request that has begun, been suspended or ended on this
 // host, whichever host has decided that. Requests and approvals have audit events of their own.
 func writeAudit(log *audit.Log, g Grant) {
-	if g.State != Active && g.State != Ended {
+	if g.State == Pending || g.State == Denied {
 		return
 	}
 	now := time.Now()

@@ -48,7 +48,7 @@ func (s *Service) RequestGrant(
 			return err
 		}
 		if r.End {
-			s.o.Store.Withdraw(next.GrantName)
+			s.o.Store.Withdraw(next.Key())
 		} else {
 			s.o.Store.Request(next.intent())
 		}
@@ -69,7 +69,7 @@ func (s *Service) plan(client, cluster string, r admission.GrantRequest) (Grant,
 		return Grant{}, t, err
 	}
 	name := decision.GrantName{Client: client, Cluster: cluster, Policy: t.policy}
-	existing := s.find(func(g Grant) bool { return g.GrantName == name })
+	existing := byName(s.withSuspended(), name)
 	switch {
 	case !r.End:
 		next, err := s.next(name, t, existing, r)
@@ -103,7 +103,7 @@ func choose(offered []terms, cluster, policy string) (t terms, err error) {
 	return t, forbidden("you cannot request %.80q at this cluster, only %s", policy, strings.Join(have, ", "))
 }
 
-// next returns the grant that a request makes. It replaces an existing one that is pending.
+// next returns the grant that a request makes. It replaces an existing one that is pending or suspended.
 func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r admission.GrantRequest) (next Grant, err error) {
 	wanted := min(defaultDuration, terms.MaxFor)
 	if r.For != "" {

@@ -60,7 +60,8 @@ type Service struct {
 
 	configured atomic.Pointer[configured]
 	current    atomic.Pointer[[]Grant] // pending and active, oldest first
-	timed      atomic.Bool             // the passing of time can change current
+	open       atomic.Pointer[[]Grant] // current, and then the suspended grants
+	timed      atomic.Bool             // the passing of time can change open
 	refusals   refusals
 }
 
@@ -77,6 +78,7 @@ func New(o Options) *Service {
 		reports: make(chan Grant, maxQueued), notices: make(chan Grant, maxQueued),
 	}
 	s.current.Store(new([]Grant))
+	s.open.Store(new([]Grant))
 	return s
 }
 
@@ -88,8 +90,14 @@ func (s *Service) Configure(cfg *config.Configuration) {
 // Refresh recomputes the grants from the store, the configuration and the clock, and announces
 // the changes. It returns the active grants, for [admission.Access].
 func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
-	next := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
-	s.current.Store(&next)
+	current := s.ledger.grants(s.o.Store.Snapshot(), s.offers(), moment{time.Now().Round(0), time.Since(s.created)})
+	next := slices.Clone(current)
+	for _, g := range s.ledger.unpermitted {
+		g.State = Suspended
+		next = append(next, g)
+	}
+	s.current.Store(&current)
+	s.open.Store(&next)
 	s.timed.Store(len(next) > 0 || len(s.ledger.over) > 0 || s.ledger.early)
 	holders := make([]string, 0, len(next))
 	active := make(map[admission.GrantName]admission.Granted)
@@ -103,7 +111,7 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 	// yet. The next call announces what has happened to them while kuberelay was stopped.
 	if !s.begun {
 		s.begun = true
-		s.announced = slices.Concat(next, s.ledger.over)
+		s.announced = slices.Concat(current, s.ledger.unpermitted, s.ledger.over)
 		return active
 	}
 	if s.ledger.dropExpired(s.o.Store, s.o.Host()) {
@@ -122,10 +130,10 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 func (s *Service) EndRevoked(revoked string) {
 	aliases := s.Aliases()
 	person := s.directory().RevokedPeople(slices.Values([]string{revoked}))
-	var over []decision.GrantName
-	for _, g := range s.all() {
+	var over []decision.GrantKey
+	for _, g := range s.withSuspended() {
 		if revoked != g.Client && (aliases.concerns(revoked, g.Client) || len(person.OfName(g.Client)) > 0) {
-			over = append(over, g.GrantName)
+			over = append(over, g.stored)
 		}
 	}
 	if len(over) > 0 {
@@ -136,14 +144,16 @@ func (s *Service) EndRevoked(revoked string) {
 
 func (s *Service) all() []Grant { return *s.current.Load() }
 
+// withSuspended returns everything that can still be denied or ended.
+func (s *Service) withSuspended() []Grant { return *s.open.Load() }
+
 func (s *Service) offers() offers { return s.configured.Load().offers }
 
 func (s *Service) directory() *identify.Directory { return s.o.Access.Load().Directory }
 
-// find returns the first pending or active grant that matches; nil if there is none.
-func (s *Service) find(matches func(Grant) bool) *Grant {
-	all := s.all()
-	if i := slices.IndexFunc(all, matches); i >= 0 {
+// byName returns the grant that has a name; nil if there is none.
+func byName(all []Grant, name decision.GrantName) *Grant {
+	if i := slices.IndexFunc(all, func(g Grant) bool { return g.GrantName == name }); i >= 0 {
 		return &all[i]
 	}
 	return nil

@@ -22,7 +22,7 @@ func (s *Service) Grants(client, cluster string) (states []admission.GrantState)
 func (s *Service) clientView(client string, t terms) admission.GrantState {
 	name := decision.GrantName{Client: client, Cluster: t.cluster, Policy: t.policy}
 	view := admission.GrantState{Cluster: t.cluster, Policy: t.policy, MaxFor: message.Duration(t.MaxFor), Approvals: t.Approvals}
-	switch g := s.find(func(g Grant) bool { return g.GrantName == name }); {
+	switch g := byName(s.all(), name); {
 	case g == nil:
 		last := s.refusals.last(func(r refusal) bool { return r.name == name })
 		view.Denied = last.request

@@ -47,18 +47,22 @@ func (o offers) find(name decision.GrantName) (t terms, found bool) {
 	return t, false
 }
 
-// resolve returns the grant that a decision is about, if the decision is complete and the
-// configuration offers that grant.
-func (o offers) resolve(i gossip.Intent) (g Grant, t terms, ok bool) {
-	if strings.ContainsFunc(i.Name, func(c rune) bool { return !unicode.IsPrint(c) }) {
-		return g, t, false // no client has such a name, and targets are hashes of names with NULs between them
-	}
+// wellFormed reports whether a decision is a complete access request. No client has an unprintable name, and
+// targets are hashes of names with NULs between them.
+func wellFormed(i gossip.Intent) bool {
+	unprintable := strings.ContainsFunc(i.Name, func(c rune) bool { return !unicode.IsPrint(c) })
+	return !unprintable && i.Request != "" && !i.Until.IsZero()
+}
+
+// resolve returns the grant that a decision is about, and whether the configuration permits it.
+func (o offers) resolve(i gossip.Intent) (g Grant, permitted bool) {
 	for _, t := range o.to(i.Name) {
 		if name := (decision.GrantName{Client: i.Name, Cluster: t.cluster, Policy: t.policy}); name.Target() == i.Target {
-			return fromIntent(i, name), t, i.Request != "" && !i.Until.IsZero()
+			g = fromIntent(i, name)
+			return g, t.permit(&g)
 		}
 	}
-	return g, t, false
+	return fromIntent(i, decision.GrantName{Client: i.Name}), false
 }
 
 // permit reports whether the terms agree with a grant, which a host with another configuration

@@ -36,7 +36,7 @@ hosts) ## Hosts are killed, upgraded and cut off under load (root, 5 min).
 	long -parallel=1 -run=^TestHosts "$@" .
 	;;
 operator) ## The doctor's advice; earlier releases; key rotation (root, 7 min).
-	long "$@" ./operator
+	long -p=1 "$@" ./operator ./releases
 	;;
 forward) ## forward beside kubectl port-forward, under faults (3 min).
 	long -run='^TestForward$' "$@" .

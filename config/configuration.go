@@ -82,7 +82,7 @@ type Configuration struct {
 	// Recording configures the recording of exec sessions, for grants with record: true.
 	Recording recording.Config `yaml:"recording"`
 
-	// Webhook receives a notification when an access request is created, approved, denied or ended.
+	// Webhook receives a notification when an access request is created, approved, denied, suspended or ended.
 	Webhook webhook.Config `yaml:"webhook"`
 
 	// StateFile is the path of the file that keeps drains, revocations and access requests across

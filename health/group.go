@@ -16,7 +16,7 @@ import (
 // Options holds a group's callbacks and dependencies. All fields are optional. No callback is called
 // with a lock held.
 type Options struct {
-	// OnTransition is called for each state change, in order per target. It runs on the target's
+	// OnTransition is called for each [Transition], in order per target. It runs on the target's
 	// goroutine, so the target is not probed until it returns.
 	OnTransition func(Transition)
 	// OnProbe is called after each probe of the configured path, on the target's goroutine.

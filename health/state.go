@@ -57,7 +57,7 @@ type Target struct {
 
 func (t Target) server() string { return cmp.Or(t.Server, t.ID) }
 
-// Transition is one change of a target's state.
+// Transition is one change of a target's state. If only the cause of Misconfigured changes, From equals To.
 type Transition struct {
 	ID       string
 	From, To State
@@ -79,7 +79,8 @@ type Status struct {
 	Since time.Time
 	// Reason explains the state in one line, based on the latest relevant sample.
 	Reason string
-	// Cause is the kind of sample that triggered the last transition.
+	// Cause is the kind of sample that explains the state. It stays WrongCluster until a probe passes, even
+	// if the target goes Down.
 	Cause ResultKind
 	// Starting is true if the server is not ready because it is still starting. It may respond 403 to
 	// every request during that time.

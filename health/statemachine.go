@@ -69,6 +69,11 @@ type stateMachine struct {
 	failingSince time.Time // start of the current series of failures; zero after a success
 	lastFailure  time.Time // start of the latest failed sample
 
+	lastProbe          ResultKind // kind of the latest probe's result, even if it is Local
+	unanswered         int        // consecutive probes that timed out or found no route, beside a serving sibling
+	unansweredSince    time.Time  // start of the first of those
+	wrongClusterReason string     // reason of the latest WrongCluster sample; empty after a Pass
+
 	transitions []Transition // not yet passed to OnTransition
 }
 
@@ -85,17 +90,16 @@ func (m *stateMachine) setState(to State, cause ResultKind, reason string, now t
 	if to == m.state {
 		return
 	}
-	m.transitions = append(m.transitions, Transition{ID: m.id, From: m.state, To: to, Reason: reason, Cause: cause})
+	m.queueTransition(to, cause)
 	m.state = to
 	m.since = now
-	m.cause = cause
+	m.setCause(cause)
 	m.transitioned = true
-	if to.usable() {
-		m.trusted = true
-	} else if cause == Certificate || cause == WrongCluster {
-		m.trusted = false
-	}
 	m.backoff = backoffFirst
+}
+
+func (m *stateMachine) queueTransition(to State, cause ResultKind) {
+	m.transitions = append(m.transitions, Transition{ID: m.id, From: m.state, To: to, Reason: m.reason, Cause: cause})
 }
 
 // sample applies a probe result or a passive observation that began at started and ended at now.
@@ -105,6 +109,15 @@ func (m *stateMachine) sample(
 	m.count(kind, checks, started)
 	if kind.isTimeout() {
 		m.lastTimeout = now
+	}
+	switch {
+	case kind == Pass:
+		m.wrongClusterReason = ""
+	case kind == WrongCluster:
+		m.wrongClusterReason = reason
+	case m.wrongCluster():
+		m.sampleWrongCluster(kind, reason, now)
+		return
 	}
 	switch kind {
 	case Pass:
@@ -127,7 +140,7 @@ func (m *stateMachine) sample(
 		switch {
 		case m.failures >= m.config.UnhealthyThreshold && m.keepAsLastResort(kind, started, now, others):
 			m.setState(Degraded, kind, reason+lastResortSuffix, now)
-		case m.failures >= m.config.UnhealthyThreshold, m.connectFailures >= connectThreshold:
+		case m.failedRepeatedly():
 			m.setState(Down, kind, reason, now)
 		case m.state == Ready:
 			m.setState(Suspect, kind, reason, now)
@@ -135,6 +148,11 @@ func (m *stateMachine) sample(
 			m.reason = reason
 		}
 	}
+}
+
+// failedRepeatedly reports whether the target has failed often enough to be DOWN.
+func (m *stateMachine) failedRepeatedly() bool {
+	return m.failures >= m.config.UnhealthyThreshold || m.connectFailures >= connectThreshold
 }
 
 // count updates the counters and timestamps for one sample.

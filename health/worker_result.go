@@ -101,14 +101,16 @@ func (w *worker) sample(o probeOutcome, r Result, reason string, now time.Time) 
 	if w.machine.timingOut() {
 		w.recoveredAt = now
 	}
-	w.machine.sample(r.Kind, r.FailedChecks, reason, w.started, now, w.group.siblingsOf(w))
+	others := w.group.siblingsOf(w)
+	w.machine.sample(r.Kind, r.FailedChecks, reason, w.started, now, others)
+	w.machine.updateCause(r.Kind, w.started, others)
 	healthy := r.Kind == Pass && w.machine.state == Ready
 	stillUnknown := r.inconclusive() && w.machine.last == Unprobed
 	if healthy || stillUnknown {
 		w.machine.reason = reason
 	}
 	if r.Kind == NotReady && o.alive {
-		w.machine.sampleLiveness(true, "", now, w.group.siblingsOf(w))
+		w.machine.sampleLiveness(true, "", now, others)
 	}
 	w.publishAndNotify()
 }

@@ -259,6 +259,8 @@ func (m *stateMachine) nextDelay(now time.Time, jitter float64) time.Duration {
 		delay := min(m.backoff, limit)
 		m.backoff = backoff.Next(delay, backoffFirst, limit)
 		return time.Duration(float64(delay) * (1 - jitterRatio*jitter))
+	case m.failures > 0 && m.lastProbe == Local:
+		return transition // only the probe right after a failure comes sooner
 	case m.connectFailures > 0:
 		return min(recheckInterval, transition)
 	case m.lastResort():

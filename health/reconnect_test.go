@@ -60,3 +60,39 @@ func TestADialThatWaitedThroughAnOutageIsNotTheConnectTime(t *testing.T) {
 		}
 	})
 }
+
+func TestAPingLeavesTheProbesAConnectionToFallBackTo(t *testing.T) {
+	for name, path := range map[string]string{"it overlaps with a probe": "/overlap", "it is canceled": "/cancel"} {
+		t.Run(name, func(t *testing.T) {
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+			defer stop()
+			var unresolved atomic.Bool
+			p := NewHTTPProber(HTTPProberOptions{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+				if unresolved.Load() {
+					return nil, new(net.DNSError)
+				}
+				return new(net.Dialer).DialContext(ctx, network, address)
+			}})
+			mux := http.NewServeMux()
+			server := httptest.NewServer(mux)
+			defer server.Close()
+			target := Target{ID: "a", URL: &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}}
+			defer p.Forget(target.ID)
+			pingCtx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			mux.HandleFunc("/", func(http.ResponseWriter, *http.Request) {})
+			mux.HandleFunc("/overlap", func(http.ResponseWriter, *http.Request) { p.Probe(ctx, target, "/readyz", true) })
+			mux.HandleFunc("/cancel", func(_ http.ResponseWriter, r *http.Request) {
+				cancel()
+				<-r.Context().Done()
+			})
+
+			p.Probe(ctx, target, "/readyz", true)
+			p.Probe(pingCtx, target, path, true)
+			unresolved.Store(true)
+			if r := p.Probe(ctx, target, "/readyz", true); r.Kind != Pass || r.Reconnected {
+				t.Errorf("without DNS: %v, reconnected: %t; want a pass on the open connection", r.Kind, r.Reconnected)
+			}
+		})
+	}
+}

@@ -32,10 +32,8 @@ const (
 type transport struct {
 	source *tls.Config // the caller's TLS configuration, of which the connections use a copy
 
-	// active holds the keep-alive connection. standby dials its replacement, so that the old
-	// connection remains available if the dial fails.
-	active, standby atomic.Pointer[http.Transport]
-	responded       atomic.Bool // the latest request got a response
+	pools     atomic.Pointer[connPools]
+	responded atomic.Bool // the latest request that was not canceled got a response
 
 	dialing atomic.Bool // a dial that may outlive its probe is in progress
 
@@ -43,6 +41,10 @@ type transport struct {
 	connectTimes [2]time.Duration // how long the latest two connections took; guarded by mu
 	connected    time.Time        // when the latest one was made; guarded by mu
 }
+
+// connPools is immutable. active holds the keep-alive connection. standby dials its replacement, so that
+// the old connection remains available if the dial fails.
+type connPools struct{ active, standby *http.Transport }
 
 // recordConnect records how long a new connection took. Overlapping dials count as the shortest of them,
 // because the others may have waited through an outage.
@@ -127,14 +129,14 @@ func (p *HTTPProber) newTransport(source *tls.Config, address string) *transport
 			return p.dialTLS(ctx, ph, network, addr, cmp.Or(address, addr), config)
 		}),
 	}
-	tr.standby.Store(pool.Clone())
-	tr.active.Store(pool)
+	tr.pools.Store(&connPools{active: pool, standby: pool.Clone()})
 	return tr
 }
 
 func (tr *transport) closeIdle() {
-	tr.active.Load().CloseIdleConnections()
-	tr.standby.Load().CloseIdleConnections()
+	pools := tr.pools.Load()
+	pools.active.CloseIdleConnections()
+	pools.standby.CloseIdleConnections()
 }
 
 // dialTLS connects to address. Unless config has a server name, it verifies the certificate for addr.
@@ -161,17 +163,20 @@ func (p *HTTPProber) dialTLS(
 // send sends a request over the existing connection, and reads at most limit bytes of the response body.
 // If fresh is set, it prefers a new connection, but may fall back to the existing one.
 func (tr *transport) send(ctx context.Context, r *http.Request, limit int64, fresh bool) (res httpResult) {
-	defer func() { tr.responded.Store(res.err == nil) }()
-	active := tr.active.Load()
+	defer func() {
+		if !errors.Is(res.err, context.Canceled) {
+			tr.responded.Store(res.err == nil)
+		}
+	}()
 	if deadline, bounded := ctx.Deadline(); fresh && bounded && tr.responded.Load() {
 		dialTimeout := max(time.Until(deadline)/4, tr.typicalConnectTime()*5/4)
 		if res, connected := tr.reconnect(ctx, r, limit, dialTimeout); connected {
 			return res
 		}
 	} else if fresh && !tr.dialing.Load() { // CloseIdleConnections would cancel that dial
-		active.CloseIdleConnections()
+		tr.pools.Load().active.CloseIdleConnections()
 	}
-	return roundTrip(ctx, active, r, limit, new(phaseTracker))
+	return roundTrip(ctx, tr.pools.Load().active, r, limit, new(phaseTracker))
 }
 
 // reconnect sends a request over a new connection, which replaces the active one. connected is false
@@ -188,14 +193,19 @@ func (tr *transport) reconnect(
 			cancel()
 		}
 	}).Stop()
-	standby := tr.standby.Load()
-	res = roundTrip(attempt, standby, r, limit, &ph)
+	pools := tr.pools.Load()
+	res = roundTrip(attempt, pools.standby, r, limit, &ph)
 	dialFailed := attempt.Err() != nil || errors.As(res.err, new(*net.DNSError))
 	if res.err != nil && ctx.Err() == nil && dialFailed {
 		return res, false
 	}
-	tr.standby.Store(tr.active.Swap(standby))
-	tr.standby.Load().CloseIdleConnections()
+	if errors.Is(res.err, context.Canceled) { // as a ping is when its probe ends
+		return res, true
+	}
+	// If a probe and its ping both reconnect, only the first swaps the pools.
+	if tr.pools.CompareAndSwap(pools, &connPools{active: pools.standby, standby: pools.active}) {
+		pools.active.CloseIdleConnections()
+	}
 	res.reconnected = res.err == nil // even if the dial of an earlier probe has made the connection
 	return res, true
 }

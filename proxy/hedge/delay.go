@@ -81,20 +81,26 @@ func (d *Delay) Known(now time.Time) bool {
 // whole cluster must be slow. A second server would not be quicker.
 func (d *Delay) Slow() bool { return d.slow.Load() }
 
-// renew recomputes the delay, and rotates the histogram if the window is over. Only one goroutine
-// at a time calls it.
+// rotate rotates the histogram for each window that has ended, including those without a read.
+func (d *Delay) rotate(at int64) {
+	d.windowStart.CompareAndSwap(0, at)
+	ended := (at - d.windowStart.Load()) / int64(window)
+	d.windowStart.Add(ended * int64(window))
+	for range min(ended, 2) {
+		for i := range d.current {
+			d.before[i].Store(d.current[i].Swap(0))
+		}
+	}
+}
+
+// renew recomputes the delay. Only one goroutine at a time calls it.
 func (d *Delay) renew(at int64) {
+	d.rotate(at)
 	var counts [buckets]uint64
 	var all uint64
 	for i := range counts {
 		counts[i] = uint64(d.current[i].Load()) + uint64(d.before[i].Load())
 		all += counts[i]
-	}
-	if at-d.windowStart.Load() >= int64(window) {
-		d.windowStart.Store(at)
-		for i := range d.current {
-			d.before[i].Store(d.current[i].Swap(0))
-		}
 	}
 	if all < minSamples {
 		d.after.Store(0)

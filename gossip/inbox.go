@@ -25,10 +25,12 @@ func (i *inbox) mergeUpdate(msg *wire.Message) { i.merge(msg, true, true) }
 // mergeFullState merges a peer's full state. msg begins with the peer's own facts. join is true if one of
 // the two nodes has just joined the other.
 func (i *inbox) mergeFullState(msg *wire.Message, join bool) {
-	// Do not forward the state received on the first join: the other peers already have it.
-	first := join && !i.joined && len(msg.GetRecords()) > 0 && msg.GetRecords()[0].GetNode() != i.known.name
+	// The first sync may be a periodic one, if the peer has not noticed this node's restart.
+	first := !i.joined && len(msg.GetRecords()) > 0 && msg.GetRecords()[0].GetNode() != i.known.name
 	i.joined = i.joined || first
-	i.merge(msg, false, !first)
+	// Do not forward the state received on the first join: the other peers already have it.
+	forward := !first || !join
+	i.merge(msg, false, forward)
 	if first {
 		i.hooks.join()
 	}
@@ -45,13 +47,14 @@ func (i *inbox) merge(msg *wire.Message, isUpdate, forward bool) {
 				i.known.own.mergeOwn(r.GetEpoch(), f, isUpdate, now)
 				continue
 			}
+			before := i.known.replica.Fact(node, replica.SubjectOf(f))
 			result := i.known.replica.Merge(node, r.GetEpoch(), f, now)
 			i.metrics.countMerged(result)
 			if result != replica.Changed {
 				continue
 			}
 			// Load changes constantly, so a change of load alone spreads only through full state syncs.
-			if important := i.factChanged(node, f, now); forward && (important || isUpdate) {
+			if important := i.factChanged(node, before, f, now); forward && (important || isUpdate) {
 				i.outbox.fact(node, r.GetEpoch(), f)
 			}
 		}
@@ -62,8 +65,8 @@ func (i *inbox) merge(msg *wire.Message, isUpdate, forward bool) {
 }
 
 // factChanged queues the hooks for a peer's new fact, and reports whether more than the load has
-// changed.
-func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important bool) {
+// changed. before is the fact that f has replaced, or nil.
+func (i *inbox) factChanged(node string, before, f *wire.Fact, now time.Time) (important bool) {
 	p := i.known.peerTable.peers[node]
 	if p != nil {
 		p.heard = now
@@ -79,7 +82,7 @@ func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important
 		if p == nil {
 			return true
 		}
-		if !p.describe(f) {
+		if !p.describe(before, f) {
 			return false
 		}
 		i.hooks.peer(node)
@@ -88,7 +91,7 @@ func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important
 			i.metrics.ignore(ignoredMalformed)
 		}
 		i.hooks.peer(node)
-	case wire.Fact_BEACON, wire.Fact_READINESS: // they have no hook
+	case wire.Fact_BEACON, wire.Fact_CONFIGURATION, wire.Fact_READINESS: // they have no hook
 	default:
 		i.metrics.ignore(ignoredKind)
 	}
@@ -97,7 +100,7 @@ func (i *inbox) factChanged(node string, f *wire.Fact, now time.Time) (important
 
 // describe notes what a peer publishes about itself, and reports whether more than
 // the load has changed.
-func (p *peer) describe(f *wire.Fact) (changed bool) {
+func (p *peer) describe(before, f *wire.Fact) (changed bool) {
 	facts, err := f.Particulars()
 	if err != nil {
 		return false
@@ -105,11 +108,16 @@ func (p *peer) describe(f *wire.Fact) (changed bool) {
 	if facts.GetLeaving() && p.state == PeerFailed {
 		p.state = PeerLeft // Its announcement arrived after memberlist had reported it gone.
 	}
-	facts.InFlight = 0
-	facts.Streams = 0
-	changed = !proto.Equal(p.reported, facts)
-	p.reported = facts
-	return changed
+	if before == nil {
+		return true
+	}
+	previous, err := before.Particulars()
+	if err != nil {
+		return true
+	}
+	previous.InFlight = facts.GetInFlight()
+	previous.Streams = facts.GetStreams()
+	return !proto.Equal(previous, facts)
 }
 
 // decision merges a decision that an operator has made on another node.

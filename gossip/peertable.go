@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/kuberelay/kuberelay/gossip/join"
-	"github.com/kuberelay/kuberelay/gossip/wire"
 )
 
 // peerTable holds the peers of this node. meshState.mu guards it.
@@ -39,9 +38,7 @@ type peer struct {
 	otherKey     time.Time         // when a message from its address last could not be decrypted
 	clockOffset  time.Duration     // see [Peer]
 	services     map[string]string // as of when the peer was last alive
-	// reported are the particulars for which OnPeer was last queued, without the load.
-	reported *wire.Particulars
-	reports  reports
+	reports      reports
 }
 
 // node returns the peer as a recipient for memberlist's send methods.

@@ -79,15 +79,19 @@ func (f *hostDiscovery) members(e *auth.Endpoint) (advertised []hosts.Member, re
 	return f.hostList.Members(), f.hostList.Removed()
 }
 
+// isRemoved reports whether the member is one of the removed hosts, or an address of one.
+func (m *member) isRemoved(removed []string) bool {
+	return slices.Contains(removed, strings.ToLower(m.name))
+}
+
 // dropHosts deletes removed hosts from members, and returns the order of the remaining ones. If none would
 // remain, it keeps all, because kuberelay could otherwise never learn that a removal was undone.
 func dropHosts(members map[string]*member, order, removed []string) []string {
-	isRemoved := func(m *member) bool { return slices.Contains(removed, strings.ToLower(m.name)) }
-	left := slices.DeleteFunc(slices.Clone(order), func(id string) bool { return isRemoved(members[id]) })
+	left := slices.DeleteFunc(slices.Clone(order), func(id string) bool { return members[id].isRemoved(removed) })
 	if len(left) == 0 {
 		return order
 	}
-	maps.DeleteFunc(members, func(_ string, m *member) bool { return isRemoved(m) })
+	maps.DeleteFunc(members, func(_ string, m *member) bool { return m.isRemoved(removed) })
 	return left
 }
 
@@ -208,10 +212,10 @@ func (f *hostDiscovery) run(ctx context.Context) {
 	c := f.cluster
 	serverIsHost := false
 	for sleep(ctx, f.wake, nil) {
+		previous := c.members.all()
 		discovers := c.discovery.enabled() // even without it, hosts end the preference for the primary
 		if changed := discovers && f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
 			serverIsHost = f.serverIsHost.Load()
-			previous := c.IDs()
 			if err := c.members.update(); err != nil {
 				c.log.Warn("cannot use the advertised hosts; keeping the previous ones", zap.Error(err))
 			}
@@ -224,14 +228,22 @@ func (f *hostDiscovery) run(ctx context.Context) {
 }
 
 // retireRemoved ends the requests to those of the previous upstreams that an operator has removed.
-func (f *hostDiscovery) retireRemoved(previous []string) {
+func (f *hostDiscovery) retireRemoved(previous map[string]*member) {
 	c := f.cluster
 	_, removed := f.members(c.kubeconfig.Endpoint())
-	for _, id := range previous {
-		if slices.Contains(removed, strings.ToLower(id)) && c.member(id) == nil {
-			c.log.Warn("an operator has removed the host; it gets no more requests or credentials", zap.String("host", id))
+	names := make(map[string]bool)
+	for id, m := range previous {
+		if !m.isRemoved(removed) || c.member(id) != nil {
+			continue
+		}
+		names[m.name] = true
+		if id != m.name {
 			c.members.retire(id)
 		}
+	}
+	for name := range names {
+		c.log.Warn("an operator has removed the host; it gets no more requests or credentials", zap.String("host", name))
+		c.members.retire(name) // it may have requests even after its addresses have replaced it
 	}
 }
 

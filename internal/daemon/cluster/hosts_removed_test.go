@@ -1,0 +1,40 @@
+package cluster
+
+import (
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+// withAddresses returns an unstarted cluster at localhost:1, whose names have been resolved.
+func withAddresses(t *testing.T, addresses map[string][]address, edit func(*Options)) *cluster {
+	t.Helper()
+	ca := fakeapi.NewCA(t)
+	c := build(t, func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://localhost:1", TLSClientConfig: rest.TLSClientConfig{CAData: ca.PEM}}, nil
+	}, discovering, edit)
+	c.names.addresses.store(addresses)
+	if err := c.members.refresh(); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
+	t.Parallel()
+	c := withAddresses(t, map[string][]address{"localhost:1": {{id: "127.0.0.1:1"}, {id: "127.0.0.2:1"}}},
+		func(o *Options) { o.Config.Servers = []string{"https://127.0.0.1:2"} })
+	c.hosts.hostList.Heard("127.0.0.1:2", &hosts.Report{Removed: []string{"https://localhost:1"}})
+	c.tasks.start(t.Context())
+	c.tasks.run(c.hosts.run)
+	c.hosts.wake.send()
+	for _, id := range []string{"127.0.0.1:1", "127.0.0.2:1", "localhost:1"} {
+		c.awaitCall("removed " + id)
+	}
+	if n := c.logs.FilterMessageSnippet("an operator has removed the host").Len(); n != 1 {
+		t.Errorf("the removal was logged %d times", n)
+	}
+}

@@ -98,7 +98,12 @@ func dropHosts(members map[string]*member, order, removed []string) []string {
 // addHosts adds advertised hosts to the upstreams, and returns the order of all upstreams.
 func addHosts(members map[string]*member, order []string, e *auth.Endpoint, advertised []hosts.Member) []string {
 	for _, h := range advertised {
-		if slices.ContainsFunc(order, func(id string) bool { return id == h.ID || members[id].name == h.ID }) {
+		if slices.ContainsFunc(order, func(id string) bool { return members[id].name == h.ID }) {
+			continue
+		}
+		if resolved := members[h.ID]; resolved == nil {
+			order = append(order, h.ID)
+		} else if !resolved.leaving || h.Leaving { // otherwise the address has left a name, but is still a host
 			continue
 		}
 		at := address{id: h.ID, leaving: h.Leaving}
@@ -112,7 +117,6 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		m.listed = h.Listed
 		m.unlisted = h.Leaving
 		members[h.ID] = m
-		order = append(order, h.ID)
 	}
 	return order
 }

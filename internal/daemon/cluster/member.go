@@ -49,6 +49,7 @@ type member struct {
 	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
 
 	activity *passthrough.Activity // shared by all members with this ID, because the connections outlive them
+	tests    *[testKinds]testState // likewise, because the breaker outlives them; guarded by serverTests.mu
 	*memberState
 }
 
@@ -76,7 +77,6 @@ type memberState struct {
 	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
 	reportedBy   atomicValue[string]    // the first peer to report it DOWN before this host did; reset by a probe's response
 
-	tests           [testKinds]testState   // guarded by serverTests.mu
 	kmsFailingSince atomicValue[time.Time] // zero unless its KMS check fails
 
 	// Guarded by memberSet.mu.
@@ -122,6 +122,8 @@ func membersOf(
 		if members[at.id] == nil {
 			members[at.id] = newMember(endpoint, u, source, serverName, at)
 			order = append(order, at.id)
+		} else if source == admin.SourceFlag && members[at.id].leaving && !at.leaving {
+			members[at.id] = newMember(endpoint, u, source, serverName, at) // it has left only the other name
 		} else if source == admin.SourceFlag {
 			members[at.id].namedAgain = true
 		}

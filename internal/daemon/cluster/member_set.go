@@ -107,6 +107,7 @@ func (r *memberSet) refresh() error {
 			m.identity.SetAddresses(nil, time.Now())
 		}
 		if next := wanted[id]; next == nil || next.upstream != m.upstream {
+			c.tests.endPauses(m)
 			m.upstream.Close()
 			c.prober.http.Forget(id)
 		} else if next.retained != m.retained {
@@ -114,6 +115,15 @@ func (r *memberSet) refresh() error {
 		}
 	}
 	return nil
+}
+
+// endPauses allows the tests that a server has refused, because a new client certificate may have the permission.
+func (t *serverTests) endPauses(m *member) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for kind := range testKinds {
+		m.tests[kind].pausedUntil = time.Time{}
+	}
 }
 
 // plan returns the members that the cluster would have under a configuration, without putting them in use.
@@ -143,8 +153,10 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 		m.record = identity.Record(fmt.Sprintln(id, m.url, m.through))
 		m.probing = new(atomic.Int32)
 		m.activity = passthrough.NewActivity()
+		m.tests = new([testKinds]testState)
 		if before := old[id]; before != nil {
 			m.activity = before.activity
+			m.tests = before.tests
 		}
 		if before := old[id]; before != nil && before.record == m.record {
 			m.probing = before.probing // a probe of before may still open a connection that m's probes reuse

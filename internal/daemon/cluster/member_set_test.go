@@ -1,0 +1,58 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
+	all := servers(t, 2)
+	c := buildWithServers(t, all)
+	id := all[0].Addr
+	before := c.member(id)
+	before.tests[storageTest].failed = true
+	before.tests[storageTest].pausedUntil = time.Now().Add(time.Hour)
+	c.pool.OpenBreaker(id, "it failed a test")
+
+	before.generation-- // as after a new client certificate
+	c.change(func(*config.Cluster) {})
+	m := c.member(id)
+	if m.upstream == before.upstream {
+		t.Fatal("the connections were not replaced")
+	}
+	if !c.tests.heldOpen(m) {
+		t.Error("the failed test no longer holds the breaker open")
+	}
+	if !c.tests.testable(m, storageTest) {
+		t.Error("the refusal of the previous certificate still pauses the tests")
+	}
+}
+
+func TestAnAddressThatLeavesANameStaysInUseIfItHasAnotherSource(t *testing.T) {
+	const id = "127.0.0.1:2"
+	for name, test := range map[string]struct {
+		servers, hosts []string
+		leaving        bool
+	}{
+		"it has none":                 {leaving: true},
+		"it is configured":            {servers: []string{"https://" + id}},
+		"a configured name has it":    {servers: []string{"https://localhost:2"}},
+		"it is in the list of hosts":  {hosts: []string{"https://" + id}},
+		"its name is configured, too": {servers: []string{"https://localhost:1"}, leaving: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := withAddresses(t, map[string][]address{
+				"localhost:1": {{id: "127.0.0.1:1"}, {id: id, unlistedAt: time.Now(), leaving: true}},
+				"localhost:2": {{id: id}},
+			}, func(o *Options) {
+				o.Config.Servers = test.servers
+				o.Config.Connection.Hosts = func() ([]string, error) { return test.hosts, nil }
+			})
+			if got := c.member(id).leaving; got != test.leaving || len(c.IDs()) != 2 {
+				t.Errorf("leaving: %t, want %t; the upstreams are %v", got, test.leaving, c.IDs())
+			}
+		})
+	}
+}

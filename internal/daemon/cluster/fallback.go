@@ -34,8 +34,11 @@ func (c *Cluster) fallback(tried []string) *upstream.Upstream {
 	for _, s := range c.group.Snapshot() {
 		c.probeIfStale(s, fallbackProbeAge, time.Now())
 		m := c.member(s.ID)
-		eligible := m != nil && m.primary() && !isWrongCluster(s) && !slices.Contains(tried, s.ID)
-		if !eligible {
+		if m == nil || c.ofOtherCluster(s.ID) || slices.Contains(tried, s.ID) {
+			continue
+		}
+		verifiedAgain := isWrongCluster(s) // it is not in the pool until a probe passes
+		if !m.primary() && !verifiedAgain {
 			continue
 		}
 		if m.upstream.Connected() || (best == nil && m.verified()) {
@@ -46,7 +49,7 @@ func (c *Cluster) fallback(tried []string) *upstream.Upstream {
 	if best != nil || m == nil || slices.Contains(tried, m.name) {
 		return best
 	}
-	if s, _ := c.group.Status(m.name); isWrongCluster(s) {
+	if c.ofOtherCluster(m.name) {
 		return nil
 	}
 	return m.upstream
@@ -56,7 +59,17 @@ func (c *Cluster) fallback(tried []string) *upstream.Upstream {
 // invalid certificate does not count: it may have been a captive portal's, and each handshake checks it
 // again.
 func isWrongCluster(s health.Status) bool {
-	return s.State == health.Misconfigured && s.Cause == health.WrongCluster
+	return s.Cause == health.WrongCluster
+}
+
+// ofOtherCluster is like isWrongCluster, but lets a later identity check overrule the health checks.
+func (c *Cluster) ofOtherCluster(id string) bool {
+	m := c.member(id)
+	if m == nil || m.verified() {
+		return false
+	}
+	s, _ := c.group.Status(id)
+	return isWrongCluster(s) || m.foreign()
 }
 
 var errWrongCluster = httpclient.DeclinedError{Err: errors.New("this address of the server's name is MISCONFIGURED")}
@@ -65,8 +78,7 @@ var errWrongCluster = httpclient.DeclinedError{Err: errors.New("this address of 
 // For a passthrough connection, it also skips those of the cluster's own listeners.
 func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {
 	check := func(_, address string, _ syscall.RawConn) error {
-		s, _ := c.group.Status(address)
-		if m := c.member(address); m != nil && address != name && (isWrongCluster(s) || m.foreign()) {
+		if address != name && c.ofOtherCluster(address) {
 			return errWrongCluster
 		}
 		return passthrough.CheckLoop(ctx, address)
@@ -89,6 +101,17 @@ func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn,
 		return nil, err
 	}
 	return conn, nil
+}
+
+// dialNameOrLastAddress returns a dial func for a DNS name that also tries the name's last address, unless that
+// belongs to another cluster.
+func (c *Cluster) dialNameOrLastAddress(name string) httpclient.DialFunc {
+	return c.names.lastAddresses.wrapDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address != name && c.ofOtherCluster(address) {
+			return nil, errWrongCluster
+		}
+		return c.dialName(ctx, network, address)
+	})
 }
 
 const (

@@ -197,7 +197,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
 		dial, err = httpclient.ProxyDial(m.proxy, dial, endpoint.TLS)
 	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifiesCerts(endpoint) {
-		dial = c.names.lastAddresses.wrapDial(dial)
+		dial = c.dialNameOrLastAddress(m.name)
 	}
 	if err != nil {
 		return fmt.Errorf("egress proxy for %s: %w", m.url.Host, err)

@@ -117,6 +117,7 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		if r.Host != nil {
 			c.metrics.HostRefused(c.name, admin.HostCluster)
 		}
+		c.closeForeign(m) // no transition follows a probe of /livez, or one for a write
 		r.Kind = health.WrongCluster
 		r.Err = err
 	case err == nil || r.Kind != health.Pass:

@@ -43,14 +43,14 @@ type keeper struct {
 	seen      filestate.State // guarded by reloading: the files of the last good load
 	trouble   string          // guarded by reloading: why the files cannot be read now
 	awaiting  bool            // guarded by reloading: no load has succeeded yet
-	withheld  bool            // guarded by reloading: the last load ended with a [withheldError]
+	state     fileState       // written under both reloading and mu, so either lock suffices to read it
 
 	mu                sync.Mutex // guards what follows
 	due               []func()   // the queued calls of hooks and listeners, in order
 	calling           bool       // a goroutine is making one of these calls
 	loaded            *loaded
 	generation        uint64    // of the published lease
-	missingSince      time.Time // when the files were first missing; zero while they exist
+	missingSince      time.Time // when state last became filesMissing
 	forcedRefresh     *call     // a refresh forced by a refused lease, in progress
 	nextForcedRefresh time.Time // the earliest time for the next forced refresh
 	expiry            time.Time // the time that was last passed to onExpiry

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -37,12 +36,13 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 	k.fileChecks.Add(1)
 	main := k.files()
 	current := filestate.LookQuietly(ctx, k.watched(main))
-	if !forced && k.trouble == "" && !k.withheld && k.seen.Unchanged(&current) {
+	changed := k.state != filesGood || !k.seen.Unchanged(&current)
+	if !forced && !changed {
 		return
 	}
 	l, err := k.read(main, &current)
-	_, k.withheld = errors.AsType[withheldError](err)
 	if err != nil {
+		k.markBroken()
 		k.settled.Store(nil) // the fix may be in a file that the last good load did not read
 		switch {
 		case k.awaiting:
@@ -50,7 +50,7 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 		case k.rules.follows:
 			k.dropCredential(err)
 		default:
-			k.keepLast(err)
+			k.keepLast(err, &current)
 		}
 		return
 	}
@@ -99,7 +99,6 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 
 	k.mu.Lock()
 	old := k.loaded
-	missingSince := k.missingSince
 	k.mu.Unlock()
 	switch {
 	case old == nil:
@@ -110,7 +109,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 			k.refreshed("ok")
 			reported = true
 		}
-	case old.connection == l.connection && old.as.Equal(l.as) && missingSince.IsZero():
+	case old.connection == l.connection && old.as.Equal(l.as) && k.state == filesGood:
 		k.mu.Lock()
 		old.source.resetBackoff()
 		old.files = l.files
@@ -130,7 +129,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 			l.source = old.source // keeps the credential that was already fetched
 		}
 		k.loaded = l
-		k.missingSince = time.Time{}
+		k.state = filesGood
 	})
 	return reported
 }

@@ -14,6 +14,7 @@ type snapshot struct {
 	lease        *Lease
 	expiry       time.Time
 	fromFile     bool
+	state        fileState
 	missingSince time.Time
 	unusable     error
 	fetchErr     error
@@ -24,13 +25,13 @@ func (k *keeper) takeSnapshot() {
 	s := k.loaded.source
 	k.snapshot.Store(&snapshot{
 		source: s, lease: k.lease.Load(), expiry: k.expiry, fromFile: s.Fetch == nil,
-		missingSince: k.missingSince, unusable: s.unusable, fetchErr: s.err,
+		state: k.state, missingSince: k.missingSince, unusable: s.unusable, fetchErr: s.err,
 	})
 }
 
 // cannotFetch returns why only a change of the files can provide a new credential. It returns nil if a fetch can.
 func (s *snapshot) cannotFetch(now time.Time) error {
-	missing := !s.missingSince.IsZero()
+	missing := s.state == filesMissing
 	graceOver := !now.Before(s.missingSince.Add(fileGrace))
 	switch {
 	case s.unusable != nil:

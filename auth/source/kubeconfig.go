@@ -113,18 +113,19 @@ func (c Kubeconfig) open() (*kubeconfigContext, error) {
 	return k, nil
 }
 
-// readable returns an error if the file cannot be read. client-go's error for that case does not
+// readable returns an [*fs.PathError] if the file cannot be read. client-go's error for that case does not
 // wrap the reason, and looks as if the content were wrong.
 func (c Kubeconfig) readable() error {
 	_, err := os.ReadFile(c.Path)
 	file, ok := errors.AsType[*fs.PathError](err)
-	switch {
-	case !ok:
+	if !ok {
 		return err
-	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("kubeconfig %s: %w: user ID %d must be able to read it", c.Path, file.Err, os.Geteuid())
 	}
-	return fmt.Errorf("kubeconfig %s: %w", c.Path, file.Err)
+	reason := file.Err
+	if errors.Is(reason, fs.ErrPermission) {
+		reason = fmt.Errorf("%w: user ID %d must be able to read it", reason, os.Geteuid())
+	}
+	return &fs.PathError{Op: "kubeconfig", Path: c.Path, Err: reason}
 }
 
 // restConfig returns client-go's configuration for the context.

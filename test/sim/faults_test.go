@@ -122,7 +122,7 @@ var mutants = []mutant{
 	},
 	{
 		"a token that was replaced is not read again",
-		"auth/reload.go", "if !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&current) {", "if planted(@) || !forced && k.trouble == \"\" && !k.withheld && k.seen.Unchanged(&current) {",
+		"auth/reload.go", "if !forced && !changed {", "if planted(@) || !forced && !changed {",
 		"no recovery",
 	},
 

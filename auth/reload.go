@@ -74,20 +74,39 @@ func (k *keeper) watched(main []string) []string {
 
 const fallbackServer = "http://localhost:8080"
 
-// read loads the credential. It fails if a kubeconfig file has vanished or is empty, because
-// clientcmd would then silently use [fallbackServer].
+// read loads the credential. It fails if a kubeconfig file has vanished or is empty, unless the other files make
+// up for it. clientcmd would silently use another file's user of the same name, or [fallbackServer].
 func (k *keeper) read(main []string, current *filestate.State) (*loaded, error) {
 	kubeconfigs := current.Of(main)
 	path, emptied := k.seen.Emptied(&kubeconfigs)
 	if !emptied {
 		return k.load()
 	}
-	if k.rules.follows { // another of the files may have the context
+	switch {
+	case k.rules.follows: // another of the files may have the context
 		if l, err := k.load(); err != nil || l.endpoint.URL.String() != fallbackServer {
 			return l, err
 		}
+	case len(main) > 1:
+		if l, err := k.load(); err == nil && k.isInUse(l) {
+			return l, nil
+		}
 	}
 	return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("the file vanished or is empty")}
+}
+
+// isInUse reports whether l has the current credential, connection and impersonation.
+func (k *keeper) isInUse(l *loaded) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	old := k.loaded
+	if old.connection != l.connection || !old.as.Equal(l.as) || old.source.Kind != l.source.Kind {
+		return false
+	}
+	if l.source.TokenFile != "" { // the token may have rotated since the last good load
+		return old.source.credential.Authorization.Equal(l.source.credential.Authorization)
+	}
+	return old.source.Identity == l.source.Identity
 }
 
 // adopt makes l the current state, and reports whether onRefresh will be called. seen is the

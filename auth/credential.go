@@ -121,8 +121,14 @@ func (c *Credential) Refused(ctx context.Context, l *Lease) (*Lease, error) {
 func (c *Credential) Run(ctx context.Context) error { return c.keeper.Run(ctx) }
 
 // Refresh returns when everything that was written to the files before the call is in use, or when
-// ctx ends.
-func (c *Credential) Refresh(ctx context.Context) { c.keeper.reload(ctx, false) }
+// ctx ends. It also ends the wait after a failed fetch, whose cause the operator may have fixed.
+func (c *Credential) Refresh(ctx context.Context) {
+	k := c.keeper
+	k.reload(ctx, false)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.loaded.source.retryAt = time.Time{} // Err goes on reporting the failure until a fetch succeeds.
+}
 
 // Drop forgets the fetched credential and any fetch in progress: the next [Credential.Lease]
 // fetches another. It is for a service account's token whose cluster has been replaced, and has

@@ -55,6 +55,9 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 		return
 	}
 	k.awaiting = false
+	if changed { // the edit may be a login, but a 401 alone is no reason to run a failing plugin sooner
+		k.forgetFailures()
+	}
 	recovered := k.trouble != ""
 	if recovered {
 		k.trouble = ""
@@ -63,6 +66,14 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 	if reported := k.adopt(l, current); recovered && !reported {
 		k.refreshed("ok") // Otherwise the last result would remain "error".
 	}
+}
+
+// forgetFailures resets the backoff of the current source.
+func (k *keeper) forgetFailures() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.loaded.source.resetBackoff()
+	k.takeSnapshot()
 }
 
 // watched returns the main files, and the files that they referred to at the last load.
@@ -130,9 +141,7 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 		}
 	case old.connection == l.connection && old.as.Equal(l.as) && k.state == filesGood:
 		k.mu.Lock()
-		old.source.resetBackoff()
 		old.files = l.files
-		k.takeSnapshot()
 		k.mu.Unlock()
 		return reported
 	}
@@ -144,7 +153,6 @@ func (k *keeper) adopt(l *loaded, seen filestate.State) (reported bool) {
 	}
 	k.publish(func() {
 		if old != nil && l.source.Fetch != nil && old.source.Identity == l.source.Identity {
-			old.source.resetBackoff()
 			l.source = old.source // keeps the credential that was already fetched
 		}
 		k.loaded = l

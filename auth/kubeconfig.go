@@ -27,8 +27,8 @@ type KubeconfigOptions struct {
 	// Name names the credential in errors, logs and hooks: the cluster's or the
 	// credential's name in the configuration.
 	Name string
-	// Trusted refuses a token file that others can read or write, also when it changes.
-	// Load has to check the other files; see [KubeconfigRef.Load].
+	// Trusted refuses a token file that others can read or write, also when it changes, and checks an
+	// exec plugin before each run. Load has to check the other files; see [KubeconfigRef.Load].
 	Trusted bool
 	// Follow drops the credential while Load fails, as kubectl would have none. Otherwise the last
 	// credential stays in use.

@@ -62,7 +62,11 @@ func loadKubeconfig(o *KubeconfigOptions) (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := source.Interactive(c, server, l.certificate)
+	newSource := source.Interactive
+	if o.Trusted {
+		newSource = source.Trusted
+	}
+	s, err := newSource(c, server, l.certificate)
 	if err != nil {
 		return nil, err
 	}

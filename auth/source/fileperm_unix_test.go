@@ -4,11 +4,14 @@ package source
 
 import (
 	"errors"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
@@ -50,5 +53,16 @@ func TestAPluginThatAppearsAfterTheCheckIsNotRun(t *testing.T) {
 	}
 	if _, err := os.Stat(path + ".ran"); err == nil {
 		t.Error("the plugin was run")
+	}
+}
+
+func TestTrustedRefusesAPluginThatHasBecomeWritable(t *testing.T) {
+	config := script(t, "exit 0").config
+	s, err := Trusted(&rest.Config{ExecProvider: config}, &url.URL{Scheme: "https"}, nil)
+	if err := errors.Join(err, os.Chmod(config.Command, 0o777)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Fetch(t.Context()); !errors.As(err, new(*fileperm.Error)) {
+		t.Errorf("%v, want it refused", err)
 	}
 }

@@ -84,12 +84,28 @@ func interactivePlugin(c *rest.Config) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	return p.interactiveSource(), nil
+}
+
+// trustedPlugin is like interactivePlugin, but checks the program's permissions before each run. Unlike
+// [daemonPlugin], it passes on the whole environment: a cluster's plugin may read systemd's credentials.
+func trustedPlugin(c *rest.Config) (*Source, error) {
+	p, err := newExecPlugin(c)
+	if err != nil {
+		return nil, err
+	}
+	p.trust = fileperm.Command
+	return p.interactiveSource(), nil
+}
+
+// interactiveSource returns a source whose plugin may use this process's terminal.
+func (p *execPlugin) interactiveSource() *Source {
 	p.tty = processTerminal()
 	p.lenient = true
 	if p.tty.attended() {
-		return p.source(interactiveTimeout), nil
+		return p.source(interactiveTimeout)
 	}
-	return p.source(execTimeout), nil
+	return p.source(execTimeout)
 }
 
 // newExecPlugin checks the plugin's settings, with client-go's error texts, and runs nothing.

@@ -73,6 +73,11 @@ func Interactive(c *rest.Config, server *url.URL, certificate *tls.Certificate) 
 	return choose(c, server, certificate, interactivePlugin)
 }
 
+// Trusted is like [Interactive], but does not run an exec plugin that other users can have replaced.
+func Trusted(c *rest.Config, server *url.URL, certificate *tls.Certificate) (*Source, error) {
+	return choose(c, server, certificate, trustedPlugin)
+}
+
 // choose picks the credential of c as client-go does. A token file, a token and basic auth come
 // before a client certificate, which comes before an exec plugin. An auth provider can be combined
 // with a certificate. The user info of the URL comes last. No plugin is run for an http:// server,

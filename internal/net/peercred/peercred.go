@@ -3,6 +3,7 @@ package peercred
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"syscall"
 )
 
@@ -56,5 +57,25 @@ func Of(c net.Conn) Peer {
 	if err := raw.Control(func(fd uintptr) { p = ofSocket(int(fd)) }); err != nil {
 		return Peer{Why: fmt.Sprintf("the connection's socket: %v", err)}
 	}
+	p.Loopback = p.Loopback || acceptedOnLoopback(c)
 	return p
+}
+
+// acceptedOnLoopback judges by the addresses that c had when it was accepted. After a reset, the kernel no longer
+// reports the peer's address, although what the peer has sent can still be read.
+func acceptedOnLoopback(c net.Conn) bool {
+	ours, _ := c.LocalAddr().(*net.TCPAddr)
+	theirs, _ := c.RemoteAddr().(*net.TCPAddr)
+	if ours == nil || theirs == nil {
+		return false
+	}
+	return loopback(ours.AddrPort().Addr().Unmap(), theirs.AddrPort().Addr().Unmap())
+}
+
+// loopback reports whether a connection between two addresses must be local. The kernel drops incoming
+// packets that carry a loopback address, or the receiver's own address as their source. Two different
+// addresses of this machine are not enough: one may be a virtual IP that has moved to another machine. Its
+// stale sockets may remain here, while a process over there reuses their ports.
+func loopback(ours, theirs netip.Addr) bool {
+	return ours.IsLoopback() || theirs.IsLoopback() || ours == theirs
 }

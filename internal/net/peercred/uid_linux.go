@@ -79,14 +79,6 @@ func ofTCP(fd int, sockname unix.Sockaddr, d *diag) Peer {
 	return p
 }
 
-// loopback reports whether a connection between two addresses must be local. The kernel drops incoming
-// packets that carry a loopback address, or the receiver's own address as their source. Two different
-// addresses of this machine are not enough: one may be a virtual IP that has moved to another machine. Its
-// stale sockets may remain here, while a process over there reuses their ports.
-func loopback(ours, theirs netip.Addr) bool {
-	return ours.IsLoopback() || theirs.IsLoopback() || ours == theirs
-}
-
 // addrPort returns an IP socket's address. It unmaps the address of an IPv4 client of a dual-stack listener,
 // so that the result matches the client's own socket.
 func addrPort(a unix.Sockaddr) (netip.AddrPort, bool) {

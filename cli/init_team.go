@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/enroll"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
 // addTeamFlags adds the flags for single sign-on.
@@ -53,7 +54,7 @@ func (f *initFlags) checkIssuer(ctx context.Context) (err error) {
 		return nil
 	}
 	if f.issuerAuthority != "" {
-		if f.Team.Authority, err = readCAFile(f.issuerAuthority); err != nil {
+		if f.Team.Authority, err = pemcert.ExtractFile(f.issuerAuthority); err != nil {
 			return fmt.Errorf("--issuer-certificate-authority: %w", err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
 // oidcUser returns a kubeconfig user that runs kuberelay login with the issuer of the listener's clients.
@@ -31,7 +32,7 @@ func (w *kubeconfigOptions) oidcUser(c *config.Configuration, l *config.Listener
 				first.URL, first.Audience, matches[i].Audience))
 	}
 	if first.CAFile != "" {
-		if flags.authority, err = readCAFile(first.CAFile); err != nil {
+		if flags.authority, err = pemcert.ExtractFile(first.CAFile); err != nil {
 			notes = append(notes,
 				fmt.Sprintf("cannot read the certificate authority of %s (%v): people can only log in if their systems know it",
 					first.URL, err))

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // verification says how kubectl verifies a listener's certificate.
@@ -28,7 +28,7 @@ func (w *kubeconfigOptions) verification(
 	c *config.Configuration, l *config.Listener, host string,
 ) (v verification, notes []string, err error) {
 	if w.authority != "" {
-		if v.authority, err = readCAFile(w.authority); err != nil {
+		if v.authority, err = pemcert.ExtractFile(w.authority); err != nil {
 			return v, nil, fmt.Errorf("--certificate-authority: %w", err)
 		}
 	}
@@ -92,15 +92,4 @@ func trustsChain(authorities []byte, chain []*x509.Certificate) bool {
 	}
 	_, err := chain[0].Verify(o)
 	return !errors.As(err, new(x509.UnknownAuthorityError))
-}
-
-func readCAFile(path string) ([]byte, error) {
-	data, err := textfile.Read(path)
-	if err != nil {
-		return nil, err
-	}
-	if !x509.NewCertPool().AppendCertsFromPEM(data) {
-		return nil, fmt.Errorf("%s does not contain a PEM certificate", path)
-	}
-	return data, nil
 }

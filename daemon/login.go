@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"cmp"
-	"encoding/pem"
 	"net"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // loginService serves kuberelay login URL at one listener. A listener outlives reloads, so its responses
@@ -60,20 +58,12 @@ func loginsOf(cfg *config.Configuration) hosts.Logins {
 			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
 			continue
 		}
+		ca, _ := pemcert.ExtractFile(l.CAFile) // the issuer's status reports a file that cannot be used
 		offered = append(offered, hosts.Login{
-			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: certificatesIn(l.CAFile),
+			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: ca,
 		})
 	}
 	return hosts.Logins{Logins: offered}
-}
-
-// certificatesIn returns only the certificates of a PEM file, which may also contain a private key.
-func certificatesIn(path string) (certificates []byte) {
-	text, _ := textfile.Read(path) // the issuer's status reports a file that cannot be read
-	for _, block := range pemcert.Blocks(text) {
-		certificates = append(certificates, pem.EncodeToMemory(block)...)
-	}
-	return certificates
 }
 
 // Clusters tells a client of this listener where it reaches each cluster.

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
@@ -95,7 +96,9 @@ func (c *Credential) Encode() ([]byte, error) { return clientcmd.Write(c.kubecon
 // EncodeForHealthChecks returns a cluster's kubeconfig with the credential.
 func (c *Credential) EncodeForHealthChecks(cluster string, server *api.Cluster) ([]byte, error) {
 	k := c.kubeconfig(healthContext, cluster)
-	k.Clusters = map[string]*api.Cluster{cluster: server}
+	stored := server.DeepCopy()
+	stored.CertificateAuthorityData = pemcert.Extract(server.CertificateAuthorityData)
+	k.Clusters = map[string]*api.Cluster{cluster: stored}
 	return clientcmd.Write(k)
 }
 

@@ -11,10 +11,9 @@ import (
 	"regexp"
 	"slices"
 
-	"k8s.io/client-go/tools/clientcmd"
-
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -279,60 +278,12 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
 			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}
+		if pemcert.HasKey(content) && isOnlyCAFile(cfg, path) {
+			content = pemcert.Extract(content)
+		}
 		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
 	}
 	return nil
-}
-
-// sharedFiles returns the paths of the files that a configuration reads, other than the host's own
-// certificates. Some of them are "".
-func sharedFiles(cfg *config.Configuration) []string {
-	all := append([]string{cfg.Gossip.Relay.CAFile, cfg.Webhook.URLFile}, cfg.Gossip.SecretKeyFiles...)
-	for i := range cfg.Clusters {
-		all = append(all, kubeconfigFiles(cfg.Clusters[i].Kubeconfig.Path)...)
-	}
-	for i := range cfg.Credentials {
-		c := &cfg.Credentials[i]
-		all = append(all, c.TokenFile)
-		if c.ClientCertificate != nil {
-			all = append(all, c.ClientCertificate.CertFile, c.ClientCertificate.KeyFile)
-		}
-		if c.Kubeconfig != nil {
-			all = append(all, kubeconfigFiles(c.Kubeconfig.Path)...)
-		}
-	}
-	for i := range cfg.Issuers {
-		all = append(all, cfg.Issuers[i].CAFile)
-	}
-	for i := range cfg.Clients {
-		for _, m := range cfg.Clients[i].Match {
-			if m.OIDC != nil {
-				all = append(all, m.OIDC.CAFile)
-			}
-		}
-	}
-	for i := range cfg.Listeners {
-		if t := cfg.Listeners[i].TLS; t != nil {
-			all = append(all, t.ClientCAFile, t.ClientCRLFile)
-		}
-	}
-	return all
-}
-
-// kubeconfigFiles returns the path of a kubeconfig, and of the files that it refers to, except exec plugins.
-func kubeconfigFiles(path string) []string {
-	all := []string{path}
-	k, err := clientcmd.LoadFromFile(path)
-	if err != nil || clientcmd.ResolveLocalPaths(k) != nil {
-		return all // reading it for the bundle, or loading the configuration, reports the problem
-	}
-	for _, user := range k.AuthInfos {
-		user.Exec = nil
-	}
-	for _, named := range clientcmd.GetConfigFileReferences(k) {
-		all = append(all, *named)
-	}
-	return all
 }
 
 var loopbackServer = regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)

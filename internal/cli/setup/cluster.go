@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -20,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
 // cluster is an API client that uses the administrator's kubeconfig.
@@ -91,11 +91,11 @@ func prepareServer(server *api.Cluster) error {
 func (c *cluster) kubeconfig(tokenFile string) ([]byte, error) {
 	server := &api.Cluster{
 		Server: c.server.Server, TLSServerName: c.server.TLSServerName, ProxyURL: c.server.ProxyURL,
-		CertificateAuthorityData: c.server.CertificateAuthorityData,
+		CertificateAuthorityData: pemcert.Extract(c.server.CertificateAuthorityData),
 	}
 	if file := c.server.CertificateAuthority; file != "" {
 		var err error
-		if server.CertificateAuthorityData, err = os.ReadFile(file); err != nil {
+		if server.CertificateAuthorityData, err = pemcert.ExtractFile(file); err != nil {
 			return nil, err
 		}
 	}

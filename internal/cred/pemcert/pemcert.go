@@ -2,8 +2,13 @@
 package pemcert
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
+	"os"
+
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // Blocks returns the CERTIFICATE blocks, without parsing their content.
@@ -24,4 +29,31 @@ func Parse(text []byte) (all []*x509.Certificate) {
 		}
 	}
 	return all
+}
+
+// Extract returns only the certificates, in PEM. Use it wherever a CA file's content is passed on, because the
+// file may also contain a private key.
+func Extract(text []byte) (certificates []byte) {
+	for _, block := range Blocks(textfile.Clean(text)) {
+		certificates = append(certificates, pem.EncodeToMemory(block)...)
+	}
+	return certificates
+}
+
+// ExtractFile is [Extract] for a file, which must contain a valid certificate.
+func ExtractFile(path string) ([]byte, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	certificates := Extract(text)
+	if !x509.NewCertPool().AppendCertsFromPEM(certificates) {
+		return nil, fmt.Errorf("%s does not contain a PEM certificate", path)
+	}
+	return certificates, nil
+}
+
+// HasKey reports whether text contains a private key of any type, even a damaged one.
+func HasKey(text []byte) bool {
+	return bytes.Contains(textfile.Clean(text), []byte("PRIVATE KEY-----"))
 }

@@ -1,0 +1,63 @@
+package setup
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
+)
+
+func TestInitStoresOnlyTheCertificatesOfTheClustersCAFile(t *testing.T) {
+	for _, own := range []bool{false, true} {
+		h := newHost(t)
+		if own {
+			h.authenticate()
+			h.OwnCredentials = true
+			h.Users = nil
+			h.admin.AuthInfos["u"].Token = "ann-canary"
+		}
+		write(t, h.admin.Clusters["c"].CertificateAuthority, string(h.api.CAPEM)+string(pki.NewAuthority("ca").KeyPEM))
+		stored := must(clientcmd.LoadFromFile(must(h.run(t)).Kubeconfig))
+		if got := stored.Clusters["prod"].CertificateAuthorityData; !bytes.Equal(got, h.api.CAPEM) {
+			t.Errorf("with --own-credentials=%t, the CA is %q, want only the certificate", own, got)
+		}
+	}
+}
+
+func TestABundleOmitsAnUnusedKeyInACAFile(t *testing.T) {
+	ca := pki.NewAuthority("issuer")
+	withKey := string(ca.PEM) + string(ca.KeyPEM)
+	withComment := "# our issuer\n" + string(ca.PEM)
+	for name, c := range map[string]struct {
+		content, want string
+		isCredential  bool
+	}{
+		"nothing uses the key":      {withKey, string(ca.PEM), false},
+		"a credential uses the key": {withKey, withKey, true},
+		"the file has no key":       {withComment, withComment, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h, first := firstHost(t)
+			caFile := filepath.Join(h.Layout.Config, "sso.pem")
+			write(t, caFile, c.content)
+			added := fmt.Sprintf("\nissuers: [{name: sso, url: \"https://sso.invalid\", audience: relay, caFile: %q}]\ncredentials:", caFile)
+			if c.isCredential {
+				added += fmt.Sprintf("\n- {name: pair, clientCertificate: {certFile: %q, keyFile: %[1]q}}", caFile)
+			}
+			edit(t, first.Config, "\ncredentials:", added)
+			got := ""
+			for _, f := range must(readBundle(bytes.NewReader(bundleFor(t, first.Config, "bastion-2")))).Files {
+				if f.Name == "sso.pem" {
+					got = string(f.Content)
+				}
+			}
+			if got != c.want {
+				t.Errorf("the bundle has %q, want %q", got, c.want)
+			}
+		})
+	}
+}

@@ -16,6 +16,16 @@ const (
 // naming is one way in which a client names its people.
 type naming struct{ source, claim, prefix string }
 
+func (n naming) method() Method {
+	switch n.source {
+	case fromUsers:
+		return UID
+	case fromCertificates:
+		return Certificate
+	}
+	return OIDC
+}
+
 // personKey identifies a person by their credential, independently of the client that they match.
 type personKey struct{ source, claim, name string }
 
@@ -165,12 +175,19 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 }
 
 // OfName returns the revoked names that apply to CLIENT/PERSON, judging by the name alone.
-func (r *RevokedPeople) OfName(name string) (revoked []string) {
+func (r *RevokedPeople) OfName(name string) (revoked []string) { return r.OfMethod(name, "") }
+
+// OfMethod is [RevokedPeople.OfName] for a person who authenticates by [UID], [Certificate] or [OIDC]. An
+// empty method stands for any of them.
+func (r *RevokedPeople) OfMethod(name string, method Method) (revoked []string) {
 	client, person, _ := strings.Cut(name, "/")
 	if r == nil {
 		return nil
 	}
 	for _, n := range r.d.namings[client] {
+		if method != "" && method != n.method() {
+			continue
+		}
 		revoked = append(revoked, r.byKey[personKey{n.source, n.claim, strings.TrimPrefix(person, n.prefix)}]...)
 	}
 	return revoked

@@ -61,8 +61,8 @@ type Enforcer struct {
 	// deciding is the lock on decisions. It is held from reading the store until the change is in effect
 	// and sent to the peers, and while a admission.Access is published. A reload takes its own lock first.
 	deciding *lock.Mutex
-	applied  decision.State  // guarded by deciding: the decisions that are in effect
-	clients  []config.Client // guarded by deciding: the clients in the current configuration
+	applied  decision.State        // guarded by deciding: the decisions that are in effect
+	config   *config.Configuration // guarded by deciding; nil before the first Adopt
 	clusters atomic.Pointer[[]*cluster.Cluster]
 	named    sync.Map // its keys are the names of all clients since the process started
 	effects  effects

@@ -18,8 +18,8 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters
 	e.Grants.Configure(cfg)
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
-	renamed := e.revokeRenamed(e.clients, cfg.Clients)
-	e.clients = cfg.Clients
+	renamed := e.revokeRenamed(cfg, a.Directory)
+	e.config = cfg
 	for name := range a.Clients {
 		e.named.Store(name, nil)
 	}

@@ -58,6 +58,7 @@ type RevokedPeople struct {
 	claims []string // the claims that the keys of byKey can have
 	byKey  map[personKey][]string
 	byUID  map[uint32][]string
+	byUser map[string][]string // see [RevokedPeople.ResolveUsers]
 }
 
 // RevokedPeople indexes revoked names.
@@ -70,7 +71,7 @@ type RevokedPeople struct {
 func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	r := &RevokedPeople{
 		d: d, claims: slices.Clone(usualClaims),
-		byKey: make(map[personKey][]string), byUID: make(map[uint32][]string),
+		byKey: make(map[personKey][]string), byUID: make(map[uint32][]string), byUser: make(map[string][]string),
 	}
 	namings := make(map[naming]bool)
 	for _, all := range d.namings {
@@ -90,6 +91,7 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 		}
 		if isPerson {
 			r.addPerson(client, person, name, namings)
+			r.addUser(client, person, name)
 		} else {
 			r.addEverywhere(client, name)
 		}
@@ -168,7 +170,7 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 		}
 		if uid, is := uidIn(e); is {
 			m, _ := r.d.system.members.last(uid)
-			revoked = slices.Concat(revoked, r.byUID[uid], r.byKey[personKey{source: fromUsers, name: m.name}])
+			revoked = slices.Concat(revoked, r.byUID[uid], r.ofUID(uid), r.byKey[personKey{source: fromUsers, name: m.name}])
 		}
 	}
 	return revoked

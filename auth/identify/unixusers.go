@@ -34,6 +34,7 @@ type Users struct {
 	users, groups nameCache
 	members       *memberships // recent callers, with the IDs of their groups
 	named         *memberships // callers whose groups are passed to a cluster, with the groups' names
+	revoked       *revokedUsers
 
 	mu        sync.Mutex
 	refreshed func() // see [Users.Follow]; guarded by mu
@@ -50,6 +51,7 @@ func NewUsers() *Users {
 		users:   nameCache{kind: "uid", find: findUser, nameOf: userName, known: make(map[string]resolution)},
 		groups:  nameCache{kind: "gid", find: findGroup, nameOf: groupName, known: make(map[string]resolution)},
 		members: newMemberships(userMember, lookupTimeout),
+		revoked: newRevokedUsers(),
 	}
 	u.users.inUse = u.members.hasStaleUser
 	u.groups.inUse = u.members.hasStaleGroup

@@ -5,6 +5,7 @@ import "go.uber.org/zap"
 // RenewUsers updates client authentication to the current UIDs of the system's users, and ends the requests
 // that were authenticated by a former UID.
 func (e *Enforcer) RenewUsers() {
+	e.resolveRevoked(0)
 	if _, changes := e.o.Access.Load().Directory.Renewed(e.o.Users); len(changes) == 0 {
 		return
 	}

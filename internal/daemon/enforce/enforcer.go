@@ -82,6 +82,7 @@ func (e *Enforcer) Decide(ctx context.Context, do func() error) error {
 	if err := e.deciding.Await(ctx, decision.Timeout); err != nil {
 		return err
 	}
+	defer e.resolveRevoked(lookupWaitOfDecision)
 	defer e.deciding.Unlock()
 	e.Peers.Follow()
 	e.Apply()
@@ -115,6 +116,7 @@ func (e *Enforcer) Reapply() {
 // Exchange takes the lock on decisions and calls [Enforcer.Commit]. It logs the error, since no operator is
 // waiting for it.
 func (e *Enforcer) Exchange() {
+	defer e.resolveRevoked(lookupWaitOfDecision)
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	e.Peers.LogUnsent(e.Commit())

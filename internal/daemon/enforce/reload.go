@@ -1,6 +1,7 @@
 package enforce
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -12,6 +13,8 @@ import (
 // UIDs may have changed during the build, so Adopt applies them again. It takes the access rules by value,
 // because other goroutines may be reading the original.
 func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters []*cluster.Cluster) {
+	a.Directory.RevokedPeople(maps.Keys(e.o.Store.Revocations())).ResolveUsers(lookupWaitOfReload, e.recheck)
+	defer e.resolveRevoked(lookupWaitOfDecision) // for the names that are revoked below
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	before := e.clusters.Swap(&clusters)
@@ -46,6 +49,7 @@ func (e *Enforcer) UpdatePeers() {
 	if !e.Peers.Enabled() {
 		return
 	}
+	defer e.resolveRevoked(lookupWaitOfDecision)
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
 	names := e.o.Access.Load().Directory.PersonalNames()

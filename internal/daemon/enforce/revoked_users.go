@@ -1,0 +1,26 @@
+package enforce
+
+import "time"
+
+// These limit the wait for the uids of revoked Unix users. A slower lookup takes effect when it ends.
+const (
+	lookupWaitOfDecision = 500 * time.Millisecond
+	lookupWaitOfReload   = 5 * time.Second
+)
+
+// resolveRevoked looks up the uids of the revoked Unix users. The caller must not hold the lock on
+// decisions, because the system's user database may be slow.
+func (e *Enforcer) resolveRevoked(wait time.Duration) {
+	if a := e.o.Access.Load(); a != nil {
+		a.RevokedPeople.ResolveUsers(wait, e.recheck)
+	}
+}
+
+// recheck ends the requests that are no longer allowed.
+func (e *Enforcer) recheck() {
+	e.deciding.Lock()
+	defer e.deciding.Unlock()
+	if e.config != nil { // otherwise nothing is served yet
+		e.publish(new(*e.o.Access.Load()))
+	}
+}

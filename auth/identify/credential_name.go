@@ -64,15 +64,19 @@ func CheckEvidence(name string) error {
 }
 
 // Evidence returns the names of the identity's credentials. A minted token has the name of the uid that
-// it was minted for. A certificate has two names: one with its CA, and one without.
+// it was minted for. A certificate has two names: one with its CA, and one without. For an ID token,
+// see [NamesOfSubject].
 func (i *Identity) Evidence() (names []string) {
 	for _, e := range i.credentials {
 		if e == nil {
 			break
 		}
 		names = append(names, strings.TrimPrefix(e.id(), "minted:"))
-		if c, is := e.(*certificate); is {
-			names = append(names, c.serial())
+		switch e := e.(type) {
+		case *certificate:
+			names = append(names, e.serial())
+		case *idToken:
+			names = e.appendShortID(names)
 		}
 	}
 	return names

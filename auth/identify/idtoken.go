@@ -1,7 +1,9 @@
 package identify
 
 import (
+	"math"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -22,9 +24,25 @@ func (t *idToken) bytes() int { return 1<<10 + 2*t.size + 64*len(t.claims) }
 
 func (*idToken) method() Method { return OIDC }
 
-func (t *idToken) id() string {
+func (t *idToken) id() string { return t.idWithin(math.MaxInt) }
+
+// appendShortID appends the ID that v0.10.0 gives the subject, if that differs. It lacks the last byte of
+// a subject that is almost all percent-encoded. Stored revocations and those of peers can have that form.
+func (t *idToken) appendShortID(names []string) []string {
+	limit := len("%XX") * len(t.subject)
+	if !strings.HasSuffix(printable(t.subject, limit), "...") {
+		return names
+	}
+	if short := t.idWithin(limit); !slices.Contains(names, short) {
+		return append(names, short)
+	}
+	return names
+}
+
+// idWithin returns the ID, after cutting the encoded subject to limit bytes.
+func (t *idToken) idWithin(limit int) string {
 	issuer := "oidc:" + printable(t.issuer.url, 256) + "#"
-	subject := printable(t.subject, 3*len(t.subject))
+	subject := printable(t.subject, limit)
 	if room := min(maxCredentialName-len(issuer), 256); len(subject) > room {
 		digest := "~" + shortHash([]byte(t.subject), 8)
 		subject = printable(t.subject, room-len(digest)) + digest

@@ -63,6 +63,13 @@ func NameOfSubject(issuerURL, subject string) string {
 	return (&idToken{issuer: &Issuer{url: issuerURL}, subject: subject}).id()
 }
 
+// NamesOfSubject returns every name whose revocation refuses a subject: [NameOfSubject], and the name that
+// v0.10.0 uses if that differs.
+func NamesOfSubject(issuerURL, subject string) []string {
+	t := &idToken{issuer: &Issuer{url: issuerURL}, subject: subject}
+	return t.appendShortID([]string{t.id()})
+}
+
 // Scrub returns a text without the configured tokens, and without any other secret of a known
 // form.
 func (d *Directory) Scrub(text string) string {

@@ -68,7 +68,7 @@ func (all Aliases) of(name string) []string {
 			subject = (*m.OIDC.Claims)["sub"]
 		}
 		if subject != "" {
-			names = append(names, identify.NameOfSubject(m.OIDC.Settings(all.config.Issuers).URL, subject))
+			names = append(names, identify.NamesOfSubject(m.OIDC.Settings(all.config.Issuers).URL, subject)...)
 		}
 	}
 	return names

@@ -30,8 +30,7 @@ func (in *incoming) enroll(escaped string) {
 		in.reply(enrolling.Logins())
 		return
 	}
-	in.purpose = ""
-	if _, ok := in.identify(in.accepted()); !ok || !in.audit(answer.Status{Code: http.StatusOK}) {
+	if _, ok := in.identifyForAllClusters(in.accepted()); !ok || !in.audit(answer.Status{Code: http.StatusOK}) {
 		return
 	}
 	usable := slices.DeleteFunc(enrolling.Clusters(), func(c hosts.Cluster) bool { return !in.mayUse(c.Name) })

@@ -55,8 +55,7 @@ func (in *incoming) mint() {
 		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(errNoUID))
 		return
 	}
-	in.purpose = "" // the token is for every cluster
-	client, ok := in.identify(byUID)
+	client, ok := in.identifyForAllClusters(byUID)
 	if !ok {
 		return
 	}

@@ -2,6 +2,9 @@ package admission
 
 import (
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -18,22 +21,60 @@ func (in *incoming) accepted() identify.Accepted { return in.access.Listeners[in
 // line in the audit log.
 func (in *incoming) identify(accepted identify.Accepted) (*Client, bool) {
 	client, ok := in.authenticate(accepted)
-	if !ok {
+	return client, ok && in.charge(client)
+}
+
+// identifyForAllClusters is [incoming.identify] for a request that concerns all of the caller's clusters.
+// It returns the caller's first client, even if that group is revoked, as long as the caller falls through
+// to another one at some cluster.
+func (in *incoming) identifyForAllClusters(accepted identify.Accepted) (*Client, bool) {
+	in.purpose = ""
+	if !in.verifyCredentials(accepted) {
 		return nil, false
 	}
+	revoked := in.access.revoked(in.identity, in.start) && !in.mayUseAnyCluster()
+	client, ok := in.clientUnless(revoked)
+	return client, ok && in.charge(client)
+}
+
+func (in *incoming) mayUseAnyCluster() bool {
+	for _, name := range in.identity.Names(in.access.Directory) {
+		name, _, _ = strings.Cut(name, "/")
+		client := in.access.Clients[name]
+		if client == nil {
+			continue
+		}
+		clusters := slices.AppendSeq(slices.Collect(maps.Keys(client.Grants)), maps.Keys(client.OnRequest))
+		if slices.ContainsFunc(clusters, in.mayUse) {
+			return true
+		}
+	}
+	return false
+}
+
+// charge counts the request towards the client's rate limit, or responds 429.
+func (in *incoming) charge(client *Client) bool {
 	client.Seen.note(in.start)
 	if client.OnRequest != nil {
 		client.Seen.rememberCredentials(in.identity, in.access.Directory)
 	}
 	if err := client.Limiter.Ask(); err != nil {
 		in.denyOverLimit(client, answer.Limit(err))
-		return nil, false
+		return false
 	}
-	return client, true
+	return true
 }
 
 // authenticate authenticates the client, or responds 401.
 func (in *incoming) authenticate(accepted identify.Accepted) (*Client, bool) {
+	if !in.verifyCredentials(accepted) {
+		return nil, false
+	}
+	return in.clientUnless(in.access.revoked(in.identity, in.start))
+}
+
+// verifyCredentials sets the request's identity, or responds 401.
+func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
 	identity, err := in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
 	if err != nil && in.advance() { // the caller's name may have been resolved while the request waited
 		identity, err = in.access.Directory.Identify(in.r.Context(), in.r, in.peer, accepted)
@@ -43,16 +84,22 @@ func (in *incoming) authenticate(accepted identify.Accepted) (*Client, bool) {
 			in.err = errors.Unwrap(err)
 		}
 		in.deny(admin.DeniedUnauthenticated, answer.Unauthenticated(err))
-		return nil, false
+		return false
 	}
 	identity = in.access.Directory.For(in.r.Context(), identity, in.purpose)
 	in.identity = &identity
-	client := in.access.client(&identity)
-	if client == nil || in.access.revoked(&identity, in.start) {
+	return true
+}
+
+// clientUnless returns the identity's client. It responds 401 if revoked is true, or if a CRL refuses the
+// client's certificate.
+func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
+	client := in.access.client(in.identity)
+	if client == nil || revoked {
 		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errRevoked))
 		return nil, false
 	}
-	if err := identity.Withdrawn(in.start); err != nil {
+	if err := in.identity.Withdrawn(in.start); err != nil {
 		in.deny(admin.DeniedRevoked, answer.Unauthenticated(err))
 		return nil, false
 	}

@@ -76,7 +76,7 @@ func (c *Client) hasPermanentGrant(cluster string) bool {
 	return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Cluster == cluster && g.OnRequest == nil })
 }
 
-// hidingWarnings warns about each client that shadows a later client, so that callers who match both
+// hidingWarnings warns about each client that shadows another client, so that callers who match both
 // lose access to a cluster.
 func (c *Configuration) hidingWarnings() (w []string) {
 	var groups []int // only a client with people can be shadowed
@@ -91,12 +91,13 @@ func (c *Configuration) hidingWarnings() (w []string) {
 		var hidden []string
 		advice := "set fallThrough: true on " + first.Name
 		for _, j := range groups {
-			if first.People != nil && j <= i {
+			if j == i {
 				continue
 			}
 			later := &c.Clients[j]
 			lost := first.hides(later)
-			if len(lost) == 0 || !first.mayOverlap(later, c.Issuers) {
+			preferred := first.People == nil || i < j
+			if len(lost) == 0 || !first.mayWinOver(later, preferred, c.Issuers) {
 				continue
 			}
 			hidden = append(hidden, strings.Join(lost, " and ")+" of client "+later.Name)
@@ -133,6 +134,25 @@ func (c *Client) hides(later *Client) (lost []string) {
 		}
 	}
 	return lost
+}
+
+// mayWinOver reports whether somebody who matches both clients can be authenticated as c. A match for a Unix
+// user wins over one for a Unix group. For all other matches, preferred says whether c wins.
+func (c *Client) mayWinOver(other *Client, preferred bool, issuers []identify.IssuerConfig) bool {
+	for i := range c.Match {
+		for j := range other.Match {
+			ours := &c.Match[i]
+			theirs := &other.Match[j]
+			wins := preferred
+			if (ours.UnixGroup == "") != (theirs.UnixGroup == "") {
+				wins = ours.UnixGroup == ""
+			}
+			if wins && ours.MayOverlap(theirs, issuers) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // mayOverlap reports whether somebody can match both clients.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
 )
 
 // team parses a configuration of the clusters prod and staging.
@@ -122,5 +124,18 @@ func TestAGroupThatAnotherGrantLacksIsNamed(t *testing.T) {
 			}
 			wantWarning(t, cfg.groupWarnings(), c.want)
 		})
+	}
+}
+
+func TestAListedUnixUserHidesAGroupInAnyOrder(t *testing.T) {
+	admins := Client{Name: "admins", People: new(identify.People), Match: []identify.Match{{UnixGroup: "staff"}}, Grants: []Grant{{Cluster: "prod"}}}
+	for _, m := range []identify.Match{{UnixUser: "ann"}, {UID: new(uint32(1001))}} {
+		trainees := Client{Name: "trainees", People: new(identify.People), Match: []identify.Match{m}, Grants: []Grant{{Cluster: "staging"}}}
+		for _, clients := range [][]Client{{admins, trainees}, {trainees, admins}} {
+			got := (&Configuration{Clients: clients}).hidingWarnings()
+			if len(got) != 1 || !strings.HasPrefix(got[0], "client trainees hides") {
+				t.Errorf("with %s first: %q, want only a warning about trainees", clients[0].Name, got)
+			}
+		}
 	}
 }

@@ -62,15 +62,23 @@ func (s *Store) Drain(cluster, upstream string, on bool, keys ...string) error {
 // Revoke withdraws the permissions of a client, CLIENT/PERSON or credential until the given time. The zero time
 // means until [Store.Unrevoke]. Its access requests end permanently.
 func (s *Store) Revoke(client string, until time.Time, reason string) error {
-	until = until.Truncate(time.Millisecond).UTC() // the precision that peers have
+	return s.RevokeAll([]Revocation{{Client: client, Until: until, Reason: reason}})
+}
+
+// RevokeAll is [Store.Revoke] for several names, with one write of the state file. It ignores Since.
+func (s *Store) RevokeAll(all []Revocation) error {
 	return s.change(true, func(next *State) {
-		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
-		next.Revoked = append(next.Revoked, Revocation{client, time.Now().UTC(), until, reason})
-		next.queue(gossip.Intent{
-			Kind: gossip.Revoke, Target: gossip.ClientID(client),
-			Name: client, On: true, Until: until, Reason: reason,
-		})
-		next.endGrants(client)
+		for _, r := range all {
+			r.Since = time.Now().UTC()
+			r.Until = r.Until.Truncate(time.Millisecond).UTC() // the precision that peers have
+			next.Revoked = slices.DeleteFunc(next.Revoked, func(old Revocation) bool { return old.Client == r.Client })
+			next.Revoked = append(next.Revoked, r)
+			next.queue(gossip.Intent{
+				Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
+				Name: r.Client, On: true, Until: r.Until, Reason: r.Reason,
+			})
+			next.endGrants(r.Client)
+		}
 	})
 }
 

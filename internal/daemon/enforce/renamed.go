@@ -14,7 +14,7 @@ import (
 // revokeRenamed revokes the new name of each revoked client or person that a reload renames. Otherwise their
 // credentials would regain access under the new name. It reports whether it revoked any name. The caller
 // holds the lock on decisions.
-func (e *Enforcer) revokeRenamed(next *config.Configuration, directory *identify.Directory) (revoked bool) {
+func (e *Enforcer) revokeRenamed(next *config.Configuration, directory *identify.Directory) bool {
 	active := slices.DeleteFunc(slices.Clone(e.o.Store.Snapshot().Revoked), func(r decision.Revocation) bool {
 		return !r.Until.IsZero() && !time.Now().Before(r.Until)
 	})
@@ -23,16 +23,28 @@ func (e *Enforcer) revokeRenamed(next *config.Configuration, directory *identify
 	}
 	clients := compareClients(e.config, next)
 	people := comparePeople(clients, e.o.Access.Load().Directory, directory, active)
+	var added []decision.Revocation
+	ends := make(map[string]time.Time) // of the added revocations
 	for _, r := range active {
 		for _, name := range slices.Concat(clients.newNames(r.Client), people.newNames(r)) {
-			if until, is := e.o.Store.RevokedUntil(name); is && !decision.Shortens(until, r.Until) {
+			until, revoked := ends[name]
+			if !revoked {
+				until, revoked = e.o.Store.RevokedUntil(name)
+			}
+			if revoked && !decision.Shortens(until, r.Until) {
 				continue
 			}
-			err := e.o.Store.Revoke(name, r.Until, r.Reason) // it is in effect even if it cannot be saved
+			ends[name] = r.Until
+			added = append(added, decision.Revocation{Client: name, Until: r.Until, Reason: r.Reason})
 			e.o.Log.Warn("a revoked client was renamed, so its new name is revoked too",
-				zap.String("client", name), zap.String("previous", r.Client), zap.Error(err))
-			revoked = true
+				zap.String("client", name), zap.String("previous", r.Client))
 		}
 	}
-	return revoked
+	if len(added) == 0 {
+		return false
+	}
+	if err := e.o.Store.RevokeAll(added); err != nil { // they are in effect anyway
+		e.o.Log.Error("cannot save the revocations of renamed clients", zap.Error(err))
+	}
+	return true
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
-	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // discoveryTimeout bounds one lookup.
@@ -41,6 +40,7 @@ type discovery struct {
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
 	history  listHistory    // guarded by mu
+	unsaved  bool           // endpoint has changed, and so has another cache file; guarded by mu
 }
 
 // serverList is what discovery has found.
@@ -54,36 +54,6 @@ type serverList struct {
 
 // all returns the listed addresses, followed by the unlisted ones.
 func (l serverList) all() []string { return slices.Concat(l.addresses, addressesOf(l.unlisted)) }
-
-// setEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
-// the previous cluster's addresses are dropped. A pinned kubeconfig always points to the same cluster.
-func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	before := d.endpoint
-	d.endpoint = e
-	if before.Origin == e.Origin {
-		return false
-	}
-	if !d.cluster.usage.followsKubeconfig {
-		primary := upstream.HostPort(e.URL)
-		list := d.found.load()
-		if primary != upstream.HostPort(before.URL) {
-			list.primaryListed = slices.Contains(list.addresses, primary)
-			d.found.store(list)
-		}
-		if d.result.load() == endpoints.BehindProxy { // that was found with the previous server and CA
-			d.result.store(endpoints.Pending)
-			d.reconfigured.send()
-		}
-		return false
-	}
-	d.found.store(d.cluster.cache.load(e))
-	d.history = listHistory{}
-	d.result.store(endpoints.Pending)
-	d.reconfigured.send()
-	return true
-}
 
 // run looks up the API servers periodically while discovery is enabled, until ctx ends. A failed lookup
 // removes no server, and is retried with exponential backoff.
@@ -237,7 +207,7 @@ func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 	}
 	changed := !slices.Equal(list.addresses, before.addresses) || !slices.Equal(list.unlisted, before.unlisted) ||
 		list.primaryListed != before.primaryListed
-	if changed {
+	if changed || d.unsaved {
 		d.store(list)
 	}
 	d.mu.Unlock()
@@ -251,4 +221,5 @@ func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 func (d *discovery) store(list serverList) {
 	d.found.store(list)
 	d.cluster.cache.save(d.endpoint, list)
+	d.unsaved = false
 }

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -23,6 +25,11 @@ type identity struct {
 	origin     string
 	url        string // of the kubeconfig's server
 	urlChanged bool   // an earlier kubeconfig had another URL
+
+	// inheritedUID is cached only for an earlier origin with the same URL. It is cached for this one when a
+	// server confirms it, and not before: a new CA may also mean that the cluster was rebuilt.
+	inheritedUID string
+	confirmed    atomic.Bool
 }
 
 // identityOf returns the identity for a kubeconfig, which is a new one if the origin has changed.
@@ -36,13 +43,20 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 	savedUID := c.cache.loadUID(e.Origin)
 	if before != nil {
 		id.urlChanged = before.urlChanged || before.url != id.url
-		if !id.urlChanged && savedUID == "" { // only the CA or the egress proxy has changed
-			savedUID, _ = before.UID()
+		if before.url == id.url && savedUID == "" { // only the CA or the egress proxy has changed
+			id.inheritedUID = cmp.Or(c.cache.loadUID(before.origin), before.inheritedUID)
+			known, _ := before.UID()
+			savedUID = cmp.Or(known, id.inheritedUID)
 		}
 	}
 	id.Tracker = verify.NewTracker(savedUID, id.urlChanged)
 	c.identity.Store(id)
 	return id
+}
+
+// confirm reports whether this is the first check after which the cluster's UID is the inherited one.
+func (id *identity) confirm(uid string) bool {
+	return uid != "" && uid == id.inheritedUID && id.confirmed.CompareAndSwap(false, true)
 }
 
 // describe returns what package verify needs to know about the member.
@@ -98,7 +112,7 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 		c.log.Warn("a server has responded as Kubernetes does; test servers are no longer used, until kuberelay restarts",
 			zap.String("upstream", m.upstream.ID))
 	}
-	if effects.SaveUID {
+	if effects.SaveUID || m.identity.confirm(effects.UID) {
 		c.cache.saveUID(m.identity.origin, effects.UID)
 	}
 	for id, other := range c.members.all() {

@@ -1,4 +1,5 @@
 // Package requestpath tests the request path from outside, with a daemon in front of fake API servers.
 // It gives make test the main cases of forwarding, failover, resumed streams, refusals and retried
-// writes. The rarer cases belong to the slow tests in internal/proxy.
+// writes, and the kubeconfig's settings on every kind of connection. The rarer cases belong
+// to the slow tests in internal/proxy.
 package requestpath

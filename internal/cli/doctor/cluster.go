@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -278,12 +277,8 @@ func (s *clusterState) requestAt(
 	if body != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	transport := &http.Transport{Proxy: s.endpoint.Proxy, DisableKeepAlives: true, TLSClientConfig: s.tls(target, other)}
-	if target.address != "" {
-		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, target.address)
-		}
-	}
+	transport := &http.Transport{DialContext: s.dialer(target), DisableKeepAlives: true, TLSClientConfig: s.tls(target, other)}
+	defer transport.CloseIdleConnections() // also cancels a dial or a handshake, which outlives ctx
 	authorize(r.Header, target, cmp.Or(other, s.lease))
 	resp, err := transport.RoundTrip(r)
 	if err != nil {

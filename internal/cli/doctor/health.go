@@ -21,7 +21,7 @@ func (s *clusterState) probe(ctx context.Context, target *server, path string) {
 	config := s.tls(target, nil)
 	at := health.Target{ID: target.id, URL: target.url, Address: target.address}
 	prober := health.NewHTTPProber(health.HTTPProberOptions{
-		TLS: func(health.Target) *tls.Config { return config }, Proxy: s.endpoint.Proxy, UserAgent: s.userAgent,
+		TLS: func(health.Target) *tls.Config { return config }, Dial: s.dialer(target), UserAgent: s.userAgent,
 		Authorize: func(_ context.Context, _ health.Target, h http.Header) error {
 			authorize(h, target, s.lease)
 			return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
@@ -54,7 +55,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 		return
 	}
 	if via != nil {
-		dialed = hostPort(via)
+		dialed = httpclient.ProxyAddress(via)
 		host = via.Hostname()
 		f.ok("egress-proxy", "is %s", via.Redacted())
 	}
@@ -71,6 +72,9 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 			f.warn("servers", "until it is back, name another one: "+d.setting("--servers=URL", "servers in the configuration"),
 				"no other API server is named or cached: the others are discovered through this one")
 		}
+		return
+	}
+	if via != nil && !d.tunnel(ctx, f, s, target) {
 		return
 	}
 	sent := d.now()

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -35,7 +36,7 @@ func (s Server) port() string { return cmp.Or(s.URL.Port(), "443") }
 // Foreign reports whether the server is a proxy, and the addresses belong to the API
 // servers behind it: at least one presents a certificate from another CA or for
 // another name than the kubeconfig expects, and none presents the expected one. No
-// credential is sent. If no address responds, it returns previous, the result of the last call.
+// credential is sent to them. If none responds, it returns previous, the result of the last call.
 func (s Server) Foreign(ctx context.Context, addresses []string, previous bool) bool {
 	if slices.Contains(addresses, net.JoinHostPort(s.URL.Hostname(), s.port())) {
 		return false
@@ -69,12 +70,22 @@ func (s Server) examine(ctx context.Context, address string) certificateMatch {
 	if config.ServerName == "" {
 		config.ServerName = s.URL.Hostname()
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/livez", nil)
+	at := &url.URL{Scheme: "https", Host: address, Path: s.URL.Path, RawPath: s.URL.RawPath}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, at.JoinPath("livez").String(), nil)
 	if err != nil {
 		return unknown
 	}
 	r.Header.Set("User-Agent", "kuberelay discovery")
-	transport := &http.Transport{Proxy: s.Proxy, DialContext: s.Dial, TLSClientConfig: config, DisableKeepAlives: true}
+	dial := httpclient.EgressDial(at, s.Proxy, s.Dial, s.TLS)
+	conn, err := dial(ctx, "tcp", address)
+	if err != nil {
+		return unknown // a certificate error would be the egress proxy's
+	}
+	defer conn.Close() // http.Transport would continue a TLS handshake after ctx has ended
+	transport := &http.Transport{
+		DialContext:     func(context.Context, string, string) (net.Conn, error) { return conn, nil },
+		TLSClientConfig: config, DisableKeepAlives: true,
+	}
 	response, err := transport.RoundTrip(r)
 	switch {
 	case err == nil:

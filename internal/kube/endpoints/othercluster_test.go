@@ -76,3 +76,15 @@ func TestAPanicLeavesAServerUnknown(t *testing.T) {
 		t.Error("the server counts as foreign")
 	}
 }
+
+func TestAnEgressProxysCertificateSaysNothingAboutAServer(t *testing.T) {
+	front := fakeapi.New(t, fakeapi.Options{})
+	sibling := fakeapi.New(t, fakeapi.Options{CA: front.CA})
+	server := named(t, front)
+	server.Proxy = http.ProxyURL(fakeapi.NewEgressProxy(t, "https", "127.0.0.1").URL) // its CA is not trusted
+	for _, previous := range []bool{false, true} {
+		if got := server.Foreign(t.Context(), []string{sibling.Addr}, previous); got != previous {
+			t.Errorf("foreign: %t, want the previous result", got)
+		}
+	}
+}

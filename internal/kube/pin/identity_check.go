@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 )
 
 const (
@@ -85,7 +86,8 @@ func (q *identityCheck) authenticate(ctx context.Context, userAgent string) erro
 func (q *identityCheck) ask(ctx context.Context, o *Options) (a response, retryAfter time.Duration) {
 	e := q.endpoint
 	prober := health.NewHTTPProber(health.HTTPProberOptions{
-		TLS: func(health.Target) *tls.Config { return e.TLS }, Dial: o.Dial, Proxy: e.Proxy, UserAgent: e.UserAgent,
+		TLS: func(health.Target) *tls.Config { return e.TLS }, UserAgent: e.UserAgent,
+		Dial: httpclient.EgressDial(e.URL, e.Proxy, o.Dial, e.TLS),
 		Authorize: func(_ context.Context, _ health.Target, h http.Header) error {
 			h.Set("Accept", hosts.Accept)
 			if token := q.lease.Authorization(); !token.IsEmpty() && e.TLS != nil {

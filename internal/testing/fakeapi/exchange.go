@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"strings"
 )
 
 // exchange is one request with what is below it. Handlers of this package find
@@ -53,9 +54,23 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, ex *exchange) {
 	ex.conn.active.Add(1)
 	defer ex.conn.active.Add(-1)
 	r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, ex))
+	if s.options.Path != "" {
+		s.stripPath(r)
+	}
 	done := s.log.add(r, ex)
 	defer done()
 	s.pick(r).ServeHTTP(w, r)
+}
+
+// stripPath removes [Options.Path] from a request.
+func (s *Server) stripPath(r *http.Request) {
+	target, ok := strings.CutPrefix(r.RequestURI, s.options.Path)
+	if !ok {
+		s.t.Errorf("fakeapi: %s %s lacks the server's path", r.Method, r.RequestURI)
+	}
+	r.RequestURI = target
+	r.URL = new(*r.URL)
+	r.URL.Path = strings.TrimPrefix(r.URL.Path, s.options.Path)
 }
 
 // fault makes a handler of a function that needs the exchange.

@@ -29,6 +29,7 @@ type Options struct {
 	Version   string // gitVersion at /version; default "v1.37.2"
 	HTTP1Only bool   // do not offer HTTP/2
 	Plain     bool   // http://, no TLS
+	Path      string // ends the URL, as at a gateway; routes and records omit it, and a request without it fails the test
 }
 
 // Server is one fake API server. Its methods may be called from any goroutine.
@@ -97,7 +98,7 @@ func New(t testing.TB, o Options) *Server {
 	if o.Plain {
 		scheme = "http"
 	}
-	s.URL = (&url.URL{Scheme: scheme, Host: s.Addr}).String()
+	s.URL = (&url.URL{Scheme: scheme, Host: s.Addr, Path: o.Path}).String()
 	return s
 }
 

@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"net"
+
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
+)
+
+// dialer returns a function that connects to a server by the daemon's route, whatever address it is given.
+func (s *clusterState) dialer(target *server) httpclient.DialFunc {
+	dial := httpclient.EgressDial(target.url, s.endpoint.Proxy, nil, s.endpoint.TLS)
+	return func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dial(ctx, network, cmp.Or(target.address, hostPort(target.url)))
+	}
+}
+
+// tunnel connects to a server through the egress proxy, so that the proxy's errors are not taken for the server's.
+func (d *doctor) tunnel(ctx context.Context, f *findings, s *clusterState, target *server) bool {
+	ctx, cancel := d.step(ctx)
+	defer cancel()
+	conn, err := s.dialer(target)(ctx, "tcp", target.id)
+	switch {
+	case err == nil:
+		conn.Close()
+	case neterr.IsCertificate(err):
+		f.fail("egress-proxy", "check the name in its URL, and add the proxy's CA to the kubeconfig's certificate-authority", "%v", err)
+	default:
+		f.fail("egress-proxy", "check that the API server is running, and see the proxy's log", "no connection to %s: %v", target.id, err)
+	}
+	return err == nil
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -61,7 +62,11 @@ func (c *connection) endpointClient(path string) (*endpointClient, error) {
 	f := &endpointClient{path: path}
 	for _, h := range cluster.KnownHosts(k.Endpoint(), seeds, cacheDirectory()) {
 		at := rest.CopyConfig(loaded)
-		at.ServerName = h.ServerName
+		if at.ServerName != h.ServerName {
+			at.ServerName = h.ServerName
+			at.Proxy = http.ProxyURL(nil) // client-go would expect that name of an https proxy too
+			at.Dial = httpclient.EgressDial(h.URL, k.Endpoint().Proxy, nil, k.Endpoint().TLS)
+		}
 		client, err := rest.HTTPClientFor(at)
 		if err != nil {
 			return nil, err

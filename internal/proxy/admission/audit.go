@@ -41,9 +41,7 @@ func (in *incoming) event(a answer.Status) audit.Event {
 		audit.Annotation{Key: annotationListener, Value: in.listener.Name},
 		audit.Annotation{Key: annotationCluster, Value: in.cluster})
 	if a.Cause != "" {
-		e.Annotations = append(e.Annotations,
-			audit.Annotation{Key: annotationDecision, Value: "forbid"},
-			audit.Annotation{Key: annotationReason, Value: string(a.Cause) + ": " + a.Message})
+		e.Annotations = appendForbid(e.Annotations, a)
 	}
 	if in.identity != nil {
 		e.User.Username = in.identity.Name()
@@ -174,9 +172,8 @@ func (s shared) event(stage audit.Stage) audit.Event {
 	if as != nil {
 		e.Impersonated = &audit.User{Username: as.User(), UID: as.UID(), Groups: as.Groups(), Extra: as.Extra()}
 	}
-	e.Annotations = append(make([]audit.Annotation, 0, 16),
-		audit.Annotation{Key: annotationDecision, Value: "allow"},
-		audit.Annotation{Key: annotationReason, Value: c.allowedBy()},
+	e.Annotations = s.appendDecision(make([]audit.Annotation, 0, 16))
+	e.Annotations = append(e.Annotations,
 		audit.Annotation{Key: annotationClient, Value: c.Client.Name},
 		audit.Annotation{Key: annotationMethod, Value: c.Identity.Method()},
 		audit.Annotation{Key: annotationAuthID, Value: c.Identity.ID()},
@@ -192,21 +189,6 @@ func (s shared) event(stage audit.Stage) audit.Event {
 			audit.Annotation{Key: annotationUpgrade, Value: s.Protocol}, commandOf(&c.Request, s.HTTP))
 	}
 	return e
-}
-
-// allowedBy says why the policy let the request pass.
-func (c *Caller) allowedBy() string {
-	if c.Rule == policy.OwnRights {
-		return "every client may ask for its own rights"
-	}
-	by := "rule " + strconv.Itoa(c.Rule) + " of policy " + c.Grant.PolicyName
-	if c.Rule == policy.OwnNamespaces {
-		by = "listNamespaces with policy " + c.Grant.PolicyName
-	}
-	if c.Granted != (Granted{}) {
-		by += ", granted on request " + c.Granted.Request
-	}
-	return by
 }
 
 func objectOf(r *policy.Request) *audit.ObjectRef {

@@ -21,7 +21,7 @@ const (
 	annotationSharedWatch = "kuberelay/shared-watch"          // the auditID of the last shared watch that it read from. The API server logs that ID, with the first client's User-Agent
 	annotationBytes       = "kuberelay/bytes-out"             // the bytes sent to the client, including the frames of an upgrade
 	annotationCloseReason = "kuberelay/close-reason"          // what ended the request: see [Events](#events)
-	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that the policy allowed
+	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that passed the first check
 	annotationRequests    = "kuberelay/requests"              // how many requests a limit rejected within one second; they share one event
 )
 

@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/hosts"
@@ -52,7 +53,7 @@ func (in *incoming) serveHosts(escaped string) {
 	switch path {
 	case hosts.Path:
 		if stream := in.r.Header.Get(hosts.StreamHeader); stream != "" && in.deniesStream(client, stream) {
-			answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage).Write(in.w, in.auditID)
+			in.deny(admin.DeniedForbidden, answer.Forbidden(hosts.DeniedCause, hosts.DeniedMessage))
 			return
 		}
 		in.reply(shared.List())
@@ -114,25 +115,29 @@ var _ listedGroups = (*apigroups.Table)(nil)
 // aggregatedGroups serves [hosts.GroupsPath]. A client takes a 404 as final until its next periodic
 // refresh, so a host that has just started waits for the list.
 func (in *incoming) aggregatedGroups(client *Client, cluster string) {
-	if on := in.access.route(client, cluster, in.start); on != nil {
-		if table, ok := on.Groups.(listedGroups); ok {
-			if !table.AwaitAPIServices(in.r.Context()) {
-				answer.Status{
-					Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout, Cause: answer.CauseTimeout,
-					Message: "this host has not read the cluster's APIServices yet",
-				}.Write(in.w, in.auditID)
-				return
-			}
-			if list := table.APIServices(); list != nil {
-				in.reply(json.RawMessage(list))
-				return
-			}
-		}
-	}
-	answer.Status{
+	notFound := answer.Status{
 		Code: http.StatusNotFound, Reason: metav1.StatusReasonNotFound, Cause: "Path",
 		Message: "the client may not use this cluster, or this host cannot list its APIServices",
-	}.Write(in.w, in.auditID)
+	}
+	on := in.access.route(client, cluster, in.start)
+	if on == nil {
+		in.deny(admin.DeniedForbidden, notFound)
+		return
+	}
+	if table, ok := on.Groups.(listedGroups); ok {
+		if !table.AwaitAPIServices(in.r.Context()) {
+			answer.Status{
+				Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout, Cause: answer.CauseTimeout,
+				Message: "this host has not read the cluster's APIServices yet",
+			}.Write(in.w, in.auditID)
+			return
+		}
+		if list := table.APIServices(); list != nil {
+			in.reply(json.RawMessage(list))
+			return
+		}
+	}
+	notFound.Write(in.w, in.auditID)
 }
 
 // credentialProblem returns what is known to be wrong with the credentials of the client's grants, or "". That of

@@ -31,7 +31,8 @@ type Request struct {
 	unblock func()         // see [forward.Request.UnblockOnEnd]
 	tunnel  tunnel
 
-	namespaces *namespaceList // nil unless the request is for the namespaces that a policy names
+	namespaces    *namespaceList   // nil unless the request is for the namespaces that a policy names
+	reviewFailure *forward.Failure // the result of [shared.Review], even if the client has left
 }
 
 // requests saves an allocation for each request. Code that may run after [forward.Observer.End]

@@ -24,7 +24,12 @@ func (s shared) NeedsPayload() bool {
 // result would be wrong, Review responds itself. Otherwise the review goes to the cluster with the
 // grant that the client would use for the action in question. Review also refuses a write that needs
 // more than the policy allows.
-func (s shared) Review() (refused *forward.Failure) {
+func (s shared) Review() *forward.Failure {
+	s.reviewFailure = s.review()
+	return s.reviewFailure
+}
+
+func (s shared) review() (refused *forward.Failure) {
 	c := s.Caller
 	if s.namespaces != nil {
 		return s.namespaces.refused
@@ -87,11 +92,11 @@ func (s shared) switchTo(c *Caller) {
 func (s shared) callerWith(to activeGrant) (*Caller, *forward.Failure) {
 	own, err := to.as(s.Caller.Access, &s.Caller.Identity)
 	if err != nil {
-		return nil, &forward.Failure{Answer: answer.Unauthenticated(err), Cause: err}
+		return nil, &forward.Failure{Answer: answer.Unauthenticated(err), Cause: err, Refused: forward.RefusedPolicy}
 	}
 	as, err := s.Caller.Client.Allowed.Resolve(own, s.HTTP.Header)
 	if err != nil {
-		return nil, &forward.Failure{Answer: answer.Impersonation(err, to.Policy.Flags()), Cause: err}
+		return nil, &forward.Failure{Answer: answer.Impersonation(err, to.Policy.Flags()), Cause: err, Refused: forward.RefusedPolicy}
 	}
 	if as != nil && to.impersonationIgnored() {
 		return nil, &forward.Failure{Answer: IgnoredImpersonation, Cause: errors.New(IgnoredImpersonation.Message)}

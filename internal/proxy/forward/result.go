@@ -50,7 +50,7 @@ const (
 	RefusedNot        Refused = iota // the request was sent
 	RefusedCredential                // there was no credential, or the API server refused it
 	RefusedAudit                     // the request's audit event could not be written
-	RefusedPolicy                    // the request is a write that needs more than the policy allows
+	RefusedPolicy                    // the request needs more than the client's grant allows
 	RefusedRecording                 // the request opens an exec session that cannot be recorded
 )
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
@@ -16,17 +18,35 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
-// audit writes the only audit event of a request that is not forwarded. It returns false if the event
-// could not be written and the request must therefore have no effect. In that case the client has been
-// sent an error.
+// audit writes the only audit event of a request that is not forwarded and changes nothing. That
+// includes issuing a token, without which a local user cannot even read. It returns false if the event
+// could not be written and the log blocks reads. In that case the client has been sent an error.
 func (in *incoming) audit(a answer.Status) bool {
 	e := in.event(a)
 	log := in.listener.Shared.Access.Load().Audit // not the log of in.access, which a reload may have closed
-	if err := log.Write(&e); err != nil && log.Blocks() && a.Cause == "" {
+	err := log.Write(&e)
+	refused := a.Cause != ""
+	if err == nil || refused {
+		return true
+	}
+	if log.BlocksReads() {
 		answer.Audit().To(in.r).Write(in.w, in.auditID)
 		return false
 	}
+	if in.r.URL.Path == CredentialPath {
+		in.logUnauditedToken()
+	}
 	return true
+}
+
+// logUnauditedToken records in kuberelay's log who has been issued a token. It is throttled for each
+// user, because kubectl asks for a token before every command.
+func (in *incoming) logUnauditedToken() {
+	if skipped, due := in.listener.refusals.Due("token "+in.identity.ID(), time.Now()); due {
+		in.listener.Log.Warn("issued a token without an audit event",
+			zap.String("client", in.identity.Name()), zap.String("auth-id", in.identity.ID()),
+			zap.Int("more-since-the-last-line", skipped))
+	}
 }
 
 // event returns the audit event of a request that is not forwarded.

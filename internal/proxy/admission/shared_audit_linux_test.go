@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/zap"
+
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
@@ -44,11 +47,6 @@ func TestSharedWritesAreRefusedWhileTheAuditLogFails(t *testing.T) {
 			}
 		}
 	}
-	w := r.Connect("sock")
-	w.Send(testdaemon.Lines("POST /kuberelay/v1/credential HTTP/1.1\nHost: x\nContent-Length: 0"))
-	if got := w.Receive("POST"); got.Code != 503 || strings.Contains(got.Body, "token\":") {
-		t.Errorf("a token was made off the record: %d %s", got.Code, got.Body)
-	}
 }
 
 // TestSharedUpgradeThatIsNotSentEndsTheConnection: so it is where an upgrade
@@ -76,5 +74,32 @@ func TestSharedBlockAllRefusesReadsWhileTheAuditLogFails(t *testing.T) {
 	r.FillDisk()
 	if got := r.Ask(t, read); got.Code != 503 || !strings.Contains(got.Body, "cannot write its audit event") {
 		t.Errorf("answer %d %s, want 503", got.Code, got.Body)
+	}
+}
+
+// A local user needs a token for every read, and an approver needs the list to deny a request.
+func TestOwnEndpointsThatChangeNothingAreReadsWhileTheAuditLogFails(t *testing.T) {
+	t.Parallel()
+	for onFailure, c := range map[string]struct{ code, logged int }{
+		audit.OnFailureBlock:    {200, 1},
+		audit.OnFailureBlockAll: {503, 0},
+	} {
+		r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) { cfg.Audit.OnFailure = onFailure })
+		r.FillDisk()
+		for path, method := range map[string]string{
+			admission.CredentialPath: "POST", admission.GrantsPath: "GET", admission.ApprovalsPath: "GET",
+		} {
+			w := r.Connect("sock")
+			w.Send(testdaemon.Lines(method + " " + path + " HTTP/1.1\nHost: x\nContent-Length: 0"))
+			got := w.Receive(method)
+			wantToken := c.code == 200 && path == admission.CredentialPath
+			if got.Code != c.code || strings.Contains(got.Body, `"token":`) != wantToken {
+				t.Errorf("%s, %s: %d %s, want %d", onFailure, path, got.Code, got.Body, c.code)
+			}
+		}
+		lines := r.Logs.FilterMessage("issued a token without an audit event").FilterField(zap.String("client", "local"))
+		if lines.Len() != c.logged {
+			t.Errorf("%s: %d tokens are logged, want %d", onFailure, lines.Len(), c.logged)
+		}
 	}
 }

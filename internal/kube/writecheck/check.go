@@ -140,8 +140,7 @@ func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err 
 // k8s.io/kubernetes/pkg/registry.
 func (w *Write) lacksCreate() bool {
 	info := w.Info
-	isApply := info.Verb == "patch" && strings.HasPrefix(mediaType(w.ContentType), "application/apply-patch")
-	if info.Verb != "update" && !isApply {
+	if info.Verb != "update" && !IsApply(info.Verb, w.ContentType) {
 		return false
 	}
 	if info.Subresource == "" {
@@ -149,6 +148,11 @@ func (w *Write) lacksCreate() bool {
 	}
 	isServiceStatus := info.APIGroup == "" && w.resource() == "services/status"
 	return isServiceStatus && !w.allows("create")
+}
+
+// IsApply reports whether a request is a server-side apply, which creates its object if that is missing.
+func IsApply(verb, contentType string) bool {
+	return verb == "patch" && strings.HasPrefix(mediaType(contentType), "application/apply-patch")
 }
 
 // lacksAnyNamespace reports whether the write is the POST of a namespace, and the policy allows

@@ -21,7 +21,7 @@ type newContainers struct {
 	unreadable bool
 }
 
-// startsContainers reports whether the request adds ephemeral containers, or creates a pod whose
+// startsContainers reports whether the request adds ephemeral containers, or may create a pod whose
 // containers must be recorded. kubectl debug creates pods with --copy-to and for nodes. A client can
 // omit the Kubectl-Command header, so every pod counts if the grant records exec sessions.
 func (s shared) startsContainers() bool {
@@ -33,7 +33,16 @@ func (s shared) startsContainers() bool {
 		return info.Verb == "patch" || info.Verb == "update"
 	}
 	createsPod := info.Verb == "create" && info.Subresource == ""
-	return createsPod && (s.Caller.Grant.Record || s.HTTP.Header.Get("Kubectl-Command") == "kubectl debug")
+	if !createsPod && !s.appliesPod() {
+		return false
+	}
+	return s.Caller.Grant.Record || s.HTTP.Header.Get("Kubectl-Command") == "kubectl debug"
+}
+
+// appliesPod reports whether a request for a pod is a server-side apply of the pod itself.
+func (s shared) appliesPod() bool {
+	info := s.Caller.Request.Info
+	return info.Subresource == "" && writecheck.IsApply(info.Verb, s.HTTP.Header.Get("Content-Type"))
 }
 
 // readContainers reads the containers that the request starts from its body.
@@ -71,6 +80,9 @@ func (s shared) rememberContainers() {
 	}
 	if s.Result.Code >= http.StatusMultipleChoices || s.HTTP.URL.Query().Has("dryRun") {
 		return
+	}
+	if s.appliesPod() && s.Result.Code != http.StatusCreated {
+		return // the apply of an existing pod may omit the commands that run in it
 	}
 	c.Access.Shells.Started(c.Cluster, c.Request.Info.Namespace, n.pod, n.containers)
 }

@@ -37,10 +37,10 @@ type Ask func(method, target string, body []byte) (code int, response []byte, er
 // Refusal is why a write must not be sent.
 type Refusal struct {
 	// Code is 403 if the policy does not allow the write, 400 or 415 if the body cannot be read,
-	// or else the cluster's response to the dry run.
+	// or else the cluster's response to a dry run or read.
 	Code    int
 	Message string
-	// Status is the cluster's response to the dry run; nil: the refusal is kuberelay's.
+	// Status is the cluster's response to a dry run or read; nil: the refusal is kuberelay's.
 	Status []byte
 	// ByRules says that Message is the policy's own reason, as for a request that no rule allows.
 	ByRules bool
@@ -119,10 +119,8 @@ func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err 
 	switch {
 	case err != nil:
 		return nil, false, err
-	case code >= http.StatusBadRequest && json.Valid(response):
-		return nil, false, &Refusal{Code: code, Message: "the cluster refuses a dry run of the request", Status: response}
 	case code != http.StatusOK && !created:
-		return nil, false, fmt.Errorf("a dry run returned HTTP %d", code)
+		return nil, false, responseError("a dry run of the request", code, response)
 	}
 	result = objectOf(response, w.requiredCheck() != nil)
 	showsObject := result != nil && (created || result.Metadata.UID != "")
@@ -130,6 +128,15 @@ func (w *Write) dryRun(body []byte, ask Ask) (result *object, created bool, err 
 		return nil, false, forbid("the cluster's response to a dry run does not show what the request would do to %s", w.subject())
 	}
 	return result, created, nil
+}
+
+// responseError returns the error for an unsuccessful response to one of the check's own requests. The
+// cluster's Status is passed on, so that the client can tell whether to retry.
+func responseError(what string, code int, response []byte) error {
+	if code >= http.StatusBadRequest && json.Valid(response) {
+		return &Refusal{Code: code, Message: "the cluster refuses " + what, Status: response}
+	}
+	return fmt.Errorf("%s returned HTTP %d", what, code)
 }
 
 // lacksCreate reports whether the write creates a missing object, which the policy does not allow.

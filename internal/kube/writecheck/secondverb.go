@@ -91,8 +91,13 @@ func objectOf(response []byte, whole bool) *object {
 // stored returns the object at a path; nil if there is none, or the user may not read it.
 func stored(path string, ask Ask) (o *object, missing bool, err error) {
 	code, response, err := ask(http.MethodGet, path, nil)
-	if err != nil || code != http.StatusOK {
-		return nil, code == http.StatusNotFound, err
+	switch {
+	case err != nil:
+		return nil, false, err
+	case code == http.StatusNotFound, code == http.StatusForbidden:
+		return nil, code == http.StatusNotFound, nil
+	case code != http.StatusOK:
+		return nil, false, responseError("a read that the policy needs", code, response)
 	}
 	return objectOf(response, true), false, nil
 }

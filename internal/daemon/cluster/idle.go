@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -40,7 +41,8 @@ const (
 	keepAliveTimeout  = 5 * time.Second
 )
 
-var errIdle = errors.New("no client uses the cluster")
+// errIdle is the error of a probe or a refresh of the API groups that idle mode skips.
+var errIdle = apigroups.ErrIdle
 
 // run enters idle mode whenever the cluster is unused, until ctx ends. The next request leaves idle mode.
 func (u *usage) run(ctx context.Context) {

@@ -67,3 +67,18 @@ func TestAwaitAPIServices(t *testing.T) {
 		})
 	}
 }
+
+func TestAPIServicesFailedFollowsTheLastList(t *testing.T) {
+	table := New()
+	for _, status := range []int{503, 200, 503, 403} {
+		_ = table.Refresh(t.Context(), func(_ context.Context, path, _ string) ([]byte, int, error) {
+			if path != apiServicesPath {
+				return nil, http.StatusBadGateway, nil
+			}
+			return []byte(`{"kind":"APIServiceList"}`), status, nil
+		})
+		if got := table.APIServicesFailed(); got != (status == 503) {
+			t.Errorf("after HTTP %d: got %t", status, got)
+		}
+	}
+}

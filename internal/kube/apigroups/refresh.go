@@ -16,6 +16,9 @@ import (
 // is for requests that got no response.
 type Get func(ctx context.Context, path, accept string) (body []byte, status int, err error)
 
+// ErrIdle is the error of a [Get] that sends nothing in idle mode. It says nothing about the cluster.
+var ErrIdle = errors.New("no client uses the cluster")
+
 // DefaultInterval is how often [Table.Run] refreshes.
 const DefaultInterval = 5 * time.Minute
 
@@ -31,8 +34,17 @@ const apiServicesPath = "/apis/apiregistration.k8s.io/v1/apiservices"
 // a document (403), or an old server does not have it (404, 406, plain
 // discovery), that part of the table stays unchanged; this is not an error.
 func (t *Table) Refresh(ctx context.Context, get Get) error {
-	return errors.Join(t.refreshGroups(ctx, get), t.refreshAggregated(ctx, get))
+	groupsErr := t.refreshGroups(ctx, get)
+	listErr := t.refreshAggregated(ctx, get)
+	if !errors.Is(listErr, ErrIdle) {
+		t.listFailed.Store(listErr != nil)
+	}
+	return errors.Join(groupsErr, listErr)
 }
+
+// APIServicesFailed reports whether the last refresh has failed to list the APIServices. A list that the
+// credential may not read is not a failure.
+func (t *Table) APIServicesFailed() bool { return t.listFailed.Load() }
 
 func (t *Table) refreshGroups(ctx context.Context, get Get) error {
 	var docs [][]byte

@@ -23,6 +23,7 @@ type Table struct {
 	first        chan struct{} // closed after the first refresh
 	undiscovered atomic.Bool   // the cluster gives no aggregated discovery
 	unlisted     atomic.Bool   // the APIService list may not be read
+	listFailed   atomic.Bool   // the last refresh of that list has failed
 	wanted       chan struct{} // has a value when someone asks for a refresh
 	next         chan struct{} // guarded by mu; closed after the next refresh that begins
 }

@@ -22,13 +22,22 @@ type Write struct {
 	Method      string
 	Path, Query string // escaped, as they go upstream
 	ContentType string
-	// Aggregated is true if an aggregated API server stores the resource. Such a server may execute a dry
-	// run as a real write, so it is never sent a dry run.
-	Aggregated bool
-	// Own says that kube-apiserver is certain to store the resource itself. Only then is a client's
-	// dry run trusted.
-	Own bool
+	// Owner says which server stores the resource. It may block, so it is called only if a dry run
+	// depends on it. [Write.Check] requires it.
+	Owner func() Owner
 }
+
+// Owner is the kind of server that stores a resource.
+type Owner int
+
+const (
+	// UnknownOwner means that the cluster's APIServices cannot be listed, or lack the group.
+	UnknownOwner Owner = iota
+	// KubeAPIServer is the only owner with which a client's dry run is trusted.
+	KubeAPIServer
+	// AggregatedServer may execute a dry run as a real write, so it is never sent one.
+	AggregatedServer
+)
 
 // Ask sends a request to the cluster as the user of the write, with the write's header fields,
 // and returns the response in JSON.
@@ -91,7 +100,7 @@ func (w *Write) Check(body []byte, ask Ask) ([]byte, error) {
 	if uid := d.uid(); uid != "" && secondary == nil {
 		return d.with(uid, "")
 	}
-	if w.Aggregated {
+	if w.Owner() == AggregatedServer {
 		return nil, forbid("the request may create %s, which needs the verb create: add it to the policy, or set metadata.uid to that of the existing object", w.subject())
 	}
 	if body, err = d.with("", ""); err != nil { // the dry run must use the same encoding as the real write

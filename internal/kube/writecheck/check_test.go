@@ -42,8 +42,10 @@ func writeOf(t testing.TB, rules, line, contentType string) *Write {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Write{Policy: p, Info: r.Info, Method: method, Path: path, Query: query, ContentType: contentType}
+	return &Write{Policy: p, Info: r.Info, Method: method, Path: path, Query: query, ContentType: contentType, Owner: ownedBy(UnknownOwner)}
 }
+
+func ownedBy(o Owner) func() Owner { return func() Owner { return o } }
 
 // cluster answers a dry run with the result, and a GET with the stored object; both are YAML.
 func cluster(t *testing.T, code int, result, stored string) Ask {
@@ -163,9 +165,23 @@ func TestAnUnsafeDeletionIsFoundInTheQuery(t *testing.T) {
 // An aggregated API server may ignore dryRun, and would then get the write twice.
 func TestAggregatedServersGetNoDryRun(t *testing.T) {
 	w := writeOf(t, "update widgets", "PUT /apis/example.org/v1/widgets/w", "")
-	w.Aggregated = true
+	w.Owner = ownedBy(AggregatedServer)
 	if _, err := w.Check([]byte("{}"), nil); err == nil || !strings.Contains(err.Error(), "set metadata.uid") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestTheOwnerIsLookedUpOnlyBeforeADryRun(t *testing.T) {
+	for body, want := range map[string]int{"{}": 1, `{"metadata":{"uid":"u"}}`: 0} {
+		w := writeOf(t, "update widgets", "PUT /apis/example.org/v1/widgets/w", "")
+		lookups := 0
+		w.Owner = func() Owner {
+			lookups++
+			return KubeAPIServer
+		}
+		if _, err := w.Check([]byte(body), cluster(t, 200, "", "")); err != nil || lookups != want {
+			t.Errorf("%s: %v after %d lookups, want %d", body, err, lookups, want)
+		}
 	}
 }
 

@@ -31,13 +31,15 @@ func (w *Write) checkDryRun(body []byte) ([]byte, error) {
 		}
 		asked = policy.IsDryRun(d.dryRun()) && !d.deletesUnsafely()
 	}
-	switch {
-	case !asked:
+	if !asked {
 		return nil, &Refusal{Code: http.StatusForbidden, Message: w.decideReal().Reason(), ByRules: true}
-	case w.Aggregated:
+	}
+	switch w.Owner() {
+	case KubeAPIServer:
+		return body, nil
+	case AggregatedServer:
 		return nil, forbid("an aggregated API server serves %s, and may take a dry run for a real write", w.subject())
-	case !w.Own:
+	default:
 		return nil, forbid("a dry run of %s is only safe if no aggregated API server serves it: to rule that out, your user has to be allowed to list apiservices", w.subject())
 	}
-	return body, nil
 }

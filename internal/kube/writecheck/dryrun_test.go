@@ -31,7 +31,8 @@ func checkUnder(t *testing.T, c policy.Config, line, body string, edit func(*Wri
 	if w.Policy, err = policy.Compile(c); err != nil {
 		t.Fatal(err)
 	}
-	if w.Own = true; edit != nil {
+	w.Owner = ownedBy(KubeAPIServer)
+	if edit != nil {
 		edit(w)
 	}
 	if !w.Needed() {
@@ -67,8 +68,8 @@ func TestAWriteThatIsOnlyAllowedAsADryRunHasToBeOne(t *testing.T) {
 		"of an unsafe deletion":         {line: remove, body: `{"dryRun":["All"],"` + unsafeOption + `":true}`, refusal: refused},
 		"of a collection, with a body":  {line: "DELETE /api/v1/namespaces/a/pods?dryRun=All", body: "{}", refusal: "refuses deletecollection"},
 		"in a body that is not JSON":    {line: remove + "?dryRun=All", body: " ", refusal: "Content-Type"},
-		"at an aggregated server":       {line: remove + "?dryRun=All", edit: func(w *Write) { w.Own, w.Aggregated = false, true }, refusal: "may take a dry run for a real write"},
-		"at a server that is not known": {line: remove + "?dryRun=All", edit: func(w *Write) { w.Own = false }, refusal: "list apiservices"},
+		"at an aggregated server":       {line: remove + "?dryRun=All", edit: func(w *Write) { w.Owner = ownedBy(AggregatedServer) }, refusal: "may take a dry run for a real write"},
+		"at a server that is not known": {line: remove + "?dryRun=All", edit: func(w *Write) { w.Owner = ownedBy(UnknownOwner) }, refusal: "list apiservices"},
 	} {
 		if got := checkUnder(t, plan, c.line, c.body, c.edit); (got == "") != (c.refusal == "") || !strings.Contains(got, c.refusal) {
 			t.Errorf("a dry run %s: %q, want %q", name, got, c.refusal)

@@ -16,6 +16,8 @@ type discoveredGroups interface {
 	ClusterWide(ctx context.Context, group, resource string) bool
 	// AwaitOwner waits until it is known who serves the group version.
 	AwaitOwner(ctx context.Context, group, version string)
+	// APIServicesFailed reports whether the last attempt to list the APIServices has failed.
+	APIServicesFailed() bool
 }
 
 var _ discoveredGroups = (*apigroups.Table)(nil)

@@ -47,11 +47,7 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 	if !w.Needed() {
 		return nil
 	}
-	if groups, ok := s.Cluster.Groups.(discoveredGroups); ok && w.OnlyAsDryRun() {
-		groups.AwaitOwner(s.HTTP.Context(), s.Target.Group, s.Target.Version)
-	}
-	w.Aggregated = s.Cluster.Groups.Aggregated(s.Target.Group, s.Target.Version)
-	w.Own = s.Cluster.Groups.Own(s.Target.Group, s.Target.Version)
+	w.Owner = func() writecheck.Owner { return s.awaitOwner(w.OnlyAsDryRun()) }
 	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
 	case f != nil:
 		return f
@@ -96,4 +92,21 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 		a.Reason = metav1.StatusReasonUnsupportedMediaType
 	}
 	return &forward.Failure{Answer: a}
+}
+
+// awaitOwner returns which server stores the request's resource. If the group is new, it waits for the
+// list of APIServices. While that list fails, it waits only if the write is refused without a known owner.
+func (s shared) awaitOwner(mustBeKnown bool) writecheck.Owner {
+	t := &s.Target
+	groups, ok := s.Cluster.Groups.(discoveredGroups)
+	if ok && (mustBeKnown || !groups.APIServicesFailed()) {
+		groups.AwaitOwner(s.HTTP.Context(), t.Group, t.Version)
+	}
+	switch {
+	case s.Cluster.Groups.Own(t.Group, t.Version):
+		return writecheck.KubeAPIServer
+	case s.Cluster.Groups.Aggregated(t.Group, t.Version):
+		return writecheck.AggregatedServer
+	}
+	return writecheck.UnknownOwner
 }

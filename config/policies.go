@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -72,6 +73,26 @@ func (c *Configuration) ruleWarnings(spec policy.Config, compiled *policy.Policy
 			if verb, by := sameEffect(r.Verbs, e.Verbs); verb != "" {
 				warn(i, fmt.Sprintf("excepts %s, but %s does the same: except that as well", verb, by))
 			}
+			for _, text := range singularWarnings(r.APIGroups, e) {
+				warn(i, text)
+			}
+		}
+	}
+	return w
+}
+
+// singularWarnings returns a warning for each excepted name that is the singular of a built-in resource in
+// the rule's groups. [policy.Compile] accepts such a name if a custom group could have it.
+func singularWarnings(ruleGroups []string, e policy.Exception) (w []string) {
+	groups := slices.DeleteFunc(apigroups.UsualGroups(), func(group string) bool {
+		excepted := len(e.APIGroups) == 0 || has(e.APIGroups, group)
+		return !excepted || !has(ruleGroups, group)
+	})
+	for _, resource := range e.Resources {
+		name, _, _ := strings.Cut(resource, "/")
+		if plural := apigroups.UsualPlural(groups, name); plural != "" {
+			w = append(w, fmt.Sprintf("excepts %q, but resources are written in the plural: did you mean %s? "+
+				"For a custom resource, name only its group in the exception's apiGroups", resource, plural))
 		}
 	}
 	return w

@@ -41,3 +41,30 @@ func TestWarningsOfRulesThatAreNotWhatTheySeem(t *testing.T) {
 		}
 	}
 }
+
+func TestASingularExceptionBesideACustomGroupGetsAWarning(t *testing.T) {
+	for name, c := range map[string]struct {
+		groups         []string // of the exception
+		resource, want string
+	}{
+		"a singular":                     {nil, "secret", "did you mean secrets?"},
+		"a singular with a subresource":  {nil, "pod/exec", "did you mean pods?"},
+		"a singular in all groups":       {[]string{"*"}, "networkpolicy", "did you mean networkpolicies?"},
+		"a plural":                       {nil, "secrets", ""},
+		"a custom resource":              {nil, "widgets", ""},
+		"a singular of another group":    {nil, "deployment", ""},
+		"a singular in the custom group": {[]string{"example.org"}, "secret", ""},
+	} {
+		spec := policy.Config{Name: "p", Rules: []policy.Rule{{
+			Verbs: []string{"get"}, APIGroups: []string{"", "networking.k8s.io", "example.org"}, Resources: []string{"*"},
+			Except: []policy.Exception{{APIGroups: c.groups, Resources: []string{c.resource}}},
+		}}}
+		if _, err := policy.Compile(spec); err != nil {
+			t.Errorf("%s is rejected: %v", name, err)
+		}
+		cfg := Configuration{Policies: []policy.Config{spec}}
+		if got := strings.Join(cfg.policyWarnings(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -206,13 +206,6 @@ func (k *compiler) exception(r *Rule, e *Exception, field string) {
 // resources.
 func checkResourceInGroups(groups []string, resource string) error {
 	name, _, _ := strings.Cut(resource, "/")
-	home := func(name string) (string, bool) {
-		usual := expandBuiltin(every, name)
-		if len(usual) == 0 {
-			return "", false
-		}
-		return usual[0][0], true
-	}
 	mayHaveResource := func(group string) bool {
 		has, known := apigroups.Usual(group, name)
 		mayBeCustom := !known && group != every
@@ -221,16 +214,14 @@ func checkResourceInGroups(groups []string, resource string) error {
 	if name == every || len(groups) == 0 || slices.ContainsFunc(groups, mayHaveResource) {
 		return nil
 	}
-	if group, found := home(name); found {
+	if usual := expandBuiltin(every, name); len(usual) > 0 {
 		if slices.Contains(groups, every) {
 			return nil
 		}
-		return fmt.Errorf("%s removes nothing, as it is in the group %q: correct apiGroups", quote(resource), group)
+		return fmt.Errorf("%s removes nothing, as it is in the group %q: correct apiGroups", quote(resource), usual[0][0])
 	}
-	for _, plural := range []string{name + "s", name + "es", strings.TrimSuffix(name, "y") + "ies"} {
-		if _, found := home(plural); found {
-			return fmt.Errorf("%s removes nothing, as resources are written in the plural: did you mean %s?", quote(resource), plural)
-		}
+	if plural := apigroups.UsualPlural(apigroups.UsualGroups(), name); plural != "" {
+		return fmt.Errorf("%s removes nothing, as resources are written in the plural: did you mean %s?", quote(resource), plural)
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ func (c *Configuration) issuerWarnings() (w []string) {
 	const most = 10
 	for _, client := range c.Identities() {
 		w = append(w, client.Warnings()...)
+		w = append(w, client.ClaimWarnings(c.Issuers)...)
 	}
 	if rest := len(w) - most; rest > 0 {
 		w = append(w[:most], fmt.Sprintf("there are %d more warnings about oidc matches", rest))

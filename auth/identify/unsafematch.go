@@ -50,6 +50,13 @@ var publicIssuers = map[string]publicIssuer{
 // not be unique (OpenID Connect Core 1.0 §5.7).
 var userEditableClaims = []string{"preferred_username", "name", "nickname", "given_name", "middle_name", "family_name", "unique_name"}
 
+const adviseManagedClaims = "or, if only the issuer's administrators can set it, add it to managedClaims under issuers"
+
+// userEditable reports whether people may be able to set a claim themselves at the rule's issuer.
+func (r *rule) userEditable(claim string) bool {
+	return slices.Contains(userEditableClaims, claim) && !slices.Contains(r.settings.ManagedClaims, claim)
+}
+
 // objection is a reason why a valid match probably does not admit the callers that its author
 // intended. field names the configuration field that causes it.
 type objection struct{ field, text string }
@@ -64,10 +71,6 @@ func (r *rule) objections(people *People) (all []objection) {
 	object := func(field, format string, args ...any) {
 		all = append(all, objection{field, fmt.Sprintf(format, args...)})
 	}
-	chosen := func(claim string) bool {
-		return slices.Contains(userEditableClaims, claim) && !slices.Contains(r.settings.ManagedClaims, claim)
-	}
-	const manage = "or, if only the issuer's administrators can set it, add it to managedClaims under issuers"
 	for _, c := range r.conditions {
 		if !c.pattern && strings.Contains(c.value, "*") {
 			object(c.field, "the * in %.80q is taken literally: for any characters, write patterns: {%s: %.80[1]q}", c.value, c.claim)
@@ -78,12 +81,12 @@ func (r *rule) objections(people *People) (all []objection) {
 	case isPublic && !slices.ContainsFunc(r.conditions, public.restrictsOwner):
 		object("oidc", "admits strangers: anyone can get a token of %s, and %s does not say whose it is: add %s to this match's claims, which must all hold; of several matches, one is enough",
 			r.settings.URL, allOf(r.conditions), public.advice)
-	case people != nil && chosen(people.claim()):
+	case people != nil && r.userEditable(people.claim()):
 		object("oidc", "people.claim is %s, which people can often choose themselves, and so take another's name and permissions: use sub or email %s",
-			people.Claim, manage)
-	case people == nil && !slices.ContainsFunc(r.conditions, func(c condition) bool { return !chosen(c.claim) }):
+			people.Claim, adviseManagedClaims)
+	case people == nil && !slices.ContainsFunc(r.conditions, func(c condition) bool { return !r.userEditable(c.claim) }):
 		object(r.conditions[0].field, "people can often choose their own %s, and so become this client: use sub or email %s",
-			r.conditions[0].claim, manage)
+			r.conditions[0].claim, adviseManagedClaims)
 	}
 	return all
 }
@@ -104,6 +107,30 @@ func (c *Client) Warnings() (all []string) {
 		r := rule{settings: m.Settings(nil), conditions: m.conditions()}
 		for _, o := range r.objections(c.People) {
 			all = append(all, fmt.Sprintf("client %q, match[%d]: %s", c.Name, n, o.text))
+		}
+	}
+	return all
+}
+
+// ClaimWarnings returns a sentence for each condition that people could meet by editing their own claims.
+// It omits the matches to which [NewDirectory] or [Client.Warnings] objects, and those that also name one
+// person by sub or email. issuers are the issuers that the matches may name.
+func (c *Client) ClaimWarnings(issuers []IssuerConfig) (all []string) {
+	namesOnePerson := func(c condition) bool { return isSingle(c.claim) && !c.pattern }
+	for n := range c.Match {
+		m := c.Match[n].OIDC
+		if m == nil {
+			continue
+		}
+		r := rule{settings: m.Settings(issuers), conditions: m.conditions()}
+		if slices.ContainsFunc(r.conditions, namesOnePerson) || len(r.objections(c.People)) > 0 {
+			continue
+		}
+		for _, required := range r.conditions {
+			if r.userEditable(required.claim) {
+				all = append(all, fmt.Sprintf("client %q, match[%d]: people can often choose their own %s, and so get this client's permissions: use sub or email %s",
+					c.Name, n, required.claim, adviseManagedClaims))
+			}
 		}
 	}
 	return all

@@ -42,7 +42,7 @@ type attempt = balancer.Attempt[*upstream.Upstream]
 
 // dial connects to the best server that accepts the connection. The caller ends the attempt.
 func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn, attempt, *refusal) {
-	request := balancer.Request{Key: c.peer.String(), Kind: balancer.Upgrade, Passthrough: true}
+	request := balancer.Request{Key: stickyKey(c.from), Kind: balancer.Upgrade, Passthrough: true}
 	looping := map[string]bool{} // by FirstHop
 	var unresponsive []string    // tried last, because a frozen server's kernel still accepts connections
 	for _, m := range members {
@@ -81,6 +81,15 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 	}
 	cluster.Route.Hooks.NoUpstream()
 	return nil, attempt{}, noServer
+}
+
+// stickyKey returns the name by which the balancer binds a client to a server: its whole IP address. Limits count an
+// IPv6 /64 as one client, but that is often the subnet of all nodes.
+func stickyKey(client net.Addr) string {
+	if tcp, ok := client.(*net.TCPAddr); ok {
+		return tcp.IP.String()
+	}
+	return "a local process"
 }
 
 // pick chooses a preferred member unless another one is in better health.

@@ -42,6 +42,11 @@ type edit = func(*config.Configuration)
 
 func start(t *testing.T, mode config.Mode, n int, edits ...edit) *host {
 	t.Helper()
+	return startWith(t, daemon.Options{}, mode, n, edits...)
+}
+
+func startWith(t *testing.T, o daemon.Options, mode config.Mode, n int, edits ...edit) *host {
+	t.Helper()
 	servers := testdaemon.Servers(t, n)
 	for i, s := range servers {
 		s.Handle("/who", fakeapi.Text(http.StatusOK, strconv.Itoa(i)))
@@ -53,7 +58,9 @@ func start(t *testing.T, mode config.Mode, n int, edits ...edit) *host {
 		e(h.next)
 	}
 	core, logs := observer.New(zap.InfoLevel)
-	d, err := daemon.New(h.next, daemon.Options{Log: zap.New(core), Load: func() (*config.Configuration, error) { return h.next, nil }})
+	o.Log = zap.New(core)
+	o.Load = func() (*config.Configuration, error) { return h.next, nil }
+	d, err := daemon.New(h.next, o)
 	check(t, err)
 	h.Relay = testdaemon.Of(t, d, servers, logs)
 	check(t, d.Start(t.Context()))

@@ -21,6 +21,8 @@ const (
 	// large header block are closed first. Usual header blocks are shorter, even together with the TLS
 	// handshake.
 	largeHeaderBytes = 8 << 10
+	// maxTLSRecord is the longest TLS record on the wire (RFC 8446, section 5.2).
+	maxTLSRecord = 5 + 16<<10 + 256
 	// maxLarge is how many incomplete header blocks may be large at once.
 	maxLarge = 128
 )

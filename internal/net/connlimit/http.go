@@ -2,6 +2,7 @@ package connlimit
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 )
@@ -17,6 +18,7 @@ func (c *Limiter) Enter(ctx context.Context, conn net.Conn, peer Peer) context.C
 	if m == nil {
 		return ctx
 	}
+	_, m.encrypted = conn.(*tls.Conn)
 	c.enter(m, peer)
 	return context.WithValue(ctx, trackedKey{}, m)
 }

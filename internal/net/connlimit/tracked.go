@@ -25,6 +25,7 @@ type tracked struct {
 	limiter   *Limiter
 	conn      net.Conn   // the connection itself
 	peerConns *peerConns // set once, by enter; nil if it was never admitted
+	encrypted bool       // it carries TLS; set once, by Enter
 
 	state  atomic.Int32
 	used   atomic.Bool  // a request has ended since the last check
@@ -117,7 +118,8 @@ func (m *tracked) headersGrow(n int) {
 		m.headersEnded()
 		return
 	}
-	becomesLarge := head > largeHeaderBytes && head-int64(n) <= largeHeaderBytes
+	large := m.largeAbove()
+	becomesLarge := head > large && head-int64(n) <= large
 	if becomesLarge {
 		m.limiter.mu.Lock()
 		if m.elements[inLimiter] != nil && m.elements[inLarge] == nil {
@@ -128,6 +130,15 @@ func (m *tracked) headersGrow(n int) {
 	if becomesLarge || all > maxHeaderBytes {
 		m.limiter.evictLargeHeaders()
 	}
+}
+
+// largeAbove returns the count above which an incomplete header block is large. HTTP/1 is counted below TLS, where
+// headers cannot be read until their last record is complete. The rest of that record may be the body.
+func (m *tracked) largeAbove() int64 {
+	if m.encrypted && m.streams.Load() == nil {
+		return largeHeaderBytes + maxTLSRecord
+	}
+	return largeHeaderBytes
 }
 
 // headersEnded subtracts the bytes of a complete header block from the total.

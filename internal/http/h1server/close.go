@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 // How long a connection that is being closed may still receive data.
@@ -28,6 +30,10 @@ func (c *serverConn) linger() {
 		_, _ = io.Copy(io.Discard, lingerReader{c.nc, time.Now().Add(lingerTime)}) // any error ends the wait
 	}
 }
+
+// socketReadable reports whether the kernel has received something that was not read, such as the keepalive byte of
+// a kuberelay proxy. Any goroutine may call it.
+func (c *serverConn) socketReadable() bool { return rawio.Readable(netConn(c.nc)) }
 
 // lingerReader reads a connection that is being closed.
 type lingerReader struct {

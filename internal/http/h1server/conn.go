@@ -143,7 +143,7 @@ func (c *serverConn) endRequest() (more bool) {
 		c.in.idleFor(c.server.IdleTimeout)
 		c.state.Store(idle)
 		return true
-	case w.body.pending() || c.rd.Buffered() > 0:
+	case w.body.pending() || c.rd.Buffered() > 0 || c.socketReadable():
 		c.linger()
 	default:
 		c.close()

@@ -29,8 +29,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		now := time.Since(began)
 		for _, c := range left {
 			state := c.state.Load()
-			over := state == idle
+			over := false
 			switch state {
+			case idle:
+				// Closing before the connection's goroutine has read would cut the last response: see linger.
+				over = !c.socketReadable()
 			case handshaking:
 				secured[c] = now
 				over = now > shutdownHandshakeWait

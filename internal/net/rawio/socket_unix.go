@@ -111,3 +111,10 @@ func (s *socket) Write(p []byte) (int, error) {
 	t := begin(p, true)
 	return s.end("write", t, s.raw.Write(t.write))
 }
+
+// readable reports whether a read would not wait. The sockets of package net never block.
+func readable(fd uintptr) bool {
+	var first [1]byte
+	_, _, err := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK)
+	return err != syscall.EAGAIN
+}

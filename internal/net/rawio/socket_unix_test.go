@@ -74,3 +74,22 @@ func TestTryReadDoesNotWait(t *testing.T) {
 		t.Error("a connection without a socket is not left alone")
 	}
 }
+
+func TestReadableNeitherWaitsNorConsumes(t *testing.T) {
+	c, peer := pair(t)
+	if pipe, _ := net.Pipe(); Readable(c) || Readable(pipe) {
+		t.Error("readable without data")
+	}
+	peer.Write([]byte("ab"))
+	c.Read(make([]byte, 1))
+	c.SetDeadline(time.Unix(1, 0))
+	for i := range 2 {
+		if !Readable(c) {
+			t.Errorf("call %d misses the second byte", i+1)
+		}
+	}
+	c.Close()
+	if Readable(c) {
+		t.Error("readable after Close")
+	}
+}

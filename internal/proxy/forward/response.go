@@ -28,7 +28,8 @@ var (
 )
 
 // directWrite is the size from which the HTTP server passes a write directly to the connection. A
-// flush after such a write would only send the end of the chunk, in a packet of its own.
+// flush after such a write would only send the end of the chunk, in a packet of its own. Only
+// streams need that: see [Request.mayStream].
 const directWrite = 16 << 10
 
 // reply passes the response of a request's final attempt on to the client.
@@ -144,7 +145,8 @@ func (r reply) copyBody() error {
 			if err := r.Write((*buf)[:n]); err != nil {
 				return err
 			}
-			if err == nil && length != r.Result.Bytes && n < directWrite {
+			more := err == nil && length != r.Result.Bytes
+			if more && (n < directWrite || r.mayStream()) {
 				if err := r.Flush(); err != nil {
 					return err
 				}
@@ -157,6 +159,15 @@ func (r reply) copyBody() error {
 			return err
 		}
 	}
+}
+
+// mayStream reports whether the response may be a series of messages with pauses between them. Some clients, such as
+// Python's urllib3, return a message only once its chunk has ended.
+func (r *Request) mayStream() bool {
+	if r.LongRunning || !r.Target.IsResource {
+		return true
+	}
+	return r.Target.Verb != "list" && r.MayBeAggregated()
 }
 
 // ready is a body that knows whether more of it can be read without blocking.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	"github.com/kuberelay/kuberelay/internal/text/protofield"
 )
 
 // lengthPrefix is the size of the length that precedes each protobuf event.
@@ -33,41 +33,11 @@ func protobufEvent(frame []byte) (e event) {
 		return e
 	}
 	frame = frame[lengthPrefix:]
-	e.kind = kindOf(field(frame, 1))
-	object, ok := bytes.CutPrefix(field(field(frame, 2), 1), []byte(unknownMagic))
+	e.kind = kindOf(protofield.At(frame, 1))
+	object, ok := bytes.CutPrefix(protofield.At(frame, 2, 1), []byte(unknownMagic))
 	if !ok {
 		return e
 	}
-	e.version = versionOf(field(field(field(object, 2), 1), 6))
+	e.version = versionOf(protofield.At(object, 2, 1, 6))
 	return e
-}
-
-// field returns the first field with the given number, which may be truncated, or nil if there is
-// none.
-func field(message []byte, number protowire.Number) []byte {
-	for len(message) > 0 {
-		n, kind, size := protowire.ConsumeTag(message)
-		if size < 0 {
-			return nil
-		}
-		message = message[size:]
-		if kind != protowire.BytesType {
-			if size = protowire.ConsumeFieldValue(n, kind, message); size < 0 {
-				return nil
-			}
-			message = message[size:]
-			continue
-		}
-		length, size := protowire.ConsumeVarint(message)
-		if size < 0 {
-			return nil
-		}
-		message = message[size:]
-		length = min(length, uint64(len(message)))
-		if n == number {
-			return message[:length]
-		}
-		message = message[length:]
-	}
-	return nil
 }

@@ -2,14 +2,11 @@ package forward
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"net/http"
 	"regexp"
 	"slices"
 	"strings"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -93,17 +90,8 @@ var urlQuery = regexp.MustCompile(`\?[^\s"]+`)
 // newServerError reads the message from the start of a body: a Status as JSON or protobuf, or plain text.
 func newServerError(code int, body []byte) steering.ServerError {
 	const maxMessage = 300
-	var status metav1.Status
-	var wrapped runtime.Unknown
-	if raw, ok := bytes.CutPrefix(body, []byte("k8s\x00")); ok && wrapped.Unmarshal(raw) == nil {
-		_ = status.Unmarshal(wrapped.Raw) // after an error, the body counts as text
-	} else {
-		_ = json.NewDecoder(bytes.NewReader(body)).Decode(&status)
-	}
-	if status.Message == "" {
-		status.Message = string(body)
-	}
-	text := urlQuery.ReplaceAllString(strings.TrimSpace(status.Message), "")
+	text := cmp.Or(statusMessage(body), string(body))
+	text = urlQuery.ReplaceAllString(strings.TrimSpace(text), "")
 	return steering.ServerError{Code: code, Message: message.Cut(message.OneLine(text), maxMessage)}
 }
 

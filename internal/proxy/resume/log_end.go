@@ -37,7 +37,8 @@ var (
 // logEnded handles EOF on a log: it completes the stream if the container has terminated, and otherwise
 // resumes it.
 func (s *Stream) logEnded(log *followedLog) state {
-	served := s.source.Upstream()
+	from := s.source.Upstream()
+	served := s.reader.served()
 	log.stopReplayTimer()
 	s.outages.confirm()
 	if s.reader.progressed() {
@@ -45,10 +46,10 @@ func (s *Stream) logEnded(log *followedLog) state {
 	}
 	s.reader.resp.Body.Close()
 	if s.client.renew() && log.containerEnded() {
-		s.client.Result.Upstream = served
+		s.client.Result.Upstream = from
 		return s.complete()
 	}
-	s.loss = &loss{err: errEndedEarly, reason: resumeEnded, notBefore: s.reader.since.Add(MinResumeInterval)}
+	s.loss = &loss{err: errEndedEarly, reason: resumeEnded, served: served, notBefore: s.reader.since.Add(MinResumeInterval)}
 	return resuming
 }
 

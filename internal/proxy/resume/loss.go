@@ -30,6 +30,7 @@ type loss struct {
 	err    error  // the error from reading the body
 	cause  error  // why the attempt was cancelled, if it was
 	reason string // see [resumeReason]
+	served bool   // see [reader.served]
 	// notBefore is the earliest time at which the next API server is asked.
 	notBefore time.Time
 	// refusal is set if the latest attempt to continue failed because the client has lost its access.
@@ -44,6 +45,13 @@ func newLoss(r *forward.Request, err, cause error) *loss {
 // another one.
 func (l *loss) blamesServer() bool {
 	return l.mayHaveRestarted() && l.reason != resumeUnread && !l.moved()
+}
+
+// allowsReturn reports whether the lost API server may still be better than one that is drained or unhealthy. A
+// healthy server ends streams too, as for a slow client or a changed CRD.
+func (l *loss) allowsReturn() bool {
+	cannotContinue := l.reason == resumeDown || l.reason == resumeExpired || l.replayFailed()
+	return l.served && !cannotContinue
 }
 
 // moved reports whether kuberelay has ended a working watch, only to close its connection.
@@ -77,7 +85,7 @@ func (s *Stream) interrupted(err error) state {
 		return s.logEnded(log)
 	}
 	log.stopReplayTimer()
-	served := s.reader.progressed() || time.Since(s.reader.since) >= MinResumeInterval
+	served := s.reader.served()
 	if served && !errors.Is(err, stream.ErrRefused) {
 		s.outages.refused = nil
 	}
@@ -95,6 +103,7 @@ func (s *Stream) interrupted(err error) state {
 	if l.reason == resumeEnded || brokeAtOnce {
 		l.notBefore = s.reader.since.Add(MinResumeInterval)
 	}
+	l.served = served
 	s.loss = l
 	return resuming
 }

@@ -47,6 +47,9 @@ func (r *reader) log() *followedLog {
 // progressed reports whether the client has received anything from the current response.
 func (r *reader) progressed() bool { return r.client.Result.Bytes > r.bytesAtStart }
 
+// served reports whether the current response has worked: it has progressed, or has stayed open as a quiet one does.
+func (r *reader) served() bool { return r.progressed() || time.Since(r.since) >= MinResumeInterval }
+
 // read passes the body on. over is true at the stream's normal end. If over is false and there is
 // no error, the body is idle, and the stream can be parked.
 func (r *reader) read() (over bool, _ error) {

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -40,6 +41,7 @@ type search struct {
 	from     string   // the upstream that was lost
 	avoid    []string // upstreams that are asked again only when there is no other one
 	rejected int      // how many responses were unsuitable for the stream
+	asked    bool     // some API server was asked for the stream
 }
 
 // resume continues the stream at another API server, or ends the stream.
@@ -140,7 +142,7 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	if q.reason == resumePlain {
 		f = q.source.Repeat(query)
 	} else {
-		f = q.source.Reopen(query, q.avoid...)
+		f = q.reopen(query)
 	}
 	if f != nil {
 		if errors.Is(f.Cause, forward.ErrOtherCluster) {
@@ -189,6 +191,27 @@ func (q *search) tryUpstream(ctx context.Context) (result string) {
 	}
 	q.avoid = append(q.avoid, at)
 	return resumeFailed
+}
+
+// reopen asks an API server for the stream. Avoiding the only ready server would choose a drained or unhealthy one,
+// so the first request may return to it. Later ones do not, because it may fail this stream every time.
+func (q *search) reopen(query string) *forward.Failure {
+	avoid := q.avoid
+	if !q.asked && q.allowsReturn() && q.isOnlyReady(q.from) {
+		avoid = nil
+	}
+	before := q.client.Result.Attempts
+	f := q.source.Reopen(query, avoid...)
+	if q.client.Result.Attempts > before { // nothing is sent without a credential
+		q.asked = true
+	}
+	return f
+}
+
+// isOnlyReady reports whether an upstream is the only one that is READY, and neither drained nor paused.
+func (q *search) isOnlyReady(id string) bool {
+	ready := q.client.Cluster.Pool.Alternatives("", balancer.Request{AnyVersion: true, Claim: q.client.Account.Claim})
+	return len(ready) == 1 && ready[0] == id
 }
 
 // reject discards a response that does not continue the stream.

@@ -108,7 +108,7 @@ func (s single) LeaseAt(ctx context.Context, u *upstream.Upstream) (*auth.Lease,
 	}
 	lease, err := s.Cluster.Credentials.Lease(ctx)
 	if err != nil {
-		return nil, forward.TryAnotherError{Err: err}
+		return nil, err
 	}
 	if lease.EndpointGeneration() != u.Generation {
 		return nil, forward.TryAnotherError{Err: forward.ErrGeneration}
@@ -138,8 +138,11 @@ type permanentError interface {
 	Advice() string
 }
 
-func (single) NoCredential(err error, _ bool) *forward.Failure {
+func (single) NoCredential(err error, maybeProcessed bool) *forward.Failure {
 	const prefix = "cannot obtain the cluster's credential: "
+	if maybeProcessed {
+		return &forward.Failure{Answer: answer.BadGateway(prefix + err.Error()), Cause: err}
+	}
 	a := answer.Credential(prefix + err.Error())
 	if lasting, ok := errors.AsType[permanentError](err); ok {
 		a.Message = prefix + cmp.Or(lasting.Advice(), err.Error())

@@ -8,7 +8,7 @@ import (
 )
 
 var errOtherProcess = errors.New("another kuberelay has written the file since: give each its own stateFile, " +
-	"or restart this one if the other has stopped")
+	"or, if the other has stopped, restart this one and repeat its unsaved decisions")
 
 // newerFile returns the file's state if another process on this machine has written it after this one.
 // writing is held.

@@ -77,3 +77,19 @@ func TestANewerFileWithoutNewDecisionsDoesNotPreventSaving(t *testing.T) {
 		})
 	}
 }
+
+// A backup is newer than the state of a process that started without a file.
+func TestTheAdviceToRestartWarnsOfUnsavedDecisions(t *testing.T) {
+	backup, _ := sharingAFile(t)
+	s := openStore(t, filepath.Join(t.TempDir(), "state.json"))
+	must(t, os.Rename(backup.path, s.path))
+	if err := s.Revoke("bob", time.Time{}, ""); !errors.Is(err, ErrNotSaved) {
+		t.Fatalf("Revoke() = %v, want %v", err, ErrNotSaved)
+	}
+	if _, err := s.Keep(); err == nil || !strings.Contains(err.Error(), "repeat its unsaved decisions") {
+		t.Errorf("Keep() = %v, want it to say what a restart loses", err)
+	}
+	if next := openStore(t, s.path); !next.IsRevoked("eve") || next.IsRevoked("bob") {
+		t.Errorf("after a restart, revoked: %v, want only eve", next.Revocations())
+	}
+}

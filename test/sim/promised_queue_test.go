@@ -61,3 +61,34 @@ func TestPromisedConnectionsLeaveAServerThatRespondsOnlyToProbes(t *testing.T) {
 		s.within("the reset", s.await(over), 30*time.Second)
 	})
 }
+
+func TestPromisedOverdueReadsMoveWatchesUnlessTheServerQueues(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault *incident.Fault
+		after time.Duration
+		moved bool
+	}{
+		"requests are served late":   {&incident.Fault{Extent: incident.API, Wrap: incident.Delay(7 * time.Second)}, time.Minute, false},
+		"requests are rejected late": {&incident.Fault{Extent: incident.API, Wrap: rejectAfter(15 * time.Second)}, time.Minute, false},
+		"requests hang":              {&incident.Fault{Extent: incident.API, Wrap: incident.Delay(time.Hour)}, 25 * time.Second, true},
+		"storage hangs":              {storageFault(incident.Delay(time.Hour)), 5 * time.Second, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, stagePlan{servers: 2, proxy: true}, func(s *stage) {
+				watch := s.follow(stageWatch)
+				server := s.serverOn(watch.way)
+				s.inject(c.fault, server)
+				for began := time.Now(); time.Since(began) < c.after; time.Sleep(time.Second) {
+					s.expect(stageObject, http.StatusOK, 5*time.Second)
+				}
+				if s.logs.FilterMessageSnippet("API server is SUSPECT").Len() == 0 {
+					s.t.Error("no read was overdue")
+				}
+				if moved := s.logs.FilterMessageSnippet("moving its watches").Len() > 0; moved != c.moved {
+					s.t.Errorf("the watch has moved: %t", moved)
+				}
+				s.continues(watch, time.Second)
+			})
+		})
+	}
+}

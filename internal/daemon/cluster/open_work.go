@@ -82,7 +82,8 @@ const lostKMS = "has lost its KMS plugin"
 // onUnresponsive implements [health.Options.OnSilence].
 func (w *openWork) onUnresponsive(id string) {
 	c := w.cluster
-	if m := c.member(id); m != nil {
+	m := c.member(id)
+	if m != nil {
 		m.upstream.CloseIdle()
 	}
 	if c.pool.OnlyOlderBeside(id) {
@@ -90,9 +91,32 @@ func (w *openWork) onUnresponsive(id string) {
 	}
 	f := w.unresponsive(id)
 	w.moveWaiting(id, f)
-	if w.otherTakesStreams(id) {
-		c.tasks.run(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
+	if !w.otherTakesStreams(id) {
+		return
 	}
+	if m != nil && c.tests.testable(m, cacheTest) && c.tests.passesProbesPromptly(m) {
+		w.moveWatchesUnlessQueuing(m, f)
+		return
+	}
+	c.tasks.run(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
+}
+
+// moveWatchesUnlessQueuing is for a server at which only requests are overdue. If they wait in a queue, its watches
+// work, and a move would end those that no other server can continue.
+func (w *openWork) moveWatchesUnlessQueuing(m *member, f fault) {
+	c := w.cluster
+	id := m.upstream.ID
+	if !c.hasStreams(id) || m.testingQueue.Swap(true) {
+		return
+	}
+	c.tasks.run(func(ctx context.Context) {
+		defer m.testingQueue.Store(false)
+		mayQueue := c.tests.newQueueCheck(m).readCache(ctx)
+		if !mayQueue && ctx.Err() == nil && w.otherTakesStreams(id) {
+			w.moveWatches(ctx, id, f)
+		}
+		sleep(ctx, nil, time.After(testInterval)) // an overdue request is reported several times a second
+	})
 }
 
 // resetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send

@@ -42,7 +42,7 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
 	}
 	stop := c.router.probeRoute(ctx, t.ID, m)
-	r := p.http.Probe(ctx, t, path, fresh)
+	r := p.send(ctx, m, t, path, fresh)
 	if !m.retained {
 		r = c.hosts.onProbe(m, path, began, r)
 	}
@@ -73,6 +73,15 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		p.readVersion(ctx, t, m, r)
 	}
 	return r
+}
+
+// send sends a probe's request. probeSent leaves out the identity check that follows, which can wait in a queue.
+func (p *prober) send(ctx context.Context, m *member, t health.Target, path string, fresh bool) health.Result {
+	if path == p.cluster.config.Load().HealthCheck.Path {
+		m.probeSent.store(time.Now())
+		defer m.probeSent.store(time.Time{})
+	}
+	return p.http.Probe(ctx, t, path, fresh)
 }
 
 // processMayHaveEnded lists the probe results that end an address's verification. Timeout is not among

@@ -122,7 +122,7 @@ type test struct {
 func (t test) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	queue := &queueCheck{tests: t.serverTests, server: t.server, deadline: time.Now().Add(queueCheckTimeout)}
+	queue := t.newQueueCheck(t.server)
 	timeout := testParameters[t.kind].timeout
 	r := t.readServer(ctx, timeout, queue)
 	if !t.counts(r) {

@@ -28,12 +28,16 @@ const (
 	queueCheckTimeout = 17 * time.Second
 )
 
-// queueCheck finds out whether a server queues the reads of one storage test.
+// queueCheck finds out whether a server queues the reads of one storage test, or clients' overdue requests.
 type queueCheck struct {
 	tests    *serverTests
 	server   *member
 	deadline time.Time
 	results  []<-chan bool // of [queueCheck.readCache]
+}
+
+func (t *serverTests) newQueueCheck(m *member) *queueCheck {
+	return &queueCheck{tests: t, server: m, deadline: time.Now().Add(queueCheckTimeout)}
 }
 
 // accompany sends a cache read, unless stop is called within promptRead. A cache read after the storage read
@@ -47,8 +51,7 @@ func (q *queueCheck) accompany(ctx context.Context) (stop func()) {
 		select {
 		case <-stopped:
 		case <-time.After(promptRead):
-			mayQueue = true // after a panic
-			testReadGuard.Do(func() { mayQueue = q.readCache(ctx) })
+			mayQueue = q.readCache(ctx)
 		}
 		result <- mayQueue
 	})
@@ -59,7 +62,12 @@ func (q *queueCheck) accompany(ctx context.Context) (stop func()) {
 func (q *queueCheck) readCache(ctx context.Context) (mayQueue bool) {
 	ctx, cancel := context.WithDeadline(ctx, q.deadline)
 	defer cancel()
-	r, waited, sent := q.tests.getBesideProbes(ctx, q.server, queueCheckTarget)
+	var (
+		r      health.Result
+		waited time.Duration
+		sent   bool // false after a panic
+	)
+	testReadGuard.Do(func() { r, waited, sent = q.tests.getBesideProbes(ctx, q.server, queueCheckTarget) })
 	switch {
 	case !sent:
 		return true

@@ -162,6 +162,13 @@ func (t *serverTests) passesProbes(m *member) bool {
 	return m.lastProbe.load().Kind == health.Pass && t.cluster.group.State(m.upstream.ID) <= health.Suspect
 }
 
+// passesProbesPromptly is like passesProbes, but false once the current probe is slow.
+func (t *serverTests) passesProbesPromptly(m *member) bool {
+	sent := m.probeSent.load()
+	slow := !sent.IsZero() && time.Since(sent) > t.cluster.group.Evidence(m.upstream.ID).Prompt
+	return !slow && t.passesProbes(m)
+}
+
 // testable reports whether a member may get test reads. A kuberelay host tests its own servers.
 func (t *serverTests) testable(m *member, kind testKind) bool {
 	c := t.cluster

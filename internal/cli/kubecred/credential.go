@@ -11,7 +11,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
-	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
@@ -96,9 +95,7 @@ func (c *Credential) Encode() ([]byte, error) { return clientcmd.Write(c.kubecon
 // EncodeForHealthChecks returns a cluster's kubeconfig with the credential.
 func (c *Credential) EncodeForHealthChecks(cluster string, server *api.Cluster) ([]byte, error) {
 	k := c.kubeconfig(healthContext, cluster)
-	stored := server.DeepCopy()
-	stored.CertificateAuthorityData = pemcert.Extract(server.CertificateAuthorityData)
-	k.Clusters = map[string]*api.Cluster{cluster: stored}
+	k.Clusters = map[string]*api.Cluster{cluster: server}
 	return clientcmd.Write(k)
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
@@ -59,5 +60,31 @@ func TestABundleOmitsAnUnusedKeyInACAFile(t *testing.T) {
 				t.Errorf("the bundle has %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+// Hosts share observations of an API server, and relay to it, only if they give it the same ID.
+func TestHostsAgreeOnAServersIDAfterANewCredentialForHealthChecks(t *testing.T) {
+	h, first := ownCredentials(t, "ann-canary")
+	k := must(clientcmd.LoadFromFile(first.Kubeconfig))
+	server := k.Clusters["prod"]
+	server.CertificateAuthorityData = append(server.CertificateAuthorityData, pki.NewAuthority("ca").KeyPEM...)
+	write(t, first.Kubeconfig, string(must(clientcmd.Write(*k))))
+	second := must(join(t, bundleFor(t, first.Config, "bastion-2"), t.TempDir()))
+
+	next := &clientcmd.ClientConfigLoadingRules{ExplicitPath: h.withToken(t, "ann", "ann-canary-2").CredentialFrom}
+	admin := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(next, &clientcmd.ConfigOverrides{})
+	must(Renew(t.Context(), RenewOptions{Config: first.Config, Admin: admin}))
+	takeBundle(t, first.Config, second, false)
+
+	idOn := func(configFile string) string {
+		stored := must(clientcmd.LoadFromFile(filepath.Join(filepath.Dir(configFile), "prod.kubeconfig")))
+		if stored.AuthInfos["ann"].Token != "ann-canary-2" {
+			t.Fatalf("the host of %s lacks the new credential", configFile)
+		}
+		return gossip.UpstreamID(h.api.URL, stored.Clusters["prod"].CertificateAuthorityData)
+	}
+	if a, b := idOn(first.Config), idOn(second.Config); a != b {
+		t.Errorf("the server is %s on the first host, and %s on the second", a, b)
 	}
 }

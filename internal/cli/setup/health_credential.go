@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
@@ -46,6 +47,7 @@ func (r *Result) setUpWithoutAccount(ctx context.Context, o *Options) (err error
 	if admin {
 		r.Warnings = append(r.Warnings, adminWarning)
 	}
+	source.Server.CertificateAuthorityData = pemcert.Extract(source.Server.CertificateAuthorityData)
 	kubeconfig, err := r.HealthCredential.EncodeForHealthChecks(o.Name, source.Server)
 	if err != nil {
 		return err

@@ -78,7 +78,7 @@ var errWrongCluster = httpclient.DeclinedError{Err: errors.New("this address of 
 // For a passthrough connection, it also skips those of the cluster's own listeners.
 func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn, error) {
 	check := func(_, address string, _ syscall.RawConn) error {
-		if address != name && c.ofOtherCluster(address) {
+		if address != name && c.ofOtherCluster(address) && !identifiesCluster(ctx) {
 			return errWrongCluster
 		}
 		return passthrough.CheckLoop(ctx, address)
@@ -101,6 +101,17 @@ func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn,
 		return nil, err
 	}
 	return conn, nil
+}
+
+// identifiesCluster reports whether ctx is that of a probe of the kubeconfig's server, which has yet to show the
+// cluster's UID. Until then, addresses are compared with a saved UID, which a rebuilt cluster no longer has.
+func identifiesCluster(ctx context.Context) bool {
+	m, _ := ctx.Value(memberKey{}).(*member)
+	if m == nil || !m.byName() {
+		return false
+	}
+	uid, hidden := m.identity.UID()
+	return uid == "" && !hidden
 }
 
 // dialNameOrLastAddress returns a dial func for a DNS name that also tries the name's last address, unless that

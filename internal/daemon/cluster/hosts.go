@@ -79,19 +79,24 @@ func (f *hostDiscovery) members(e *auth.Endpoint) (advertised []hosts.Member, re
 	return f.hostList.Members(), f.hostList.Removed()
 }
 
-// isRemoved reports whether the member is one of the removed hosts, or an address of one.
-func (m *member) isRemoved(removed []string) bool {
-	return slices.Contains(removed, strings.ToLower(m.name))
+// removedAs returns the member's name or address if that is among the removed hosts, and otherwise "".
+func (m *member) removedAs(removed []string) string {
+	for _, host := range []string{m.name, m.address} {
+		if slices.Contains(removed, strings.ToLower(host)) {
+			return host
+		}
+	}
+	return ""
 }
 
 // dropHosts deletes removed hosts from members, and returns the order of the remaining ones. If none would
 // remain, it keeps all, because kuberelay could otherwise never learn that a removal was undone.
 func dropHosts(members map[string]*member, order, removed []string) []string {
-	left := slices.DeleteFunc(slices.Clone(order), func(id string) bool { return members[id].isRemoved(removed) })
+	left := slices.DeleteFunc(slices.Clone(order), func(id string) bool { return members[id].removedAs(removed) != "" })
 	if len(left) == 0 {
 		return order
 	}
-	maps.DeleteFunc(members, func(_ string, m *member) bool { return m.isRemoved(removed) })
+	maps.DeleteFunc(members, func(_ string, m *member) bool { return m.removedAs(removed) != "" })
 	return left
 }
 
@@ -237,11 +242,12 @@ func (f *hostDiscovery) retireRemoved(previous map[string]*member) {
 	_, removed := f.members(c.kubeconfig.Endpoint())
 	names := make(map[string]bool)
 	for id, m := range previous {
-		if !m.isRemoved(removed) || c.member(id) != nil {
+		name := m.removedAs(removed)
+		if name == "" || c.member(id) != nil {
 			continue
 		}
-		names[m.name] = true
-		if id != m.name {
+		names[name] = true
+		if id != name {
 			c.members.retire(id)
 		}
 	}

@@ -38,3 +38,24 @@ func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 		t.Errorf("the removal was logged %d times", n)
 	}
 }
+
+func TestAHostThatIsRemovedByItsAddressLeavesTheServersName(t *testing.T) {
+	t.Parallel()
+	c := withAddresses(t, map[string][]address{"localhost:1": {{id: "127.0.0.1:1"}, {id: "127.0.0.2:1"}}}, func(*Options) {})
+	c.hosts.hostList.Heard("127.0.0.1:1", &hosts.Report{Removed: []string{"https://127.0.0.2:1"}})
+	c.tasks.start(t.Context())
+	previous := c.members.all()
+	c.hosts.updateList()
+	if err := c.members.refresh(); err != nil {
+		t.Fatal(err)
+	}
+	if ids := c.IDs(); len(ids) != 1 || ids[0] != "127.0.0.1:1" {
+		t.Fatalf("the upstreams are %v", ids)
+	}
+	c.hosts.retireRemoved(previous)
+	c.awaitCall("removed 127.0.0.2:1")
+	logged := c.logs.FilterMessageSnippet("an operator has removed the host").All()
+	if len(logged) != 1 || logged[0].ContextMap()["host"] != "127.0.0.2:1" {
+		t.Errorf("the removal was logged as %v", logged)
+	}
+}

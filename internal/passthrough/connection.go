@@ -102,8 +102,8 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	defer attempt.Done()
 	defer server.Close()
-	c.activity.open.Add(1)
-	defer c.activity.open.Add(-1)
+	c.activity.add(c, server.RemoteAddr())
+	defer c.activity.remove(c)
 	c.upstream = attempt.ID()
 	// TLS hides frame boundaries, so a drain may start at any time, and then waits for a pause in the
 	// traffic.

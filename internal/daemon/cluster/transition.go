@@ -116,6 +116,7 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 func (c *Cluster) closeForeign(m *member) {
 	if named := c.members.withByName()[m.name]; named != nil && m.address != "" && !m.relayed() {
 		named.upstream.CloseAt(m.address) // connections that were dialled by name may lead to this address too
+		named.activity.ResetAt(m.address)
 	}
 	m.upstream.CloseConnections()
 }

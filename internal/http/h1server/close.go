@@ -33,7 +33,7 @@ func (c *serverConn) linger() {
 
 // socketReadable reports whether the kernel has received something that was not read, such as the keepalive byte of
 // a kuberelay proxy. Any goroutine may call it.
-func (c *serverConn) socketReadable() bool { return rawio.Readable(netConn(c.nc)) }
+func (c *serverConn) socketReadable() bool { return rawio.Readable(rawio.Unwrap(c.nc)) }
 
 // lingerReader reads a connection that is being closed.
 type lingerReader struct {
@@ -57,7 +57,7 @@ func (c *serverConn) close() {
 
 // abort closes the connection without waiting for anything. Any goroutine may call it.
 func (c *serverConn) abort() {
-	netConn(c.nc).Close()
+	rawio.Unwrap(c.nc).Close()
 	c.cancel(nil)
 	c.untrack()
 }
@@ -66,15 +66,4 @@ func (c *serverConn) abort() {
 func (c *serverConn) untrack() {
 	c.in.stopPolling()
 	c.server.forget(c)
-}
-
-// netConn returns the connection below TLS and other wrappers that have a NetConn method.
-func netConn(c net.Conn) net.Conn {
-	for {
-		wrapper, ok := c.(interface{ NetConn() net.Conn })
-		if !ok {
-			return c
-		}
-		c = wrapper.NetConn()
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/net/hangup"
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -76,7 +77,7 @@ func (in *inbound) arm(t time.Time) {
 
 // poll registers the connection with the poller, if the poller supports it.
 func (in *inbound) poll(p *hangup.Poller) {
-	forget := p.Watch(netConn(in.conn), in.hangUp)
+	forget := p.Watch(rawio.Unwrap(in.conn), in.hangUp)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.forget = forget

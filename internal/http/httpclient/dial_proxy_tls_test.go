@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
@@ -47,6 +49,10 @@ func TestWhichHTTPSProxiesAreTrusted(t *testing.T) {
 	host, serverName := pki.Server("127.0.0.1"), pki.Server("api.test")
 	private := &tls.Config{RootCAs: own.Pool()}
 	named := &tls.Config{RootCAs: own.Pool(), ServerName: "api.test"}
+	insecure, err := rest.TLSConfigFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{Insecure: true}}) // insecure-skip-tls-verify
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, c := range map[string]struct {
 		certificate *pki.Pair
 		kubeconfig  *tls.Config
@@ -57,7 +63,7 @@ func TestWhichHTTPSProxiesAreTrusted(t *testing.T) {
 		"a system CA for a plain server":           {system.Issue("p", host), nil, true},
 		"an unknown CA":                            {other.Issue("p", host), private, false},
 		"an unknown CA for a plain server":         {other.Issue("p", host), nil, false},
-		"an unknown CA without verification":       {other.Issue("p", host), &tls.Config{InsecureSkipVerify: true}, true},
+		"an unknown CA without verification":       {other.Issue("p", host), insecure, true},
 		"another name":                             {own.Issue("p", serverName), private, false},
 		"an expired certificate":                   {own.Issue("p", host, pki.Until(time.Now().Add(-time.Hour))), private, false},
 		"a client's certificate":                   {own.Issue("p", pki.Hosts("127.0.0.1"), pki.Client()), private, false},

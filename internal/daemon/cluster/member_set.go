@@ -117,15 +117,6 @@ func (r *memberSet) refresh() error {
 	return nil
 }
 
-// endPauses allows the tests that a server has refused, because a new client certificate may have the permission.
-func (t *serverTests) endPauses(m *member) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for kind := range testKinds {
-		m.tests[kind].pausedUntil = time.Time{}
-	}
-}
-
 // plan returns the members that the cluster would have under a configuration, without putting them in use.
 // wanted includes the member for r.byName, even if order does not. r.mu is held.
 func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order []string, err error) {

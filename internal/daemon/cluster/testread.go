@@ -94,6 +94,15 @@ func (t *serverTests) reset(m *member) {
 	}
 }
 
+// endPauses allows the tests that a server has refused, because a new client certificate may have the permission.
+func (t *serverTests) endPauses(m *member) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for kind := range testKinds {
+		m.tests[kind].pausedUntil = time.Time{}
+	}
+}
+
 // clearFailure keeps a member's failed tests of one kind from holding its breaker open.
 func (t *serverTests) clearFailure(m *member, kind testKind) {
 	t.mu.Lock()

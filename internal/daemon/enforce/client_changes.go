@@ -63,11 +63,20 @@ func (changes *clientChanges) newNames(client string) (names []string) {
 	for _, c := range changes.renamed[client] {
 		// One person's revocation must not refuse a whole group that the person has joined.
 		becameGroup := c.People != nil && changes.byName[client].People == nil
-		if !becameGroup {
+		if !becameGroup && !changes.joinedOthers(client, c) {
 			names = append(names, c.Name)
 		}
 	}
 	return names
+}
+
+// joinedOthers reports whether a client is still configured, and the added client that has its former match
+// has other matches too. That is a move rather than a rename.
+func (changes *clientChanges) joinedOthers(client string, added *config.Client) bool {
+	stays := slices.ContainsFunc(changes.next.Clients, func(c config.Client) bool { return c.Name == client })
+	return stays && slices.ContainsFunc(added.Match, func(m identify.Match) bool {
+		return changes.previousClient(m) != changes.byName[client]
+	})
 }
 
 // matchKey says whom a match selects. It omits settings such as expires, and does not depend on how the

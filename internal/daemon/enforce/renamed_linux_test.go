@@ -44,6 +44,12 @@ func TestWhichNamesAReloadRevokes(t *testing.T) {
 		"a prefix and the claim change": {clients(people("dev", "a-", corp)), clients(byEmail), "dev/a-ann", ""},
 		"her client loses its people":   {clients(people("dev", "a-", dev)), clients(single("eng", dev)), "dev/a-ann", ""},
 		"her client is deleted":         {clients(people("dev", "a-", dev), people("ops", "b-", ops)), clients(people("ops", "b-", ops)), "dev/a-ann", ""},
+		"the client stays, and its match joins a renamed one": {
+			clients(single("ci", token), single("ops", ops)), clients(single("ci", dev), single("sre", ops, token)), "ci", "",
+		},
+		"the group stays, and its match joins a wider one": {
+			clients(people("dev", "", dev)), clients(people("dev", "", corp), people("all", "", dev, ops)), "dev", "",
+		},
 		"all groups get one new prefix": {
 			clients(people("ops", "a-", ops), people("dev", "a-", dev)), clients(people("ops", "b-", ops), people("dev", "b-", dev)), "dev/a-ann", "dev/b-ann",
 		},

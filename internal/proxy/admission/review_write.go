@@ -27,12 +27,30 @@ func (s shared) checkWrite() *forward.Failure {
 	if refused == nil || refused.Refused != forward.RefusedPolicy {
 		return refused
 	}
+	return s.checkWriteWithOtherGrants(refused)
+}
+
+// checkWriteWithOtherGrants moves a refused write to the first other grant that allows it. If none does, a
+// transient failure of a check replaces the refusal, because a retry may be allowed.
+func (s shared) checkWriteWithOtherGrants(refused *forward.Failure) *forward.Failure {
+	var undecided *Caller
 	for _, other := range s.otherGrants() {
 		next, f := s.callerWith(other)
-		if f == nil && other.Policy.Decide(&s.Caller.Request).Allowed && s.checkWriteAs(next) == nil {
-			s.switchTo(next)
-			return nil
+		if f != nil || !other.Policy.Decide(&s.Caller.Request).Allowed {
+			continue
 		}
+		f = s.checkWriteAs(next)
+		if f == nil {
+			s.switchTo(next)
+			return s.readContainers() // this grant may be the only one that records
+		}
+		if undecided == nil && forward.Transient(f.Answer.Code) {
+			undecided = next
+			refused = f
+		}
+	}
+	if undecided != nil {
+		s.switchTo(undecided)
 	}
 	return refused
 }

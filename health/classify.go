@@ -99,9 +99,14 @@ func alertKind(alert error) (ResultKind, string) {
 	return Protocol, "TLS alert from the server: " + oneLine(text)
 }
 
-// certificateReason explains why a server's certificate does not verify, and
+// certificateReason explains why a server's or an egress proxy's certificate does not verify, and
 // what to do.
 func certificateReason(err error, now time.Time) string {
+	if e, ok := errors.AsType[*neterr.ProxyError](err); ok {
+		return fmt.Sprintf("certificate of the egress proxy %s does not verify (%s): "+
+			"check the name in its URL, and add the proxy's CA to the kubeconfig's certificate-authority",
+			e.Address, oneLine(e.Err.Error()))
+	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
 		return fmt.Sprintf("certificate %s is for %s, not for %s: "+
 			"add that name to the server's certificate, or set tls-server-name to one that it has",

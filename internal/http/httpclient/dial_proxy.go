@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/proxy"
 
 	"github.com/kuberelay/kuberelay/internal/http/h1wire"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -99,7 +100,7 @@ var proxyDialCancelGuard = guard.At("proxy dial end")
 func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	raw, err := p.dial(ctx, network, p.addr)
 	if err != nil {
-		return nil, fmt.Errorf("proxy %s: %w", p.addr, err)
+		return nil, &neterr.ProxyError{Address: p.addr, Err: err}
 	}
 	sock := newSocket(raw)
 	var conn net.Conn = sock
@@ -113,7 +114,7 @@ func (p *connectProxy) dialContext(ctx context.Context, network, addr string) (n
 	}
 	if err != nil {
 		_ = sock.Close()
-		return nil, fmt.Errorf("proxy %s: %w", p.addr, ended(ctx, err))
+		return nil, &neterr.ProxyError{Address: p.addr, Err: ended(ctx, err)}
 	}
 	return conn, nil
 }

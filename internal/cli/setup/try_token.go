@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -72,6 +73,10 @@ func statusWith(ctx context.Context, server *api.Cluster, token string) (code in
 	settings, err := clientcmd.NewDefaultClientConfig(api.Config{}, overrides).ClientConfig()
 	if err != nil {
 		return 0, err
+	}
+	if e := endpointOf(func() (*rest.Config, error) { return rest.AnonymousClientConfig(settings), nil }); e != nil {
+		settings.Proxy = http.ProxyURL(nil) // client-go would verify an https proxy as if it were the server
+		settings.Dial = httpclient.EgressDial(e.URL, e.Proxy, nil, e.TLS)
 	}
 	transport, err := rest.TransportFor(settings)
 	if err != nil {

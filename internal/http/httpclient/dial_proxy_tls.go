@@ -41,11 +41,12 @@ func verifyProxy(chain []*x509.Certificate, host string, kubeconfig *tls.Config)
 		_, err := chain[0].Verify(x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: intermediates})
 		return err
 	}
-	err := verify(host, kubeconfig.RootCAs)
-	switch {
-	case err == nil,
-		kubeconfig.ServerName != "" && verify(kubeconfig.ServerName, kubeconfig.RootCAs) == nil,
-		kubeconfig.RootCAs != nil && verify(host, nil) == nil:
+	expected := host
+	if kubeconfig.ServerName != "" && chain[0].VerifyHostname(kubeconfig.ServerName) == nil {
+		expected = kubeconfig.ServerName
+	}
+	err := verify(expected, kubeconfig.RootCAs)
+	if err == nil || kubeconfig.RootCAs != nil && verify(host, nil) == nil {
 		return nil
 	}
 	return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}

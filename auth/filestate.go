@@ -67,7 +67,7 @@ func (k *keeper) keepLast(err error, current *filestate.State) {
 	withheld, isWithheld := errors.AsType[withheldError](err)
 	if reason := reloadProblem(err); !isWithheld && reason != k.trouble {
 		k.trouble = reason
-		k.log.Warn("cannot read the "+k.subject+" again; still using the last one", zap.String("reason", reason))
+		k.log.Warn("cannot read the "+k.subject+" again; "+k.fateOfLast(), zap.String("reason", reason))
 		k.refreshed("error")
 	}
 	k.mu.Lock()
@@ -97,6 +97,14 @@ func (k *keeper) keepLast(err error, current *filestate.State) {
 		}
 		k.state = next
 	})
+}
+
+// fateOfLast says, for the log, whether [fileGrace] still allows the last credential. The caller holds reloading.
+func (k *keeper) fateOfLast() string {
+	if k.state == filesMissing && time.Since(k.missingSince) >= fileGrace {
+		return "the credential stays unavailable"
+	}
+	return "still using the last one"
 }
 
 // checkTokenFile reads the token file after a failed load, because the token may rotate while its kubeconfig is

@@ -128,7 +128,7 @@ func (c *Client) ClaimWarnings(issuers []IssuerConfig) (all []string) {
 		}
 		for _, required := range r.conditions {
 			if r.userEditable(required.claim) {
-				all = append(all, fmt.Sprintf("client %q, match[%d]: people can often choose their own %s, and so get this client's permissions: use sub or email %s",
+				all = append(all, fmt.Sprintf("client %q, match[%d]: people can often edit their claim %s, and so get this client's permissions: use sub or email %s",
 					c.Name, n, required.claim, adviseManagedClaims))
 			}
 		}

@@ -121,13 +121,14 @@ func membersOf(
 	}
 	members = make(map[string]*member)
 	add := func(u *url.URL, source, serverName string, at address) {
-		if members[at.id] == nil {
+		switch known := members[at.id]; {
+		case known == nil:
 			members[at.id] = newMember(endpoint, u, source, serverName, at)
 			order = append(order, at.id)
-		} else if source == admin.SourceFlag && members[at.id].leaving && !at.leaving {
+		case source == admin.SourceFlag && known.leaving && !at.leaving:
 			members[at.id] = newMember(endpoint, u, source, serverName, at) // it has left only the other name
-		} else if source == admin.SourceFlag {
-			members[at.id].namedAgain = true
+		case source == admin.SourceFlag:
+			known.namedAgain = true
 		}
 	}
 	addNamed := func(u *url.URL, source string) {

@@ -25,10 +25,10 @@ func standardOutput() (io.WriteCloser, error) {
 // collector of both its logs would otherwise serve without any record.
 type duplicateOutput struct {
 	*os.File
-	undoKeepFatal func()
+	keepFatal *sigpipe.Hold
 }
 
 func (o duplicateOutput) Close() error {
-	defer o.undoKeepFatal()
+	defer o.keepFatal.Release()
 	return o.File.Close()
 }

@@ -120,7 +120,7 @@ func completeTarget(_ *cobra.Command, _ []string, begun string) (types []string,
 
 // runForward forwards through a daemon that only this process can reach, until a signal.
 func runForward(s streams, flags config.ProxyFlags, conn *connection, o portforward.Options, warnings []string) error {
-	defer sigpipe.Catch()()
+	defer sigpipe.Catch().Release()
 	cfg, more, err := conn.configure(flags)
 	if err != nil {
 		return err

@@ -219,7 +219,7 @@ func (u *ignoredFlags) warnings() []string {
 // runProxy serves until a signal stops it. Warnings come before the line on standard
 // output, as with kubectl proxy.
 func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bool, warnings []string) error {
-	defer sigpipe.Catch()()
+	defer sigpipe.Catch().Release()
 	var p program
 	conn.service = activated
 	if activated {

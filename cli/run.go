@@ -142,7 +142,7 @@ func (e *commandError) Error() string { return fmt.Sprintf("exit code %d", e.cod
 
 // run serves for as long as the command runs. If kuberelay itself fails, exit is the zero value.
 func (o *runOptions) run(s streams, args []string) (exit subprocess.Exit, err error) {
-	defer sigpipe.Catch()()
+	defer sigpipe.Catch().Release()
 	if _, err := exec.LookPath(args[0]); err != nil {
 		return subprocess.Exit{Code: subprocess.StartFailure(err)}, fmt.Errorf("cannot run %q: %w",
 			args[0], errors.Unwrap(err))

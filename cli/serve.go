@@ -58,7 +58,7 @@ func newServe(s streams) *cobra.Command {
 // runServe serves until a signal stops it. Once all listeners are bound, it prints one line for each.
 // The lines go to standard output, or to standard error if the audit log uses standard output.
 func runServe(s streams, file string) (err error) {
-	defer sigpipe.Catch()() // an audit log on standard output overrides this
+	defer sigpipe.Catch().Release() // an audit log on standard output overrides this
 	manager := serviceManager{log: zap.NewNop()}
 	if manager.to, err = sdnotify.Systemd(); err != nil {
 		return err

@@ -41,11 +41,11 @@ func untilSignal(parent context.Context) (context.Context, func()) {
 // rollBackOnSignal is [untilSignal] for a command that rolls its changes back after an error. It also makes
 // a closed output such an error.
 func rollBackOnSignal(parent context.Context) (context.Context, func()) {
-	undoCatch := sigpipe.Catch()
+	catch := sigpipe.Catch()
 	ctx, stop := untilSignal(parent)
 	return ctx, func() {
 		stop()
-		undoCatch()
+		catch.Release()
 	}
 }
 

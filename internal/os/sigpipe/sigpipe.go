@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -16,24 +17,37 @@ var (
 	caught = make(chan os.Signal, 1)
 
 	mu              sync.Mutex
-	catching, fatal int // the calls of Catch and KeepFatal that have not been undone; guarded by mu
+	catching, fatal int // the holds of Catch and KeepFatal; guarded by mu
 )
 
-// Catch makes a write to a broken pipe return an error, until undo is called.
-func Catch() (undo func()) { return hold(&catching) }
-
-// KeepFatal overrides [Catch], until undo is called.
-func KeepFatal() (undo func()) { return hold(&fatal) }
-
-func hold(calls *int) (undo func()) {
-	add(calls, 1)
-	return sync.OnceFunc(func() { add(calls, -1) })
+// Hold is one call of [Catch] or [KeepFatal], which applies until it is released.
+type Hold struct {
+	count    *int
+	released atomic.Bool
 }
 
-func add(calls *int, delta int) {
+// Catch makes a write to a broken pipe return an error.
+func Catch() *Hold { return newHold(&catching) }
+
+// KeepFatal overrides [Catch].
+func KeepFatal() *Hold { return newHold(&fatal) }
+
+func newHold(count *int) *Hold {
+	add(count, 1)
+	return &Hold{count: count}
+}
+
+// Release ends the hold. Further calls do nothing.
+func (h *Hold) Release() {
+	if !h.released.Swap(true) {
+		add(h.count, -1)
+	}
+}
+
+func add(count *int, delta int) {
 	mu.Lock()
 	defer mu.Unlock()
-	*calls += delta
+	*count += delta
 	if catching > 0 && fatal == 0 {
 		signal.Notify(caught, syscall.SIGPIPE)
 	} else {

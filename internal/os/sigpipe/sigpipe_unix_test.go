@@ -34,16 +34,16 @@ func TestTheSignalIsCaughtUnlessItIsKeptFatal(t *testing.T) {
 			t.Errorf("%s: caught is %t", when, got)
 		}
 	}
-	undoCatch := Catch()
+	catch := Catch()
 	want("after Catch", true)
-	undoFirst := KeepFatal()
+	first := KeepFatal()
 	want("after KeepFatal", false)
-	undoSecond := KeepFatal()
-	undoFirst()
-	undoFirst()
+	second := KeepFatal()
+	first.Release()
+	first.Release()
 	want("while one KeepFatal is left", false)
-	undoSecond()
+	second.Release()
 	want("when none is left", true)
-	undoCatch()
+	catch.Release()
 	want("in the end", false)
 }

@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -58,9 +59,9 @@ func loginsOf(cfg *config.Configuration) hosts.Logins {
 			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
 			continue
 		}
-		ca, _ := pemcert.ExtractFile(l.CAFile) // the issuer's status reports a file that cannot be used
+		ca, _ := os.ReadFile(l.CAFile) // the issuer's status reports a file that cannot be used
 		offered = append(offered, hosts.Login{
-			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: ca,
+			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: pemcert.Extract(ca),
 		})
 	}
 	return hosts.Logins{Logins: offered}

@@ -46,7 +46,10 @@ func verifyProxy(chain []*x509.Certificate, host string, kubeconfig *tls.Config)
 		expected = kubeconfig.ServerName
 	}
 	err := verify(expected, kubeconfig.RootCAs)
-	if err == nil || kubeconfig.RootCAs != nil && verify(host, nil) == nil {
+	if err == nil {
+		return nil
+	}
+	if kubeconfig.RootCAs != nil && verify(host, nil) == nil { // otherwise the system's CAs were just tried
 		return nil
 	}
 	return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}

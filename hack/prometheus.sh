@@ -31,7 +31,7 @@ fi
 
 if [ "${1-}" = rules ]; then
 	promtool check rules deploy/prometheus/kuberelay.rules.yml
-	GOGC=400 exec promtool test rules deploy/prometheus/kuberelay.rules_test.yml
+	GOGC=400 exec promtool test rules deploy/prometheus/*_test.yml
 fi
 
 built=$(mktemp -d)

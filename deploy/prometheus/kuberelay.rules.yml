@@ -6,8 +6,9 @@
 # being lost. It fires once for all hosts of a job. Causes are warnings. The
 # runbook_url leads to docs/runbooks.md: what the alert means and what to do.
 # A failed scrape ends all series of its target until the next one, which resets
-# pending alerts. So gauges are read with last_over_time, which bridges one failure
-# at scrape intervals of up to a minute.
+# pending alerts and resolves firing ones. So gauges are read with last_over_time, which
+# bridges one failure at scrape intervals of up to a minute. It also prolongs a single bad
+# sample, so a "for" is never shorter than its window.
 #
 # kuberelay.rules_test.yml shows for each when it fires and when it does not;
 # make suite NAME=rules runs that, and NAME=prometheus all expressions against a real Prometheus.
@@ -144,10 +145,10 @@ groups:
           unless on (job, instance) increase(kuberelay_audit_errors_total[5m]) > 0
           unless on (job, instance) (
             (
-              kuberelay_certificate_expiry_timestamp_seconds{kind="listener"} - time() < 60
-              or kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 60
+              last_over_time(kuberelay_certificate_expiry_timestamp_seconds{kind="listener"}[2m]) - time() < 60
+              or last_over_time(kuberelay_issuer_keys_expiry_timestamp_seconds[2m]) - time() < 60
             )
-            unless on (job, instance) kuberelay_credential_refused == 1
+            unless on (job, instance) last_over_time(kuberelay_credential_refused[2m]) == 1
           )
         )
       )
@@ -343,9 +344,9 @@ groups:
   # kuberelay_credential_refresh_total. A file that was replaced has such a series, too.
   - alert: KuberelayCredentialExpired
     expr: |
-      kuberelay_credential_expiry_timestamp_seconds - time() < 60
+      last_over_time(kuberelay_credential_expiry_timestamp_seconds[2m]) - time() < 60
       unless on (job, instance, credential)
-      (kuberelay_credential_refresh_total unless on (job, instance, credential) kuberelay_credential_from_file)
+      (last_over_time(kuberelay_credential_refresh_total[2m]) unless on (job, instance, credential) last_over_time(kuberelay_credential_from_file[2m]))
     labels: {severity: warning}
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} has expired, or will within a minute.
@@ -359,21 +360,21 @@ groups:
     expr: |
       (
         (
-          kuberelay_credential_expiry_timestamp_seconds - time() < 30 * 24 * 3600
+          last_over_time(kuberelay_credential_expiry_timestamp_seconds[2m]) - time() < 30 * 24 * 3600
           and
           (
-            kuberelay_credential_expiry_timestamp_seconds - time() > 2 * 24 * 3600
+            last_over_time(kuberelay_credential_expiry_timestamp_seconds[2m]) - time() > 2 * 24 * 3600
             or
-            kuberelay_credential_expiry_timestamp_seconds offset 1d
+            last_over_time(kuberelay_credential_expiry_timestamp_seconds[2m] offset 1d)
           )
           unless
           changes(kuberelay_credential_expiry_timestamp_seconds[7d]) > 0
         )
         or
-        kuberelay_credential_expiry_timestamp_seconds - time() < max_over_time((kuberelay_credential_expiry_timestamp_seconds - time())[1d:]) / 6
+        last_over_time(kuberelay_credential_expiry_timestamp_seconds[2m]) - time() < max_over_time((kuberelay_credential_expiry_timestamp_seconds - time())[1d:]) / 6
       )
       unless on (job, instance, credential)
-      (kuberelay_credential_refresh_total unless on (job, instance, credential) kuberelay_credential_from_file)
+      (last_over_time(kuberelay_credential_refresh_total[2m]) unless on (job, instance, credential) last_over_time(kuberelay_credential_from_file[2m]))
     labels: {severity: warning}
     annotations:
       summary: Credential {{ $labels.credential }} of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
@@ -381,30 +382,30 @@ groups:
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon
   # The series exists only while a renewal is due. The alert above covers stored credentials.
   - alert: KuberelayClientCredentialExpiresSoon
-    expr: min by (job, client, kind) (kuberelay_client_credential_expiry_timestamp_seconds{kind!="stored"}) - time()
+    expr: min by (job, client, kind) (last_over_time(kuberelay_client_credential_expiry_timestamp_seconds{kind!="stored"}[2m])) - time()
     labels: {severity: warning}
     annotations:
       summary: A {{ $labels.kind }} of client {{ $labels.client }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
       description: It is in use, and has not been replaced.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclientcredentialexpiressoon
   - alert: KuberelayCertificateExpired
-    expr: count by (job, kind) (kuberelay_certificate_expiry_timestamp_seconds{kind=~"listener|client-ca"} - time() < 60)
+    expr: count by (job, kind) (last_over_time(kuberelay_certificate_expiry_timestamp_seconds{kind=~"listener|client-ca"}[2m]) - time() < 60)
     labels: {severity: critical}
     annotations:
       summary: "A {{ $labels.kind }} certificate has expired, or will within a minute."
-      description: "New connections that depend on it fail. Hosts:{{ range query `count by (instance) (kuberelay_certificate_expiry_timestamp_seconds{kind=~\"listener|client-ca\"} - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
+      description: "New connections that depend on it fail. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_certificate_expiry_timestamp_seconds{kind=~\"listener|client-ca\"}[2m]) - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycertificateexpired
   # As for credentials: a certificate that was replaced within a week is being renewed by
   # something, and the alert waits until that renewal is overdue.
   - alert: KuberelayCertificateExpiresSoon
     expr: |
       (
-        kuberelay_certificate_expiry_timestamp_seconds - time() < 30 * 24 * 3600
+        last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < 30 * 24 * 3600
         unless
         changes(kuberelay_certificate_expiry_timestamp_seconds[7d]) > 0
       )
       or
-      kuberelay_certificate_expiry_timestamp_seconds - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
+      last_over_time(kuberelay_certificate_expiry_timestamp_seconds[2m]) - time() < max_over_time((kuberelay_certificate_expiry_timestamp_seconds - time())[1d:]) / 6
     labels: {severity: warning}
     annotations:
       summary: The {{ $labels.kind }} certificate {{ with $labels.name }}of {{ . }} {{ end }}on {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
@@ -431,14 +432,14 @@ groups:
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialunavailable
   - alert: KuberelayCredentialRefused
     expr: last_over_time(kuberelay_credential_refused[2m]) == 1
-    for: 1m
+    for: 3m
     labels: {severity: warning}
     annotations:
       summary: "A cluster refuses credential {{ $labels.credential }} of {{ $labels.instance }}."
       description: "The cluster does not accept it, or lets it act as none of its users. kuberelay status says which."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialrefused
   - alert: KuberelayIssuerUnreachable
-    expr: kuberelay_issuer_up == 0
+    expr: last_over_time(kuberelay_issuer_up[2m]) == 0
     for: 15m
     labels: {severity: warning}
     annotations:
@@ -446,28 +447,28 @@ groups:
       description: Its tokens are accepted for 24 hours after the last fetch, unless it changes its keys. People may be unable to log in.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerunreachable
   - alert: KuberelayIssuerKeysExpired
-    expr: count by (job, issuer) (kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 60)
-    for: 2m
+    expr: count by (job, issuer) (last_over_time(kuberelay_issuer_keys_expiry_timestamp_seconds[2m]) - time() < 60)
+    for: 3m
     labels: {severity: critical}
     annotations:
       summary: "All tokens of issuer {{ $labels.issuer }} are refused."
-      description: "Its keys could not be fetched since the start, or for 24 hours. Hosts:{{ range query `count by (instance) (kuberelay_issuer_keys_expiry_timestamp_seconds - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
+      description: "Its keys could not be fetched since the start, or for 24 hours. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_issuer_keys_expiry_timestamp_seconds[2m]) - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerkeysexpired
   - alert: KuberelayRevocationListExpired
-    expr: count by (job, listener) (kuberelay_client_crl_expiry_timestamp_seconds - time() < 60)
+    expr: count by (job, listener) (last_over_time(kuberelay_client_crl_expiry_timestamp_seconds[2m]) - time() < 60)
     labels: {severity: critical}
     annotations:
       summary: "A revocation list of listener {{ $labels.listener }} has expired, or will within a minute."
-      description: "All client certificates of its authority are refused. Hosts:{{ range query `count by (instance) (kuberelay_client_crl_expiry_timestamp_seconds - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
+      description: "All client certificates of its authority are refused. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_client_crl_expiry_timestamp_seconds[2m]) - time() < 60)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpired
   # A list that was replaced within the last three days is being renewed by something.
   - alert: KuberelayRevocationListExpiresSoon
     expr: |
-      kuberelay_client_crl_expiry_timestamp_seconds - time() < 3 * 24 * 3600
+      last_over_time(kuberelay_client_crl_expiry_timestamp_seconds[2m]) - time() < 3 * 24 * 3600
       and
-      kuberelay_client_crl_expiry_timestamp_seconds == kuberelay_client_crl_expiry_timestamp_seconds offset 3d
+      last_over_time(kuberelay_client_crl_expiry_timestamp_seconds[2m]) == last_over_time(kuberelay_client_crl_expiry_timestamp_seconds[2m] offset 3d)
       or
-      kuberelay_client_crl_expiry_timestamp_seconds - time() < 6 * 3600
+      last_over_time(kuberelay_client_crl_expiry_timestamp_seconds[2m]) - time() < 6 * 3600
     labels: {severity: warning}
     annotations:
       summary: A revocation list of listener {{ $labels.listener }} of {{ $labels.instance }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}.
@@ -507,20 +508,20 @@ groups:
       description: "Events are lost, or with onFailure: block, requests that change something are refused. Hosts:{{ range query `count by (instance) (increase(kuberelay_audit_errors_total[5m]) > 0)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayauditfailing
   - alert: KuberelayFileFailing
-    expr: kuberelay_file_failing == 1
-    for: 1m
+    expr: last_over_time(kuberelay_file_failing[2m]) == 1
+    for: 3m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} cannot use its {{ $labels.what }} {{ $labels.path }}."
       description: kuberelay status says why. Do not restart it before this is fixed, since it may not start again, or lose revocations.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayfilefailing
   - alert: KuberelayRevocationsAtRisk
-    expr: count by (job, what) (kuberelay_file_failing{what=~"state file|revocation list"} == 1)
-    for: 1m
+    expr: count by (job, what) (last_over_time(kuberelay_file_failing{what=~"state file|revocation list"}[2m]) == 1)
+    for: 3m
     labels: {severity: critical}
     annotations:
       summary: "The {{ $labels.what }} cannot be used."
-      description: "Revocations may have no effect, or be lost by a restart. Hosts:{{ range query `count by (instance) (kuberelay_file_failing{what=~\"state file|revocation list\"} == 1)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
+      description: "Revocations may have no effect, or be lost by a restart. Hosts:{{ range query `count by (instance) (last_over_time(kuberelay_file_failing{what=~\"state file|revocation list\"}[2m]) == 1)` | sortByLabel `instance` }} {{ .Labels.instance }}{{ end }}."
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationsatrisk
   - alert: KuberelayFileRestored
     expr: increase(kuberelay_file_restored_total[15m]) > 0
@@ -536,7 +537,7 @@ groups:
   rules:
   - alert: KuberelayRecordingFailing
     expr: count by (job) (last_over_time(kuberelay_recording_writable[2m]) == 0)
-    for: 1m
+    for: 3m
     labels: {severity: critical}
     annotations:
       summary: "Shells cannot be recorded."
@@ -615,8 +616,8 @@ groups:
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnameconflict
   # When a server dies, one instance is the first to notice; the others follow at once.
   - alert: KuberelayIsolated
-    expr: kuberelay_gossip_isolated_upstreams > 0
-    for: 2m
+    expr: last_over_time(kuberelay_gossip_isolated_upstreams[2m]) > 0
+    for: 3m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} is cut off from API servers that its peers reach."
@@ -624,7 +625,7 @@ groups:
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayisolated
   # Probes keep a connection open on each route through a peer.
   - alert: KuberelayRelaying
-    expr: sum without (peer) (kuberelay_relayed_connections) > 0
+    expr: sum without (peer) (last_over_time(kuberelay_relayed_connections[2m])) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -632,7 +633,7 @@ groups:
       description: Its own way to the API servers has failed. Its clients are served, but depend on a second host.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelaying
   - alert: KuberelayRelayUnusable
-    expr: kuberelay_relay_peer_reachable == 0
+    expr: last_over_time(kuberelay_relay_peer_reachable[2m]) == 0
     for: 15m
     labels: {severity: warning}
     annotations:
@@ -640,7 +641,7 @@ groups:
       description: If it were cut off from a cluster, it could not go through that peer.
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrelayunusable
   - alert: KuberelayGossipNotRunning
-    expr: kuberelay_gossip_running == 0
+    expr: last_over_time(kuberelay_gossip_running[2m]) == 0
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -649,7 +650,7 @@ groups:
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaygossipnotrunning
   # Long enough for a change to be rolled out.
   - alert: KuberelayConfigDrift
-    expr: kuberelay_gossip_drifted_peers > 0
+    expr: last_over_time(kuberelay_gossip_drifted_peers[2m]) > 0
     for: 30m
     labels: {severity: warning}
     annotations:

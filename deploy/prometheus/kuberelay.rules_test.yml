@@ -1,5 +1,6 @@
 # When each alert fires, and when it does not: promtool test rules FILE. Each test
 # is one situation; exp_alerts: [] means that the alert does not fire.
+# Situations that last days are in kuberelay.rules_days_test.yml.
 rule_files: [kuberelay.rules.yml]
 evaluation_interval: 1m
 
@@ -604,26 +605,6 @@ tests:
         summary: "Credential file of bastion-1:9801 has expired, or will within a minute."
         description: "It comes from a file that has not been renewed. Clients that need it get 503."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpired"
-- name: a token for two days is not renewed for a day
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '172800x1500'}
-  alert_rule_test:
-  - {eval_time: 23h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
-  - eval_time: 25h
-    alertname: KuberelayCredentialExpiresSoon
-    exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", credential: "file", severity: "warning"}
-      exp_annotations:
-        summary: "Credential file of bastion-1:9801 expires in 23h 0m 0s."
-        description: "It comes from a file that has not been renewed."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelaycredentialexpiressoon"
-- name: a client certificate was renewed this morning
-  interval: 1m
-  input_series:
-  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="cert"}', values: '172800x300 345600x1200'}
-  alert_rule_test:
-  - {eval_time: 25h, alertname: KuberelayCredentialExpiresSoon, exp_alerts: []}
 - name: a listener's certificate has 30 days left, and is renewed
   interval: 1m
   input_series:
@@ -683,36 +664,6 @@ tests:
         summary: "All tokens of issuer https://login.example.org are refused."
         description: "Its keys could not be fetched since the start, or for 24 hours. Hosts: bastion-1:9801."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayissuerkeysexpired"
-- name: a revocation list is published once a day, and then no more
-  interval: 10m
-  input_series:
-  - {series: 'kuberelay_client_crl_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", listener="kubectl"}', values: '90000x144 176400x300'}
-  alert_rule_test:
-  - {eval_time: 18h, alertname: KuberelayRevocationListExpired, exp_alerts: []}
-  - {eval_time: 42h, alertname: KuberelayRevocationListExpired, exp_alerts: []}
-  - eval_time: 49h
-    alertname: KuberelayRevocationListExpired
-    exp_alerts:
-    - exp_labels: {job: "kuberelay", listener: "kubectl", severity: "critical"}
-      exp_annotations:
-        summary: "A revocation list of listener kubectl has expired, or will within a minute."
-        description: "All client certificates of its authority are refused. Hosts: bastion-1:9801."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpired"
-  - {eval_time: 42h, alertname: KuberelayRevocationListExpiresSoon, exp_alerts: []}
-- name: a revocation list for a week is not renewed
-  interval: 1h
-  input_series:
-  - {series: 'kuberelay_client_crl_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", listener="kubectl"}', values: '604800x200'}
-  alert_rule_test:
-  - {eval_time: 95h, alertname: KuberelayRevocationListExpiresSoon, exp_alerts: []}
-  - eval_time: 120h
-    alertname: KuberelayRevocationListExpiresSoon
-    exp_alerts:
-    - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", listener: "kubectl", severity: "warning"}
-      exp_annotations:
-        summary: "A revocation list of listener kubectl of bastion-1:9801 expires in 2d 0h 0m 0s."
-        description: "It has not been renewed in time."
-        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayrevocationlistexpiressoon"
 - name: a plugin fails
   interval: 1m
   input_series:
@@ -813,7 +764,7 @@ tests:
   - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="state file", path="/var/lib/kuberelay/state.json"}', values: '0x5 1x20'}
   alert_rule_test:
   - {eval_time: 2m, alertname: KuberelayFileFailing, exp_alerts: []}
-  - eval_time: 8m
+  - eval_time: 9m
     alertname: KuberelayFileFailing
     exp_alerts:
     - exp_labels: {job: "kuberelay", instance: "bastion-1:9801", what: "state file", path: "/var/lib/kuberelay/state.json", severity: "warning"}
@@ -843,7 +794,7 @@ tests:
   - {series: 'kuberelay_recording_writable{job="kuberelay", instance="bastion-2:9801"}', values: '1x5 0 1x20'}
   alert_rule_test:
   - {eval_time: 6m, alertname: KuberelayRecordingFailing, exp_alerts: []}
-  - eval_time: 7m
+  - eval_time: 9m
     alertname: KuberelayRecordingFailing
     exp_alerts:
     - exp_labels: {job: "kuberelay", severity: "critical"}
@@ -1203,6 +1154,62 @@ tests:
         summary: "The configuration file of bastion-1:9801 was refused."
         description: "The previous configuration is still in effect, so the change has not granted or withdrawn anything. A restart would fail."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayconfigreloadfailed"
+- name: a failed scrape neither resolves an alert nor adds one
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="corp"}', values: '0x31 stale'}
+  - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="revocation list", path="/etc/crl"}', values: '1x31 stale'}
+  - {series: 'kuberelay_gossip_isolated_upstreams{job="kuberelay", instance="bastion-1:9801"}', values: '2x31 stale'}
+  - {series: 'kuberelay_recording_writable{job="kuberelay", instance="bastion-1:9801"}', values: '0x31 stale'}
+  - {series: 'kuberelay_credential_refused{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '1x31 stale'}
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '600x31 stale'}
+  - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="file", result="ok"}', values: '1x31 stale'}
+  - {series: 'kuberelay_credential_from_file{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '1x31 stale'}
+  - {series: 'kuberelay_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", credential="plugin"}', values: '600x31 stale'}
+  - {series: 'kuberelay_credential_refresh_total{job="kuberelay", instance="bastion-1:9801", credential="plugin", result="ok"}', values: '1x31 stale'}
+  - {series: 'kuberelay_client_credential_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", client="ann", kind="token"}', values: '600x31 stale'}
+  - {series: 'kuberelay_certificate_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", kind="client-ca"}', values: '600x31 stale'}
+  - {series: 'kuberelay_client_crl_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", listener="team"}', values: '600x31 stale'}
+  - {series: 'kuberelay_issuer_up{job="kuberelay", instance="bastion-1:9801", issuer="corp"}', values: '0x31 stale'}
+  - {series: 'kuberelay_relayed_connections{job="kuberelay", instance="bastion-1:9801", peer="b"}', values: '1x31 stale'}
+  - {series: 'kuberelay_relay_peer_reachable{job="kuberelay", instance="bastion-1:9801", peer="b"}', values: '0x31 stale'}
+  - {series: 'kuberelay_gossip_running{job="kuberelay", instance="bastion-1:9801"}', values: '0x31 stale'}
+  - {series: 'kuberelay_gossip_drifted_peers{job="kuberelay", instance="bastion-1:9801"}', values: '1x31 stale'}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing", alertname!="KuberelayAbsent"})
+    eval_time: 32m
+    exp_samples:
+    - {labels: '{alertname="KuberelayCertificateExpired"}', value: 1}
+    - {labels: '{alertname="KuberelayCertificateExpiresSoon"}', value: 1}
+    - {labels: '{alertname="KuberelayClientCredentialExpiresSoon"}', value: 1}
+    - {labels: '{alertname="KuberelayConfigDrift"}', value: 1}
+    - {labels: '{alertname="KuberelayCredentialExpired"}', value: 1}
+    - {labels: '{alertname="KuberelayCredentialExpiresSoon"}', value: 1}
+    - {labels: '{alertname="KuberelayCredentialRefused"}', value: 1}
+    - {labels: '{alertname="KuberelayFileFailing"}', value: 1}
+    - {labels: '{alertname="KuberelayGossipNotRunning"}', value: 1}
+    - {labels: '{alertname="KuberelayIsolated"}', value: 1}
+    - {labels: '{alertname="KuberelayIssuerKeysExpired"}', value: 1}
+    - {labels: '{alertname="KuberelayIssuerUnreachable"}', value: 1}
+    - {labels: '{alertname="KuberelayRecordingFailing"}', value: 1}
+    - {labels: '{alertname="KuberelayRelayUnusable"}', value: 1}
+    - {labels: '{alertname="KuberelayRelaying"}', value: 1}
+    - {labels: '{alertname="KuberelayRevocationListExpired"}', value: 1}
+    - {labels: '{alertname="KuberelayRevocationListExpiresSoon"}', value: 1}
+    - {labels: '{alertname="KuberelayRevocationsAtRisk"}', value: 1}
+- name: the last sample of an instance is its only bad one
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_issuer_keys_expiry_timestamp_seconds{job="kuberelay", instance="bastion-1:9801", issuer="corp"}', values: '_x3 0 stale'}
+  - {series: 'kuberelay_file_failing{job="kuberelay", instance="bastion-1:9801", what="revocation list", path="/etc/crl"}', values: '_x3 1 stale'}
+  - {series: 'kuberelay_gossip_isolated_upstreams{job="kuberelay", instance="bastion-1:9801"}', values: '_x3 2 stale'}
+  - {series: 'kuberelay_recording_writable{job="kuberelay", instance="bastion-1:9801"}', values: '_x3 0 stale'}
+  - {series: 'kuberelay_credential_refused{job="kuberelay", instance="bastion-1:9801", credential="file"}', values: '_x3 1 stale'}
+  promql_expr_test:
+  - expr: count by (alertstate) (last_over_time(ALERTS{alertname!="KuberelayAbsent"}[10m]))
+    eval_time: 10m
+    exp_samples:
+    - {labels: '{alertstate="pending"}', value: 6}
 - name: an instance is gone
   interval: 1m
   input_series:

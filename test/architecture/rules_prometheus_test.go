@@ -16,6 +16,7 @@ import (
 const (
 	rulesFile     = "deploy/prometheus/kuberelay.rules.yml"
 	ruleTestsFile = "deploy/prometheus/kuberelay.rules_test.yml"
+	daysTestsFile = "deploy/prometheus/kuberelay.rules_days_test.yml"
 	dashboardFile = "deploy/grafana/kuberelay.json"
 	metricsDoc    = "docs/metrics.md"
 	runbooksDoc   = "docs/runbooks.md"
@@ -180,20 +181,47 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 	}
 }
 
-func TestEveryAlertHasTestsForFiringAndSilence(t *testing.T) {
-	var file struct {
-		Tests []struct {
-			Alerts []struct {
-				Name     string `yaml:"alertname"`
-				Expected []any  `yaml:"exp_alerts"`
-			} `yaml:"alert_rule_test"`
+// A failed scrape empties every selector without a range.
+func TestAlertsReadScrapedSeriesOverARange(t *testing.T) {
+	exempt := map[string]string{
+		"KuberelayAbsent":         "it is about missing series",
+		"KuberelayErrorRatioHigh": "it needs current samples only to begin",
+	}
+	subquery := regexp.MustCompile(`\(\w+ - time\(\)\)\[\w+:\]`)
+	selector := regexp.MustCompile(`(?:^|[^:\w])((?:kuberelay|process)_\w+)(?:\{[^}]*\})?(\[?)`)
+	for _, r := range prometheusRules(t) {
+		if r.Alert == "" || exempt[r.Alert] != "" {
+			continue
+		}
+		queries := subquery.ReplaceAllString(r.Expr, "") + "\n" + r.Annotations["description"]
+		for _, use := range selector.FindAllStringSubmatch(queries, -1) {
+			if use[2] == "" {
+				t.Errorf("alert %s loses %s when a scrape fails: read it with last_over_time", r.Alert, use[1])
+			}
 		}
 	}
-	if err := yaml.Unmarshal([]byte(readText(t, ruleTestsFile)), &file); err != nil {
-		t.Fatalf("%s: %v", ruleTestsFile, err)
+}
+
+// ruleTest is one situation for promtool.
+type ruleTest struct {
+	Alerts []struct {
+		Name     string `yaml:"alertname"`
+		Expected []any  `yaml:"exp_alerts"`
+	} `yaml:"alert_rule_test"`
+}
+
+func ruleTests(t *testing.T, path string) []ruleTest {
+	t.Helper()
+	var file struct{ Tests []ruleTest }
+	if err := yaml.Unmarshal([]byte(readText(t, path)), &file); err != nil {
+		t.Fatalf("%s: %v", path, err)
 	}
+	return file.Tests
+}
+
+func TestEveryAlertHasTestsForFiringAndSilence(t *testing.T) {
 	fires, silent := map[string]bool{}, map[string]bool{}
-	for _, test := range file.Tests {
+	for _, test := range slices.Concat(ruleTests(t, ruleTestsFile), ruleTests(t, daysTestsFile)) {
 		for _, a := range test.Alerts {
 			if len(a.Expected) > 0 {
 				fires[a.Name] = true

@@ -1,4 +1,4 @@
-package diagnosis
+package diagnosis_test
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 )
 
 // The status may come from another release, so the reasons are spelled out.
@@ -22,7 +23,7 @@ func TestHostsAreDiagnosedFromTheirReasons(t *testing.T) {
 	} {
 		host := admin.UpstreamStatus{ID: "a:8443", State: test.state, Reason: test.reason}
 		cluster := admin.ClusterStatus{Name: "prod", Ready: true, Upstreams: []admin.UpstreamStatus{host}}
-		got := WithProblems(admin.Status{Clusters: []admin.ClusterStatus{cluster}}, time.Now()).Problems
+		got := diagnosis.WithProblems(admin.Status{Clusters: []admin.ClusterStatus{cluster}}, time.Now()).Problems
 		if !slices.ContainsFunc(got, func(p admin.Problem) bool { return strings.Contains(p.Remedy, test.remedy) }) {
 			t.Errorf("%s: got %+v, want the remedy %q", test.reason, got, test.remedy)
 		}

@@ -84,11 +84,11 @@ nightly: ## Run all that CI leaves out, for hours; or PARTS="chaos mesh".
 .PHONY: sim
 sim: ## Run daemons through simulated failures: SEEDS=300, or SEED=17.
 	@echo "running simulated worlds, a few a second (the first time, it compiles for minutes)"
-	@go test -tags=slow -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
+	@GOGC=400 go test -vet=off -tags=slow -count=1 -timeout=2h -v ./test/sim -run='^TestSeeds$$' -args $(if $(SEED),-seed=$(SEED) -seeds=1 -times=20,-seeds=$(or $(SEEDS),300) -workers=$(shell getconf _NPROCESSORS_ONLN)) $(ARGS)
 
 .PHONY: oracle
 oracle: ## Compare kuberelay with client-go on simulated bad networks.
-	@GOGC=400 go test -tags=slow -count=1 -timeout=2h ./test/sim -run='^TestOracle' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
+	@GOGC=400 go test -vet=off -tags=slow -count=1 -timeout=2h ./test/sim -run='^TestOracle' -v -args $(if $(SEED),-seed=$(SEED) -plans=1 -history,-plans=$(or $(SEEDS),100)) $(ARGS) | grep -v -e '^=== ' -e '--- PASS: .*/'
 
 .PHONY: storm
 storm: ## Check responses amid hostile clients and faulty API servers.

@@ -63,9 +63,32 @@ test_as_root() {
 	test_main -cover "${whole[@]}" && return "$rc"
 }
 
+# These packages run on one goroutine, so the race detector would only repeat their tests slowly.
+sequential=(./config ./internal/cmd/manpages ./internal/cmd/schemagen ./internal/text/strictyaml ./test/architecture)
+
+# is_sequential reports whether a package is on that list, and still starts no goroutine.
+# The excluded file only quotes such code.
+is_sequential() {
+	[[ " ${sequential[*]} " = *" $1 "* ]] &&
+		! grep -qE --exclude=goroutines_test.go '^[[:space:]]*go [[:alnum:]_.]+\(|\.(Go|AfterFunc|Parallel)\(' "$1"/*.go
+}
+
+# race_packages prints the packages of the main module in which the race detector can find something.
+race_packages() {
+	local package
+	for package in "${core[@]}" "${longest[@]}" $(go list -e -tags=slow ./... | sed "s|^$(go list -m)|.|"); do
+		is_sequential "$package" || echo "$package"
+	done
+}
+
 # main_packages prints the packages of the main module. Without the slow tests, it leaves out those that
 # have no other test, which go test would only compile.
 main_packages() {
+	if [[ ${flags[*]:-} = '-tags=slow -race'* ]]; then # as make race gives them
+		race_packages
+		return
+	fi
+	echo "${core[@]}" "${longest[@]}"
 	if [[ ${flags[*]:-} = *-tags=* ]]; then
 		echo ./...
 	else
@@ -79,7 +102,7 @@ test_module() {
 	[ "$1" != test/lab ] || local -x KUBEBUILDER_ASSETS=
 	# shellcheck disable=SC2046 # one word for each pattern
 	case $1 in
-	.) test_main "${core[@]}" "${longest[@]}" $(main_packages) ;;
+	.) test_main $(main_packages) ;;
 	root) test_as_root ;;
 	# Never from the cache: these tests build kuberelay, so go test cannot see it change.
 	*) (cd "$1" && gotest -count=1 $(packages_of "$1")) ;;

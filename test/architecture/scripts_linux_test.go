@@ -94,6 +94,27 @@ func TestATierFailsOnWhatItDoesNotRun(t *testing.T) {
 	}
 }
 
+func TestOnlyTheRaceDetectorOmitsSequentialPackages(t *testing.T) {
+	c := newCheckout(t, "hack/test.sh", "hack/tools.sh", "go.mod")
+	c.write("bin/testcount", "#!/bin/sh\nexec cat\n")
+	c.write("bin/go", `#!/bin/sh
+case $* in
+build*) ln -s "$PWD/bin/testcount" "$3" ;;
+"list -m") echo m ;;
+list*) printf 'm/%s\n' first config last ;;
+test*) echo "$@" ;;
+esac
+`)
+	c.write("config/a.go", "package config\n")
+	c.write("test/architecture/a.go", "package architecture\n")
+	c.expect("hack/test.sh .", true, ` ./test/architecture m/first m/config m/last$`)
+	c.expect("hack/test.sh -tags=slow .", true, ` ./test/architecture \./\.\.\. `)
+	c.expect("hack/test.sh -tags=slow -race .", true, ` ./daemon .* ./first ./last `)
+
+	c.write("config/b.go", "package config\n\nfunc init() {\n\tgo load()\n}\n")
+	c.expect("hack/test.sh -tags=slow -race .", true, ` ./first ./config ./last `)
+}
+
 func TestScriptsInstallOnlyWhatIsMissing(t *testing.T) {
 	c := newCheckout(t, "hack/tools.sh")
 	c.write("bin/id", "#!/bin/sh\necho ${ID:-0}\n")

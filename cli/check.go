@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/serviceunit"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -37,7 +35,8 @@ To validate a file elsewhere, such as in CI, use --file-only. That skips all
 checks of the machine and of other files, including the hostFile.
 
 To preview a reload, use --against-running. That shows whose permissions would
-change, and whether recordings might be deleted.
+change, which other changes can affect access or need a restart, and whether
+recordings might be deleted. The preview does not affect the exit code.
 
 Warnings go to standard error. Examples are a client without a grant, a policy
 that does not allow API discovery, and a typographic quote in a value.
@@ -162,33 +161,4 @@ func readShared(file string) (*config.Configuration, error) {
 		return nil, err
 	}
 	return config.ParseShared(content, file)
-}
-
-// compare prints whose permissions change if a file replaces the one in effect.
-func compare(ctx context.Context, s streams, client *admin.Client, file string) error {
-	content, err := strictyaml.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	changes, err := client.Compare(ctx, content)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(s.out, comparisonText(changes))
-	return err
-}
-
-func comparisonText(changes []string) string {
-	var permissions, recordings string
-	for _, change := range changes {
-		if strings.HasPrefix(change, configdiff.AboutRecordings) {
-			recordings += "\nAfter a reload, " + change + "."
-		} else {
-			permissions += "\n  " + change
-		}
-	}
-	if permissions == "" {
-		return "A reload changes nobody's permissions." + recordings
-	}
-	return "A reload changes permissions:" + permissions + recordings
 }

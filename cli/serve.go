@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
@@ -120,8 +121,8 @@ func loadServed(file string) (*config.Configuration, error) {
 	if err != nil {
 		return nil, err
 	}
-	if directory, _, _ := strings.Cut(os.Getenv("STATE_DIRECTORY"), ":"); directory != "" && cfg.StateFile == "" {
-		cfg.StateFile = filepath.Join(directory, "state.json")
+	if cfg.StateFile == "" {
+		cfg.StateFile = decision.SystemdStateFile()
 	}
 	return cfg, nil
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/credscope"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
@@ -140,20 +138,12 @@ func (r *reloader) load() (*config.Configuration, error) {
 	return cfg, nil
 }
 
-// compare describes whose permissions a reload would change. file is the content of the new configuration file.
-func (r *reloader) compare(file string) ([]string, error) {
-	if r.options.Load == nil {
-		return nil, errNoFile
-	}
-	next, err := config.Parse([]byte(file), r.options.ConfigFile) // the path is needed to find the hostFile
-	if err != nil {
-		return nil, err
-	}
-	return configdiff.Rights(r.current.Load().config, next), nil
-}
-
 // replace builds a configuration and puts it into force.
 func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *generation, force bool) ([]string, error) {
+	plan := r.plan(old, cfg)
+	if plan.Rejection != nil {
+		return nil, plan.Rejection
+	}
 	var undo cleanups
 	next, err := r.generate(cfg, old, &undo)
 	if err == nil {
@@ -170,10 +160,10 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 		undo.run(r.log)
 		return nil, err
 	}
-	for _, field := range configdiff.NeedRestart(old.config, cfg) {
+	for _, field := range plan.Waiting {
 		r.log.Warn("a change of the configuration takes effect at the next restart", zap.String("field", field))
 	}
-	next.waiting = configdiff.NeedRestart(r.initial, cfg)
+	next.waiting = plan.Waiting
 	r.logSwitches(old, next)
 	renewRelay()
 	next.start(r.life.ctx)
@@ -201,16 +191,13 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 		_ = r.setLogLevel(cfg.Log.Level) // validated with the configuration
 	}
 	r.retire(old, next)
-	changed := slices.Concat(next.changed, next.files.Since(old.files), configdiff.Changes(old.config, cfg))
+	changed := slices.Concat(next.changed, next.files.Since(old.files), plan.Changes, plan.Effects)
 	if len(changed) > 0 {
 		state := *r.state.Load()
 		state.change = admin.Change{At: time.Now().UTC(), Changed: slices.Clone(changed)}
 		r.state.Store(&state)
 	}
-	if len(next.waiting) > 0 {
-		changed = append(changed, "waiting for a restart: "+strings.Join(next.waiting, ", "))
-	}
-	return changed, nil
+	return append(changed, plan.WaitingLines()...), nil
 }
 
 // logSwitches warns of each cluster name and each listener that may lead to a different cluster

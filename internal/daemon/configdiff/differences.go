@@ -1,5 +1,5 @@
 // Package configdiff describes for operators how two configurations differ: which parts have changed, whose
-// permissions have changed, and which changes need a restart.
+// permissions have changed, and which changes need a restart. A reload and its dry run share one [Plan].
 package configdiff
 
 import (
@@ -7,16 +7,17 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// Changes describes how two configurations differ, except for the clusters and credentials
-// that were added or changed.
-func Changes(old, next *config.Configuration) []string {
+// changedParts describes how two configurations differ. It leaves out the audit log, and the clusters and
+// credentials that were added or changed, which the daemon names as it builds them.
+func changedParts(old, next *config.Configuration) []string {
 	var found []string
-	found = append(found, compare("client", old.Clients, next.Clients, func(c *config.Client) string { return c.Name })...)
+	found = append(found, compare("client", old.Clients, next.Clients, clientName)...)
 	found = append(found, compare("policy", old.Policies, next.Policies, func(c *policy.Config) string { return c.Name })...)
 	found = append(found,
 		compare("issuer", old.Issuers, next.Issuers, func(c *identify.IssuerConfig) string { return c.Name })...)
@@ -24,6 +25,9 @@ func Changes(old, next *config.Configuration) []string {
 		compare("listener", old.Listeners, next.Listeners, func(c *config.Listener) string { return c.Name })...)
 	for _, name := range gone(old.Clusters, next.Clusters, func(c *config.Cluster) string { return c.Name }) {
 		found = append(found, "cluster "+name+" removed")
+	}
+	for _, name := range gone(old.Credentials, next.Credentials, func(c *auth.CredentialConfig) string { return c.Name }) {
+		found = append(found, "credential "+name+" removed")
 	}
 	if fields := changedFields(old.Gossip, next.Gossip); len(fields) > 0 {
 		found = append(found, "gossip changed ("+strings.Join(fields, ", ")+")")
@@ -33,14 +37,14 @@ func Changes(old, next *config.Configuration) []string {
 	}
 	for _, name := range changedFields(*old, *next) {
 		switch name {
-		case "shareLimits", "log", "webhook", "gracePeriod":
+		case "hostFile", "installation", "shareLimits", "log", "webhook", "gracePeriod":
 			found = append(found, name+" changed")
 		}
 	}
-	return append(found, Rights(old, next)...)
+	return found
 }
 
-// AddsClient reports whether a line of [Changes] announces a new client. The line reaches kuberelay reload
+// AddsClient reports whether a line of [Plan.Changes] announces a new client. The line reaches kuberelay reload
 // as text, possibly from another release. TestAddsClientRecognizesTheReleasedLine pins both sides.
 func AddsClient(change string) bool {
 	return strings.HasPrefix(change, "client ") && strings.HasSuffix(change, " added")

@@ -20,10 +20,10 @@ func TestChangesNamesTheParts(t *testing.T) {
 		Issuers: []identify.IssuerConfig{{Name: "corp"}}, Policies: []policy.Config{{Name: "view"}}, Log: config.DefaultLog(),
 	}
 	want := []string{"client eve added", "client bob removed", "policy view added", "issuer corp added", "listener team changed", "cluster prod removed", "log changed"}
-	if got := Changes(old, next); !slices.Equal(got, want) {
+	if got := changedParts(old, next); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := Changes(next, next); len(got) > 0 {
+	if got := changedParts(next, next); len(got) > 0 {
 		t.Errorf("without a change: %q", got)
 	}
 }
@@ -35,7 +35,7 @@ func TestChangesNamesTheSettings(t *testing.T) {
 	g := &next.Gossip
 	g.Peers, g.SecretKeyFiles, g.AllowedCIDRs, g.Relay.CAFile = []string{"b"}, []string{"/key"}, []string{"10.1.0.0/24"}, "/ca.crt"
 	want := []string{"listener team changed", "gossip changed (peers, secretKeyFiles, allowedCIDRs, relay)", "webhook changed", "gracePeriod changed"}
-	if got := Changes(old, next); !slices.Equal(got, want) {
+	if got := changedParts(old, next); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -51,7 +51,7 @@ func TestFieldsThatNeedARestart(t *testing.T) {
 	old := &config.Configuration{Listeners: []config.Listener{{Name: "team"}}}
 	next := &config.Configuration{Listeners: []config.Listener{{Name: "team", MaxHeaderBytes: 1}}, StateFile: "state.json", Log: config.DefaultLog()}
 	next.Admin.Address = "127.0.0.1:9801"
-	if got, want := NeedRestart(old, next), []string{"admin.address", "log.format", "stateFile", "listeners[].maxHeaderBytes"}; !slices.Equal(got, want) {
+	if got, want := planOf(old, next).Waiting, []string{"listeners[].maxHeaderBytes", "admin.address", "log.format", "stateFile"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -60,7 +60,7 @@ func TestAddsClientRecognizesTheReleasedLine(t *testing.T) {
 	before := &config.Configuration{Clients: []config.Client{{Name: "ann"}}}
 	after := &config.Configuration{Clients: []config.Client{{Name: "bob"}}, Listeners: []config.Listener{{Name: "client"}}}
 	got := map[string]bool{}
-	for _, line := range Changes(before, after) {
+	for _, line := range changedParts(before, after) {
 		got[line] = AddsClient(line)
 	}
 	want := map[string]bool{"client bob added": true, "client ann removed": false, "listener client added": false}

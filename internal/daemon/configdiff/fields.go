@@ -8,16 +8,27 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 )
 
-// changedFields returns the YAML names of the fields that differ between two configuration structs. Fields
-// without a YAML name are not compared.
-func changedFields[T any](old, next T) (names []string) {
-	before := reflect.ValueOf(old)
-	after := reflect.ValueOf(next)
+// differingField is a field of a configuration struct, with its two values.
+type differingField struct {
+	name          string // in YAML
+	before, after reflect.Value
+}
+
+// differingFields compares two configuration structs. Fields without a YAML name are not compared.
+func differingFields(before, after reflect.Value) (fields []differingField) {
 	for i := range before.NumField() {
 		name, _, _ := strings.Cut(before.Type().Field(i).Tag.Get("yaml"), ",")
 		if name != "" && name != "-" && !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
-			names = append(names, name)
+			fields = append(fields, differingField{name, before.Field(i), after.Field(i)})
 		}
+	}
+	return fields
+}
+
+// changedFields returns the YAML names of the fields that differ between two configuration structs.
+func changedFields[T any](old, next T) (names []string) {
+	for _, field := range differingFields(reflect.ValueOf(old), reflect.ValueOf(next)) {
+		names = append(names, field.name)
 	}
 	return names
 }

@@ -1,6 +1,7 @@
 package configdiff
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -17,12 +18,8 @@ import (
 // sentence. A client's effective permissions also depend on the cluster's RBAC. The last sentences describe
 // changes to recordings: see [AboutRecordings].
 func Rights(old, next *config.Configuration) (sentences []string) {
-	of := comparison{
-		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
-		after:  byName(next.Policies, func(p *policy.Config) string { return p.Name }),
-		known:  make(map[[2]string][]difference),
-	}
-	clients := byName(old.Clients, func(c *config.Client) string { return c.Name })
+	of := newComparison(old, next)
+	clients := byName(old.Clients, clientName)
 	same := make(map[string][]string) // client names, by description of the change
 	var order []string
 	compare := func(name string, before, after *config.Client) {
@@ -37,14 +34,11 @@ func Rights(old, next *config.Configuration) (sentences []string) {
 		c := &next.Clients[i]
 		before := clients[c.Name]
 		delete(clients, c.Name)
-		if before == nil {
-			before = &config.Client{}
-		}
 		compare(c.Name, before, c)
 	}
 	for i := range old.Clients {
 		if c := &old.Clients[i]; clients[c.Name] != nil {
-			compare(c.Name, c, &config.Client{})
+			compare(c.Name, c, nil)
 		}
 	}
 	sentences, less := listenerPermissions(old, next)
@@ -73,8 +67,18 @@ type comparison struct {
 	known         map[[2]string][]difference // by the names of the policy before and after
 }
 
-// client says what has changed for one client.
+func newComparison(old, next *config.Configuration) *comparison {
+	return &comparison{
+		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
+		after:  byName(next.Policies, func(p *policy.Config) string { return p.Name }),
+		known:  make(map[[2]string][]difference),
+	}
+}
+
+// client says what has changed for one client. before is nil if it was added, and after if it was removed.
 func (of *comparison) client(before, after *config.Client) (changes []string) {
+	before = cmp.Or(before, &config.Client{})
+	after = cmp.Or(after, &config.Client{})
 	had := byName(before.Grants, grantKey)
 	for i := range after.Grants {
 		g := &after.Grants[i]

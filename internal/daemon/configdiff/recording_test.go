@@ -25,7 +25,7 @@ func TestChangesOfRecordingAreNamed(t *testing.T) {
 		"alice: exec sessions are now recorded at cluster prod",
 		"alice: new exec sessions are no longer recorded at cluster prod when using policy ops on request",
 		"alice: may now use cluster test (policy ops); exec sessions are recorded",
-	}, Changes(old, next)); d != "" {
+	}, append(changedParts(old, next), Rights(old, next)...)); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}
 }

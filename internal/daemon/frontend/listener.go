@@ -113,6 +113,9 @@ func (l *Listener) Config() config.Listener { return l.service.Load().Config }
 // Address is the configured address.
 func (l *Listener) Address() string { return l.address }
 
+// MaxHeaderBytes is the header limit in effect, which [Listener.Update] does not change.
+func (l *Listener) MaxHeaderBytes() int { return l.server.MaxHeaderBytes }
+
 // Addr is the address in use; nil before [Listener.Open].
 func (l *Listener) Addr() net.Addr {
 	if addrs := l.Addrs(); addrs != nil {

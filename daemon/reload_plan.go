@@ -1,0 +1,46 @@
+package daemon
+
+import (
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/decision"
+)
+
+// compare is the dry run of a reload. file is the content of the new configuration file.
+func (r *reloader) compare(file string) ([]string, error) {
+	if r.options.Load == nil {
+		return nil, errNoFile
+	}
+	next, err := config.Parse([]byte(file), r.options.ConfigFile) // the path is needed to find the hostFile
+	if err != nil {
+		return nil, err
+	}
+	if next.StateFile == "" && r.initial.StateFile == decision.SystemdStateFile() { // Load adds this default
+		next.StateFile = r.initial.StateFile
+	}
+	return r.plan(r.current.Load(), next).Preview(), nil
+}
+
+// plan says what replacing a generation's configuration with next does.
+func (r *reloader) plan(old *generation, next *config.Configuration) configdiff.Plan {
+	started := *r.initial
+	started.Listeners = keptListeners(old, next)
+	running := configdiff.Running{Config: old.config, Started: &started, NodeName: r.host.peers.Name()}
+	return configdiff.NewPlan(running, next)
+}
+
+// keptListeners returns the HTTP listeners of next whose addresses are open already, with the header limits
+// that they were opened with.
+func keptListeners(old *generation, next *config.Configuration) (kept []config.Listener) {
+	var taken []*frontend.Listener
+	for _, c := range next.Listeners {
+		open := old.listener(c, taken)
+		taken = append(taken, open)
+		if open != nil && !c.Mode.Passes() {
+			c.MaxHeaderBytes = open.MaxHeaderBytes()
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}

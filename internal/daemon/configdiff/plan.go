@@ -1,0 +1,100 @@
+package configdiff
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/gossip"
+)
+
+// The prefixes of those lines of a [Plan] that are not about a client's permissions. The lines reach kuberelay
+// check as text, possibly from another release, so do not reword them.
+const (
+	AboutAccess    = "access may change: "
+	AboutWaiting   = "waiting for a restart: "
+	AboutRejection = "the whole reload would be rejected: "
+)
+
+// Running describes the process that is to be reloaded.
+type Running struct {
+	// Config is the configuration that was loaded last.
+	Config *config.Configuration
+	// Started has the values in effect of the fields that are read only at the start.
+	Started *config.Configuration
+	// NodeName is the host's name in gossip, whether configured or the default.
+	NodeName string
+}
+
+// Plan is what a reload does with a configuration. It comes from the configurations alone, so the reload can
+// still fail on files, ports or peers.
+type Plan struct {
+	// Rejection says why the reload must apply nothing. If it is set, the other fields are empty.
+	Rejection error
+	// Changes names the parts that differ: see [changedParts].
+	Changes []string
+	// Effects describes the changes to permissions, access and stored recordings.
+	Effects []string
+	// Waiting lists the fields that take effect at the next restart, including those of earlier reloads.
+	Waiting []string
+}
+
+// NewPlan compares a configuration with that of a running process. It has no side effects.
+func NewPlan(r Running, next *config.Configuration) Plan {
+	if err := rejection(r, next.Gossip); err != nil {
+		return Plan{Rejection: err}
+	}
+	return Plan{
+		Changes: changedParts(r.Config, next),
+		Effects: slices.Concat(Rights(r.Config, next), accessEdits(r.Config, next)),
+		Waiting: fieldsWith(waits, editsOf(r.Started, next)),
+	}
+}
+
+// Preview returns the lines of a dry run.
+func (p Plan) Preview() []string {
+	if p.Rejection != nil {
+		return []string{AboutRejection + p.Rejection.Error()}
+	}
+	return slices.Concat(p.Effects, p.WaitingLines())
+}
+
+// WaitingLines returns a line that names the fields that wait for a restart, if there are any.
+func (p Plan) WaitingLines() []string {
+	if len(p.Waiting) == 0 {
+		return nil
+	}
+	return []string{AboutWaiting + strings.Join(p.Waiting, ", ")}
+}
+
+// rejection returns an error if a gossip section cannot replace the running one. Writing out the default label
+// or node name is no change.
+func rejection(r Running, next gossip.Config) error {
+	const remedy = "restart kuberelay, or undo that change"
+	current := r.Config.Gossip
+	if current.Enabled() != next.Enabled() {
+		return fmt.Errorf("gossip cannot be enabled or disabled by a reload: %s", remedy)
+	}
+	current.Label = cmp.Or(current.Label, gossip.DefaultLabel)
+	next.Label = cmp.Or(next.Label, gossip.DefaultLabel)
+	if next.NodeName == r.NodeName {
+		next.NodeName = current.NodeName
+	}
+	edits := editsOf(&config.Configuration{Gossip: current}, &config.Configuration{Gossip: next})
+	if fields := fieldsWith(rejected, edits); len(fields) > 0 {
+		return fmt.Errorf("a reload cannot change %s: %s", strings.Join(fields, ", "), remedy)
+	}
+	return nil
+}
+
+// fieldsWith returns the paths of the edits that have an effect, each once.
+func fieldsWith(wanted effect, edits []edit) (paths []string) {
+	for _, e := range edits {
+		if classes[e.path].effect == wanted && !slices.Contains(paths, e.path) {
+			paths = append(paths, e.path)
+		}
+	}
+	return paths
+}

@@ -167,7 +167,6 @@ func (r *reader) passFrames(buf *frameBuffer) (over bool, _ error) {
 		return false, err
 	}
 	whole := r.follower.Whole()
-	r.client.control.At(whole, r.follower.Resumable())
 	if whole && rest == 0 && !full {
 		buf.shrink()
 	}
@@ -196,6 +195,7 @@ func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	wasReplaying := log.replaying()
 	r.endCompression()
 	frames, rest, broken := r.follower.Pass(p, flush)
+	r.client.control.At(r.follower.Whole(), r.follower.Resumable()) // a drain may come during the write
 	replayCompleted := wasReplaying && !log.replaying() && broken == nil
 	if len(frames) > 0 || replayCompleted {
 		r.outages.confirm()

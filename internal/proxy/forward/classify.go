@@ -84,13 +84,19 @@ func (x *exchange) classifyResponse(resp *http.Response) outcome {
 	case resp.StatusCode == http.StatusGatewayTimeout &&
 		(x.HTTP.Method == http.MethodHead || x.deadlineOf(x.attempt.sent).passed()):
 		return outcomeServerError // the cause is known without reading the body
+	case resp.StatusCode == http.StatusTooManyRequests && x.mayBeBackendError(resp):
+		return outcomeThrottled
+	case resp.StatusCode > http.StatusInternalServerError && x.mayBeBackendError(resp):
+		return outcomeServerError
 	}
 	return classifyStatus(x.Target, x.MayBeAggregated(), resp)
 }
 
 // isProxiedWrite reports whether the request is a write through a proxy subresource.
-func (r *Request) isProxiedWrite() bool {
-	return !r.safe() && (r.Target.Subresource == "proxy" || r.Target.Verb == "proxy")
+func (r *Request) isProxiedWrite() bool { return !r.safe() && r.isProxied() }
+
+func (r *Request) isProxied() bool {
+	return r.Target.Subresource == "proxy" || r.Target.Verb == "proxy"
 }
 
 var (
@@ -112,7 +118,7 @@ func (x *exchange) startingServerError(resp *http.Response) error {
 	defer timeoutGuard.After(peekTime, func() { cancel(flight.ErrAbandoned) }).Stop()
 	// Only an authorizer's 403 shows that no webhook has seen a write.
 	// Source: k8s.io/apiserver, pkg/endpoints/handlers/responsewriters/errors.go.
-	if !bytes.Contains(peekBody(resp), []byte(`" cannot `)) || containsAny(peekBody(resp), denials) {
+	if !bytes.Contains(peekBody(resp), []byte(`" cannot `)) || isDenial(resp) {
 		return nil
 	}
 	get := func(path string) (status int, body []byte) {

@@ -47,7 +47,8 @@ func (r *Request) mayPause() bool {
 // pauses is like mayPause for one response. If the group is not known yet, it may be aggregated, so the
 // response can pause the upstream only for its own client.
 func (r *Request) pauses(resp *http.Response) bool {
-	return r.mayPause() && (!r.MayBeAggregated() || throttlesClient(resp))
+	mayBeAggregated := r.MayBeAggregated() || r.mayBeAggregatedDiscovery(resp)
+	return r.mayPause() && (!mayBeAggregated || throttlesClient(resp))
 }
 
 // throttlesClient recognises a 429 of API Priority and Fairness.
@@ -55,12 +56,12 @@ func throttlesClient(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusTooManyRequests && firstValue(resp.Header, flowSchemaHeader) != ""
 }
 
-// noteRetryAfter pauses an upstream that has responded with Retry-After, unless the reason is a
-// watch cache that is not ready. Such a cache concerns only one resource, and may stay unready for
-// as long as a conversion webhook is down.
+// noteRetryAfter pauses an upstream that has responded with Retry-After, unless the reason is a webhook's
+// denial, or a watch cache that is not ready. Such a cache concerns only one resource, and may stay unready
+// for as long as a conversion webhook is down.
 func (c *Cluster) noteRetryAfter(id string, client *balancer.Claim, resp *http.Response) {
 	d := RetryAfter(resp)
-	if d == 0 || coldCache(resp) {
+	if d == 0 || coldCache(resp) || isDenial(resp) {
 		return
 	}
 	if throttlesClient(resp) {

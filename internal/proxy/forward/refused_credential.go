@@ -18,17 +18,12 @@ import (
 // Source: k8s.io/apiserver, pkg/server/filters/priority-and-fairness.go.
 const flowSchemaHeader = "X-Kubernetes-Pf-Flowschema-Uid"
 
-// denials show that a 401 comes from an admission webhook or policy, also without that filter.
-//
-// Source: k8s.io/apiserver, pkg/admission/plugin/{webhook/errors,policy/validating}.
-var denials = []string{`" denied the request`, "' denied request"}
-
 // refusesCredential reports whether a 401 comes from the API server itself and refuses the
 // credential. Admission webhooks, aggregated APIs and services respond 401 for their own reasons,
 // sometimes with the same body, and they have already seen the request.
 func (x *exchange) refusesCredential(resp *http.Response) bool {
 	switch beyond := x.Target.ReachesBeyond(); {
-	case len(resp.Header[flowSchemaHeader]) > 0, !x.isRead() && containsAny(peekBody(resp), denials),
+	case len(resp.Header[flowSchemaHeader]) > 0, !x.isRead() && isDenial(resp),
 		beyond && !unauthorizedStatus(peekBody(resp)):
 		return false
 	case !beyond && !x.MayBeAggregated():

@@ -80,7 +80,7 @@ func (r *Request) comparable() bool {
 	first, _, _ := strings.Cut(strings.TrimLeft(r.Path, "/"), "/")
 	ofOneServer := first == "healthz" || first == "livez" || first == "readyz" || t.Profile
 	proxiedBelowGateway := !t.IsResource && strings.Contains(r.Path, "/proxy")
-	proxied := t.Subresource == "proxy" || t.Verb == "proxy" || proxiedBelowGateway
+	proxied := r.isProxied() || proxiedBelowGateway
 	return !ofOneServer && !proxied && len(r.Path) <= maxComparedPath
 }
 

@@ -25,10 +25,6 @@ const (
 	// maxFile bounds a body that contains a configuration file, which may be up to 16 MiB.
 	maxFile = 32 << 20
 
-	// maxReason bounds an operator's reason, in bytes; it goes to logs and
-	// audit events.
-	maxReason = 256
-
 	// reloadTimeout is how long a reload may take: it reads files, and may run
 	// exec plugins.
 	reloadTimeout = time.Minute

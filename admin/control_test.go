@@ -18,6 +18,8 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // noon is the time of the control sockets in tests.
@@ -341,7 +343,7 @@ func FuzzOperation(f *testing.F) {
 		Options: Options{Status: func() Status { return Status{} }, Ready: func() error { return nil }, Registry: NewMetrics(Build{}).Registry()},
 		Operations: Operations{Revoke: func(client string, until time.Time, reason string) (int, error) {
 			revoked = client
-			if client == "" || len(reason) > maxReason || !until.IsZero() && !until.After(noon) {
+			if client == "" || len(reason) > message.MaxReason || !until.IsZero() && !until.After(noon) {
 				return 0, fmt.Errorf("called with %q, %v, %q", client, until, reason)
 			}
 			return 0, nil

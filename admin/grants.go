@@ -5,9 +5,10 @@ import (
 	"net/http"
 	"strings"
 	"time"
-	"unicode"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // GrantStatus is an access request, either pending or in effect.
@@ -96,8 +97,8 @@ func (c *Control) deny(ctx context.Context, r denyRequest) (any, error) {
 	if r.Request == "" {
 		return nil, invalid("request is required: the ID that kuberelay requests shows")
 	}
-	if err := checkReason(r.Reason); err != nil {
-		return nil, err
+	if err := message.CheckReason(r.Reason); err != nil {
+		return nil, invalid("%v", err)
 	}
 	return grantResult(c.options.Operations.Deny(ctx, r.Request, r.Reason))
 }
@@ -108,14 +109,6 @@ func grantResult(g GrantStatus, err error) (any, error) {
 		return nil, err
 	}
 	return g, nil
-}
-
-// checkReason returns an error unless a reason can be logged.
-func checkReason(reason string) error {
-	if len(reason) > maxReason || strings.ContainsFunc(reason, func(c rune) bool { return !unicode.IsPrint(c) }) {
-		return invalid("reason: want at most %d bytes of printable text", maxReason)
-	}
-	return nil
 }
 
 // Approve approves an access request. The grant is in effect unless the result says that it is still

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // RevokeOrder is an operator's request to revoke access, or to lift a revocation.
@@ -83,8 +85,8 @@ func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
 		}
 		o.Until = c.now().Add(d).UTC()
 	}
-	if err := checkReason(r.Reason); err != nil {
-		return nil, err
+	if err := message.CheckReason(r.Reason); err != nil {
+		return nil, invalid("%v", err)
 	}
 	return c.applyRevocation(ctx, o)
 }

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // SessionRequest is a request about exec sessions and their recordings. The package's documentation
@@ -177,7 +178,10 @@ func (r SessionRequest) check() error {
 	case r.Action == "end" && strings.TrimSpace(r.Reason) == "":
 		return invalid("reason is required: the client reads it")
 	}
-	return checkReason(r.Reason)
+	if err := message.CheckReason(r.Reason); err != nil {
+		return invalid("%v", err)
+	}
+	return nil
 }
 
 // fields returns a log field for each key in the request's JSON, which omits unset values.
@@ -186,7 +190,7 @@ func (r SessionRequest) fields() (fields []zap.Field) {
 	encoded, _ := json.Marshal(r) // it was decoded from JSON
 	_ = json.Unmarshal(encoded, &set)
 	for key, value := range set {
-		fields = append(fields, zap.String(key, fmt.Sprintf("%.*s", maxReason, fmt.Sprint(value))))
+		fields = append(fields, zap.String(key, fmt.Sprintf("%.*s", message.MaxReason, fmt.Sprint(value))))
 	}
 	slices.SortFunc(fields, func(a, b zap.Field) int { return strings.Compare(a.Key, b.Key) })
 	return fields

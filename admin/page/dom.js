@@ -48,7 +48,7 @@ function sparkline(values, label, bars) {
 // Table updates rows in place, identified by their keys, so that the focus and a
 // selection survive.
 export class Table {
-  constructor(caption, columns, empty) {
+  constructor(caption, columns) {
     this.columns = columns.map(c => typeof c === 'string' ? { head: c } : c);
     this.rows = new Map();
     this.table = document.createElement('table');
@@ -70,7 +70,6 @@ export class Table {
     }
     this.body = this.table.createTBody();
     this.body.setAttribute('role', 'rowgroup');
-    this.empty = empty;
   }
 
   // show takes a row [key, cell, …] for each item; a cell is a part or a list of parts.

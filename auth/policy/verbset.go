@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // verbSet is a set of verbs, a bit for each.
@@ -117,31 +119,10 @@ func nearest(wrong string, forResources bool) string {
 	best := ""
 	least := 3
 	for _, verb := range verbsOf(forResources) {
-		if d := distance(wrong, verb); d < least && d < len(verb) {
+		if d := message.EditDistance(wrong, verb, least); d < least && d < len(verb) {
 			best = verb
 			least = d
 		}
 	}
 	return best
-}
-
-// distance returns the Levenshtein distance between two words.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			d := diagonal
-			if a[i] != b[j] {
-				d = min(diagonal, row[j], row[j+1]) + 1
-			}
-			diagonal = row[j+1]
-			row[j+1] = d
-		}
-	}
-	return row[len(b)]
 }

@@ -4,10 +4,7 @@ import (
 	"crypto/x509"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
-	"github.com/kuberelay/kuberelay/proxy/flight"
 )
-
-var errClientCAReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client CA was replaced"}
 
 // EndCertificates ends the requests at a listener whose clients' certificates are no longer trusted. Call it after
 // the listener's client CAs have changed.
@@ -17,7 +14,7 @@ func (e *Enforcer) EndCertificates(listener string, trusted func([]*x509.Certifi
 			return nil
 		}
 		if presented := c.Identity.Certificates(); presented != nil && !trusted(presented) {
-			return errClientCAReplaced
+			return admission.ErrClientCAReplaced
 		}
 		return nil
 	})

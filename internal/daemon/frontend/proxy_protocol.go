@@ -46,7 +46,7 @@ func (b *proxyProtocolListener) Accept() (net.Conn, error) {
 		proxyHeaderGuard.GoIn(&l.accepting, func() {
 			if c, ok := l.afterHeader(tcp); ok {
 				tcp = nil
-				_ = l.serveAll(&singleConnListener{b.Listener, c}) // always fails, on the second Accept
+				_ = l.serveAll(listen.Single(c)) // always fails, on the second Accept
 			}
 		}, func() {
 			if tcp != nil {
@@ -112,20 +112,4 @@ func (l *Listener) refuseHeader(from net.Addr, why error) {
 		l.log.Warn("refusing a connection: proxyProtocol.from must list exactly the load balancers that send the PROXY protocol",
 			zap.String("listener", l.Config().Name), zap.Stringer("peer", from), zap.Error(why))
 	}
-}
-
-// singleConnListener is a listener that yields one connection, which has already been accepted.
-type singleConnListener struct {
-	net.Listener
-	conn net.Conn
-}
-
-// Accept implements [net.Listener].
-func (a *singleConnListener) Accept() (c net.Conn, err error) {
-	c = a.conn
-	a.conn = nil
-	if c == nil {
-		err = net.ErrClosed
-	}
-	return c, err
 }

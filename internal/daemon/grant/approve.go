@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // Approve adds the approval of a user of the control socket to the request that has the ID.
@@ -124,8 +125,8 @@ func (s *Service) Decide(ctx context.Context, by *identify.Identity, a admission
 	if !s.isApprover(by, a.Request) {
 		return admission.RequestState{}, unknown
 	}
-	if err := checkReason(a.Reason); err != nil {
-		return admission.RequestState{}, err
+	if err := message.CheckReason(a.Reason); err != nil {
+		return admission.RequestState{}, badRequest("%v", err)
 	}
 	done, err := s.clientQueue.take(ctx, by.Name(), false)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"go.uber.org/zap"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,8 +23,6 @@ const (
 	defaultDuration = time.Hour
 	// pendingTimeout is how long a request waits for approvals.
 	pendingTimeout = 24 * time.Hour
-	// maxGrantReason is the longest reason that peers accept, in bytes.
-	maxGrantReason = 256
 	// maxGrants leaves room for revocations: peers remember a limited number of decisions.
 	maxGrants = 1000
 )
@@ -116,8 +113,8 @@ func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r 
 			return next, badRequest("--for=%s: at most %s", message.Duration(wanted), message.Duration(terms.MaxFor))
 		}
 	}
-	if err := checkReason(r.Reason); err != nil {
-		return next, err
+	if err := message.CheckReason(r.Reason); err != nil {
+		return next, badRequest("%v", err)
 	}
 	switch {
 	case strings.TrimSpace(r.Reason) == "":
@@ -136,14 +133,6 @@ func (s *Service) next(name decision.GrantName, terms terms, existing *Grant, r 
 		Wanted: wanted.Truncate(time.Second), Until: now.Add(pendingTimeout),
 	}
 	return next.approve("", terms.Approvals, now), nil
-}
-
-// checkReason refuses a reason that cannot be logged, or sent to the peers.
-func checkReason(reason string) error {
-	if len(reason) > maxGrantReason || strings.ContainsFunc(reason, func(c rune) bool { return !unicode.IsPrint(c) }) {
-		return badRequest("reason: want at most %d bytes of printable text", maxGrantReason)
-	}
-	return nil
 }
 
 // newRequestID is random, so that an approval applies to the request that the approver has read,

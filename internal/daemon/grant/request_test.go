@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 func TestAGrantIsPendingThenActiveThenEnded(t *testing.T) {
@@ -102,7 +103,7 @@ func TestRequestsThatAreRefused(t *testing.T) {
 		{"dev/ann", "prod", admission.GrantRequest{Policy: "view", Reason: "longer"}, 409, "end it first"},
 		{"bot", "prod", admission.GrantRequest{Reason: " "}, 400, "a reason is required"},
 		{"bot", "prod", admission.GrantRequest{Reason: "a\x1bb"}, 400, "printable"},
-		{"bot", "prod", admission.GrantRequest{Reason: strings.Repeat("a", maxGrantReason+1)}, 400, "at most 256 bytes"},
+		{"bot", "prod", admission.GrantRequest{Reason: strings.Repeat("a", message.MaxReason+1)}, 400, "at most 256 bytes"},
 		{"bot", "prod", admission.GrantRequest{Reason: "x", For: "-1h"}, 400, "want a duration of at most 1h"},
 		{"bot", "prod", admission.GrantRequest{Reason: "x", For: "61m"}, 400, "--for=1h1m: at most 1h"},
 		{"bot", "prod", admission.GrantRequest{End: true}, 400, "nothing to end"},

@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 )
 
 // The limits of a connection.
@@ -95,8 +97,8 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 		},
 		DisableGeneralOptionsHandler: true,
 	}
-	httpServer.Protocols.SetUnencryptedHTTP2(true)     // TLS is below c
-	_ = httpServer.Serve(&singleConnListener{conn: c}) // always fails on its second Accept
+	httpServer.Protocols.SetUnencryptedHTTP2(true) // TLS is below c
+	_ = httpServer.Serve(listen.Single(c))         // always fails on its second Accept
 	c.run(s.draining, httpServer)
 	if why, ok := errors.AsType[violation](context.Cause(c.ctx)); ok {
 		if why != errNotReading {
@@ -107,20 +109,3 @@ func (s *Server) Serve(ctx context.Context, nc Conn, heads Heads) error {
 	c.linger()
 	return nil
 }
-
-// singleConnListener is a listener with one connection.
-type singleConnListener struct {
-	conn     net.Conn
-	accepted bool
-}
-
-func (l *singleConnListener) Accept() (net.Conn, error) {
-	if l.accepted {
-		return nil, net.ErrClosed
-	}
-	l.accepted = true
-	return l.conn, nil
-}
-
-func (l *singleConnListener) Addr() net.Addr { return l.conn.LocalAddr() }
-func (l *singleConnListener) Close() error   { return nil }

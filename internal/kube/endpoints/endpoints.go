@@ -24,8 +24,7 @@ const portName = "https"
 type sliceList struct {
 	Kind  string `json:"kind"`
 	Items []struct {
-		AddressType string `json:"addressType"`
-		Endpoints   []struct {
+		Endpoints []struct {
 			Addresses  []string `json:"addresses"`
 			Conditions struct {
 				Ready *bool `json:"ready"`

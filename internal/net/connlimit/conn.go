@@ -89,21 +89,13 @@ func Proxied(conn net.Conn) (proxied bool) {
 	return proxied
 }
 
-// maxWrappers bounds how many wrappers are unwrapped to find a tracked connection.
-const maxWrappers = 8
-
 // trackedOf finds the tracked connection that [Limiter.Listen] created for an accepted
 // connection, also inside connections with a NetConn method, such as TLS ones.
 func trackedOf(conn net.Conn) *tracked {
-	for range maxWrappers {
-		if c, ok := conn.(interface{ tracked() *tracked }); ok {
+	for layer := range rawio.Layers(conn) {
+		if c, ok := layer.(interface{ tracked() *tracked }); ok {
 			return c.tracked()
 		}
-		wrapper, ok := conn.(interface{ NetConn() net.Conn })
-		if !ok {
-			return nil
-		}
-		conn = wrapper.NetConn()
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -28,7 +29,7 @@ var lingerGuard = guard.At("end of a connection")
 func Linger(c net.Conn) {
 	lingerGuard.Go(func() {
 		halfClosed := false
-		for layer := c; layer != nil; layer = unwrap(layer) { // TLS ends only its own layer
+		for layer := range rawio.Layers(c) { // TLS ends only its own layer
 			halfClosed = closeWrite(layer) || halfClosed
 		}
 		if halfClosed {
@@ -54,12 +55,4 @@ func discardWhile(c net.Conn, more func(unsent int) bool) {
 			progress = time.Now()
 		}
 	}
-}
-
-// unwrap returns the connection that c wraps, or nil.
-func unwrap(c net.Conn) net.Conn {
-	if wrapper, ok := c.(interface{ NetConn() net.Conn }); ok {
-		return wrapper.NetConn()
-	}
-	return nil
 }

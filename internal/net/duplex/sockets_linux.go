@@ -180,8 +180,8 @@ func closePipe(ends [2]int) {
 // Unsent returns how many bytes the peer's machine has not acknowledged. It returns 0 if the
 // connection has ended, or if the system cannot tell.
 func Unsent(c net.Conn) (n int) {
-	for ; c != nil; c = unwrap(c) {
-		socket, ok := c.(syscall.Conn)
+	for layer := range rawio.Layers(c) {
+		socket, ok := layer.(syscall.Conn)
 		if !ok {
 			continue
 		}

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"syscall"
+
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
 // Peer is what the kernel reports about the process at the other end of a
@@ -27,9 +29,6 @@ type Peer struct {
 	Loopback bool
 }
 
-// maxWrappers bounds how many wrappers are unwrapped to find a socket.
-const maxWrappers = 8
-
 // Of returns the peer of c, an accepted connection. Connections with a NetConn
 // method, such as TLS ones, are unwrapped. The addresses are the socket's own,
 // whatever c's methods return.
@@ -38,13 +37,7 @@ const maxWrappers = 8
 // kernel. It does not fail: a peer that cannot be determined is unknown. Safe
 // for concurrent use.
 func Of(c net.Conn) Peer {
-	for range maxWrappers {
-		wrapper, ok := c.(interface{ NetConn() net.Conn })
-		if !ok {
-			break
-		}
-		c = wrapper.NetConn()
-	}
+	c = rawio.Unwrap(c)
 	s, ok := c.(syscall.Conn)
 	if !ok {
 		return Peer{Why: fmt.Sprintf("a connection of type %T has no socket to ask the kernel about", c)}

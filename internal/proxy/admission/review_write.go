@@ -66,15 +66,8 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 		return nil
 	}
 	w.Owner = func() writecheck.Owner { return s.awaitOwner(w.OnlyAsDryRun()) }
-	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
-	case f != nil:
+	if f := s.readObject("the policy has to check this write"); f != nil {
 		return f
-	case !fits:
-		return &forward.Failure{Answer: answer.Status{
-			Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
-			Cause:   "BadRequest",
-			Message: "the policy has to check the request's body, which exceeds 3 MiB, the limit of API servers",
-		}}
 	}
 	body, err := w.Check(s.Body.Payload, s.ask(c))
 	refusal, refused := errors.AsType[*writecheck.Refusal](err)
@@ -110,6 +103,19 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 		a.Reason = metav1.StatusReasonUnsupportedMediaType
 	}
 	return &forward.Failure{Answer: a}
+}
+
+// readObject reads the body of a write into the payload. need tells the client why a larger one is refused.
+func (s shared) readObject(need string) *forward.Failure {
+	fits, f := s.ReadPayload(writecheck.MaxBody)
+	if f != nil || fits {
+		return f
+	}
+	return &forward.Failure{Answer: answer.Status{
+		Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
+		Cause:   "BadRequest",
+		Message: need + ", but the request's body exceeds 3 MiB, the limit of API servers",
+	}}
 }
 
 // awaitOwner returns which server stores the request's resource. If the group is new, it waits for the

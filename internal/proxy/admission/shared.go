@@ -82,7 +82,7 @@ func (s shared) End() {
 // Check detects a reload or a revocation that happened after the request's admission began.
 func (s shared) Check() *flight.EndedError {
 	if stale := s.listener.Shared.Stale; stale != nil && stale(s.HTTP) {
-		return errClientCAReplaced
+		return ErrClientCAReplaced
 	}
 	if s.Caller.Grant.KubeconfigUser {
 		if ended := s.Cluster.Revoked(); ended != nil {
@@ -113,6 +113,7 @@ func (s shared) Renew() *flight.EndedError {
 	return nil
 }
 
-var errClientCAReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client CA was replaced"}
+// ErrClientCAReplaced ends a request whose client certificate is no longer trusted.
+var ErrClientCAReplaced = &flight.EndedError{Reason: flight.CloseRemoved, Message: "the client CA was replaced"}
 
 func (s shared) NoUpgrade(code int) { s.Fail(forward.Failure{Answer: answer.NoUpgrade(code)}) }

@@ -5,11 +5,8 @@ import (
 	"net/http"
 	"slices"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/internal/kube/writecheck"
-	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
@@ -50,15 +47,8 @@ func (s shared) readContainers() *forward.Failure {
 	if !s.startsContainers() {
 		return nil
 	}
-	switch fits, f := s.ReadPayload(writecheck.MaxBody); {
-	case f != nil:
+	if f := s.readObject("the pod's containers have to be recorded"); f != nil {
 		return f
-	case !fits:
-		return &forward.Failure{Answer: answer.Status{
-			Code: http.StatusRequestEntityTooLarge, Reason: metav1.StatusReasonRequestEntityTooLarge,
-			Cause:   "BadRequest",
-			Message: "the pod's containers have to be recorded, but the request's body exceeds 3 MiB, the limit of API servers",
-		}}
 	}
 	pod, err := recording.ReadPod(s.HTTP.Header.Get("Content-Type"), s.Body.Payload)
 	info := s.Caller.Request.Info

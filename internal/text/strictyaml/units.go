@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 var (
@@ -30,7 +32,7 @@ func inHours(text string) string {
 	if err != nil || total < rest || (total-rest)/time.Duration(hours) != count { // an overflow
 		return ""
 	}
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(total.String())
+	return message.Duration(total)
 }
 
 // inDigits converts an integer such as 10G to plain digits. It returns "" for any other text.

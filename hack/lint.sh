@@ -23,7 +23,7 @@ go list -export -test $(grep -rl --include='*_test.go' '^//go:build slow' . | se
 for module in . test/lab test/e2e test/logs test/oidc test/oldclient hack/apidiff hack/package hack/protobuf; do
 	[ -f "$module/go.mod" ] || continue
 	echo "== golangci-lint: module $module"
-	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants,slow ./...) || failed=1
+	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants,page,slow ./...) || failed=1
 done
 for script in hack/*.sh .ci/*.sh .ci/run .ci/nightly; do
 	bash -n "$script" || failed=1

@@ -56,8 +56,7 @@ type Config struct {
 	// SecretKeyFiles lists one or more files that each contain a 32-byte key, raw or base64-encoded
 	// (see kuberelay gossip-key). The first key encrypts, and all keys decrypt. Passphrases (32
 	// printable characters) are rejected, as are files that group or others can read. To rotate the
-	// key, overwrite the file and reload, one host at a time. If any host runs v0.2.0 or older,
-	// follow docs/upgrading.md instead.
+	// key, overwrite the file and reload, one host at a time.
 	SecretKeyFiles []string `yaml:"secretKeyFiles"`
 
 	// AllowedCIDRs restricts gossip traffic and peer addresses to these networks (10.1.0.0/24,

@@ -95,7 +95,15 @@ func TestTheREADMERepeatsTheFiguresOfTheManual(t *testing.T) {
 		ms, _ := strconv.ParseFloat(figure(part, column), 64)
 		return fmt.Sprintf("%.0f ms", ms)
 	}
+	ofKubectlProxy := func(part string, row int) string {
+		_, cells, _ := strings.Cut(string(page), "| `"+part+"`:")
+		_, others, _ := strings.Cut(strings.Split(cells, "|")[row+5], "kubectl proxy")
+		own, _ := strconv.ParseFloat(figure(part, row+2), 64)
+		other, _ := strconv.ParseFloat(strings.TrimSpace(others), 64)
+		return fmt.Sprintf("| %.2f times |", own/other)
+	}
 	for _, want := range []string{
+		ofKubectlProxy("get", 0), ofKubectlProxy("latency", nextRow), ofKubectlProxy("write", 0),
 		milliseconds("proxy-distant", 2) + " instead of " + milliseconds("proxy-distant", 1),
 		milliseconds("proxy-plugin", 2) + " instead of " + milliseconds("proxy-plugin", 1),
 		ratios("get", wrk), ratios("serve", wrk), ratios("http2-get", h2load),

@@ -93,8 +93,8 @@ func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || neterr.Of(err).ClosedByPeer()
 }
 
-// closeWrite half-closes the connection, if its type supports that.
-func (s *socket) closeWrite() error {
+// CloseWrite half-closes the connection, if its type supports that.
+func (s *socket) CloseWrite() error {
 	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}

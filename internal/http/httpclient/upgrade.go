@@ -1,6 +1,7 @@
 package httpclient
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 )
@@ -54,10 +55,10 @@ func (s *upgradedConn) explain(err error) error {
 }
 
 func (s *upgradedConn) CloseWrite() error {
-	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
+	if secure, ok := s.Conn.(*tls.Conn); ok {
+		return secure.CloseWrite()
 	}
-	return s.c.sock.closeWrite()
+	return s.c.sock.CloseWrite()
 }
 
 // Close closes the connection.

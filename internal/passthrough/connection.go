@@ -1,6 +1,7 @@
 package passthrough
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync/atomic"
@@ -165,15 +166,16 @@ const (
 	drainCheck = pause / 4
 )
 
-// drain ends the connection at its next pause, and after the DrainLimit in any case.
+// drain ends the connection at its next pause, and after the current DrainLimit in any case.
 func (c *connection) drain(why error) {
 	if c.draining.Swap(true) {
 		return
 	}
+	settings := cmp.Or(c.server.settings.Load(), c.settings) // the listener may have another mode now
 	connectionGuard.Go(func() {
 		tick := time.NewTicker(drainCheck)
 		defer tick.Stop()
-		ctx, cancel := context.WithTimeout(c.ctx, c.settings.DrainLimit)
+		ctx, cancel := context.WithTimeout(c.ctx, settings.DrainLimit)
 		defer cancel()
 		var idle time.Duration
 		for before := c.bytes(); !c.isPause(idle); {

@@ -37,6 +37,7 @@ func TestHowLongADrainWaits(t *testing.T) {
 				client, toClient := net.Pipe()
 				server, toServer := net.Pipe()
 				c := &connection{client: preempted{toClient}, settings: &Settings{DrainLimit: tt.limit}, activity: NewActivity()}
+				c.server = new(Server)
 				c.ctx, c.end = context.WithCancelCause(t.Context())
 				counter := prometheus.NewCounter(prometheus.CounterOpts{Name: "bytes_total", Help: "Bytes."})
 				go c.join(toServer, 0, counter, counter)
@@ -53,6 +54,27 @@ func TestHowLongADrainWaits(t *testing.T) {
 				_, err := client.Read(make([]byte, 1))
 				if took, why := time.Since(began), context.Cause(c.ctx); err != io.EOF || took != tt.want || !errors.Is(why, errDrained) {
 					t.Errorf("%v after %v because of %v, want the drain's end after %v", err, took, why, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestADrainHasTheLimitOfTheLatestReload(t *testing.T) {
+	const atArrival = 3 * time.Second
+	for name, limit := range map[string]time.Duration{"same": atArrival, "shorter": 2 * time.Second, "longer": 4 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &connection{server: new(Server), settings: &Settings{DrainLimit: atArrival}}
+				c.ctx, c.end = context.WithCancelCause(t.Context())
+				c.awaitsResponse.Store(true)
+				c.server.Update(&Settings{DrainLimit: limit})
+
+				began := time.Now()
+				c.drain(errDrained)
+				<-c.ctx.Done()
+				if took := time.Since(began); took != limit {
+					t.Errorf("the drain took %v, want %v", took, limit)
 				}
 			})
 		})

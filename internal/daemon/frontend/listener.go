@@ -210,11 +210,10 @@ func (l *Listener) warnIfExposed() {
 	}
 }
 
-// chmod changes the mode of a Unix socket in the file system.
-func (l *Listener) chmod(mode os.FileMode) error {
-	path, isPath := strings.CutPrefix(l.address, "unix:")
-	if !isPath || strings.HasPrefix(path, "@") {
-		return nil
+// chmod changes the mode of a Unix socket that the listener has created.
+func (l *Listener) chmod(mode os.FileMode) (err error) {
+	for _, socket := range l.sockets {
+		err = errors.Join(err, listen.Chmod(socket, mode))
 	}
-	return os.Chmod(strings.TrimPrefix(path, "//"), mode)
+	return err
 }

@@ -27,6 +27,18 @@ func Keep(ctx context.Context, l net.Listener, mode fs.FileMode) (restored bool,
 	return false, nil
 }
 
+// Chmod changes the mode of a Unix socket's file, if [Listen] has created it. An inherited socket keeps the mode
+// of its unit.
+func Chmod(l net.Listener, mode fs.FileMode) error {
+	switch l := l.(type) {
+	case *boundListener:
+		return Chmod(l.Listener, mode)
+	case *unixListener:
+		return os.Chmod(l.path, orDefault(mode))
+	}
+	return nil
+}
+
 // isFile reports whether path still names the file that info describes.
 func isFile(path string, info fs.FileInfo) bool {
 	current, err := os.Lstat(path)

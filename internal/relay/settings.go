@@ -82,7 +82,7 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 	if !forServerAndClient(s.chain[0]) {
 		return errors.New("is not for both server and client use: issue it with extendedKeyUsage=serverAuth,clientAuth")
 	}
-	for _, at := range []time.Time{time.Now(), s.chain[0].NotBefore} {
+	for _, at := range []time.Time{time.Now(), s.chain[0].NotBefore, s.chain[0].NotAfter} { // its CA may begin later
 		if s.expires, err = s.verify(s.chain, at); err == nil {
 			return nil
 		}

@@ -41,3 +41,21 @@ func TestExpiredCertificateDoesNotKeepAHostFromStarting(t *testing.T) {
 		t.Errorf("now: %v; it expires at %v", err, s.expires)
 	}
 }
+
+// A certificate begins before its CA's if it was backdated, or if the CA was renewed with the same key.
+func TestExpiredCertificateThatIsOlderThanItsCADoesNotKeepAHostFromStarting(t *testing.T) {
+	for name, left := range map[string]time.Duration{"valid": time.Hour, "expired": -time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			s, err := Load(configOf(t, fakeapi.NewCA(t), "a", func(c *x509.Certificate) {
+				c.NotBefore = time.Date(1960, time.January, 1, 0, 0, 0, 0, time.UTC)
+				c.NotAfter = time.Now().Add(left)
+			}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Current(time.Now()); (err == nil) != (left > 0) {
+				t.Errorf("Current: %v", err)
+			}
+		})
+	}
+}

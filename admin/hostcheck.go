@@ -129,15 +129,19 @@ func namesOf(address, hostname string, hosts []string) []string {
 }
 
 // crossSite reports whether a browser marks a request as coming from another
-// site (by Fetch Metadata, or by Origin if it does not send that).
+// site (by Fetch Metadata, or by Origin if it does not send that). Like
+// [http.CrossOriginProtection], it accepts both schemes, because a proxy may add TLS.
 func crossSite(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
-	case "", "none", "same-origin":
+	case "same-origin":
+		return false
+	case "", "none":
 	default:
 		return true
 	}
 	origin := r.Header.Get("Origin")
-	return origin != "" && !strings.EqualFold(origin, "http://"+r.Host)
+	own := strings.EqualFold(origin, "http://"+r.Host) || strings.EqualFold(origin, "https://"+r.Host)
+	return origin != "" && !own
 }
 
 // isLinkNavigation reports whether a request comes from a link to the status page, in a

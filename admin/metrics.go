@@ -70,13 +70,13 @@ type Metrics struct {
 
 	requestCache  *cache[requestKey, *RequestMetrics]
 	inFlightCache *cache[string, prometheus.Gauge]
-	retryCache    *cache[pair, prometheus.Counter]
-	refreshCache  *cache[pair, prometheus.Counter]
-	deniedCache   *cache[string, prometheus.Counter]
+	retryCache    *cache[string, *reasonCache] // by cluster
+	refreshCache  *cache[string, *reasonCache] // by credential
+	deniedCache   *reasonCache
 }
 
-// pair is two label values. When there are too many, "other" replaces the second.
-type pair [2]string
+// reasonCache has a counter for each reason or result.
+type reasonCache = cache[string, prometheus.Counter]
 
 // Build names the binary for kuberelay_build_info.
 type Build struct {
@@ -167,11 +167,11 @@ func NewMetrics(b Build) *Metrics {
 	)
 
 	m.requestCache = newCache(maxRequestSeries, m.bindRequest, foldRequest)
-	m.inFlightCache = newCache(maxReasonSeries, func(cluster string) prometheus.Gauge {
+	m.inFlightCache = newNameCache(func(cluster string) prometheus.Gauge {
 		return m.inFlight.WithLabelValues(label(cluster))
-	}, foldAll)
-	m.retryCache = newCache(maxReasonSeries, bindPair(m.retries), foldSecond)
-	m.refreshCache = newCache(maxReasonSeries, bindPair(m.credentialRefresh), foldSecond)
+	})
+	m.retryCache = reasonsByName(m.retries)
+	m.refreshCache = reasonsByName(m.credentialRefresh)
 	m.deniedCache = newCache(maxReasonSeries, func(reason string) prometheus.Counter {
 		if reason == "" {
 			reason = other // an empty label counts as absent
@@ -202,8 +202,9 @@ func (m *Metrics) RetryBudgetExhausted(cluster string) {
 // CredentialRefresh counts an attempt to get a new credential. The result is a
 // word fixed in the code, such as "ok".
 func (m *Metrics) CredentialRefresh(credential, result string) {
-	m.refreshCache.get(pair{credential, "error"}) // so that increase() sees the first failure
-	m.refreshCache.get(pair{credential, result}).Inc()
+	results := m.refreshCache.get(credential)
+	results.get("error") // so that increase() sees the first failure
+	results.get(result).Inc()
 }
 
 // CredentialExpiry sets when a credential expires. The zero time, for a
@@ -230,11 +231,14 @@ func histogram(name, help string, labels ...string) *prometheus.HistogramVec {
 	}, labels)
 }
 
-func bindPair(vec *prometheus.CounterVec) func(pair) prometheus.Counter {
-	return func(p pair) prometheus.Counter { return vec.WithLabelValues(label(p[0]), label(p[1])) }
+// reasonsByName caches the series of a counter whose labels are a configured name and a reason. Each name
+// has its own bound on reasons.
+func reasonsByName(vec *prometheus.CounterVec) *cache[string, *reasonCache] {
+	return newNameCache(func(name string) *reasonCache {
+		bind := func(reason string) prometheus.Counter { return vec.WithLabelValues(label(name), label(reason)) }
+		return newCache(maxReasonSeries, bind, foldAll)
+	})
 }
-
-func foldSecond(p pair) pair { return pair{p[0], other} }
 
 func foldAll(string) string { return other }
 

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 )
@@ -27,6 +28,11 @@ func newCache[K comparable, V any](limit int, bind func(K) V, fold func(K) K) *c
 	c := &cache[K, V]{bind: bind, limit: limit, fold: fold}
 	c.front.Store(&map[K]V{})
 	return c
+}
+
+// newNameCache returns a cache without a limit, for names that the configuration bounds.
+func newNameCache[V any](bind func(name string) V) *cache[string, V] {
+	return newCache(math.MaxInt, bind, nil)
 }
 
 func (c *cache[K, V]) get(k K) V {

@@ -115,7 +115,7 @@ func (m *Metrics) Hedge(cluster, result string) {
 // Retry counts a further attempt for a request. The reason is one of the
 // constants or another word fixed in the code.
 func (m *Metrics) Retry(cluster, reason string) {
-	m.retryCache.get(pair{cluster, reason}).Inc()
+	m.retryCache.get(cluster).get(reason).Inc()
 	if reason != RetryStale && reason != RetryUnauthorized { // no fault of the API server
 		m.failovers.Add(1)
 	}

@@ -144,7 +144,7 @@ type Gauge interface {
 }
 
 // InFlight is the cluster's number of short requests in flight. It does not
-// allocate for a cluster seen before.
+// allocate for a cluster seen before. The cluster must be a configured name.
 func (m *Metrics) InFlight(cluster string) Gauge { return m.inFlightCache.get(cluster) }
 
 // Kinds of streams.

@@ -108,7 +108,7 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 	m.budgetExhausted.WithLabelValues(label(cluster))
 	m.SharedWatches(cluster, 0, 0)
 	for _, reason := range retryReasons {
-		m.retryCache.get(pair{cluster, reason})
+		m.retryCache.get(cluster).get(reason)
 	}
 	m.hostsRefused.WithLabelValues(label(cluster), HostCertificate)
 	m.hostsRefused.WithLabelValues(label(cluster), HostCluster)

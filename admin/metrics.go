@@ -31,7 +31,8 @@ var durationBuckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 
 // Series that are known in advance exist from the start with value 0, so that
 // rate() sees the first event.
 type Metrics struct {
-	registry *prometheus.Registry
+	registry  *prometheus.Registry
+	readState atomic.Pointer[func() GaugeState] // see [Metrics.Gauges]
 
 	requests        *prometheus.CounterVec
 	outcomes        *prometheus.CounterVec
@@ -68,11 +69,11 @@ type Metrics struct {
 	serve             serveMetrics
 	failovers         atomic.Uint64 // see [Metrics.Totals]
 
-	requestCache  *cache[requestKey, *RequestMetrics]
-	inFlightCache *cache[string, prometheus.Gauge]
-	retryCache    *cache[string, *reasonCache] // by cluster
-	refreshCache  *cache[string, *reasonCache] // by credential
-	deniedCache   *reasonCache
+	requestCache *cache[requestKey, *RequestMetrics]
+	loadCache    *cache[string, *clusterLoad] // by cluster
+	retryCache   *cache[string, *reasonCache] // by cluster
+	refreshCache *cache[string, *reasonCache] // by credential
+	deniedCache  *reasonCache
 }
 
 // reasonCache has a counter for each reason or result.
@@ -156,20 +157,17 @@ func NewMetrics(b Build) *Metrics {
 	streams := gauge("streams", "Open watches, log follows and upgraded connections, by kind.", "kind")
 	info := gauge("build_info", "1, with the version of this binary in the labels.", "version", "revision", "goversion")
 	m.serve = newServeMetrics()
-	m.registry.MustRegister(m.serve.collectors()...)
+	m.registry.MustRegister(m.serve.counters()...)
 	m.registry.MustRegister(
-		m.requests, m.outcomes, m.limited, m.requestDuration, m.inFlight, streams,
-		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.upstreamState, m.breakerState, m.upstreamInfo,
-		m.breakerChanges, m.upstreamFailing, m.clientMoves, m.upstreamClients,
+		m.requests, m.outcomes, m.limited, m.requestDuration, streams, stateGauges{m},
+		m.upstreamRequests, m.upstreamDuration, m.mismatched, m.breakerChanges, m.clientMoves,
 		m.retries, m.budgetExhausted, m.resumes, m.gap, m.hedges, m.hostsRefused,
-		m.sharedWatches, m.sharedClients, m.denied, m.credentialRefresh, m.credentialExpiry, m.unsharedFailures,
+		m.denied, m.credentialRefresh, m.unsharedFailures,
 		info, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 
 	m.requestCache = newCache(maxRequestSeries, m.bindRequest, foldRequest)
-	m.inFlightCache = newNameCache(func(cluster string) prometheus.Gauge {
-		return m.inFlight.WithLabelValues(label(cluster))
-	})
+	m.loadCache = newNameCache(m.bindLoad)
 	m.retryCache = reasonsByName(m.retries)
 	m.refreshCache = reasonsByName(m.credentialRefresh)
 	m.deniedCache = newCache(maxReasonSeries, func(reason string) prometheus.Counter {
@@ -214,7 +212,7 @@ func (m *Metrics) CredentialExpiry(credential string, t time.Time) {
 		m.credentialExpiry.DeleteLabelValues(label(credential))
 		return
 	}
-	m.credentialExpiry.WithLabelValues(label(credential)).Set(float64(t.UnixMilli()) / 1000)
+	m.credentialExpiry.WithLabelValues(label(credential)).Set(unixSeconds(t))
 }
 
 func counter(name, help string, labels ...string) *prometheus.CounterVec {

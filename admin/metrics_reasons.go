@@ -91,8 +91,9 @@ func (m *Metrics) StreamResumed(cluster, result, reason string, gap time.Duratio
 // SharedWatches adjusts two gauges of a cluster: the number of shared watches, and the number of
 // client watches that read from them.
 func (m *Metrics) SharedWatches(cluster string, watches, clients int) {
-	m.sharedWatches.WithLabelValues(label(cluster)).Add(float64(watches))
-	m.sharedClients.WithLabelValues(label(cluster)).Add(float64(clients))
+	load := m.loadCache.get(cluster)
+	load.sharedWatches.Add(float64(watches))
+	load.sharedClients.Add(float64(clients))
 }
 
 // Results of [Metrics.Hedge].

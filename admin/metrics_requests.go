@@ -145,7 +145,7 @@ type Gauge interface {
 
 // InFlight is the cluster's number of short requests in flight. It does not
 // allocate for a cluster seen before. The cluster must be a configured name.
-func (m *Metrics) InFlight(cluster string) Gauge { return m.inFlightCache.get(cluster) }
+func (m *Metrics) InFlight(cluster string) Gauge { return m.loadCache.get(cluster).inFlight }
 
 // Kinds of streams.
 const (

@@ -103,11 +103,8 @@ func bindAll(vec *prometheus.CounterVec, values []string) map[string]prometheus.
 	return counters
 }
 
-func (s *serveMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{
-		s.reloadOK, s.reloadAt, s.revoked, s.cutVec, s.auditVec, s.auditErrors,
-		s.forwardedCut, s.noticeVec, s.noticesWaiting, s.panicVec,
-	}
+func (s *serveMetrics) counters() []prometheus.Collector {
+	return []prometheus.Collector{s.cutVec, s.auditVec, s.auditErrors, s.forwardedCut, s.noticeVec, s.panicVec}
 }
 
 // Reload sets the result and time of the latest attempt to load the
@@ -119,7 +116,7 @@ func (m *Metrics) Reload(ok bool, at time.Time) {
 		return
 	}
 	m.serve.reloadOK.WithLabelValues().Set(1)
-	m.serve.reloadAt.WithLabelValues().Set(float64(at.UnixMilli()) / 1000)
+	m.serve.reloadAt.WithLabelValues().Set(unixSeconds(at))
 }
 
 // Revoked sets the number of revoked clients.

@@ -104,9 +104,8 @@ func (m *Metrics) SetUpstreams(cluster string, ids []string) {
 	m.upstreams.live.Store(&live)
 
 	m.addOutcomes(cluster)
-	m.inFlightCache.get(cluster)
+	m.loadCache.get(cluster)
 	m.budgetExhausted.WithLabelValues(label(cluster))
-	m.SharedWatches(cluster, 0, 0)
 	for _, reason := range retryReasons {
 		m.retryCache.get(cluster).get(reason)
 	}
@@ -183,7 +182,15 @@ func (u *UpstreamMetrics) State(state string) {
 // Breaker sets the state of the upstream's circuit breaker: closed, half-open or
 // open. With any other word no state is 1. A change of the state is counted.
 func (u *UpstreamMetrics) Breaker(state string) {
-	if u != nil && u.breaker.set(state) && u.breakerChanges[state] != nil {
+	if u != nil && u.breaker.set(state) {
+		u.BreakerChanged(state)
+	}
+}
+
+// BreakerChanged counts a change of the upstream's circuit breaker, by its new state. It replaces
+// [UpstreamMetrics.Breaker] in a program that calls [Metrics.Gauges].
+func (u *UpstreamMetrics) BreakerChanged(state string) {
+	if u != nil && u.breakerChanges[state] != nil {
 		u.breakerChanges[state].Inc()
 	}
 }

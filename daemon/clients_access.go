@@ -65,7 +65,7 @@ func (cs *clients) newClient(g *generation, c *config.Client, policies map[strin
 			return nil, err
 		}
 		if terms.Unshared {
-			cs.metrics.AddUnsharedCredential(terms.Cluster.Name, c.Name)
+			g.fresh.series = append(g.fresh.series, func() { cs.metrics.AddUnsharedCredential(terms.Cluster.Name, c.Name) })
 		}
 		grant := &admission.Grant{Terms: terms}
 		if c.Grants[i].OnRequest == nil {

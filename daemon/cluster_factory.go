@@ -24,6 +24,7 @@ type clusterFactory struct {
 	host     *host
 	store    *decision.Store
 	enforcer *enforce.Enforcer
+	series   cluster.SeriesOwners
 }
 
 func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuration) (*cluster.Cluster, error) {
@@ -40,7 +41,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	}
 	c.Connection.Load = f.pinned(c, func() string { return made.Report().UID }, rest)
 	made, err := cluster.New(cluster.Options{
-		Config: c, Log: f.log, Metrics: f.metrics, Version: f.options.Version,
+		Config: c, Log: f.log, Metrics: f.metrics, Series: &f.series, Version: f.options.Version,
 		Credential: f.options.kubeconfigCredential(name),
 		Drained:    f.store.Drained(name),
 		Personal:   personal, RarelyProbed: personal && hasDefaultIntervals(&c),
@@ -114,7 +115,7 @@ func (f *clusterFactory) newCredential(c auth.CredentialConfig, awaitFiles bool)
 	made := &credential{config: c, log: f.log.Named("credential"), event: f.events.Add, metrics: f.metrics}
 	var err error
 	made.live, err = auth.OpenCredential(auth.CredentialOptions{
-		Config: c, Log: made.log, OnRefresh: made.refreshed, OnExpiry: f.metrics.CredentialExpiry, AwaitFiles: awaitFiles,
+		Config: c, Log: made.log, OnRefresh: made.refreshed, AwaitFiles: awaitFiles,
 		Post: func(ctx context.Context, cluster, credential, path string, body []byte) (source.Answer, error) {
 			return f.current.Load().post(ctx, cluster, credential, path, body)
 		},

@@ -39,7 +39,7 @@ func newDecisions(b *base, cs *clients) (*decisions, error) {
 	d.webhook = d.newWebhook()
 	d.enforcer = enforce.New(enforce.Options{
 		Store: d.store, Access: &cs.access, Registry: &d.registry, Users: cs.users,
-		Metrics: d.metrics, Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add,
+		Log: d.log, Pulse: d.pulse.Of(stuckDecisions), Event: d.events.Add,
 	})
 	d.grants = grant.New(grant.Options{
 		Store: d.store, Access: &cs.access, Users: cs.users,

@@ -46,6 +46,7 @@ type fresh struct {
 	clusters    []*cluster.Cluster
 	credentials []*credential
 	listeners   []*frontend.Listener
+	series      []func() // each creates counters at 0, which a rejected reload must not leave behind
 }
 
 // update is the new service of a listener that is kept.
@@ -98,6 +99,9 @@ func canonical(address string) string { return strings.Replace(address, "unix://
 
 // start begins the background work of the new parts.
 func (g *generation) start(ctx context.Context) {
+	for _, create := range g.fresh.series {
+		create()
+	}
 	for _, c := range g.fresh.clusters {
 		c.Start(ctx)
 	}

@@ -165,7 +165,7 @@ func (f *listenerFactory) addHosts(s *admission.SharedOptions, c config.Listener
 
 // newPassthrough connects a listener of mode passthrough or connect to its cluster.
 func (f *listenerFactory) newPassthrough(g *generation, c config.Listener) *frontend.Service {
-	f.passed.Prepare(c.Name)
+	g.fresh.series = append(g.fresh.series, func() { f.passed.Prepare(c.Name) })
 	return frontend.Passing(c, &passthrough.Settings{
 		Listener: c.Name, Connect: c.Mode == config.Connect, Cluster: g.cluster(c.Cluster).Passthrough(),
 		Allowed: c.Allowed(), PerAddress: cmp.Or(c.MaxConnectionsPerAddress, config.DefaultMaxConnectionsPerAddress),

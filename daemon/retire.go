@@ -58,12 +58,7 @@ func (r *reloader) retire(old, next *generation) {
 		if next.credentials[c.config.Name] == c {
 			continue
 		}
-		r.life.loop(retiredCredentialGuard, func(context.Context) {
-			c.close()
-			if r.current.Load().credential(c.config.Name) == nil {
-				r.metrics.CredentialExpiry(c.config.Name, time.Time{}) // no alert about a credential that is gone
-			}
-		})
+		r.life.loop(retiredCredentialGuard, func(context.Context) { c.close() })
 	}
 	if old.audit != next.audit {
 		observe.AuditLogReplaced(old.audit, next.config.Audit.File)
@@ -77,7 +72,6 @@ func (r *reloader) retire(old, next *generation) {
 func (r *reloader) retireCluster(c *cluster.Cluster, why *flight.EndedError, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(r.life.ctx, grace)
 	defer cancel()
-	name := c.Config().Name
 	all := flight.To(c.Route())
 	poll(ctx, 200*time.Millisecond, func() bool {
 		r.registry.End(ctx, all, flight.Drain(why)) // repeated, because a request in flight may still become a watch
@@ -87,7 +81,5 @@ func (r *reloader) retireCluster(c *cluster.Cluster, why *flight.EndedError, gra
 	c.Route().Retire(why)
 	r.registry.End(r.life.ctx, all, flight.Refuse(why))
 	c.Close()
-	if r.current.Load().cluster(name) == nil {
-		r.metrics.SetUpstreams(name, nil)
-	}
+	c.DeleteSeries()
 }

@@ -66,6 +66,7 @@ func (r *statusReporter) connect() {
 	v.decisions.Read = r.countDecisions
 	v.decisions.Beat = p.Beat("decisions")
 
+	r.metrics.Gauges(r.gauges)
 	r.metrics.Connections(r.connections)
 	r.metrics.Issuers(r.issuers)
 	r.metrics.Revocations(r.crlExpiries)
@@ -98,10 +99,7 @@ func (r *statusReporter) report() admin.Status {
 	credentials := r.views.credentials.Start()
 	expiring := r.views.expiring.Start()
 	decided := r.views.decisions.Start()
-	clusters := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
-	for _, c := range g.clusters {
-		clusters = append(clusters, c.Status())
-	}
+	clusters := r.clusters(g)
 	s, _ := peers()
 	s.Version = r.options.Version
 	s.StartedAt = *r.life.started.Load()
@@ -119,12 +117,7 @@ func (r *statusReporter) report() admin.Status {
 			s.Config.HostFile = h.Path
 		}
 	}
-	for i, c := range g.clusters {
-		status, _ := clusters[i]()
-		status.Name = c.Config().Name // even if it has never responded
-		status.Failing = r.failing(&status)
-		s.Clusters = append(s.Clusters, status)
-	}
+	s.Clusters = clusters()
 	for _, l := range g.listeners {
 		s.Listeners = append(s.Listeners, statusOf(l))
 	}
@@ -161,6 +154,23 @@ func (r *statusReporter) report() admin.Status {
 	s.Expiring, _ = expiring()
 	s.Decisions, _ = decided()
 	return diagnosis.WithProblems(s, time.Now())
+}
+
+// clusters begins to read the status of all clusters at once, and returns a func that waits for it.
+func (r *statusReporter) clusters(g *generation) (wait func() []admin.ClusterStatus) {
+	pending := make([]func() (admin.ClusterStatus, bool), 0, len(g.clusters))
+	for _, c := range g.clusters {
+		pending = append(pending, c.Status())
+	}
+	return func() (all []admin.ClusterStatus) {
+		for i, c := range g.clusters {
+			status, _ := pending[i]()
+			status.Name = c.Config().Name // even if it has never responded
+			status.Failing = r.failing(&status)
+			all = append(all, status)
+		}
+		return all
+	}
 }
 
 // failing reports whether a cluster's requests fail. Failures before a server's recovery are ignored.

@@ -78,23 +78,13 @@ func (r *Relay) checkAll(ctx context.Context, peers []Peer) (next time.Duration)
 	for _, c := range results {
 		current[c.peer.Name] = c
 	}
-	r.mu.Lock()
-	before := r.checks
-	r.checks = current
-	r.mu.Unlock()
-	for name := range before {
-		if _, still := current[name]; !still {
-			r.metrics.reachable.DeleteLabelValues(name)
-		}
-	}
+	before := *r.checks.Swap(&current)
 	next = checkInterval
 	for name, c := range current {
 		r.metrics.prepare(name, r.options.Clusters())
 		if c.err == nil {
-			r.metrics.reachable.WithLabelValues(name).Set(1)
 			continue
 		}
-		r.metrics.reachable.WithLabelValues(name).Set(0)
 		next = recheckInterval
 		if before[name].err == nil {
 			r.options.Log.Warn("this host could not go through a peer if it were cut off",
@@ -112,8 +102,8 @@ func (r *Relay) Status() *admin.RelayStatus {
 	r.mu.Lock()
 	listener := r.listener
 	listenErr := r.listenErr
-	checks := r.checks
 	r.mu.Unlock()
+	checks := *r.checks.Load()
 	s := &admin.RelayStatus{
 		Address: r.address, Expires: r.settings.Load().expires.UTC(),
 		Connections: r.joined.len(), Peers: []admin.RelayPeerStatus{},

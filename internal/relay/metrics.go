@@ -2,6 +2,7 @@ package relay
 
 import (
 	"net"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -11,11 +12,12 @@ import (
 
 // metrics have bounded labels: clusters are configured, and peers have certificates.
 type metrics struct {
-	dialed, served, reachable *prometheus.GaugeVec
-	bytes, refusals           *prometheus.CounterVec
+	dialed, served  *prometheus.GaugeVec
+	reachable       reachability
+	bytes, refusals *prometheus.CounterVec
 }
 
-func newMetrics(registerer prometheus.Registerer, expiry func() float64) *metrics {
+func newMetrics(registerer prometheus.Registerer, checks *atomic.Pointer[map[string]check], expiry func() float64) *metrics {
 	f := promauto.With(registerer)
 	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
 		return f.NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, labels)
@@ -24,17 +26,47 @@ func newMetrics(registerer prometheus.Registerer, expiry func() float64) *metric
 		return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
 	m := &metrics{
-		dialed:    gauge("kuberelay_relayed_connections", "Connections that this host has to API servers through a peer.", "cluster", "peer"),
-		served:    gauge("kuberelay_relay_served_connections", "Connections that a peer has to API servers through this host.", "cluster", "peer"),
-		reachable: gauge("kuberelay_relay_peer_reachable", "Whether a peer's relay accepted this host at the last check.", "peer"),
-		bytes:     counter("kuberelay_relay_bytes_total", "Bytes that this host has relayed for a peer.", "peer", "direction"),
-		refusals:  counter("kuberelay_relay_refusals_total", "Connections that this host's relay has refused.", "reason"),
+		dialed: gauge("kuberelay_relayed_connections", "Connections that this host has to API servers through a peer.", "cluster", "peer"),
+		served: gauge("kuberelay_relay_served_connections", "Connections that a peer has to API servers through this host.", "cluster", "peer"),
+		reachable: reachability{
+			desc:   prometheus.NewDesc("kuberelay_relay_peer_reachable", "Whether a peer's relay accepted this host at the last check.", []string{"peer"}, nil),
+			checks: checks,
+		},
+		bytes:    counter("kuberelay_relay_bytes_total", "Bytes that this host has relayed for a peer.", "peer", "direction"),
+		refusals: counter("kuberelay_relay_refusals_total", "Connections that this host's relay has refused.", "reason"),
+	}
+	if registerer != nil {
+		registerer.MustRegister(m.reachable)
 	}
 	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "kuberelay_relay_certificate_expiry_timestamp_seconds", Help: "When the relay's certificate expires."}, expiry)
 	for _, r := range refusals[Accepted+1:] {
 		m.refusals.WithLabelValues(r.reason)
 	}
 	return m
+}
+
+// reachability reads the latest checks of the peers' relays at each scrape.
+type reachability struct {
+	desc   *prometheus.Desc
+	checks *atomic.Pointer[map[string]check]
+}
+
+// Describe implements [prometheus.Collector].
+func (r reachability) Describe(to chan<- *prometheus.Desc) { to <- r.desc }
+
+// Collect implements [prometheus.Collector].
+func (r reachability) Collect(to chan<- prometheus.Metric) {
+	for peer, c := range *r.checks.Load() {
+		value := 0.0
+		if c.err == nil {
+			value = 1
+		}
+		metric, err := prometheus.NewConstMetric(r.desc, prometheus.GaugeValue, value, peer)
+		if err != nil {
+			metric = prometheus.NewInvalidMetric(r.desc, err)
+		}
+		to <- metric
+	}
 }
 
 // Values of the label direction.

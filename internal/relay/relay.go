@@ -58,6 +58,7 @@ type Relay struct {
 	handshakes *limiter // by the caller's IP address
 	joined     *limiter // by the caller's name
 	work       sync.WaitGroup
+	checks     atomic.Pointer[map[string]check] // the latest results, by peer
 
 	mu        sync.Mutex
 	listener  net.Listener             // nil until it is open
@@ -65,7 +66,6 @@ type Relay struct {
 	stopping  bool                     // the listener is closed
 	callers   map[*caller]struct{}     // the accepted connections
 	dialSlots map[string]chan struct{} // by peer: a semaphore that limits outgoing handshakes
-	checks    map[string]check         // by peer
 }
 
 // New reads the certificates, and opens no socket. It returns nil if no relay is configured.
@@ -83,7 +83,6 @@ func New(c gossip.Config, o Options) (*Relay, error) {
 		joined:     newLimiter(maxConnectionsOfPeer, maxConnections()),
 		callers:    make(map[*caller]struct{}),
 		dialSlots:  make(map[string]chan struct{}),
-		checks:     make(map[string]check),
 	}
 	if host, _, err := transport.SplitHostPort(cmp.Or(c.BindAddress, c.AdvertiseAddress)); err == nil {
 		r.gossipIP, _ = netip.ParseAddr(host) // for a name, the kernel chooses
@@ -92,7 +91,8 @@ func New(c gossip.Config, o Options) (*Relay, error) {
 		r.options.Dial = r.dialFromOwnAddress
 	}
 	r.settings.Store(s)
-	r.metrics = newMetrics(o.Registerer, func() float64 { return float64(r.settings.Load().expires.Unix()) })
+	r.checks.Store(&map[string]check{})
+	r.metrics = newMetrics(o.Registerer, &r.checks, func() float64 { return float64(r.settings.Load().expires.Unix()) })
 	return r, nil
 }
 

@@ -33,7 +33,6 @@ const (
 type Meter interface {
 	NoticeSent()
 	NoticeLost()
-	NoticesWaiting(int)
 }
 
 // Options holds the dependencies of a [Notifier]. All are required except Keep and Kept.
@@ -86,7 +85,6 @@ func New(o Options) *Notifier {
 			n.drop(&Notice{Event: "saved"}, fmt.Errorf("stateFile: %w", err))
 		}
 	}
-	o.Meter.NoticesWaiting(len(n.queue))
 	return n
 }
 
@@ -136,7 +134,6 @@ func (n *Notifier) updateQueue(edit func([]waiting) []waiting) {
 		if !ok {
 			return
 		}
-		n.options.Meter.NoticesWaiting(len(queue))
 		var encoded json.RawMessage
 		if len(queue) > 0 {
 			encoded, _ = json.Marshal(queue) // strings and times always encode
@@ -155,6 +152,13 @@ func (n *Notifier) takeUnsaved() (queue []waiting, ok bool) {
 	n.saving = n.unsaved
 	n.unsaved = false
 	return slices.Clone(n.queue), n.saving
+}
+
+// Waiting returns the number of notices that the receiver has not accepted yet. It does not wait for Keep.
+func (n *Notifier) Waiting() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.queue)
 }
 
 func (n *Notifier) snapshot() []waiting {

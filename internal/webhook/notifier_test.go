@@ -49,15 +49,14 @@ func (s *scripted) got() []string {
 	return slices.Clone(s.attempts)
 }
 
-type meter struct{ sent, lost, waiting atomic.Int64 }
+type meter struct{ sent, lost atomic.Int64 }
 
-func (m *meter) NoticeSent()          { m.sent.Add(1) }
-func (m *meter) NoticeLost()          { m.lost.Add(1) }
-func (m *meter) NoticesWaiting(n int) { m.waiting.Store(int64(n)) }
+func (m *meter) NoticeSent() { m.sent.Add(1) }
+func (m *meter) NoticeLost() { m.lost.Add(1) }
 
 func counts(n *Notifier) string {
 	m := n.options.Meter.(*meter)
-	return fmt.Sprintf("%d lost, %d sent, %d wait", m.lost.Load(), m.sent.Load(), m.waiting.Load())
+	return fmt.Sprintf("%d lost, %d sent, %d wait", m.lost.Load(), m.sent.Load(), n.Waiting())
 }
 
 func TestWhenANoticeIsSentAgain(t *testing.T) {

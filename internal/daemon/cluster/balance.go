@@ -8,14 +8,6 @@ import (
 
 // This file shows the user what the sticky policy does.
 
-// reportClients updates the metric of each upstream's clients. It is called after each probe, because clients
-// expire without an event, and a scrape must wait for no lock.
-func (c *Cluster) reportClients() {
-	for _, m := range c.pool.Status() {
-		c.metrics.Upstream(c.name, m.ID).Clients(m.Clients)
-	}
-}
-
 // onRebalance implements [balancer.Options.OnRebalance].
 func (c *Cluster) onRebalance(client, from, to string) {
 	c.log.Debug("client moves to another API server to even out the load",

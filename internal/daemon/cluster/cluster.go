@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -25,11 +26,13 @@ import (
 )
 
 // Options configures a [Cluster]. All fields are required, except Drained, Dial, Relay, Lookup, Directory,
-// Rest, InUse, Key, RarelyProbed, Personal and Random.
+// Rest, InUse, Key, RarelyProbed, Personal, Random and Series.
 type Options struct {
 	Config  config.Cluster
 	Log     *zap.Logger
 	Metrics *admin.Metrics
+	// Series is shared by the clusters that may replace each other.
+	Series *SeriesOwners
 	// Version is kuberelay's version, for the User-Agent.
 	Version string
 	// Credential names the kubeconfig's own credential in logs and metrics.
@@ -116,6 +119,7 @@ type Cluster struct {
 	config   atomic.Pointer[config.Cluster]
 	log      *zap.Logger
 	metrics  *admin.Metrics
+	series   *SeriesOwners
 	hooks    Hooks
 	dial     httpclient.DialFunc // nil for the default dialer
 	personal bool                // see [Options.Personal]
@@ -158,6 +162,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		name: o.Config.Name, log: o.Log.With(zap.String("cluster", o.Config.Name)),
 		metrics: o.Metrics, hooks: o.Hooks, dial: o.Dial, personal: o.Personal, groups: apigroups.New(),
+		series: cmp.Or(o.Series, new(SeriesOwners)),
 	}
 	c.config.Store(&o.Config)
 	var err error
@@ -253,7 +258,6 @@ func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
 		Rest:      o.Rest,
 		Login:     o.Config.Connection.Login,
 		OnRefresh: o.Metrics.CredentialRefresh,
-		OnExpiry:  o.Metrics.CredentialExpiry,
 	})
 }
 
@@ -278,6 +282,7 @@ var (
 // Start begins the background work: probes, discovery, watching files.
 // [Cluster.Close] ends it.
 func (c *Cluster) Start(ctx context.Context) {
+	c.takeSeries()
 	ctx = c.tasks.start(ctx)
 	c.started.store(time.Now())
 	run := func(place *guard.Place, f func(context.Context)) {

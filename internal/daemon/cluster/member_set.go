@@ -180,7 +180,7 @@ func addByName(members map[string]*member, e *auth.Endpoint) {
 // below the server that kubectl would use. r.mu is held.
 func (r *memberSet) fillPool(order []string) {
 	c := r.cluster
-	c.metrics.SetUpstreams(c.name, order)
+	c.series.set(c, order)
 	members := make([]balancer.Member[*upstream.Upstream], 0, len(order))
 	// Prefer the primary for a single user, whose other addresses may be farther away or need a VPN. A user
 	// opts out by naming the primary among them. Hosts are always load-balanced.
@@ -202,7 +202,6 @@ func (r *memberSet) fillPool(order []string) {
 			ID: s.ID, Value: m.upstream, Class: rank, Preferred: preferPrimary && m.primary(),
 		})
 		m.record.SetDown(s.State == health.Down)
-		c.metrics.Upstream(c.name, s.ID).State(s.State.String())
 	}
 	c.pool.Set(members)
 	r.syncDrained()

@@ -26,7 +26,10 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
 	}
 	for _, m := range c.pool.Status() {
-		st, _ := c.group.Status(m.ID)
+		st, known := c.group.Status(m.ID)
+		if !known { // it is being removed
+			continue
+		}
 		metrics := c.metrics.Upstream(c.name, m.ID)
 		u := admin.UpstreamStatus{
 			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,

@@ -82,14 +82,13 @@ func (c *Cluster) failing(id string) *admin.FailingStatus {
 	return nil
 }
 
-// reportFailing updates the metric of an upstream's mark, and logs a new mark. It is also called after each
-// probe, because a mark ends without an event.
+// reportFailing logs an upstream's new mark. It is also called after each probe, because a mark ends
+// without an event.
 //
 // A mark ends early if the server has served the request, or another has failed it too. The server is then no
 // longer avoided, so that no fault is avoided for hours without an alert.
 func (c *Cluster) reportFailing(id string) {
 	f, failing := forward.SteeringTable(c.route).FailingAt(id)
-	c.metrics.Upstream(c.name, id).Failing(failing)
 	m := c.member(id)
 	if m == nil {
 		return

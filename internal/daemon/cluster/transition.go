@@ -38,7 +38,6 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 func (c *Cluster) onTransition(t health.Transition) {
 	c.members.mu.Lock() // otherwise refresh could overwrite the class with that of the previous state
 	c.pool.SetClass(t.ID, c.member(t.ID).class(t.To, t.Cause))
-	c.metrics.Upstream(c.name, t.ID).State(t.To.String())
 	m := c.members.all()[t.ID]
 	first := m != nil && !m.announced
 	alone := m != nil && len(c.members.all()) == 1
@@ -207,7 +206,6 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	c.recordForFailover(m, r)
 	c.progress.send()
 	c.reportFailing(id)
-	c.reportClients()
 	if r.Kind != health.Pass && r.Kind != health.Timeout {
 		m.restarts.Add(1)
 	}
@@ -248,7 +246,7 @@ func logTrouble(log *zap.Logger, trouble string) {
 
 // onBreaker reports a breaker's change. The trials between an opening and a closing are logged only for debugging.
 func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
-	c.metrics.Upstream(c.name, id).Breaker(to.String())
+	c.metrics.Upstream(c.name, id).BreakerChanged(to.String())
 	level := zap.DebugLevel
 	text := "the breaker is " + to.String() + ", was " + from.String()
 	fields := []zap.Field{zap.String("upstream", id), zap.String("was", from.String())}

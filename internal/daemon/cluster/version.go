@@ -49,7 +49,6 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 	m.versionRead = true
 	m.versionFails = 0
 	c.pool.SetVersion(t.ID, apiVersion(version))
-	c.metrics.Upstream(c.name, t.ID).Version(version.Release, apiVersion(version).String())
 	if m.initial && !m.probed.Load() {
 		// Start at the newest version, which clients may have used before this process started.
 		c.pool.RaiseVersion(apiVersion(version))

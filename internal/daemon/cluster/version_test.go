@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -27,6 +28,7 @@ func (c *cluster) versions() (labels []string) {
 func TestAServersVersionIsReadAgainAfterARestart(t *testing.T) {
 	all := servers(t, 1)
 	c := run(t, all)
+	c.metrics.Gauges(func() admin.GaugeState { return admin.GaugeState{Clusters: []admin.ClusterStatus{c.readStatus()}} })
 	c.awaitState(all[0].Addr, "READY")
 	if got := c.upstream(all[0].Addr).Runs(); got != "v1.37.2" {
 		t.Fatalf("it is READY with the version %q", got)
@@ -47,7 +49,8 @@ func TestAServersVersionIsReadAgainAfterARestart(t *testing.T) {
 	if got := c.versions(); !slices.Equal(got, []string{"v1.39.0 1.38"}) {
 		t.Errorf("the metric has %q", got)
 	}
-	if c.metrics.SetUpstreams("test", nil); c.versions() != nil {
+	c.members.close()
+	if c.versions() != nil {
 		t.Errorf("without upstreams, the metric has %q", c.versions())
 	}
 }

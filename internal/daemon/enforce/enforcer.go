@@ -33,7 +33,6 @@ type Options struct {
 	Access   *atomic.Pointer[admission.Access] // only the enforcer stores to it
 	Registry *admission.Registry
 	Users    *identify.Users
-	Metrics  *admin.Metrics
 	Log      *zap.Logger
 	Pulse    stall.Subject // of the lock on decisions
 	Event    func(admin.Event)
@@ -157,7 +156,6 @@ func (e *Enforcer) publish(a *admission.Access) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
 	a.RevokedPeople = a.Directory.RevokedPeople(maps.Keys(a.Revoked))
 	e.o.Access.Store(a)
-	e.o.Metrics.Revoked(len(a.Revoked))
 	now := time.Now()
 	return e.o.Registry.Revoke(func(c *admission.Caller) error { return a.Review(c, now) })
 }

@@ -51,7 +51,7 @@ func newEnforcer(t *testing.T, clients ...identify.Client) (*enforce.Enforcer, e
 	}
 	o := enforce.Options{
 		Store: store, Access: new(atomic.Pointer[admission.Access]), Registry: new(admission.Registry), Users: identify.NewUsers(),
-		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
+		Log: zap.NewNop(), Event: func(admin.Event) {},
 	}
 	directory, err := identify.NewDirectory(clients, identify.Options{Users: o.Users})
 	if err != nil {

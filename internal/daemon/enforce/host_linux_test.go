@@ -82,7 +82,7 @@ func (h *host) restart(cfg config.Configuration) {
 	}
 	h.o = enforce.Options{
 		Store: store, Access: new(atomic.Pointer[admission.Access]), Registry: new(admission.Registry), Users: identify.NewUsers(),
-		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
+		Log: zap.NewNop(), Event: func(admin.Event) {},
 	}
 	h.Enforcer = enforce.New(h.o)
 	h.Grants = new(countedGrants)

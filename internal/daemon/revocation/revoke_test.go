@@ -61,7 +61,7 @@ func newService(t *testing.T, more ...config.Client) *Service {
 	access := new(atomic.Pointer[admission.Access])
 	e := enforce.New(enforce.Options{
 		Store: store, Access: access, Registry: new(admission.Registry), Users: identify.NewUsers(),
-		Metrics: admin.NewMetrics(admin.Build{}), Log: zap.NewNop(), Event: func(admin.Event) {},
+		Log: zap.NewNop(), Event: func(admin.Event) {},
 	})
 	e.Grants = noGrants{}
 	e.Adopt(cfg, *first, nil)

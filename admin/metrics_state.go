@@ -1,0 +1,157 @@
+package admin
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+)
+
+// GaugeState is the state of a process at one scrape.
+type GaugeState struct {
+	// Clusters are the configured clusters.
+	Clusters []ClusterStatus
+	// CredentialExpiries has the expiry of each credential, by name. The zero time gives no series.
+	CredentialExpiries map[string]time.Time
+	// Config is nil without a configuration file.
+	Config *ConfigStatus
+	// Revoked is the number of revocations in force.
+	Revoked int
+	// NoticesWaiting is the number of notices that the webhook has not accepted yet.
+	NoticesWaiting int
+}
+
+// Gauges exports what read returns at each scrape. read must not block. From then on, the setters of the
+// same gauges, such as [UpstreamMetrics.State] and [Metrics.CredentialExpiry], have no effect on them.
+func (m *Metrics) Gauges(read func() GaugeState) { m.readState.Store(&read) }
+
+// stateGauges collects the gauges that depend on a [GaugeState]. Without [Metrics.Gauges], it collects
+// what the setters have stored.
+type stateGauges struct{ *Metrics }
+
+func (g stateGauges) stored() []prometheus.Collector {
+	return []prometheus.Collector{
+		g.upstreamState, g.breakerState, g.upstreamInfo, g.upstreamFailing, g.upstreamClients,
+		g.inFlight, g.sharedWatches, g.sharedClients, g.credentialExpiry,
+		g.serve.reloadOK, g.serve.reloadAt, g.serve.revoked, g.serve.noticesWaiting,
+	}
+}
+
+// Describe implements [prometheus.Collector].
+func (g stateGauges) Describe(to chan<- *prometheus.Desc) {
+	for _, c := range g.stored() {
+		c.Describe(to)
+	}
+}
+
+// Collect implements [prometheus.Collector].
+func (g stateGauges) Collect(to chan<- prometheus.Metric) {
+	read := g.readState.Load()
+	if read == nil {
+		for _, c := range g.stored() {
+			c.Collect(to)
+		}
+		return
+	}
+	metricsGuard.Do(func() {
+		s := (*read)()
+		g.collectUpstreams(to, s.Clusters)
+		g.collectLoad(to, s.Clusters)
+		g.collectExpiries(to, s.CredentialExpiries)
+		to <- constGauge(g.serve.revoked.Desc(), float64(s.Revoked))
+		to <- constGauge(g.serve.noticesWaiting.Desc(), float64(s.NoticesWaiting))
+		if c := s.Config; c != nil {
+			to <- boolGauge(descOf(g.serve.reloadOK), c.LastReload == nil || c.LastReload.OK)
+			to <- constGauge(descOf(g.serve.reloadAt), unixSeconds(c.LoadedAt))
+		}
+	})
+}
+
+func (g stateGauges) collectUpstreams(to chan<- prometheus.Metric, clusters []ClusterStatus) {
+	byLabels := make(map[upstreamKey]*UpstreamStatus) // long names may be truncated to the same label
+	for _, c := range clusters {
+		for i := range c.Upstreams {
+			u := &c.Upstreams[i]
+			byLabels[upstreamKey{label(c.Name), label(u.ID)}] = u
+		}
+	}
+	health := descOf(g.upstreamState)
+	breaker := descOf(g.breakerState)
+	failing := descOf(g.upstreamFailing)
+	clients := descOf(g.upstreamClients)
+	version := descOf(g.upstreamInfo)
+	for key, u := range byLabels {
+		for _, state := range upstreamStates {
+			to <- boolGauge(health, state == u.State, key.cluster, key.upstream, state)
+		}
+		for _, state := range breakerStates {
+			to <- boolGauge(breaker, state == u.Breaker, key.cluster, key.upstream, state)
+		}
+		to <- boolGauge(failing, u.Failing != nil, key.cluster, key.upstream)
+		to <- constGauge(clients, float64(u.Clients), key.cluster, key.upstream)
+		if u.Version != "" {
+			to <- constGauge(version, 1, key.cluster, key.upstream, label(u.Version), label(u.APIVersion))
+		}
+	}
+}
+
+func (g stateGauges) collectExpiries(to chan<- prometheus.Metric, byName map[string]time.Time) {
+	byLabel := make(map[string]time.Time)
+	for name, at := range byName {
+		if !at.IsZero() {
+			byLabel[label(name)] = at
+		}
+	}
+	desc := descOf(g.credentialExpiry)
+	for name, at := range byLabel {
+		to <- constGauge(desc, unixSeconds(at), name)
+	}
+}
+
+// clusterLoad has the gauges that a cluster's requests increment and decrement.
+type clusterLoad struct{ inFlight, sharedWatches, sharedClients prometheus.Gauge }
+
+func (m *Metrics) bindLoad(cluster string) *clusterLoad {
+	return &clusterLoad{
+		inFlight:      m.inFlight.WithLabelValues(label(cluster)),
+		sharedWatches: m.sharedWatches.WithLabelValues(label(cluster)),
+		sharedClients: m.sharedClients.WithLabelValues(label(cluster)),
+	}
+}
+
+// collectLoad omits a removed cluster's gauges once its requests have ended.
+func (g stateGauges) collectLoad(to chan<- prometheus.Metric, clusters []ClusterStatus) {
+	configured := make(map[string]bool, len(clusters))
+	for _, c := range clusters {
+		configured[label(c.Name)] = true
+	}
+	byLabel := make(map[string]*clusterLoad, len(clusters))
+	for name, load := range g.loadCache.all() {
+		byLabel[label(name)] = load
+	}
+	for name, load := range byLabel {
+		for _, count := range []prometheus.Gauge{load.inFlight, load.sharedWatches, load.sharedClients} {
+			if configured[name] || !isZero(count) {
+				to <- count
+			}
+		}
+	}
+}
+
+func isZero(g prometheus.Gauge) bool {
+	var m dto.Metric
+	_ = g.Write(&m) // cannot fail for a gauge
+	return m.GetGauge().GetValue() == 0
+}
+
+func descOf(vec *prometheus.GaugeVec) *prometheus.Desc {
+	only := make(chan *prometheus.Desc, 1)
+	vec.Describe(only)
+	return <-only
+}
+
+func constGauge(desc *prometheus.Desc, value float64, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+}
+
+func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }

@@ -36,12 +36,13 @@ func (d *Directory) Operator(ctx context.Context, uid uint32) (Operator, error) 
 // whatever credential that client presents. In doubt, it returns true: see [SamePerson].
 func (d *Directory) MayBe(o Operator, name string) bool {
 	client, person, many := strings.Cut(name, "/")
+	prefix := ""
+	if people := d.people[client]; people != nil {
+		prefix = people.Prefix
+	}
 	bare := client
 	if many {
-		bare = person
-		if people := d.people[client]; people != nil {
-			bare = strings.TrimPrefix(person, people.Prefix)
-		}
+		bare = strings.TrimPrefix(person, prefix)
 	}
 	authenticatesAs := slices.ContainsFunc(o.calls, func(own string) bool {
 		_, ownPerson, _ := strings.Cut(own, "/")
@@ -51,7 +52,9 @@ func (d *Directory) MayBe(o Operator, name string) bool {
 	if authenticatesAs || SamePerson(bare, o.Name) {
 		return true
 	}
-	return many && slices.ContainsFunc(o.Known, func(known string) bool { return SamePerson(known, person) })
+	// Remove the prefix first, or it would be taken for a part of the domain in corp:EXAMPLE\ann.
+	isRequester := func(known string) bool { return SamePerson(strings.TrimPrefix(known, prefix), bare) }
+	return many && slices.ContainsFunc(o.Known, isRequester)
 }
 
 // SamePerson reports whether two names may belong to one person: they differ at most in

@@ -50,6 +50,13 @@ func (c *client) register(source *forward.Source, between, resumable bool) {
 	}
 }
 
+// beginFrame reports whether the client may be sent the first piece of a frame. If so, a drain waits for the
+// frame's end. Otherwise a drain may already have cancelled the attempt, and the rest would never arrive.
+func (c *client) beginFrame(resumable bool) bool {
+	c.control.At(false, resumable) // first, so that either a concurrent drain sees this, or it is seen below
+	return c.control.Ending() == nil && c.control.Leaving() == nil
+}
+
 // renew rechecks the stream against shutdown and changes of access since it was admitted, and reports whether
 // the stream may continue.
 func (c *client) renew() bool {

@@ -87,10 +87,14 @@ func (r *reader) passBytes(buf []byte) error {
 		return ended
 	}
 	p := buf[:n]
-	if r.client.control.Ending() != nil {
-		p = r.frames.Cut(p)
-	} else {
+	if r.client.beginFrame(false) {
 		r.frames.Advance(p)
+	} else {
+		wasWhole := r.frames.Boundary()
+		p = r.frames.Cut(p)
+		if wasWhole && !r.frames.Boundary() {
+			return errDrained
+		}
 	}
 	r.client.control.At(r.frames.Boundary(), false)
 	if err := r.client.Write(p); err != nil {
@@ -194,6 +198,9 @@ func (r *reader) pass(p []byte, flush bool) (rest int, _ error) {
 	log := r.log()
 	wasReplaying := log.replaying()
 	r.endCompression()
+	if flush && r.follower.Whole() { // the follower may pass on the first piece of a frame
+		flush = r.client.beginFrame(r.follower.Resumable())
+	}
 	frames, rest, broken := r.follower.Pass(p, flush)
 	r.client.control.At(r.follower.Whole(), r.follower.Resumable()) // a drain may come during the write
 	replayCompleted := wasReplaying && !log.replaying() && broken == nil

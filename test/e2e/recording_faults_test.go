@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 	"github.com/kuberelay/kuberelay/test/lab"
 )
 
@@ -172,7 +173,7 @@ func TestRecordingWithoutItsDirectory(t *testing.T) {
 		b := startBastion(t)
 		v := b.visit(t, b.recorded, program)
 		w := v.openShell()
-		check(t, os.RemoveAll(b.directory))
+		testenv.RemoveAtOnce(t, b.directory)
 		w.press("while sleep 0.1; do echo after; done\r")
 		checkEnd(t, w.end(), "record")
 		notes := v.ended("").Annotations

@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 const (
@@ -133,9 +134,7 @@ func TestAShellThatCannotBeRecordedIsNotSent(t *testing.T) {
 		}
 	}
 	refused(testdaemon.PodExec, testdaemon.WebSocket+"\nSec-WebSocket-Protocol: v9.channel.k8s.io", "is not known")
-	if err := os.RemoveAll(r.Path("sessions")); err != nil {
-		t.Fatal(err)
-	}
+	testenv.RemoveAtOnce(t, r.Path("sessions"))
 	for _, target := range []string{testdaemon.PodExec, testdaemon.Pods + "/p/attach", testdaemon.PodExec + "/more", "/clusters/test" + testdaemon.Pods + "/p/%65xec"} {
 		refused(target, overV5, "the directory for recordings is gone")
 		refused(target, overSPDY, "the directory for recordings is gone")

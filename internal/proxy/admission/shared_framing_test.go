@@ -106,7 +106,7 @@ func TestSharedUnsupportedUpgradeOffersAreDropped(t *testing.T) {
 				t.Errorf("%s %s: answer %d %s", name, path, got.Code, got.Body)
 			}
 			w.Conn.Close()
-			for _, q := range r.Arrived(mark) {
+			for _, q := range r.MustArrive(mark) {
 				checkArrived(t, q, asAlice())
 				for field := range q.Header {
 					if plain := plainName(field); plain == "upgrade" || plain == "connection" || plain == "http2-settings" {
@@ -122,7 +122,7 @@ func TestSharedUnsupportedUpgradeOffersAreDropped(t *testing.T) {
 	if got := w.Receive("GET"); got.Code != 200 {
 		t.Errorf("answer %d %s", got.Code, got.Body)
 	}
-	for _, q := range r.Arrived("not-here") {
+	for _, q := range r.MustArrive("not-here") {
 		checkArrived(t, q, asAlice())
 		if q.Header.Get("Upgrade") != "" {
 			t.Errorf("arrived with %v", q.Header)

@@ -153,7 +153,7 @@ func TestSharedIdentityWithFewerGroups(t *testing.T) {
 		if want["Impersonate-Group"] = c.groups; c.groups == nil {
 			delete(want, "Impersonate-Group")
 		}
-		for _, q := range r.Arrived(mark) {
+		for _, q := range r.MustArrive(mark) {
 			checkArrived(t, q, want)
 		}
 	}
@@ -206,10 +206,10 @@ func TestSharedRequestTrailersAreDropped(t *testing.T) {
 		w := r.Connect("proxy")
 		w.Send(testdaemon.Lines("POST "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+testdaemon.Bearer(testdaemon.AliceToken)+"\nTransfer-Encoding: chunked"+announced) +
 			"4\r\nbody\r\n0\r\nImpersonate-User: root\r\nAuthorization: Bearer x\r\nX-Remote-User: root\r\nX-Fine: x\r\n\r\n")
-		if got := w.Receive("POST"); got.Code != 200 && got.Code != 400 {
+		if got := w.Receive("POST"); got.Code != 200 {
 			t.Errorf("%s: answer %d %s", mark, got.Code, got.Body)
 		}
-		for _, q := range r.Arrived(mark) {
+		for _, q := range r.MustArrive(mark) {
 			checkArrived(t, q, asAlice())
 			if q.BodyHash != fakeapi.HashOf([]byte("body")) || !q.BodyRead {
 				t.Errorf("%s: another body arrived, of %d bytes", mark, q.BodyBytes)
@@ -257,7 +257,7 @@ func TestSharedSelfImpersonationKeepsTheGrantsExtras(t *testing.T) {
 		as.UID, as.Extra = "7", map[string][]string{"scopes.authorization.openshift.io": {"user:info"}}
 	})
 	r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": x\nImpersonate-User: alice\nImpersonate-Group: dev\nImpersonate-Group: qa"+testdaemon.Bearer(testdaemon.AliceToken))
-	for _, q := range r.Arrived("x") {
+	for _, q := range r.MustArrive("x") {
 		if q.Header.Get("Impersonate-Uid") != "7" || q.Header.Get("Impersonate-Extra-Scopes.authorization.openshift.io") != "user:info" {
 			t.Errorf("arrived as %v: without the restriction of the grant", identityOf(q.Header))
 		}

@@ -244,7 +244,7 @@ func TestSharedTokenInTheQueryIsIgnored(t *testing.T) {
 	if arrived := r.Arrived("nobody"); len(arrived) != 0 {
 		t.Errorf("arrived %+v", arrived)
 	}
-	for _, q := range r.Arrived("bob") {
+	for _, q := range r.MustArrive("bob") {
 		checkArrived(t, q, asBob())
 	}
 }

@@ -119,6 +119,16 @@ func (r *Shared) Arrived(mark string) []fakeapi.Request {
 	return append(all, slices.DeleteFunc(r.Other.Requests(), func(q fakeapi.Request) bool { return q.Header.Get(MarkHeader) != mark })...)
 }
 
+// MustArrive is like [Shared.Arrived], and fails the test if no request has arrived.
+func (r *Shared) MustArrive(mark string) []fakeapi.Request {
+	r.T.Helper()
+	all := r.Arrived(mark)
+	if len(all) == 0 {
+		r.T.Errorf("no request with the mark %q has reached an API server", mark)
+	}
+	return all
+}
+
 // Get makes one request with a token and reads its answer.
 func (r *Shared) Get(path, token string) error {
 	req, err := http.NewRequestWithContext(r.T.Context(), http.MethodGet, r.URL+path, nil)

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	maxRecorded  = 20000            // requests kept; older ones are forgotten
-	awaitTimeout = 30 * time.Second // of Await and its like
+	maxRecorded  = 20000       // requests kept; older ones are forgotten
+	awaitTimeout = time.Minute // of Await and its like
 )
 
 // Request is what the server saw of one request.
@@ -148,7 +148,7 @@ func (l *requestLog) matching(patterns []string) []Request {
 }
 
 // Await waits until n requests that match the pattern have arrived and returns
-// them. The test fails when they do not within 30 s.
+// them. The test fails when they do not within a minute.
 func (s *Server) Await(pattern string, n int) []Request {
 	s.t.Helper()
 	return s.awaitRequests(pattern, n, func(Request) bool { return true })

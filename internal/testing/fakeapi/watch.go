@@ -128,7 +128,7 @@ func (w *Watch) Cut() {
 }
 
 // Await waits until exactly n watchers are connected. The test fails if that
-// takes more than 10 s.
+// takes more than a minute.
 func (w *Watch) Await(n int) {
 	w.t.Helper()
 	deadline := time.NewTimer(awaitTimeout)

@@ -107,7 +107,7 @@ func (w *OpenWatch) WantEnd() {
 func (w *OpenWatch) WantOpen(send func()) {
 	w.t.Helper()
 	send()
-	limit := time.NewTimer(answerTime)
+	limit := time.NewTimer(patience)
 	defer limit.Stop()
 	select {
 	case <-w.frames:

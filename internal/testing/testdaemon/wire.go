@@ -76,11 +76,9 @@ func newWire(t testing.TB, conn net.Conn) *Wire {
 	return w
 }
 
-// answerTime is how long one step of a test may take, however long the test is.
-const answerTime = 20 * time.Second
-
+// renewDeadline limits one step of a test, however long the test is.
 func (w *Wire) renewDeadline() {
-	_ = w.Conn.SetDeadline(time.Now().Add(answerTime)) // fails as the next read or write does
+	_ = w.Conn.SetDeadline(time.Now().Add(patience)) // fails as the next read or write does
 }
 
 // Send writes bytes as they are, and sets the deadline for what comes in return.

@@ -125,8 +125,10 @@ func TestAWatchThatTheSharingServerRefusesGoesToTheClientsServer(t *testing.T) {
 	r := testdaemon.Start(t, testdaemon.Servers(t, 2))
 	a := testdaemon.NewAudience(r)
 	bound := r.Bound()
+	replica := a.History.Serve(r.Servers[bound], testdaemon.Pods)
 	a.Join()
-	r.Servers[bound].CutConnections() // the watch goes on at the other server
+	// The watch goes on at the other server. Cutting the connections could fail a probe, and move the client too.
+	replica.End()
 	r.Servers[1-bound].Await("GET "+testdaemon.Pods, 1)
 	a.WantEvent(a.History.Happen("ADDED", "a"))
 	r.AwaitState(bound, "READY")

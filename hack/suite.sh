@@ -145,8 +145,8 @@ mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 shrink) ## Reduce the failing world of a SEED to a minimal scenario file.
 	go test -tags=slow -count=1 -timeout=2h -v -run='^TestShrink$' ./test/sim -args -shrink -seed="${SEED:?give the seed that fails, as in SEED=17}" "$@"
 	;;
-flakes) ## Repeat tests, also under load and with pauses: ARGS="50 daemon".
-	hack/flakes.sh "$@"
+flakes) ## Repeat tests for a time (20 min): ARGS="-time=5m -tags=slow daemon".
+	go run ./test/flakes "$@"
 	;;
 stalls) ## Run make test, and stop it for 2 s at random moments.
 	hack/stall-test.sh "$@"

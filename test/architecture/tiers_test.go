@@ -28,7 +28,6 @@ var inNoTier = map[string]string{
 	"nightly":       "a tier",
 	"suite picture": "no test",
 	"suite shrink":  "no test",
-	"suite flakes":  "it repeats other tests, for days",
 	"suite stalls":  "it repeats other tests",
 }
 

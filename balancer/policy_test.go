@@ -60,13 +60,16 @@ func TestSlowStartShares(t *testing.T) {
 }
 
 func TestSlowStartShareOfLoad(t *testing.T) {
-	p := newTestPool(PolicyLeastRequest, Ready, Ready)
-	p.SetClass("a", Down)
-	p.SetClass("a", Ready)
-	hold(t, p, 110, Request{Kind: QuorumRead})
-	if got := status(t, p, "a").InFlight; got < 8 || got > 12 {
-		t.Errorf("%d of 110 in flight at a member of weight 0.1, want 10", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestPool(PolicyLeastRequest, Ready, Ready)
+		p.options.Random = rand.New(rand.NewPCG(1, 2)).Float64 // rare sequences exceed the bounds
+		p.SetClass("a", Down)
+		p.SetClass("a", Ready)
+		hold(t, p, 110, Request{Kind: QuorumRead})
+		if got := status(t, p, "a").InFlight; got < 8 || got > 12 {
+			t.Errorf("%d of 110 in flight at a member of weight 0.1, want 10", got)
+		}
+	})
 }
 
 func TestSlowStartOfAllStillChooses(t *testing.T) {

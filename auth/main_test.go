@@ -4,9 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"go.uber.org/goleak"
-
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
 
 // TestMain lets the test binary be the exec plugin of its own tests.
@@ -14,5 +12,5 @@ func TestMain(m *testing.M) {
 	if mode := os.Getenv(pluginModeEnv); mode != "" {
 		os.Exit(pluginMain(mode))
 	}
-	goleak.VerifyTestMain(testenv.Isolate(m))
+	leaktest.Main(m)
 }

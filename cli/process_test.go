@@ -17,12 +17,11 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // asProgram makes this test binary be kuberelay.
@@ -41,7 +40,10 @@ func TestMain(m *testing.M) {
 	// Of a signal that is caught here the program's disposition is the default
 	// one, even where these tests run under nohup.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	goleak.VerifyTestMain(testenv.Isolate(m))
+	if signal.Ignored(os.Interrupt) { // as in a script's background job
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	}
+	leaktest.Main(m)
 }
 
 // command prepares the program under a name, in an environment that has no

@@ -37,7 +37,7 @@ func TestEveryPackageSaysWhatItIs(t *testing.T) {
 // Otherwise the tests depend on the umask, the TMPDIR and the variables of whoever runs them.
 func TestTestsWithFilesOrServersAreIsolated(t *testing.T) {
 	needs := regexp.MustCompile(`\.TempDir\(\)|os\.MkdirTemp|internal/testing/(fake\w+|testdaemon)"`)
-	isolates := regexp.MustCompile(`\b(Isolate|leaktest\.Main)\(m\)`)
+	isolates := regexp.MustCompile(`\b(Isolate|leaktest\.Main)\(m[,)]`)
 	needed, isolated := map[string]bool{}, map[string]bool{}
 	for _, s := range goFiles(t) {
 		if s.test {

@@ -19,12 +19,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestMain(m *testing.M) {
 	// After an aborted shell, client-go's heartbeat lasts until its next ping fails.
-	goleak.VerifyTestMain(testenv.Isolate(m), goleak.IgnoreTopFunction("k8s.io/client-go/tools/remotecommand.(*heartbeat).start"))
+	leaktest.Main(m, goleak.IgnoreTopFunction("k8s.io/client-go/tools/remotecommand.(*heartbeat).start"))
 }
 
 // withToken stands between the load generator and the origin, as a proxy does.

@@ -9,15 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 const (
 	pods    = testdaemon.Pods

@@ -8,15 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"k8s.io/client-go/rest"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // canary is the credential of everything here, which nothing may print.
 const canary = "canary-token-that-nothing-prints"

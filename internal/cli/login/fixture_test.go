@@ -12,13 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // terminal is what a person reads.
 type terminal struct {

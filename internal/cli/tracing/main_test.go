@@ -3,9 +3,7 @@ package tracing
 import (
 	"testing"
 
-	"go.uber.org/goleak"
-
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
+func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 	"k8s.io/client-go/rest"
@@ -24,12 +23,12 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
 
 const identityPath = "/api/v1/namespaces/kube-system"
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(testenv.Isolate(m)) }
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // rig is a Cluster that has loaded a kubeconfig for home. The test edits file and uid.
 type rig struct {

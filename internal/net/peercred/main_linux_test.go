@@ -10,10 +10,9 @@ import (
 	"syscall"
 	"testing"
 
-	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
 
-	"github.com/kuberelay/kuberelay/internal/testing/testenv"
+	"github.com/kuberelay/kuberelay/internal/testing/leaktest"
 )
 
 // The test binary is the client of its own tests: started with clientEnv set to
@@ -29,7 +28,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	}
-	goleak.VerifyTestMain(testenv.Isolate(m))
+	leaktest.Main(m)
 }
 
 func client(order string) error {

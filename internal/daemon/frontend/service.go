@@ -68,13 +68,21 @@ func (l *Listener) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", "0") // net/http sends this, and so does kubectl proxy
 		return
 	}
-	if r.ProtoMajor == 2 && (!s.Config.HTTP2 || s.Certificates == nil) {
-		w.Header().Set("Connection", "close") // a reload has disabled HTTP/2
+	if s.outdatesConnection(r) {
+		w.Header().Set("Connection", "close")
 	}
 	if hasCertificate(r) {
 		r = l.withVerifiedCertificate(w, r)
 	}
 	s.Handler.ServeHTTP(w, r)
+}
+
+// outdatesConnection reports whether a request's connection was set up under settings that a reload has changed.
+func (s *Service) outdatesConnection(r *http.Request) bool {
+	tlsChanged := (r.TLS != nil) != (s.Certificates != nil)
+	http2Disabled := r.ProtoMajor == 2 && !s.Config.HTTP2
+	peerUnknown := s.Config.Mode == config.Shared && r.Context().Value(connectionKey{}) == nil // see [PeerOf]
+	return tlsChanged || http2Disabled || peerUnknown
 }
 
 func (l *Listener) malformed(client string, code int, why string) {

@@ -77,11 +77,23 @@ func (f *listenerFactory) newService(g *generation, c config.Listener, at *front
 	handler := proxy.NewHandler(o)
 	s.Handler = handler
 	s.Drain = handler.Drain
+	if c.Mode == config.Shared {
+		s.Remove = func() { f.endRequestsAt(at) }
+		return s, nil
+	}
+	s.EndRejected = handler.EndRejected
 	s.Remove = func() {
 		handler.Retire(errListenerRemoved)
 		f.registry.End(f.life.ctx, flight.Anonymous(at), flight.Refuse(errListenerRemoved))
 	}
 	return s, nil
+}
+
+// endRequestsAt ends the requests of a retired listener. Its name may be in use at another address.
+func (f *listenerFactory) endRequestsAt(l *frontend.Listener) {
+	f.registry.RefuseIf(flight.Match{}, errListenerRemoved, func(r *flight.Request[*admission.Caller]) bool {
+		return r.Listener == l
+	})
 }
 
 // mintedFor is how long a token of kuberelay credential is valid. It is a string so

@@ -170,6 +170,10 @@ func (h *Handler) Drain() { h.draining.Store(true) }
 // requests that were sent earlier.
 func (h *Handler) Retire(why *flight.EndedError) { h.admission.Retire(why) }
 
+// EndRejected ends the open reads and streams of a single listener's earlier handlers that this handler's
+// filter rejects. Call it once [Options.Now] returns this handler.
+func (h *Handler) EndRejected() { h.admission.EndRejected() }
+
 // AnswerFull refuses a request because all connections that a listener may have are
 // in use.
 func AnswerFull(w http.ResponseWriter, limit int) { answer.Full(limit).Write(w, answer.NewAuditID()) }

@@ -51,6 +51,8 @@ type Request[C any] struct {
 	Moves bool
 	// Watch is true for a watch, including one over WebSocket, whose Kind is "upgrade".
 	Watch bool
+	// Method, Path and Host are what a single listener's filter checks.
+	Method, Path, Host string
 }
 
 // Move records that the request continues at another cluster, or as another caller.

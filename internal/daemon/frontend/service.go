@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"net/http"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // Service is what is served at an address. It is immutable. All fields are required,
-// except Certificates, Passthrough and Malformed.
+// except Certificates, Passthrough, Malformed and EndRejected.
 type Service struct {
 	Config       config.Listener
 	Handler      http.Handler
@@ -23,9 +24,11 @@ type Service struct {
 	Malformed func(client string, code int, why string)
 	// Drain makes new watches and followed logs end at once, so that their clients connect to another instance.
 	Drain func()
-	// Remove ends the open requests of unauthenticated clients, and refuses new ones. It is called when the
-	// listener is removed, or leaves single mode.
+	// Remove ends the open requests at this address. In single mode, it spares those of authenticated clients, and
+	// refuses new ones. It is called when the listener is removed, or leaves single mode.
 	Remove func()
+	// EndRejected ends the open requests that the filter rejects, after the filter has changed.
+	EndRejected func()
 	// EndCertificates ends the requests of clients whose certificates are not trusted, after the client CAs have
 	// changed. trusted gets a client's certificate, and then its issuers.
 	EndCertificates func(trusted func([]*x509.Certificate) bool)
@@ -45,6 +48,9 @@ func (l *Listener) Update(s *Service) error {
 	}
 	if old.Config.Mode == config.Single && s.Config.Mode != config.Single {
 		old.Remove()
+	}
+	if s.EndRejected != nil && !reflect.DeepEqual(old.Config.Filter, s.Config.Filter) {
+		s.EndRejected()
 	}
 	if old.Certificates != nil && (s.Certificates == nil || s.Certificates.caDigest() != old.Certificates.caDigest()) {
 		s.endUntrusted()

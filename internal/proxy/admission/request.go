@@ -57,6 +57,9 @@ func (r *Request) begin() {
 	f.Cluster = r.Cluster
 	f.Caller = r.Caller
 	f.Watch = r.Target.Verb == "watch"
+	f.Method = r.HTTP.Method
+	f.Path = r.Path
+	f.Host = r.HTTP.Host
 	r.listener.Registry.Add(f)
 	r.begun = true
 	r.listener.Observer.Begin(r)

@@ -57,6 +57,9 @@ func (s single) Check() *flight.EndedError {
 	if ended := s.listener.retired.Load(); ended != nil {
 		return ended
 	}
+	if current := s.listener.Current(); current != s.listener && current.rejectsOpen(&s.flight.Request) {
+		return errFilterRejects
+	}
 	return s.revoked()
 }
 
@@ -94,7 +97,7 @@ func (s single) servedBy(l *Listener) bool {
 	before := s.listener
 	return l.Shared == nil && l.Cluster.Name == before.Cluster.Name &&
 		l.APIPrefix == before.APIPrefix && l.AppendServerPath == before.AppendServerPath &&
-		l.brokenRule(s.HTTP.Method, s.Path, s.HTTP.Host) == ""
+		!l.rejectsOpen(&s.flight.Request)
 }
 
 func (s single) Credentials() forward.Credentials { return s.Cluster.Credentials }

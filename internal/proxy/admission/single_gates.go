@@ -65,9 +65,7 @@ func (l *Listener) admitSingle(w http.ResponseWriter, r *http.Request) *Request 
 	}
 	l.Cluster.Arrive(r.Context())
 	api, gateway := l.apiPath(decoded)
-	// Encoded dots may lead out of the API's paths.
-	mayLeave := forward.UpgradeProtocol(r) != "" && target.Resolve(decoded) != decoded
-	if (gateway || mayLeave) && l.rejectsBehindGateway(r, decoded, api) {
+	if l.rejectsBehindGateway(decoded, api, gateway, forward.UpgradeProtocol(r) != "") {
 		l.forbid(w, r, filter.Path)
 		return nil
 	}

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"net/http"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -30,9 +29,11 @@ func (l *Listener) apiPath(decoded string) (path string, gateway bool) {
 
 // rejectsBehindGateway applies the filter to the API's part of a gateway's path. The default
 // patterns that reject exec and attach begin with ^/api/, so they do not match the full path.
-// kubectl proxy therefore lets both through below a gateway's path.
-func (l *Listener) rejectsBehindGateway(r *http.Request, decoded, api string) bool {
-	if l.Filter == nil {
+// kubectl proxy therefore lets both through below a gateway's path. api and gateway are the results of apiPath.
+func (l *Listener) rejectsBehindGateway(decoded, api string, gateway, upgrade bool) bool {
+	mayLeave := upgrade && target.Resolve(decoded) != decoded // encoded dots may lead out of the API's paths
+	applies := gateway || mayLeave
+	if l.Filter == nil || !applies {
 		return false
 	}
 	if api != decoded && (l.Filter.RejectsPath(api) || l.Filter.RejectsPath(target.Resolve(api))) {
@@ -40,5 +41,5 @@ func (l *Listener) rejectsBehindGateway(r *http.Request, decoded, api string) bo
 	}
 	// This may be the API of another cluster behind the gateway.
 	_, rest, found := strings.Cut(target.Resolve(decoded), "/api/")
-	return found && forward.UpgradeProtocol(r) != "" && l.Filter.RejectsPath("/api/"+rest)
+	return found && upgrade && l.Filter.RejectsPath("/api/"+rest)
 }

@@ -110,7 +110,7 @@ func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Si
 		case <-started:
 			return nil
 		case s := <-signals:
-			if !p.reload(s) { // ignore a reload: the file was only just read
+			if !p.reload(s) { // ignore a reload: the daemon notices an edit during its start
 				return s
 			}
 		}

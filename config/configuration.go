@@ -49,6 +49,9 @@ type Configuration struct {
 	// sets it.
 	UnusableCredentials map[string]error `yaml:"-" json:"-"`
 
+	// FileHash is the SHA-256, in hex, of the bytes that [Load] or [LoadLenient] has parsed.
+	FileHash string `yaml:"-" json:"-"`
+
 	// Policies are the authorization policies that grants refer to.
 	Policies []policy.Config `yaml:"policies"`
 

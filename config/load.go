@@ -1,6 +1,8 @@
 package config
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -90,7 +92,9 @@ func loadWith(path string, more ...func(*Configuration, *problems)) (*Configurat
 	if err != nil {
 		return nil, strictyaml.Problems{{File: path, Err: err}}
 	}
-	return parse(data, path, readHost, true, more...)
+	sum := sha256.Sum256(data)
+	setHash := func(c *Configuration, _ *problems) { c.FileHash = hex.EncodeToString(sum[:]) }
+	return parse(data, path, readHost, true, append(more, setHash)...)
 }
 
 // Parse is [Load] for a file that was read already. It does not check the files

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -38,7 +39,8 @@ type reloader struct {
 func newReloader(b *base, h *host, e *enforce.Enforcer, f factories) *reloader {
 	r := &reloader{base: b, factories: f, host: h, enforcer: e}
 	r.mu = lock.New("a reload", reloadTimeout, b.pulse.Of(stuckReload).Beat("a reload in progress"))
-	r.state.Store(&reloadState{loaded: time.Now(), hash: hashFile(b.options.ConfigFile)})
+	hash := cmp.Or(b.initial.FileHash, hashFile(b.options.ConfigFile))
+	r.state.Store(&reloadState{loaded: time.Now(), hash: hash})
 	if b.options.ConfigFile != "" {
 		b.metrics.Reload(true, time.Now())
 	}
@@ -91,7 +93,7 @@ func (r *reloader) reload(ctx context.Context, force bool) (changed []string, er
 	if r.stopped {
 		return nil, errStopping
 	}
-	hash := hashFile(r.options.ConfigFile)
+	hash := hashFile(r.options.ConfigFile) // for an Options.Load that sets no FileHash
 	defer func() { r.noteReload(hash, err) }()
 
 	old := r.current.Load()
@@ -104,6 +106,7 @@ func (r *reloader) reload(ctx context.Context, force bool) (changed []string, er
 	if err != nil {
 		return nil, err
 	}
+	hash = cmp.Or(cfg.FileHash, hash)
 	for _, c := range cfg.Credentials { // so that replaced credential files are in use when the reload returns
 		if kept := old.credential(c.Name); kept != nil {
 			kept.live.Refresh(ctx)

@@ -26,7 +26,8 @@ func (r *reloader) watchFiles(ctx context.Context) {
 	beat := r.pulse.Of(stuckReload).Beat("watch of files")
 	defer beat.End()
 	var retried time.Time
-	for changing := false; ; {
+	changing := r.fileDiffers() // it may have been edited during the start
+	for {
 		beat.Within(filePoll)
 		select {
 		case <-ctx.Done():
@@ -58,15 +59,23 @@ func (r *reloader) watchFiles(ctx context.Context) {
 	}
 }
 
+// fileDiffers reports whether the configuration file has another content than the one in force.
+func (r *reloader) fileDiffers() bool {
+	return !isSpecialFile(r.options.ConfigFile) && hashFile(r.options.ConfigFile) != r.state.Load().hash
+}
+
+// isSpecialFile reports whether path is something like a pipe, where a read may block.
+func isSpecialFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
+}
+
 // loadsAgain reports whether the last reload failed to load the configuration, and would not fail so now.
 func (r *reloader) loadsAgain() bool {
 	if !errors.As(r.state.Load().err, new(loadError)) {
 		return false
 	}
-	if info, err := os.Stat(r.options.ConfigFile); err == nil && !info.Mode().IsRegular() {
-		return false // reading a pipe would block
-	}
-	if !r.mu.TryLock() {
+	if isSpecialFile(r.options.ConfigFile) || !r.mu.TryLock() {
 		return false
 	}
 	defer r.mu.Unlock()

@@ -136,10 +136,5 @@ func (g *generation) open(ctx context.Context, old *generation) error {
 	replaced := slices.DeleteFunc(slices.Clone(old.listeners), func(l *frontend.Listener) bool {
 		return slices.Contains(g.listeners, l)
 	})
-	for _, l := range g.fresh.listeners {
-		if err := l.Open(ctx, replaced...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return openListeners(ctx, g.fresh.listeners, replaced)
 }

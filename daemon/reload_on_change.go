@@ -13,11 +13,11 @@ import (
 // filePoll is how often the configuration file and certificates are checked.
 const filePoll = time.Second
 
-// loadRetry is how often a configuration that failed to load is checked again.
+// loadRetry is how often a configuration that failed to load or to bind an address is checked again.
 const loadRetry = 5 * time.Second
 
 // watchFiles reloads certificates when their files change, and the configuration file when
-// it has changed and then stayed the same for one check, or loads again after a failure.
+// it has changed and then stayed the same for one check, or when the cause of its rejection is gone.
 func (r *reloader) watchFiles(ctx context.Context) {
 	tick := time.NewTicker(filePoll)
 	defer tick.Stop()
@@ -54,7 +54,7 @@ func (r *reloader) watchFiles(ctx context.Context) {
 		case time.Since(retried) >= loadRetry:
 			retried = time.Now()
 			beat.Within(reloadTimeout)
-			changing = r.loadsAgain()
+			changing = r.canRetry(ctx)
 		}
 	}
 }
@@ -70,15 +70,23 @@ func isSpecialFile(path string) bool {
 	return err == nil && !info.Mode().IsRegular()
 }
 
-// loadsAgain reports whether the last reload failed to load the configuration, and would not fail so now.
-func (r *reloader) loadsAgain() bool {
-	if !errors.As(r.state.Load().err, new(loadError)) {
-		return false
-	}
-	if isSpecialFile(r.options.ConfigFile) || !r.mu.TryLock() {
+// canRetry reports whether the last reload failed to load the configuration or to bind an address, and would
+// not fail so now. It logs nothing, so that a lasting failure is reported once.
+func (r *reloader) canRetry(ctx context.Context) bool {
+	if !r.mu.TryLock() {
 		return false
 	}
 	defer r.mu.Unlock()
+	rejection := r.state.Load().err
+	if rejection == nil || r.stopped || isSpecialFile(r.options.ConfigFile) {
+		return false
+	}
+	if bind, ok := errors.AsType[*bindError](rejection); ok {
+		return bind.resolved(ctx)
+	}
+	if !errors.As(rejection, new(loadError)) {
+		return false
+	}
 	_, err := r.load()
 	return err == nil
 }

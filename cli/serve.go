@@ -88,11 +88,11 @@ func runServe(s streams, file string) (err error) {
 		config: cfg, log: log, manager: manager, reloads: true,
 		options: daemon.Options{
 			Log: log, Level: level, Version: version(),
-			ConfigFile:     file,
-			Load:           load,
-			Inherited:      inherited,
-			SigningKeyFile: signingKeyFile(cfg),
-			Tracing:        traces.forRequests(),
+			ConfigFile:        file,
+			Load:              load,
+			Inherited:         inherited,
+			SigningKeyFileFor: signingKeyFile,
+			Tracing:           traces.forRequests(),
 		},
 		served: func(d *daemon.Daemon) error {
 			out := s.out

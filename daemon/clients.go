@@ -34,6 +34,7 @@ type clients struct {
 	access atomic.Pointer[admission.Access] // the current access rules; only the enforcer stores them
 
 	now      func() time.Time // the clock for verifying client credentials
+	key      signingkey.File  // the minter's; guarded by the reloader's lock
 	minter   *identify.Minter
 	issuers  *identify.Issuers
 	users    *identify.Users
@@ -44,7 +45,9 @@ type clients struct {
 
 func newClients(b *base) *clients {
 	cs := &clients{base: b, now: time.Now, issuers: identify.NewIssuers(time.Now), users: identify.NewUsers()}
-	cs.minter = identify.NewMinterWithKey(signingkey.Load(b.options.SigningKeyFile, b.log), time.Now)
+	cs.key.Path = b.options.signingKeyFile(b.initial)
+	cs.key.Key = signingkey.Load(cs.key.Path, b.log)
+	cs.minter = identify.NewMinterWithKey(cs.key.Key, time.Now)
 	cs.shells = recording.New(b.log.Named("recording"), func(n recording.Notice) {
 		observe.Recordings(cs.access.Load().Audit, n)
 	})
@@ -52,6 +55,14 @@ func newClients(b *base) *clients {
 	cs.shells.Host = cmp.Or(b.initial.Gossip.NodeName, machine)
 	b.metrics.Registry().MustRegister(cs.shells)
 	return cs
+}
+
+// signingKeyFile returns where a daemon that starts with cfg looks for its signing key.
+func (o Options) signingKeyFile(cfg *config.Configuration) string {
+	if o.SigningKeyFileFor != nil {
+		return o.SigningKeyFileFor(cfg)
+	}
+	return o.SigningKeyFile
 }
 
 var (

@@ -50,6 +50,9 @@ type Options struct {
 	// SigningKeyFile keeps the key that signs the tokens of kuberelay credential, so that they
 	// survive a restart. It is created if needed. Default: the key lasts as long as the daemon.
 	SigningKeyFile string
+	// SigningKeyFileFor overrides SigningKeyFile with a path that depends on the configuration. If a reload
+	// changes the path, the key in use is saved there.
+	SigningKeyFileFor func(*config.Configuration) string
 	// Listen opens the network on which the hosts gossip. Default: UDP and TCP sockets.
 	Listen gossip.Listen
 	// Random returns numbers in [0,1), which break ties between API servers and add jitter to

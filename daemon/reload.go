@@ -194,6 +194,7 @@ func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *
 		_ = r.setLogLevel(cfg.Log.Level) // validated with the configuration
 	}
 	r.retire(old, next)
+	r.clients.key.SaveAs(r.options.signingKeyFile(cfg), r.log)
 	changed := slices.Concat(next.changed, next.files.Since(old.files), plan.Changes, plan.Effects)
 	if len(changed) > 0 {
 		state := *r.state.Load()

@@ -48,3 +48,21 @@ func TestWithoutAFileEachKeyIsNew(t *testing.T) {
 		t.Error("two keys are equal")
 	}
 }
+
+func TestTheKeyInUseIsSavedOnceAtANewPlace(t *testing.T) {
+	log := zap.NewNop()
+	path := filepath.Join(t.TempDir(), "key")
+	Load(path, log) // leaves the key of an earlier process
+	f := File{Key: Load("", log)}
+	f.SaveAs(path, log)
+	if Load(path, log) != f.Key {
+		t.Error("the next start gets another key")
+	}
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	f.SaveAs(path, log)
+	if Load(path, log) == f.Key {
+		t.Error("a deleted key was restored")
+	}
+}

@@ -29,7 +29,7 @@ var (
 // exitWatchdog guarantees that the process exits after a signal, even if the daemon's start or stop, a
 // reload or the log hangs. It sits between the signals and their handlers, and never blocks.
 type exitWatchdog struct {
-	grace time.Duration
+	grace func() time.Duration // must not block
 	log   *zap.Logger
 	ends  func(os.Signal) bool // whether a signal stops the process
 	exit  func(code int)       // os.Exit
@@ -47,9 +47,13 @@ func (e *exitWatchdog) relay(signals <-chan os.Signal, done <-chan struct{}) <-c
 	code := exitFailure
 	begun := e.begun
 	stopSignals := 0
+	var granted time.Duration
 	begin := func() {
-		if late == nil {
-			late = time.After(e.grace + exitMargin - finalLogTimeout)
+		grace := e.grace()
+		extended := grace > granted && stopSignals < 2 // by a reload that was in progress at the signal
+		if late == nil || extended {
+			granted = grace
+			late = time.After(grace + exitMargin - finalLogTimeout)
 		}
 	}
 	exitDeadlineGuard.GoLoop(context.Background(), func() {

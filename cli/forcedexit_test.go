@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -44,7 +45,7 @@ func TestAHungShutdownIsEndedByForce(t *testing.T) {
 					}
 					caught, exited := make(chan os.Signal, 2), make(chan int, 1)
 					e := exitWatchdog{
-						grace: grace, log: zap.New(core, zap.Hooks(hook)), begun: make(chan struct{}),
+						grace: func() time.Duration { return grace }, log: zap.New(core, zap.Hooks(hook)), begun: make(chan struct{}),
 						ends: func(s os.Signal) bool { return s != syscall.SIGHUP }, exit: func(code int) { exited <- code },
 					}
 					e.relay(caught, make(chan struct{}))
@@ -74,6 +75,27 @@ func TestAHungShutdownIsEndedByForce(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestTheExitWatchdogFollowsAReloadThatEndsAfterTheSignal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var grace atomic.Int64
+		exited := make(chan struct{})
+		e := exitWatchdog{
+			grace: func() time.Duration { return time.Duration(grace.Load()) }, log: zap.NewNop(), begun: make(chan struct{}),
+			ends: func(os.Signal) bool { return true }, exit: func(int) { close(exited) },
+		}
+		caught := make(chan os.Signal, 1)
+		caught <- syscall.SIGTERM
+		began := time.Now()
+		<-e.relay(caught, nil)
+		grace.Store(int64(time.Hour))
+		close(e.begun)
+		<-exited
+		if got := time.Since(began); got < time.Hour {
+			t.Errorf("the exit was forced after %v, within the grace period", got)
+		}
+	})
 }
 
 func TestTheExitWatchdogIgnoresOtherSignals(t *testing.T) {

@@ -116,7 +116,7 @@ func TestAHungShutdownIsEndedByForceDespiteAPanic(t *testing.T) {
 		plant.At(t, "last words of the process")
 		caught, exited := make(chan os.Signal, 1), make(chan int, 1)
 		e := exitWatchdog{
-			grace: time.Second, log: zap.NewNop(), begun: make(chan struct{}),
+			grace: func() time.Duration { return time.Second }, log: zap.NewNop(), begun: make(chan struct{}),
 			ends: func(os.Signal) bool { return true }, exit: func(code int) { exited <- code },
 		}
 		e.relay(caught, make(chan struct{}))

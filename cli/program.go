@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"runtime"
+	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -25,6 +27,16 @@ type program struct {
 	manager serviceManager
 	// reloads makes SIGHUP reload the configuration instead of stopping the process.
 	reloads bool
+
+	daemon atomic.Pointer[daemon.Daemon] // nil until run has built it
+}
+
+// grace returns the grace period, which a reload may have changed. It never blocks.
+func (p *program) grace() time.Duration {
+	if d := p.daemon.Load(); d != nil {
+		return d.GracePeriod()
+	}
+	return p.config.Grace
 }
 
 // openLog makes the log of a command that runs a daemon, and writes the warnings to it. Libraries
@@ -57,7 +69,7 @@ func (p *program) run() error {
 	over := make(chan struct{})
 	defer close(over)
 	end := exitWatchdog{
-		grace: p.config.Grace, log: p.log, exit: os.Exit, begun: make(chan struct{}),
+		grace: p.grace, log: p.log, exit: os.Exit, begun: make(chan struct{}),
 		ends: func(s os.Signal) bool { return !p.reload(s) },
 	}
 	signals := end.relay(caught, over)
@@ -68,6 +80,7 @@ func (p *program) run() error {
 	if err != nil {
 		return err
 	}
+	p.daemon.Store(d)
 	started := make(chan struct{})
 	err = guard.ErrPanicked // replaced unless Start panics
 	startGuard.Go(func() { err = d.Start(ctx) }, func() { close(started) })
@@ -96,7 +109,7 @@ func (p *program) run() error {
 				continue
 			}
 			p.log.Info("shutting down: requests in flight may finish; a second signal cuts them off",
-				zap.Stringer("signal", s), zap.Duration("grace", p.config.Grace))
+				zap.Stringer("signal", s), zap.Duration("grace", p.grace()))
 		}
 		close(end.begun)
 		return errors.Join(err, p.end(d, signals))
@@ -119,8 +132,9 @@ func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Si
 
 // end stops the daemon within the grace period, or returns at the next signal.
 func (p *program) end(d *daemon.Daemon, signals <-chan os.Signal) error {
-	p.manager.stopping(p.config.Grace)
-	grace, cancel := context.WithTimeout(context.Background(), p.config.Grace)
+	period := p.grace()
+	p.manager.stopping(period)
+	grace, cancel := context.WithTimeout(context.Background(), period)
 	defer cancel()
 	stopped := make(chan error, 1)
 	err := guard.ErrPanicked

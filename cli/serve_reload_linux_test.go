@@ -68,6 +68,12 @@ func (s reloadedServe) run(atStart, reloaded string, do func()) *watched {
 	return log
 }
 
+func TestAShutdownUsesTheReloadedGracePeriod(t *testing.T) {
+	t.Parallel()
+	log := newReloadedServe(t).run("gracePeriod: 1s", "gracePeriod: 47s", func() {})
+	log.await(t, `"grace":"47s"`)
+}
+
 func TestATokenOfAReloadedSocketSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	for _, change := range []string{"added", "moved"} {

@@ -152,6 +152,9 @@ func (d *Daemon) Start(ctx context.Context) error {
 	return nil
 }
 
+// GracePeriod returns the gracePeriod of the configuration in force, for the context of [Daemon.Stop]. It never blocks.
+func (d *Daemon) GracePeriod() time.Duration { return d.current.Load().config.Grace }
+
 // Failed delivers the error of a listener that broke while it ran.
 func (d *Daemon) Failed() <-chan error { return d.life.failed }
 

@@ -46,6 +46,7 @@ func Problems(s admin.Status, now time.Time) []Problem {
 	r.process(s)
 	for _, c := range s.Clusters {
 		r.cluster(c)
+		r.nextStart(c)
 		r.plainHTTP(s, c)
 	}
 	r.credentials(s)

@@ -38,7 +38,8 @@ const (
 // recognize it. TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus in package cluster pins both sides.
 var ErrAwaitingPrimary = errors.New("not used until the kubeconfig's server has shown which cluster this is")
 
-// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID.
+// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID. Do not reword it
+// either: package diagnosis recognizes the text.
 var ErrOtherUID = errors.New("belongs to another cluster")
 
 // ForeignError says why an address certainly does not belong to the cluster.

@@ -1,0 +1,35 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+)
+
+// nextStart adds the API servers because of which a restart would fail.
+func (r *report) nextStart(c admin.ClusterStatus) {
+	for _, u := range c.Upstreams {
+		if preventsStart(c, u) {
+			r.add(Warning, "upstreams", "configure API servers of one cluster only; do not restart before that",
+				"the next start would fail, because the configured server %s does not belong to cluster %s", u.ID, c.Name)
+		}
+	}
+}
+
+// preventsStart reports whether a configured server belongs to another cluster than a configured one that is in use.
+// A reload accepts that, but a start does not, unless the kubeconfig's server is the only configured one.
+func preventsStart(c admin.ClusterStatus, u admin.UpstreamStatus) bool {
+	if !isConfigured(u) || !strings.Contains(u.Reason, verify.ErrOtherUID.Error()) {
+		return false
+	}
+	hasServers := slices.ContainsFunc(c.Upstreams, func(other admin.UpstreamStatus) bool { return other.Source == admin.SourceFlag })
+	return hasServers && slices.ContainsFunc(c.Upstreams, func(other admin.UpstreamStatus) bool {
+		return isConfigured(other) && other.State != "DOWN" && other.State != "MISCONFIGURED"
+	})
+}
+
+func isConfigured(u admin.UpstreamStatus) bool {
+	return u.Source != admin.SourceDiscovered && !u.Unlisted
+}

@@ -19,7 +19,7 @@ const startIdentityTimeout = 2 * time.Second
 var identityCheckGuard = guard.At("cluster identity")
 
 // CheckIdentity returns an error if configured servers turn out to belong to different clusters.
-// If all responses have the same UID, it records them as the servers' cluster identity checks. Servers
+// Otherwise it records the responses as the servers' cluster identity checks. Servers
 // that do not respond in time are checked later by their probes.
 func (c *Cluster) CheckIdentity(ctx context.Context) error {
 	if len(c.config.Load().Servers) == 0 {
@@ -51,8 +51,10 @@ func (c *Cluster) CheckIdentity(ctx context.Context) error {
 			succeeded = append(succeeded, r)
 		}
 	}
-	for _, r := range succeeded {
-		if first := succeeded[0]; r.uid != first.uid {
+	// A cached address may have been reassigned, and only a running process can correct the cache.
+	named := slices.DeleteFunc(slices.Clone(succeeded), func(r response) bool { return !r.primary() && !r.configured() })
+	for _, r := range named {
+		if first := named[0]; r.uid != first.uid {
 			return fmt.Errorf("cluster %q: servers %s and %s belong to different clusters "+
 				"(the UIDs of their kube-system namespaces are %s and %s); configure API servers of one cluster only",
 				c.name, first.url.Host, r.url.Host, first.uid, r.uid)

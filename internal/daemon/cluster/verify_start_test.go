@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+func TestACachedAddressOfAnotherClusterDoesNotStopTheStart(t *testing.T) {
+	for uid, want := range map[string]string{"one": "READY", "other": "MISCONFIGURED"} {
+		t.Run(uid, func(t *testing.T) {
+			ca := fakeapi.NewCA(t)
+			named := []*fakeapi.Server{
+				fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}), fakeapi.New(t, fakeapi.Options{CA: ca, UID: "one"}),
+			}
+			cached := fakeapi.New(t, fakeapi.Options{CA: ca, UID: uid})
+			directory := t.TempDir()
+			caching := func(o *Options) { o.Directory = directory }
+			earlier := buildWithServers(t, named, discovering, caching)
+			earlier.cache.save(earlier.kubeconfig.Endpoint(), serverList{addresses: []string{cached.Addr}})
+
+			c := buildWithServers(t, named, discovering, caching)
+			if err := c.CheckIdentity(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if verified := c.member(cached.Addr).verified(); verified != (want == "READY") {
+				t.Errorf("the cached address is verified: %t", verified)
+			}
+			ctx := c.tasks.start(t.Context())
+			c.tasks.all.Go(func() { c.group.Run(ctx) })
+			c.awaitState(cached.Addr, want)
+		})
+	}
+}

@@ -86,6 +86,7 @@ type memberState struct {
 	assumed      bool // its balancer class is a guess, which its first probe replaces
 	version      health.Version
 	versionRead  bool // the version was read since the probes last lost their connection
+	versionCode  int  // the HTTP status of the probe that last read the version
 	versionFails int  // how often in a row the version could not be read
 }
 

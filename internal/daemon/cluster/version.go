@@ -21,7 +21,9 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 	c := p.cluster
 	passed := r.Kind == health.Pass
 	c.members.mu.Lock()
-	m.versionRead = m.versionRead && passed && !r.Reconnected
+	// A server that refused the probe, as while it starts, has probably refused the version too.
+	newlyAllowed := r.Code == http.StatusOK && m.versionCode != http.StatusOK
+	m.versionRead = m.versionRead && passed && !r.Reconnected && !newlyAllowed
 	if !passed {
 		m.versionFails = 0
 	}
@@ -47,6 +49,7 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 	was := m.version
 	m.version = version
 	m.versionRead = true
+	m.versionCode = r.Code
 	m.versionFails = 0
 	c.pool.SetVersion(t.ID, apiVersion(version))
 	if m.initial && !m.probed.Load() {

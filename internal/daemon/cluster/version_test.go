@@ -66,3 +66,22 @@ func TestAStartInTheMiddleOfAnUpgradePrefersTheNewestVersion(t *testing.T) {
 		t.Errorf("the status is %+v", s)
 	}
 }
+
+// A starting server forbids everything, and a probe has no credential while its exec plugin fails.
+func TestAVersionIsReadAgainOnceTheProbesAreAllowed(t *testing.T) {
+	for _, code := range []int{http.StatusInternalServerError, http.StatusForbidden, http.StatusUnauthorized} {
+		all := servers(t, 1)
+		c := buildWithServers(t, all)
+		m := c.member(all[0].Addr)
+		all[0].Handle("GET /readyz", fakeapi.Text(code, ""), fakeapi.Text(http.StatusOK, "ok"))
+		all[0].Handle("GET /version", fakeapi.Text(code, ""))
+		if r := c.prober.Probe(t.Context(), m.target(), "/readyz", false); r.Code != code {
+			t.Fatalf("the first probe got %d, want %d", r.Code, code)
+		}
+		all[0].Handle("GET /version")
+		c.prober.Probe(t.Context(), m.target(), "/readyz", false)
+		if c.upstream(all[0].Addr).Version == "" {
+			t.Errorf("after a %d, the server passes a probe without a version", code)
+		}
+	}
+}

@@ -139,13 +139,15 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 		err = fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
 	}
 	wasForbidden := d.forbidden.Swap(status == http.StatusForbidden)
+	previous := d.result.load()
+	firstResponse := previous == endpoints.Pending || previous == endpoints.Disabled || previous == endpoints.Insecure
 	switch {
 	case len(addresses) > 0:
 		return d.update(ctx, e, addresses)
-	case status == http.StatusForbidden && (wasForbidden || d.result.load() != endpoints.Listed):
+	case status == http.StatusForbidden && (wasForbidden || previous != endpoints.Listed):
 		// A single 403 after a successful lookup is ignored, because a starting server forbids everything.
 		d.setResult(endpoints.Forbidden)
-	case d.result.load() == endpoints.Pending && status != http.StatusUnauthorized && !forward.Transient(status):
+	case firstResponse && status != http.StatusUnauthorized && !forward.Transient(status):
 		d.setResult(endpoints.Failed)
 	}
 	return err

@@ -29,7 +29,8 @@ func (c *Cluster) sameServer(a, b string) bool {
 	if m.key == n.key {
 		return true
 	}
-	return len(c.discovery.found.load().all()) == 1 && !m.configured() && !n.configured()
+	listsOne := c.discovery.enabled() && len(c.discovery.found.load().all()) == 1
+	return listsOne && !m.configured() && !n.configured()
 }
 
 // starting implements [forward.SteeringHooks.Starting].

@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+)
+
+func TestAListFromBeforeDiscoveryWasDisabledPreventsNoComparison(t *testing.T) {
+	c, n := runWithDNS(t)
+	n.list("192.0.2.1", "192.0.2.2")
+	c.awaitResolved(0, "192.0.2.1 192.0.2.2")
+	for _, cached := range [][]string{nil, {"192.0.2.1:443"}} {
+		c.discovery.found.store(serverList{addresses: cached})
+		if c.sameServer("192.0.2.1:443", "192.0.2.2:443") {
+			t.Errorf("with the cached list %v, two addresses count as one server", cached)
+		}
+	}
+}
+
+func TestDiscoveryThatFindsNothingIsNoLongerReportedAsDisabled(t *testing.T) {
+	for _, before := range []endpoints.Discovery{endpoints.Pending, endpoints.Disabled, endpoints.Insecure} {
+		c, _ := unstarted(t)
+		c.discovery.setResult(before)
+		if err := c.discovery.apply(t.Context(), c.kubeconfig.Endpoint(), http.StatusNotFound, nil); err == nil {
+			t.Fatal("the lookup has succeeded")
+		}
+		if got := c.discovery.result.load(); got != endpoints.Failed {
+			t.Errorf("after the result %d, the result is %d, want Failed", before, got)
+		}
+	}
+}

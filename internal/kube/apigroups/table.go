@@ -118,6 +118,9 @@ const anyVersion = "*"
 // version means all of them. Learning a known group is cheap; at most 256
 // entries are learned, and a readable APIService list replaces them.
 func (t *Table) Learn(apiGroup, version string) {
+	if Builtin(apiGroup) {
+		return // the 503 is a gateway's
+	}
 	if version == "" {
 		version = anyVersion
 	}

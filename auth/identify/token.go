@@ -62,5 +62,6 @@ func (t *tokenEntry) resolve(d *Directory, now time.Time, _ string) (subject, ti
 func (*tokenEntry) groups(*Directory, string) ([]string, *Refusal) { return nil, nil }
 
 func (t *tokenEntry) clients(d *Directory) ([]string, func(*People) string) {
-	return []string{t.client}, nil
+	// A reload may have given the client people since the token was accepted.
+	return []string{t.client}, func(*People) string { return "" }
 }

@@ -73,7 +73,10 @@ func (k *keeper) keepLast(err error, current *filestate.State) {
 	k.mu.Lock()
 	s := k.loaded.source
 	k.mu.Unlock()
-	if isWithheld && withheld.Withholds(s.TokenFile) {
+	if isWithheld { // any other failure says nothing about whose token the file holds
+		k.withheld = withheld.Withholds(s.TokenFile)
+	}
+	if k.withheld {
 		return
 	}
 	next := k.state

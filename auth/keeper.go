@@ -43,6 +43,7 @@ type keeper struct {
 	seen      filestate.State // guarded by reloading: the files of the last good load
 	trouble   string          // guarded by reloading: why the files cannot be read now
 	awaiting  bool            // guarded by reloading: no load has succeeded yet
+	withheld  bool            // guarded by reloading: the token file must not be read; see [withheldError]
 	state     fileState       // written under both reloading and mu, so either lock suffices to read it
 
 	mu                sync.Mutex // guards what follows

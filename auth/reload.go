@@ -55,6 +55,7 @@ func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 		return
 	}
 	k.awaiting = false
+	k.withheld = false
 	if changed { // the edit may be a login, but a 401 alone is no reason to run a failing plugin sooner
 		k.forgetFailures()
 	}

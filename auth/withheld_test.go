@@ -47,3 +47,32 @@ func TestAWithheldKubeconfigRenewsOnlyATokenFileThatItDoesNotName(t *testing.T) 
 		t.Errorf("warnings %+v, want none: the load has said why", logs.All())
 	}
 }
+
+func TestAWithheldTokenFileStaysUnreadWhenTheKubeconfigBreaks(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	os.WriteFile(file, []byte("first"), 0o600)
+	var failure error
+	k, err := OpenKubeconfig(KubeconfigOptions{Load: func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://cluster.invalid", BearerTokenFile: file}, failure
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer k.Close()
+	for i, step := range []struct {
+		err           error
+		written, want string
+	}{
+		{withholding(file), "foreign", "first"},
+		{os.ErrNotExist, "foreign", "first"},
+		{nil, "first", "first"},
+		{os.ErrNotExist, "renewed", "renewed"},
+	} {
+		failure = step.err
+		os.WriteFile(file, []byte(step.written), 0o600)
+		k.reload(t.Context(), true)
+		if lease, err := k.Lease(t.Context()); err != nil || lease.Authorization().Reveal() != "Bearer "+step.want {
+			t.Errorf("step %d: %q, %v, want %q", i, lease.Authorization().Reveal(), err, step.want)
+		}
+	}
+}

@@ -295,6 +295,12 @@ func (p Plugin) User() (*User, error) {
 	if err := checkProgram(p.Command); err != nil {
 		return nil, err
 	}
+	if filepath.Base(p.Command) != p.Command { // a run cleans the path, and would look up ./name in PATH
+		var err error
+		if p.Command, err = filepath.Abs(p.Command); err != nil {
+			return nil, fmt.Errorf("cannot resolve the plugin's path: %w", err)
+		}
+	}
 	config := &clientcmdapi.ExecConfig{
 		Command:         p.Command,
 		Args:            p.Args,

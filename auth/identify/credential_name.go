@@ -43,7 +43,10 @@ func IsEvidence(name string) bool {
 func CleanName(name string) string {
 	name = strings.TrimPrefix(name, "minted:")
 	if serial, is := strings.CutPrefix(name, "certificate:"); is {
-		serial = strings.TrimLeft(strings.ReplaceAll(strings.ToLower(serial), ":", ""), "0")
+		serial = strings.ReplaceAll(strings.ToLower(serial), ":", "")
+		for len(serial) > 1 && serial[0] == '0' && serial[1] != '@' {
+			serial = serial[1:]
+		}
 		return "certificate:" + serial
 	}
 	return name

@@ -7,11 +7,11 @@ import (
 
 // known matches the secrets that can be recognised by their form.
 var known = regexp.MustCompile(strings.Join([]string{
-	`kuberelay_[\w-]{20,}`,               // from "kuberelay token"; see isMetric
-	`kuberelay-m1\.[\w.-]+`,              // from "kuberelay credential"
-	`eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*`,     // a JWT: an ID token, or a service account's
-	`(?:^|\s)[A-Za-z0-9+/]{43}=(?:\s|$)`, // from "kuberelay gossip-key"
-	`AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+`,  // for recordings
+	`kuberelay_[\w-]{20,}`,              // from "kuberelay token"; see isMetric
+	`kuberelay-m1\.[\w.-]+`,             // from "kuberelay credential"
+	`eyJ[\w-]{8,}\.[\w-]{8,}[\w.-]*`,    // a JWT: an ID token, or a service account's
+	`(?:^|\s)[A-Za-z0-9+/]{43}=\B`,      // from "kuberelay gossip-key"
+	`AGE-SECRET-KEY-(?:PQ-)?1[A-Z0-9]+`, // for recordings
 	`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*)`,
 }, "|"))
 

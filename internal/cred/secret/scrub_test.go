@@ -42,3 +42,12 @@ func TestRefusedNamesThatLookGeneratedAreScrubbed(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryKeyOfAGossipKeyFileIsScrubbed(t *testing.T) {
+	line := strings.Repeat("aB3+/", 8) + "xyz=\n"
+	for n := range 4 {
+		if got := Scrub(strings.Repeat(line, n)); got != strings.Repeat(Redacted+"\n", n) {
+			t.Errorf("%d keys: %q", n, got)
+		}
+	}
+}

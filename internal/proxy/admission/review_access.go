@@ -138,10 +138,18 @@ func acceptsJSON(in http.Header) bool {
 	return accepted == "" || strings.Contains(accepted, "json") || strings.Contains(accepted, "*/*")
 }
 
+// reviewMediaType returns the type of a review's body. As at the API server, the default is JSON.
+func reviewMediaType(contentType string) string {
+	if contentType == "" {
+		return "application/json"
+	}
+	kind, _, _ := mime.ParseMediaType(contentType)
+	return kind
+}
+
 // reviewSpecOf reads what a review asks, in JSON or, as client-go sends it, in protobuf.
 func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bool) {
-	kind, _, _ := mime.ParseMediaType(contentType)
-	switch kind {
+	switch reviewMediaType(contentType) {
 	case "application/json":
 		// Keys are case-sensitive, as for the API server, which has to evaluate the same review.
 		var review struct {
@@ -192,7 +200,10 @@ func (s accessReviewSpec) questions() (all []policy.Question) {
 	var q policy.Question
 	switch {
 	case s.Resource != nil && s.Path == nil:
-		a := s.Resource
+		a := *s.Resource
+		if a.Subresource == "" { // RBAC also accepts the resource pods/log
+			a.Resource, a.Subresource, _ = strings.Cut(a.Resource, "/")
+		}
 		q = policy.Question{
 			Verb: a.Verb, Resource: a.Resource + "." + a.Group, Subresource: a.Subresource,
 			Namespace: a.Namespace, Name: a.Name,

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"strconv"
 
@@ -174,8 +173,7 @@ func (s *rulesReviewStatus) markIncomplete(why string) {
 
 // namespace returns the namespace that the review is about.
 func (q sentReview) namespace() (namespace string, known bool) {
-	kind, _, _ := mime.ParseMediaType(q.contentType)
-	switch kind {
+	switch reviewMediaType(q.contentType) {
 	case "application/json":
 		var review struct{ Spec struct{ Namespace string } }
 		known = json.Unmarshal(q.body, &review) == nil

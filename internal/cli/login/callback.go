@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -31,7 +32,7 @@ var callbackGuard = guard.At("login callback")
 // byBrowser has the person log in with a browser on this machine, which the
 // issuer redirects back to a loopback port (RFC 8252 §7.3).
 func (i *issuer) byBrowser(ctx context.Context) (entry, error) {
-	l, err := loopback(ctx, i.CallbackPort)
+	l, err := loopback(ctx, i.CallbackHost, i.CallbackPort)
 	if err != nil {
 		return entry{}, fmt.Errorf("no port for the browser's redirect: %w", err)
 	}
@@ -66,12 +67,16 @@ func (i *issuer) byBrowser(ctx context.Context) (entry, error) {
 	}
 }
 
-// loopback listens on a loopback address, IPv4 if there is one.
-func loopback(ctx context.Context, port int) (net.Listener, error) {
+// loopback listens on a loopback address, IPv4 if there is one. If the port is in use there, only the host
+// localhost falls back to IPv6, because the redirect URI then stays the one that the issuer knows.
+func loopback(ctx context.Context, host string, port int) (net.Listener, error) {
 	var listen net.ListenConfig
 	l, err := listen.Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err == nil {
 		return l, nil
+	}
+	if host != "localhost" && neterr.Of(err) == neterr.AddressInUse {
+		return nil, fmt.Errorf("%w: stop the program that uses the port, or choose another with --callback-port", err)
 	}
 	if l, second := listen.Listen(ctx, "tcp6", net.JoinHostPort("::1", strconv.Itoa(port))); second == nil {
 		return l, nil

@@ -15,18 +15,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
-// Replace atomically replaces a file's content, and keeps its mode and symlinks to it. undo restores the
-// previous state; it is nil if the file had that content already.
+// Replace atomically replaces a file's content, and keeps its owner, mode and symlinks to it. undo restores the
+// previous state, unless the file has changed again; it is nil if the file had that content already.
 func Replace(path string, content []byte) (undo func() error, err error) {
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
+	path = followLinks(path)
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := fileperm.Write(path, content, 0o600); err != nil {
 			return nil, err
 		}
-		return func() error { return os.Remove(path) }, nil
+		return ifUnchanged(path, content, func() error { return os.Remove(path) }), nil
 	}
 	if err != nil {
 		return nil, err
@@ -38,10 +36,41 @@ func Replace(path string, content []byte) (undo func() error, err error) {
 	if info.Mode()&0o200 == 0 { // a rename would bypass the read-only mode
 		return nil, fmt.Errorf("%s is read-only", path)
 	}
-	if err := fileperm.Write(path, content, info.Mode().Perm()); err != nil {
+	if err := fileperm.Rewrite(path, content, info); err != nil {
 		return nil, err
 	}
-	return func() error { return fileperm.Write(path, before, info.Mode().Perm()) }, nil
+	return ifUnchanged(path, content, func() error { return fileperm.Rewrite(path, before, info) }), nil
+}
+
+// followLinks returns the file that a path leads to. Only that file's directory has to exist.
+func followLinks(path string) string {
+	const maxLinks = 40
+	for range maxLinks {
+		target, err := os.Readlink(path)
+		if err != nil {
+			break
+		}
+		if !filepath.IsAbs(target) {
+			parent, _ := filepath.Split(path)
+			target = parent + target // Join would resolve ".." before the links in parent
+		}
+		dir, name := filepath.Split(target)
+		if dir, err = filepath.EvalSymlinks(dir + "."); err != nil {
+			break
+		}
+		path = filepath.Join(dir, name)
+	}
+	return path
+}
+
+// ifUnchanged returns a function that calls undo if a file still has the content that was written.
+func ifUnchanged(path string, written []byte, undo func() error) func() error {
+	return func() error {
+		if current, _ := os.ReadFile(path); !bytes.Equal(current, written) {
+			return fmt.Errorf("%s was changed while this command ran, so it is not restored: run the command again", path)
+		}
+		return undo()
+	}
 }
 
 // lock takes the lock that kubectl takes to change a kubeconfig.

@@ -61,3 +61,26 @@ func TestAKubeconfigIsEditedOrLeftAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestALinkToAMissingFileIsFollowed(t *testing.T) {
+	dir := t.TempDir()
+	link := filepath.Join(dir, "link")
+	os.Symlink("target", link)
+	if _, err := Replace(link, []byte("new")); err != nil || content(filepath.Join(dir, "target")) != "new" {
+		t.Errorf("the target was not created: %v", err)
+	}
+}
+
+func TestUndoKeepsALaterEdit(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	for _, state := range []string{"created", "replaced"} {
+		undo, err := Replace(path, []byte(state))
+		if err != nil {
+			t.Fatal(err)
+		}
+		os.WriteFile(path, []byte("edited"), 0o600)
+		if err := undo(); err == nil || content(path) != "edited" {
+			t.Errorf("%s: %v; the file has %q", state, err, content(path))
+		}
+	}
+}

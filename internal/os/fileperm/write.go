@@ -17,9 +17,32 @@ func WriteSecret(path string, content []byte) error { return Write(path, content
 // Write puts the content into a new file with the given mode, and renames that
 // file to path, so that at any time there is either the old file or the new one.
 func Write(path string, content []byte, mode os.FileMode) error {
+	return writeFile(path, content, mode, nil)
+}
+
+// Rewrite is [Write] with the mode of the old file. It also keeps that file's owner and group, as far as
+// this user may set them.
+func Rewrite(path string, content []byte, old os.FileInfo) error {
+	return writeFile(path, content, old.Mode().Perm(), old)
+}
+
+// copyOwner ignores errors: only root can give a file away, and not on every file system.
+func copyOwner(f *os.File, from os.FileInfo) {
+	if gid, known := groupOf(from); known {
+		_ = f.Chown(-1, gid)
+	}
+	if uid, known := ownerOf(from); known {
+		_ = f.Chown(uid, -1)
+	}
+}
+
+func writeFile(path string, content []byte, mode os.FileMode, old os.FileInfo) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return err
+	}
+	if old != nil {
+		copyOwner(f, old)
 	}
 	_, err = f.Write(content)
 	if err == nil && mode != secretMode { // not every file system can change a mode

@@ -96,13 +96,12 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
-	own := *cfg.Host
-	own.Peers = slices.Concat(others, []config.HostPeer{{Name: r.Host.Name, Address: r.Host.Address}})
-	if err := replaceHost(&own); err != nil {
+	undo, err := editPeers(cfg.Host.Path, o.removed, r.Host)
+	if err != nil {
 		return r, err
 	}
 	if err := o.Print(encoded); err != nil {
-		return r, errors.Join(err, replaceHost(cfg.Host))
+		return r, errors.Join(err, undo())
 	}
 	return r, nil
 }

@@ -68,7 +68,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 	r.Kubeconfig, r.Token = clusterFiles(dir, o.Name)
 	if o.Replace {
 		r.Configuration = old
-		err = r.replace(ctx, o)
+		err = r.replace(ctx, o, e.disk)
 		return r, err
 	}
 	if err := o.check(old, r.Paths); err != nil {
@@ -87,7 +87,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	defer c.client.CloseIdleConnections()
-	d := &disk{owner: secretsOwner(old)}
+	d := e.disk
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
@@ -123,7 +123,7 @@ func AddCluster(ctx context.Context, o ClusterOptions) (r AddedCluster, err erro
 		return r, err
 	}
 	used.addListeners(r.Configuration)
-	contexts, warnings := localContexts(dir, old, r.Configuration, o.ForClients)
+	contexts, warnings := localContexts(e.path, old, r.Configuration, o.ForClients)
 	r.Warnings = append(r.Warnings, warnings...)
 	return r, d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}}))
 }

@@ -55,7 +55,6 @@ type addition struct {
 	options UserOptions
 	cluster *config.Cluster
 	client  int // the index of the user's client; -1 if it is new
-	disk    disk
 	files   []replacement
 }
 
@@ -67,7 +66,7 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 		return nil, err
 	}
 	defer e.unlock()
-	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name), disk: disk{owner: secretsOwner(e.old)}}
+	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name)}
 	a.Config = e.path
 	a.Name = o.Name
 	a.Client = clientName(o.Name)

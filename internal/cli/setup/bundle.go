@@ -22,8 +22,10 @@ import (
 const (
 	bundleType    = "KUBERELAY HOST BUNDLE"
 	bundleVersion = 1
-	maxBundle     = 64 << 20
 )
+
+// MaxBundle is the most bytes of a bundle that are read.
+const MaxBundle = 64 << 20
 
 // bundle is everything that a new host needs.
 type bundle struct {
@@ -72,7 +74,7 @@ var errDamaged = errors.New("the bundle is incomplete or was altered: copy it ag
 
 // readBundle reads and checks a bundle. No error quotes its content.
 func readBundle(r io.Reader) (*bundle, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxBundle))
+	text, err := io.ReadAll(io.LimitReader(r, MaxBundle))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the bundle: %w", err)
 	}

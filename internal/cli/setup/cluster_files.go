@@ -1,9 +1,6 @@
 package setup
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -48,10 +45,7 @@ func accountIn(path string) *Account {
 func deleteUnused(file string, old, next *config.Configuration) (deleted, warnings []string) {
 	dir := filepath.Dir(file)
 	named := sharedFiles(next)
-	deleted, warnings = deleteUserCredentials(file, old, named)
-	needed := func(path string) bool {
-		return slices.ContainsFunc(named, func(other string) bool { return sameFile(path, other) })
-	}
+	unused := unusedUserCredentials(dir, named)
 	used, _ := readUsedPorts(dir, old) // it also has the clusters that an earlier edit has removed
 	for _, name := range slices.AppendSeq(clusterNames(old), maps.Values(used)) {
 		kubeconfig, token := clusterFiles(dir, name)
@@ -59,17 +53,16 @@ func deleteUnused(file string, old, next *config.Configuration) (deleted, warnin
 		if filepath.Dir(token) != dir || !written {
 			continue
 		}
-		for _, path := range slices.DeleteFunc([]string{token, kubeconfig}, needed) {
-			_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
-			if err := os.Remove(path); err == nil {
-				deleted = append(deleted, path)
-			} else if !errors.Is(err, fs.ErrNotExist) {
-				warnings = append(warnings, fmt.Sprintf("%v: delete the file yourself", err))
+		for _, path := range []string{token, kubeconfig} {
+			if !containsFile(named, path) && !slices.Contains(unused, path) {
+				unused = append(unused, path)
 			}
 		}
 	}
+	deleted, warnings = deleteFiles(file, old, unused)
+	accountedFor := slices.Concat(named, unused, next.SecretFiles())
 	for _, path := range old.SecretFiles() {
-		if fileExists(path) && !needed(path) && !slices.Contains(next.SecretFiles(), path) {
+		if fileExists(path) && !containsFile(accountedFor, path) {
 			warnings = append(warnings, path+" is no longer used, and may contain a secret: delete it unless you need it")
 		}
 	}

@@ -16,6 +16,7 @@ type configEdit struct {
 	path, dir string
 	oldText   []byte
 	old       *config.Configuration
+	disk      *disk // writes the command's files
 	unlock    func()
 }
 
@@ -34,6 +35,7 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		e.unlock()
 		return nil, err
 	}
+	e.disk = &disk{owner: secretsOwner(e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
 	return e, nil
 }
 

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"maps"
+	"net/url"
 	"path/filepath"
 	"slices"
 
@@ -17,9 +18,9 @@ import (
 // kubeconfig does not exist, as in an installation set up without kuberelay init. current-context is kept
 // even if its context is deleted, so that the user's next command cannot go to the wrong cluster.
 func localContexts(
-	dir string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
+	file string, old, next *config.Configuration, forClients func(*config.Configuration) ([]byte, error),
 ) (files []replacement, warnings []string) {
-	path := filepath.Join(dir, clientKubeconfig)
+	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
 	k, err := clientcmd.LoadFromFile(path)
 	if err != nil {
 		return nil, nil
@@ -29,7 +30,8 @@ func localContexts(
 	newNames := clusterNames(next)
 	for _, name := range slices.Concat(oldNames, newNames) {
 		// A new cluster may have the name of one that was removed by hand, whose context has another port.
-		if slices.Contains(oldNames, name) != slices.Contains(newNames, name) {
+		addedOrRemoved := slices.Contains(oldNames, name) != slices.Contains(newNames, name)
+		if addedOrRemoved && !leadsToAnotherInstance(k, name, file, old) {
 			delete(k.Clusters, name)
 			maps.DeleteFunc(k.Contexts, func(_ string, c *api.Context) bool { return c.Cluster == name })
 		}
@@ -45,6 +47,22 @@ func localContexts(
 		return nil, warnings
 	}
 	return []replacement{{path, text}}, warnings
+}
+
+// leadsToAnotherInstance reports whether a cluster entry of k is for another instance in the directory of
+// file, which has a cluster of the same name.
+func leadsToAnotherInstance(k *api.Config, name, file string, own *config.Configuration) bool {
+	if k.Clusters[name] == nil {
+		return false
+	}
+	if server, err := url.Parse(k.Clusters[name].Server); err == nil {
+		if port, _ := portOf(server.Host); ports(own)[port] != "" {
+			return false
+		}
+	}
+	return slices.ContainsFunc(siblingsOf(file), func(s sibling) bool {
+		return s.cfg != nil && !s.isCopyOf(own) && slices.Contains(clusterNames(s.cfg), name)
+	})
 }
 
 // addContexts copies into k the contexts of another kubeconfig that k lacks.

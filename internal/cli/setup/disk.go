@@ -33,6 +33,7 @@ func checkAbsent(paths ...string) error {
 // disk creates files and directories, and can remove them again. After an error it does nothing.
 type disk struct {
 	owner   *Owner
+	before  snapshot
 	created []string
 	err     error
 }

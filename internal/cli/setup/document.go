@@ -1,11 +1,13 @@
 package setup
 
 import (
-	"bytes"
+	"errors"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // document is a YAML file that is edited without losing its comments.
@@ -15,48 +17,20 @@ type document struct {
 	root node
 }
 
-// parseDocument parses a text that is known to hold a document.
+// parseDocument parses a text that holds one document.
 func parseDocument(text []byte) (*document, error) {
-	d := &document{text: bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))}
+	d := &document{text: textfile.Clean(text)}
 	if err := yaml.Unmarshal(d.text, &d.tree); err != nil {
 		return nil, err
 	}
+	if len(d.tree.Content) == 0 {
+		return nil, errors.New("the file is empty")
+	}
 	d.root = node{d.tree.Content[0]}
+	lines := strings.Split(string(d.text), "\n")
+	d.rescueComments(lines)
+	d.root.walk(func(n node) { n.quotePlaceholder(lines) })
 	return d, nil
-}
-
-// encode returns the document's text. Package yaml drops empty lines, so those between sections are
-// restored.
-func (d *document) encode() ([]byte, error) {
-	d.root.fixEmptyLists()
-	var plain, spaced bytes.Buffer
-	e := yaml.NewEncoder(&plain)
-	e.SetIndent(2)
-	e.CompactSeqIndent()
-	if err := e.Encode(&d.tree); err != nil {
-		return nil, err
-	}
-	for line := range strings.Lines(plain.String()) {
-		key, _, _ := strings.Cut(line, ":")
-		if d.root.field(key).Node != nil && (key == "gossip" || bytes.Contains(d.text, []byte("\n\n"+key+":"))) {
-			spaced.WriteByte('\n')
-		}
-		spaced.WriteString(line)
-	}
-	return spaced.Bytes(), nil
-}
-
-// fixEmptyLists moves a key's line comment to its value, if the value is an empty list. Package yaml would
-// otherwise write the comment between the two, and the [] at the start of the next line.
-func (n node) fixEmptyLists() {
-	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 1 && child.Kind == yaml.SequenceNode && len(child.Content) == 0 {
-			key := n.Content[i-1]
-			child.LineComment = key.LineComment + child.LineComment
-			key.LineComment = ""
-		}
-		node{child}.fixEmptyLists()
-	}
 }
 
 // node is a part of a document. The zero value stands for a missing field.
@@ -81,6 +55,14 @@ func (n node) field(key string) node {
 
 func (n node) item(i int) node { return node{n.Content[i]} }
 
+// walk visits n, and then all nodes below it.
+func (n node) walk(visit func(node)) {
+	visit(n)
+	for i := range n.Content {
+		n.item(i).walk(visit)
+	}
+}
+
 func (n node) setText(text string) {
 	n.Value = text
 	n.Tag = "!!str"
@@ -90,6 +72,7 @@ func (n node) setText(text string) {
 // put adds a field to a mapping, or replaces its value.
 func (n node) put(key string, value node) {
 	if i := n.index(key); i >= 0 {
+		value.LineComment = n.Content[i+1].LineComment
 		n.Content[i+1] = value.Node
 		return
 	}
@@ -131,30 +114,37 @@ func (n node) clone() node {
 	return node{c}
 }
 
+// remove removes a mapping's field. The comment lines above and below it stay.
 func (n node) remove(key string) {
-	if i := n.index(key); i >= 0 {
-		n.Content = slices.Delete(n.Content, i, i+2)
-	}
-}
-
-// removeItems removes the items of a list whose index is unwanted. The list may be missing.
-func (n node) removeItems(unwanted func(i int) bool) {
-	if n.Node == nil {
+	i := n.index(key)
+	if i < 0 {
 		return
 	}
-	for i := range slices.Backward(n.Content) {
-		if unwanted(i) {
-			n.Content = slices.Delete(n.Content, i, i+1)
-		}
+	name := n.item(i)
+	n.Content = slices.Delete(n.Content, i, i+2)
+	target := &n.FootComment
+	if i < len(n.Content) {
+		target = &n.item(i).HeadComment
 	}
-	if len(n.Content) == 0 && n.Kind == yaml.SequenceNode {
-		n.Style = yaml.FlowStyle
+	*target = joinComments(name.HeadComment, name.FootComment, *target)
+}
+
+// removeItems calls removeItem for each unwanted index. The list may be missing.
+func (n node) removeItems(key string, unwanted func(i int) bool) {
+	list := n.field(key)
+	if list.Node == nil {
+		return
+	}
+	for i := range slices.Backward(list.Content) {
+		if unwanted(i) {
+			n.removeItem(key, i)
+		}
 	}
 }
 
-// removeKeepingComments removes an item from the list in a mapping's field. The comment lines above and
+// removeItem removes an item from the list in a mapping's field. The comment lines above and
 // below the item stay, because they may be a heading, or another item that is commented out.
-func (n node) removeKeepingComments(key string, i int) {
+func (n node) removeItem(key string, i int) {
 	list := n.field(key)
 	item := list.item(i)
 	target := &n.item(n.index(key)).HeadComment
@@ -162,7 +152,7 @@ func (n node) removeKeepingComments(key string, i int) {
 	for _, field := range item.Content {
 		comments = append(comments, field.FootComment)
 	}
-	list.removeItems(func(j int) bool { return j == i })
+	list.Content = slices.Delete(list.Content, i, i+1)
 	switch {
 	case i < len(list.Content):
 		target = &list.item(i).HeadComment
@@ -174,7 +164,11 @@ func (n node) removeKeepingComments(key string, i int) {
 		}
 	}
 	comments = append(comments, item.FootComment, *target)
-	*target = strings.Join(slices.DeleteFunc(comments, func(c string) bool { return c == "" }), "\n")
+	*target = joinComments(comments...)
+}
+
+func joinComments(comments ...string) string {
+	return strings.Join(slices.DeleteFunc(comments, func(c string) bool { return c == "" }), "\n")
 }
 
 // literal parses YAML that this package has written. If it were invalid, the result would be a

@@ -41,7 +41,7 @@ type conversion struct {
 // Grow prepares the installation in o.Layout for further hosts. The only other options that it uses are
 // Host and Address. Existing certificates and listeners stay, so every kubeconfig keeps working.
 func Grow(ctx context.Context, o Options) (r Grown, err error) {
-	g := &conversion{paths: o.paths(), disk: &disk{owner: o.Layout.Owner}}
+	g := &conversion{paths: o.paths()}
 	g.Config = g.paths.Config
 	g.Backup = g.paths.Config + ".before"
 	e, err := editConfig(ctx, g.Config)
@@ -49,6 +49,10 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 		return r, err
 	}
 	defer e.unlock()
+	g.disk = e.disk
+	if o.Layout.Owner != nil || os.Geteuid() != 0 { // only root can give a file away
+		g.disk.owner = o.Layout.Owner
+	}
 	g.old = e.old
 	g.file = e.document
 	if g.old.Host != nil {

@@ -140,7 +140,7 @@ func (r *renewal) replaceHealthCredential(
 	if err != nil {
 		return err
 	}
-	r.files = append(r.files, replacement{c.Kubeconfig.Path, text})
+	r.files = append(r.files, replacement{c.Kubeconfig.Path, updatedKubeconfig(c.Kubeconfig.Path, text)})
 	r.Changes = append(r.Changes, fmt.Sprintf("%s has %s", c.Kubeconfig.Path, next))
 	r.warnOfOtherCredentials(c.Name)
 	return r.commit()

@@ -1,9 +1,7 @@
 package setup
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -125,55 +123,4 @@ func loopbackWarnings(h *config.Host) []string {
 
 func isLoopback(address string) bool {
 	return address == "localhost" || net.ParseIP(address).IsLoopback()
-}
-
-// encodeHost returns the content of a host file.
-func encodeHost(h *config.Host) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `# Settings for this host only. Do not copy this file to another host.
-name: %q    # where clients reach this host
-address: %q    # where the other hosts reach it
-`, h.Name, h.Address)
-	if h.NodeName != "" {
-		fmt.Fprintf(&b, "nodeName: %q\n", h.NodeName)
-	}
-	if len(h.Peers) > 0 {
-		b.WriteString("peers:\n")
-	}
-	for _, p := range h.Peers {
-		fmt.Fprintf(&b, "- {name: %q, address: %q}\n", p.Name, p.Address)
-	}
-	if len(h.Directories) > 0 {
-		b.WriteString("directories:    # maps the configuration file's directories to those on this host\n")
-	}
-	for _, d := range h.Directories {
-		fmt.Fprintf(&b, "- {from: %q, to: %q}\n", d.From, d.To)
-	}
-	return b.Bytes()
-}
-
-// replaceHost replaces a host file atomically.
-func replaceHost(h *config.Host) error {
-	var d disk
-	err := d.replace([]replacement{{h.Path, encodeHost(h)}})
-	return errors.Join(err, d.undo())
-}
-
-// RemovePeer removes a host from the peers in h, the host file of the configuration at configPath.
-func RemovePeer(ctx context.Context, h *config.Host, configPath, name string) error {
-	isRemoved := func(p config.HostPeer) bool { return p.Name == name || (&config.Host{Name: p.Name}).Node() == name }
-	if !slices.ContainsFunc(h.Peers, isRemoved) {
-		return nil
-	}
-	unlock, err := lockClusters(ctx, configPath)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	current, err := config.ReadHost(h.Path, configPath) // another command may have changed it meanwhile
-	if err != nil {
-		return err
-	}
-	current.Peers = slices.DeleteFunc(current.Peers, isRemoved)
-	return replaceHost(current)
 }

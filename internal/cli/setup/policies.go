@@ -54,7 +54,7 @@ func (e *configEdit) ensurePolicy(name string) error {
 // removePolicies removes unused, unmodified built-in policies. [configEdit.ensurePolicy] can add them again.
 func (e *configEdit) removePolicies(unused func(name string) bool) {
 	list := e.root.field("policies")
-	list.removeItems(func(i int) bool {
+	e.root.removeItems("policies", func(i int) bool {
 		name := e.old.Policies[i].Name
 		original, ok := builtInPolicy(name)
 		return ok && unused(name) && len(list.Content) > 1 && reflect.DeepEqual(original.clone(), list.item(i).clone())

@@ -54,8 +54,8 @@ func RemoveCluster(ctx context.Context, o ClusterOptions) (r RemovedCluster, err
 	if err != nil {
 		return r, err
 	}
-	d := new(disk)
-	contexts, _ := localContexts(dir, old, r.Configuration, o.ForClients) // the warnings are about new clusters
+	d := e.disk
+	contexts, _ := localContexts(e.path, old, r.Configuration, o.ForClients) // the warnings are about new clusters
 	if err := d.replace(slices.Concat(d.put(dir, used.file()), contexts, []replacement{{r.Config, text}})); err != nil {
 		return r, errors.Join(err, d.undo())
 	}
@@ -89,8 +89,8 @@ func checkRemovable(cfg *config.Configuration, name, file string) error {
 // withoutCluster returns the text of a configuration without a cluster, its listeners, its grants, and
 // the credentials that nothing else uses.
 func withoutCluster(file *document, cfg *config.Configuration, name string) ([]byte, error) {
-	file.root.field("clusters").removeItems(func(i int) bool { return cfg.Clusters[i].Name == name })
-	file.root.field("listeners").removeItems(func(i int) bool { return cfg.Listeners[i].Cluster == name })
+	file.root.removeItems("clusters", func(i int) bool { return cfg.Clusters[i].Name == name })
+	file.root.removeItems("listeners", func(i int) bool { return cfg.Listeners[i].Cluster == name })
 	// here and elsewhere record where each credential is used.
 	here := map[string]bool{name: true}
 	elsewhere := map[string]bool{}
@@ -103,7 +103,7 @@ func withoutCluster(file *document, cfg *config.Configuration, name string) ([]b
 	}
 	for i := range cfg.Clients {
 		grants := cfg.Clients[i].Grants
-		file.root.field("clients").item(i).field("grants").removeItems(func(j int) bool { return grants[j].Cluster == name })
+		file.root.field("clients").item(i).removeItems("grants", func(j int) bool { return grants[j].Cluster == name })
 		for _, g := range grants {
 			note(g.Credential, g.Cluster)
 		}
@@ -114,7 +114,7 @@ func withoutCluster(file *document, cfg *config.Configuration, name string) ([]b
 			note(t.Credential, t.Cluster)
 		}
 	}
-	file.root.field("credentials").removeItems(func(i int) bool {
+	file.root.removeItems("credentials", func(i int) bool {
 		return here[cfg.Credentials[i].Name] && !elsewhere[cfg.Credentials[i].Name]
 	})
 	return file.encode()

@@ -55,11 +55,10 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 	if file, r.Configuration, err = e.result(); err != nil {
 		return r, err
 	}
-	d := new(disk)
-	if err := d.replace([]replacement{file}); err != nil {
-		return r, errors.Join(err, d.undo())
+	if err := e.disk.replace([]replacement{file}); err != nil {
+		return r, errors.Join(err, e.disk.undo())
 	}
-	r.Deleted, r.Warnings = deleteUserCredentials(e.path, e.old, sharedFiles(r.Configuration))
+	r.Deleted, r.Warnings = deleteFiles(e.path, e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)))
 	r.warnOfRemainingAccess()
 	r.Warnings = append(r.Warnings, approverWarnings(r.Configuration, r.Grants[0].Name)...)
 	return r, nil
@@ -69,8 +68,8 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 func (e *configEdit) removeClient(client int) {
 	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.old.Clients), client, client+1)}
 	only := func(uses func(config.Grant) bool) bool { return anyGrant(e.old, uses) && !anyGrant(others, uses) }
-	e.root.removeKeepingComments("clients", client)
-	e.root.field("credentials").removeItems(func(i int) bool {
+	e.root.removeItem("clients", client)
+	e.root.removeItems("credentials", func(i int) bool {
 		name := e.old.Credentials[i].Name
 		return storedFile(e.old, name) != "" && only(func(g config.Grant) bool { return g.Credential == name })
 	})

@@ -25,7 +25,7 @@ type RenewOptions struct {
 	// Config is the path of this host's configuration file.
 	Config string
 	// Bundle is what [Add] has printed for this host, and has its new certificates and tokens. If it
-	// is nil, the CA on this host issues the certificates.
+	// is nil, the CA on this host issues the certificates. It is read under the lock, so it must not block.
 	Bundle io.Reader
 	// WithConfig also takes the configuration from Bundle, and all files that it names.
 	WithConfig bool
@@ -81,7 +81,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	}
 	defer e.unlock()
 	o.Config = e.path
-	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old}
+	r := &renewal{RenewOptions: o, dir: e.dir, text: e.oldText, old: e.old, cfg: e.old, disk: *e.disk}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, r.disk.undo())
@@ -135,7 +135,8 @@ func (r *renewal) commit() error {
 	if r.WithConfig {
 		deleted, warnings = deleteUnused(r.Config, r.old, r.cfg)
 	} else {
-		deleted, warnings = deleteUserCredentials(r.Config, r.old, append(sharedFiles(r.cfg), r.bundled...))
+		unused := unusedUserCredentials(r.dir, append(sharedFiles(r.cfg), r.bundled...))
+		deleted, warnings = deleteFiles(r.Config, r.old, unused)
 	}
 	for _, path := range deleted {
 		r.Changes = append(r.Changes, path+" is deleted")

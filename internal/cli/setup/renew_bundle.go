@@ -32,7 +32,6 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		bundled[filepath.Join(r.dir, f.Name)] = f
 		r.bundled = append(r.bundled, filepath.Join(r.dir, f.Name))
 	}
-	r.disk.owner = secretsOwner(r.cfg)
 	if r.NewAuthority {
 		err = r.takeCA(bundled)
 	} else {
@@ -63,7 +62,7 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 		case bytes.Equal(current, f.Content):
 			// The file is up to date.
 		case slices.Contains(tokenFiles(r.cfg), path):
-			r.addToken(path, string(f.Content), false)
+			r.takeToken(path, string(current), string(f.Content))
 		case r.WithConfig, usercred.IsFile(path):
 			r.put(f)
 			r.Changes = append(r.Changes, path+" is the bundle's")
@@ -94,6 +93,16 @@ func (r *renewal) fromBundle(ctx context.Context) error {
 			b.Address, h.Path, h.Address)
 	}
 	return r.disk.failure()
+}
+
+// takeToken replaces an operator's token with the bundle's, unless only that one has expired. A longer
+// lifetime is no reason to keep a token, which may have been revoked.
+func (r *renewal) takeToken(path, current, token string) {
+	if next := claimsOf(token); next.expired() && current != "" && !claimsOf(current).expired() {
+		r.warn("%s is kept, because the bundle's token %s: renew that on the first host", path, describeExpiry(next.expires()))
+		return
+	}
+	r.replaceToken(path, token)
 }
 
 // takeUnderSameCA takes the certificates of a bundle whose CA this host trusts.
@@ -179,7 +188,7 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 
 // takeConfiguration replaces the configuration file, after the files that it names.
 func (r *renewal) takeConfiguration(text []byte) {
-	contexts, warnings := localContexts(r.dir, r.old, r.cfg, r.ForClients)
+	contexts, warnings := localContexts(r.Config, r.old, r.cfg, r.ForClients)
 	r.files = append(r.files, contexts...)
 	r.Warnings = append(r.Warnings, warnings...)
 	if !bytes.Equal(r.text, text) {

@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"maps"
 	"os"
 	"reflect"
 
@@ -65,10 +66,11 @@ func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) e
 	if len(server.CertificateAuthorityData) > 0 && len(given.CertificateAuthorityData) > 0 {
 		server = r.trust(c, server, trustedCAs(given))
 	}
-	if healthCredential(c) != nil && ours.CurrentContext == theirs.CurrentContext &&
-		!reflect.DeepEqual(ours.AuthInfos, theirs.AuthInfos) {
-		ours.AuthInfos = theirs.AuthInfos
-		ours.Contexts = theirs.Contexts
+	users := maps.Clone(ours.AuthInfos)
+	if healthCredential(c) != nil && ours.CurrentContext == theirs.CurrentContext {
+		copyCredentials(ours, theirs)
+	}
+	if !reflect.DeepEqual(ours.AuthInfos, users) {
 		r.Changes = append(r.Changes, c.Kubeconfig.Path+" has the bundle's credential")
 	}
 	if len(r.Changes) == changes {

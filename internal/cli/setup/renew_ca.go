@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -165,17 +166,23 @@ func (r *renewal) trustInKubeconfig(successor *x509.Certificate, former []*x509.
 	}
 }
 
+var pemCertificate = regexp.MustCompile(`(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----[ \t\r]*\n?`)
+
 // withSuccessor rewrites a PEM bundle: it puts successor first, and drops every certificate that has a
-// former CA's key. trusted reports whether the bundle had such a certificate, or the successor.
+// former CA's key. Comments and other blocks stay. trusted reports whether the bundle had such a
+// certificate, or the successor.
 func withSuccessor(text []byte, successor *x509.Certificate, former []*x509.Certificate) (next []byte, trusted bool) {
-	all := pemcert.Parse(text)
-	others := slices.DeleteFunc(slices.Clone(all), func(c *x509.Certificate) bool {
+	replaced := func(c *x509.Certificate) bool {
 		return c.Equal(successor) || slices.ContainsFunc(former, func(f *x509.Certificate) bool {
 			return bytes.Equal(f.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo)
 		})
-	})
-	for _, c := range slices.Insert(others, 0, successor) {
-		next = append(next, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
 	}
-	return next, len(others) < len(all)
+	others := pemCertificate.ReplaceAllFunc(text, func(block []byte) []byte {
+		if slices.ContainsFunc(pemcert.Parse(block), replaced) {
+			return nil
+		}
+		return block
+	})
+	next = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: successor.Raw})
+	return append(next, others...), len(others) < len(text)
 }

@@ -57,8 +57,12 @@ func (r *renewal) addToken(path, token string, revoked bool) {
 		r.warn("%s %s, and is kept: the new token would expire earlier", path, describeExpiry(old.expires()))
 		return
 	}
+	r.replaceToken(path, token)
+}
+
+func (r *renewal) replaceToken(path, token string) {
 	r.files = append(r.files, replacement{path, []byte(token)})
-	r.Changes = append(r.Changes, path+" "+describeExpiry(next.expires()))
+	r.Changes = append(r.Changes, path+" "+describeExpiry(claimsOf(token).expires()))
 }
 
 // withNewTokens renews the token of each service account of the administrator's cluster, and that cluster's

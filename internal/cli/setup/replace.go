@@ -41,7 +41,7 @@ func (d *disk) installConfig(path string, secret bool, content []byte) {
 }
 
 // replace replaces files atomically, and keeps their owners and modes. All new files are written
-// before the first is renamed, so a full disk changes nothing.
+// before the first is renamed, so a full disk changes nothing. Nor does it overwrite an edit made since d.before.
 func (d *disk) replace(files []replacement) error {
 	var targets []string
 	for _, f := range files {
@@ -63,6 +63,9 @@ func (d *disk) replace(files []replacement) error {
 			return fmt.Errorf("cannot replace %s: %w", f.path, d.failure())
 		}
 		targets = append(targets, target)
+	}
+	if err := d.before.check(files); err != nil {
+		return err
 	}
 	for i, target := range targets {
 		if err := fileperm.Rename(target+stagedSuffix, target); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // replace writes a new kubeconfig and token for a configured cluster. It does not edit the configuration.
-func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error) {
+func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (err error) {
 	if err := r.checkReplaceable(o.Name); err != nil {
 		return err
 	}
@@ -23,7 +23,6 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error
 	}
 	c.cfg = r.Configuration
 	defer c.client.CloseIdleConnections()
-	d := &disk{owner: secretsOwner(r.Configuration)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.undo(), c.undo(context.WithoutCancel(ctx)))
@@ -39,6 +38,7 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions) (err error
 	if err != nil {
 		return err
 	}
+	kubeconfig = updatedKubeconfig(r.Kubeconfig, kubeconfig)
 	if previous, _ := os.ReadFile(r.Kubeconfig); r.Former != nil && bytes.Equal(previous, kubeconfig) {
 		r.Warnings = append(r.Warnings, "the cluster has the same address and CA as before, so a running kuberelay may still expect the earlier cluster there: "+
 			"if kuberelay status says that its servers belong to another cluster, restart each host")

@@ -1,8 +1,6 @@
 package setup
 
 import (
-	"slices"
-
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -66,7 +64,7 @@ func isOnlyCAFile(cfg *config.Configuration, path string) bool {
 	for _, c := range hostCertificates(cfg) {
 		needed = append(needed, c.keyFile)
 	}
-	return !slices.ContainsFunc(needed, func(other string) bool { return sameFile(path, other) })
+	return !containsFile(needed, path)
 }
 
 // kubeconfigFiles returns the path of a kubeconfig, and of the files that it refers to, except exec plugins.

@@ -1,17 +1,14 @@
 package setup
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
@@ -43,7 +40,7 @@ func (a *addition) store(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		a.files = append(a.files, replacement{a.cluster.Kubeconfig.Path, text})
+		a.files = append(a.files, replacement{a.cluster.Kubeconfig.Path, updatedKubeconfig(a.cluster.Kubeconfig.Path, text)})
 		a.warn("health checks and discovery also used the previous credential, and now use the new one")
 		a.Warnings = append(a.Warnings, discoveryWarnings(ctx, a.cluster, server, a.Stored)...)
 	}
@@ -51,7 +48,7 @@ func (a *addition) store(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	file := bundleFile{Name: filepath.Base(a.File), Secret: true, Content: text}
+	file := bundleFile{Name: filepath.Base(a.File), Secret: true, Content: updatedKubeconfig(a.File, text)}
 	a.files = append(a.files, a.disk.put(filepath.Dir(a.File), file)...)
 	return a.disk.failure()
 }
@@ -77,33 +74,14 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 	return server, err
 }
 
-// deleteUserCredentials deletes the stored user credentials in the configuration file's directory, except
-// those in needed. It also deletes leftovers of users who were removed earlier, unless another
-// configuration in the directory refers to them.
-func deleteUserCredentials(file string, old *config.Configuration, needed []string) (deleted, warnings []string) {
-	dir := filepath.Dir(file)
-	named := sharedFiles(old)
-	stored, _ := fs.Glob(os.DirFS(dir), filepath.ToSlash(usercred.File("*", "*"))) // the patterns are valid
-	siblings, _ := fs.Glob(os.DirFS(dir), "*.y*ml")
+// unusedUserCredentials returns the stored user credentials in a directory, except those in needed. They
+// include leftovers of users who were removed earlier.
+func unusedUserCredentials(dir string, needed []string) (paths []string) {
+	stored, _ := fs.Glob(os.DirFS(dir), filepath.ToSlash(usercred.File("*", "*"))) // the pattern is valid
 	for _, name := range stored {
-		path := filepath.Join(dir, name)
-		same := func(other string) bool { return sameFile(path, other) }
-		mentions := func(sibling string) bool {
-			text, _ := os.ReadFile(filepath.Join(dir, sibling)) // an unreadable file refers to nothing
-			return sibling != filepath.Base(file) && bytes.Contains(text, []byte(name))
-		}
-		if slices.ContainsFunc(needed, same) {
-			continue
-		}
-		if !slices.ContainsFunc(named, same) && slices.ContainsFunc(siblings, mentions) {
-			continue
-		}
-		_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
-		if err := os.Remove(path); err != nil {
-			warnings = append(warnings, fmt.Sprintf("%v: delete the file yourself", err))
-		} else {
-			deleted = append(deleted, path)
+		if path := filepath.Join(dir, name); !containsFile(needed, path) {
+			paths = append(paths, path)
 		}
 	}
-	return deleted, warnings
+	return paths
 }

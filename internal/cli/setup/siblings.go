@@ -1,0 +1,89 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// sibling is another YAML file in a configuration's directory, such as that of kuberelay@NAME.service.
+type sibling struct {
+	path string
+	text []byte
+	cfg  *config.Configuration // nil if the file is no valid configuration
+}
+
+func siblingsOf(file string) (all []sibling) {
+	dir := filepath.Dir(file)
+	names, _ := fs.Glob(os.DirFS(dir), "*.y*ml") // the pattern is valid
+	for _, name := range names {
+		s := sibling{path: filepath.Join(dir, name)}
+		if sameFile(s.path, file) {
+			continue
+		}
+		s.text = contentOf(s.path)
+		if cfg, err := config.Parse(s.text, s.path); err == nil {
+			s.cfg = cfg
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// isCopyOf reports whether s configures the same instance as cfg, as a backup or a draft does. Two instances
+// cannot share a control socket.
+func (s sibling) isCopyOf(cfg *config.Configuration) bool {
+	return s.cfg != nil && cfg.Admin.ControlSocket != "" && s.cfg.Admin.ControlSocket == cfg.Admin.ControlSocket
+}
+
+// uses reports whether s refers to a file in its directory.
+func (s sibling) uses(path string) bool {
+	if s.cfg != nil {
+		return containsFile(sharedFiles(s.cfg), path)
+	}
+	// The file may be in the middle of an edit. A cluster's kubeconfig refers to its token.
+	name := strings.TrimPrefix(path, filepath.Dir(s.path))
+	kubeconfig := strings.TrimSuffix(name, ".token") + ".kubeconfig"
+	return bytes.Contains(s.text, []byte(name)) || bytes.Contains(s.text, []byte(kubeconfig))
+}
+
+func containsFile(paths []string, path string) bool {
+	return slices.ContainsFunc(paths, func(other string) bool { return sameFile(path, other) })
+}
+
+// deleteFiles deletes files that the configuration in file no longer needs, unless a sibling uses them. A copy
+// of the configuration does not preserve the files that old named, or a removed user's credential would stay.
+func deleteFiles(file string, old *config.Configuration, paths []string) (deleted, warnings []string) {
+	named := sharedFiles(old)
+	siblings := siblingsOf(file)
+	for _, path := range paths {
+		own := containsFile(named, path)
+		keeps := func(s sibling) bool {
+			if own && s.isCopyOf(old) {
+				return false
+			}
+			return s.uses(path)
+		}
+		if i := slices.IndexFunc(siblings, keeps); i >= 0 {
+			if own {
+				warnings = append(warnings, fmt.Sprintf("%s is kept, because %s uses it: do not revoke its credential while that instance needs it",
+					path, siblings[i].path))
+			}
+			continue
+		}
+		_ = os.Remove(path + stagedSuffix) // only a killed command leaves this copy
+		if err := os.Remove(path); err == nil {
+			deleted = append(deleted, path)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			warnings = append(warnings, fmt.Sprintf("%v: delete the file yourself", err))
+		}
+	}
+	return deleted, warnings
+}

@@ -125,10 +125,10 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 	if current {
 		use = "It is the current context."
 	}
-	_, err = fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n",
+	fmt.Fprintf(s.out, "Context %q goes through kuberelay proxy on %s. %s\nLog: %s\n",
 		p.Context(), p.Address(), use, p.Journal())
-	if request.Lazy || err != nil {
-		return err
+	if request.Lazy {
+		return nil
 	}
 	if err := p.Try(ctx); err != nil {
 		fmt.Fprintf(s.err, "warning: the proxy runs, but its first request failed: %s\n", message.OneLine(err.Error()))
@@ -139,8 +139,8 @@ func installAutostart(ctx context.Context, s streams, user autostart.User, reque
 		conn.kubeconfig = request.Files[0]
 	}
 	options := doctor.Options{CacheDirectory: cacheDirectory()}
-	_, err = fmt.Fprint(s.out, aboutFailover(ctx, options, config.Connection{Load: conn.load, Hosts: conn.hosts}))
-	return err
+	fmt.Fprint(s.out, aboutFailover(ctx, options, config.Connection{Load: conn.load, Hosts: conn.hosts}))
+	return nil
 }
 
 // allAutostart sets up or removes the proxy of each context. It continues if one context fails.
@@ -192,8 +192,8 @@ func removeAutostart(ctx context.Context, s streams, user autostart.User, reques
 	if p.Warning != "" {
 		fmt.Fprintln(s.err, "warning:", message.OneLine(p.Warning))
 	}
-	_, err = fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
-	return err
+	fmt.Fprintf(s.out, "Removed context %q and its proxy.\n", p.Context())
+	return nil
 }
 
 func listAutostart(ctx context.Context, s streams, user autostart.User) error {

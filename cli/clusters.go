@@ -135,9 +135,7 @@ func addCluster(cmd *cobra.Command, s streams, o setup.ClusterOptions) error {
 		text = addedCluster(o, r, steps, others)
 	}
 	text += aboutProxies(setup.EgressProxies(r.Configuration)) + aboutToken(r.Result)
-	if err := writeOutcome(s, append(r.Warnings, others.warnings...), text); err != nil {
-		return err
-	}
+	writeOutcome(s, append(r.Warnings, others.warnings...), text)
 	return reloadIfRunning(ctx, s, r.Config)
 }
 

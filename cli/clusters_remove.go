@@ -49,9 +49,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 				return err
 			}
 			others := otherHostsOf(ctx, r.Configuration, r.Config)
-			if err := writeOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others)); err != nil {
-				return err
-			}
+			writeOutcome(s, append(r.Warnings, others.warnings...), removedCluster(o.Name, r, others))
 			return reloadIfRunning(ctx, s, r.Config)
 		},
 	}

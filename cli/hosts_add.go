@@ -39,7 +39,7 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			defer stop()
 			o.Name = args[0]
 			o.Known = knownMembers(ctx, o.Config)
-			o.Print = func(bundle []byte) error { return writeSecret(s.out, bundle) }
+			o.Print = func(bundle []byte) error { return explainRollback(writeSecret(s.out, bundle)) }
 			r, err := setup.Add(ctx, o)
 			if err != nil {
 				return err
@@ -47,11 +47,12 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			if member, known := o.Known[r.Host.Node()]; known && !member {
 				r.Warnings = append(r.Warnings, endRemoval(ctx, o.Config, r.Host.Node()))
 			}
-			return writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote the bundle for %s, which the other hosts will reach at %s. Next:
+			writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote the bundle for %s, which the other hosts will reach at %s. Next:
   1. Copy the bundle to that host over a secure connection, and delete it here.
   2. There, as root: kuberelay join BUNDLE
      On a host that has joined already: kuberelay renew [--with-config] BUNDLE
 %s`, r.Host.Name, r.Host.Address, aboutProxies(r.Proxies)))
+			return nil
 		},
 	}
 	fs := cmd.Flags()

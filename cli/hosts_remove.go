@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -87,6 +87,7 @@ func sameSocket(a, b string) bool {
 
 // removeHost removes a host in the process and, unless cfg is nil, from this host's list of peers.
 func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *config.Configuration, configPath, host string) error {
+	defer sigpipe.Catch().Release() // see writeOutcome
 	done, err := client.RemoveHost(ctx, host)
 	if err != nil {
 		return err
@@ -96,20 +97,15 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
 		}
 	}
-	_, err = fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
+	fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
 		message.OneLine(done.Name))
-	if err != nil {
-		return err
-	}
-	if err := writeHosts(s, done.Hosts, describeApplied); err != nil {
-		return err
-	}
+	_ = writeHosts(s, done.Hosts, describeApplied)
 	status, err := client.Status(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(s.out, afterRemoval(done, status))
-	return err
+	fmt.Fprint(s.out, afterRemoval(done, status))
+	return nil
 }
 
 // afterRemoval lists what the operator still has to do after removing a host.

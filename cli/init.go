@@ -240,7 +240,8 @@ func (f *initFlags) run(cmd *cobra.Command, s streams) error {
 	}
 	// The service account can discover servers only after its roles were applied.
 	failover := aboutFailover(ctx, doctor.Options{File: r.Config}, config.Connection{Load: f.Admin.ClientConfig})
-	return writeOutcome(s, r.Warnings, f.outcome(r)+failover)
+	writeOutcome(s, r.Warnings, f.outcome(r)+failover)
+	return nil
 }
 
 // outcome says what was set up, and what to do next.
@@ -339,13 +340,6 @@ func adminKubeconfig(path, context string) clientcmd.ClientConfig {
 	return withKuberc{kubeconfigReader: clientcmd.NewInteractiveDeferredLoadingClientConfig(rules, overrides, os.Stdin)}
 }
 
-func printTo(out *os.File) func([]byte) error {
-	return func(text []byte) error {
-		_, err := out.Write(text)
-		return err
-	}
-}
-
 // grow prepares an existing installation for further hosts.
 func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
 	ctx, stop := rollBackOnSignal(cmd.Context())
@@ -358,13 +352,14 @@ func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
 	if packaged(r.Config) {
 		restart = "systemctl restart kuberelay"
 	}
-	return writeOutcome(s, r.Warnings, fmt.Sprintf(`Added to %s, whose previous content is in %s:
+	writeOutcome(s, r.Warnings, fmt.Sprintf(`Added to %s, whose previous content is in %s:
   - %s
 Other hosts reach this one at %s. Next:
   1. Restart: %s
   2. For each further host: kuberelay hosts add NAME%s > NAME.bundle
 %s`, r.Config, filepath.Base(r.Backup), strings.Join(append(r.Changes, "hostFile, with this host's name and address"), "\n  - "),
 		r.Host.Address, restart, configFlag(r.Config), aboutBackup(r.Config, "the state file")))
+	return nil
 }
 
 // localKubeconfig returns a func that writes the kubeconfig for a host's own users.
@@ -406,13 +401,4 @@ func startCommand(file string) string {
 		return "systemctl enable --now kuberelay"
 	}
 	return "kuberelay serve" + configFlag(file)
-}
-
-// writeOutcome writes warnings, and then what was done, to standard error.
-func writeOutcome(s streams, warnings []string, text string) error {
-	for _, warning := range warnings {
-		fmt.Fprintln(s.err, "warning: "+warning)
-	}
-	_, err := fmt.Fprint(s.err, text)
-	return err
 }

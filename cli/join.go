@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -29,31 +28,28 @@ COMMAND bastion-2.bundle
 systemctl enable --now kuberelay`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("BUNDLE"),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bundle, err := receiveBundle(args[0])
+			if err != nil {
+				return err
+			}
 			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
-			o := setup.JoinOptions{Bundle: os.Stdin, Packaged: packagedLayout(), ForClients: localKubeconfig(ctx)}
+			o := setup.JoinOptions{Bundle: bundle, Packaged: packagedLayout(), ForClients: localKubeconfig(ctx)}
 			if dir != "" {
 				if o.Dir, err = filepath.Abs(dir); err != nil {
 					return err
 				}
 			}
-			if args[0] != "-" {
-				f, err := os.Open(args[0])
-				if err != nil {
-					return fmt.Errorf("cannot read the bundle: %w", err)
-				}
-				defer f.Close()
-				o.Bundle = f
-			}
 			r, err := setup.Join(ctx, o)
 			if err != nil {
 				return err
 			}
-			return writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote %s for the host %s. Next:
+			writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote %s for the host %s. Next:
   1. Start: %s
   2. Delete all copies of the bundle, which contains the installation's secrets.
 `, r.Config, r.Host.Name, startCommand(r.Config)))
+			return nil
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "", dirUsage)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cli/enroll"
 	"github.com/kuberelay/kuberelay/internal/cli/login"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 )
 
 const loginLong = `Log in with OpenID Connect (OIDC), in your browser or with a device code. The
@@ -165,6 +166,7 @@ An ID token that a program has already received stays valid until it expires.`,
 			if err != nil {
 				return err
 			}
+			defer sigpipe.Catch().Release() // see writeOutcome
 			ended, err := l.End(cmd.Context())
 			switch {
 			case err != nil:

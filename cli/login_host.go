@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/enroll"
 	"github.com/kuberelay/kuberelay/internal/cli/login"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -53,11 +54,7 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	if err != nil {
 		return err
 	}
-	var earlier []string
-	if k.Exec != nil && len(k.Exec.Args) > 0 && bytes.Equal(h.Authority, k.Authority) {
-		earlier = k.Exec.Args[1:]
-	}
-	args, err := o.agreeOnLogin(s, h, offered, earlier)
+	args, err := o.agreeOnLogin(s, h, offered, k)
 	if err != nil {
 		return err
 	}
@@ -69,13 +66,12 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	if err != nil {
 		return err
 	}
+	defer sigpipe.Catch().Release() // see writeOutcome
 	saved, err := k.Save(targets, loginPlugin(ownProgram(), args))
 	if err != nil {
 		return err
 	}
-	if err := writeOutcome(s, warnings, ""); err != nil {
-		return err
-	}
+	writeOutcome(s, warnings, "")
 	if len(saved.Removed) > 0 {
 		fmt.Fprintf(s.out, "Removed the contexts of clusters that are no longer yours: %s\n",
 			strings.Join(saved.Removed, ", "))
@@ -85,12 +81,12 @@ func (o *loginOptions) enroll(ctx context.Context, s streams, h *enroll.Host) er
 	}
 	fmt.Fprintf(s.out, "Your contexts in %s: %s\n", k.File, strings.Join(saved.Contexts, ", "))
 	if slices.Contains(saved.Contexts, saved.Current) {
-		_, err = fmt.Fprintf(s.out, "The current context is %s.\n", saved.Current)
+		fmt.Fprintf(s.out, "The current context is %s.\n", saved.Current)
 	} else {
-		_, err = fmt.Fprintf(s.out, "The current context is still %s. To change it: kubectl config use-context %s\n",
+		fmt.Fprintf(s.out, "The current context is still %s. To change it: kubectl config use-context %s\n",
 			message.OneLine(saved.Current), saved.Contexts[0])
 	}
-	return err
+	return nil
 }
 
 // targets logs in if necessary, and asks the host for the user's clusters.
@@ -123,30 +119,46 @@ func (o *loginOptions) targets(
 }
 
 // agreeOnLogin chooses one of the logins that a host offers. It returns the arguments for the
-// kubeconfig's exec section, and applies them to o. earlier holds the arguments of the previous login
-// to this host.
+// kubeconfig's exec section, and applies them to o. k has the previous login to this host, and learns
+// whose choice the issuer's CA is.
 //
 // A malicious host could name the company's issuer to obtain a token that is already saved. So the
 // user must consent: by passing matching flags, by confirming a prompt, or by having consented to the
 // same login before.
-func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.Login, earlier []string) ([]string, error) {
+func (o *loginOptions) agreeOnLogin(s streams, h *enroll.Host, offered []hosts.Login, k *enroll.Kubeconfig) ([]string, error) {
+	var earlier []string
+	if k.Exec != nil && len(k.Exec.Args) > 0 {
+		earlier = k.Exec.Args[1:]
+	}
 	var before loginFlags
 	if _, err := before.parse(earlier); err != nil {
 		before = loginFlags{}
 		earlier = nil
 	}
-	chosen, err := o.choose(h, offered, before)
+	var confirmed loginFlags
+	if bytes.Equal(h.Authority, k.Authority) { // with another CA, it may be another host
+		confirmed = before
+	}
+	chosen, err := o.choose(h, offered, confirmed)
 	if err != nil {
 		return nil, err
 	}
 	next := loginFlags{issuer: chosen.Issuer, clientID: chosen.ClientID, scopes: chosen.Scopes, authority: chosen.Authority}
-	if o.authority != nil {
-		next.authority = o.authority
+	ownCA := o.authority
+	if ownCA == nil && k.OwnIssuerCA && before.issuer == next.issuer {
+		ownCA = before.authority
 	}
-	if before.issuer != next.issuer || before.clientID != next.clientID || !bytes.Equal(before.authority, next.authority) {
+	k.OwnIssuerCA = len(ownCA) > 0
+	if ownCA != nil {
+		next.authority = ownCA
+	} else if len(before.authority) > 0 && !bytes.Equal(before.authority, next.authority) {
+		fmt.Fprintln(s.err, "warning: this login drops the issuer's CA from your kubeconfig, because the host does not name that CA. "+
+			"If you still need it, add --certificate-authority-data")
+	}
+	if confirmed.issuer != next.issuer || confirmed.clientID != next.clientID || !bytes.Equal(confirmed.authority, next.authority) {
 		fmt.Fprintf(s.err, "The host wants a token of your login, with which it can authenticate as you wherever that token is accepted.\n  host:       %s\n  issuer:     %s\n  client ID:  %s\n",
 			h.URL, next.issuer, next.clientID)
-		if chosen.Authority != nil && o.authority == nil {
+		if chosen.Authority != nil && ownCA == nil {
 			fmt.Fprintln(s.err, "The host also names the certificate authority that verifies the issuer.")
 		}
 		if o.issuer == "" || o.clientID == "" {

@@ -13,8 +13,8 @@ import (
 func reloadIfRunning(ctx context.Context, s streams, file string) error {
 	socket, unreachable := controlSocketOf(file)
 	if unreachable != nil {
-		_, err := fmt.Fprintln(s.err, "If kuberelay is running, it reloads the configuration within seconds.")
-		return err
+		fmt.Fprintln(s.err, "If kuberelay is running, it reloads the configuration within seconds.")
+		return nil
 	}
 	client := admin.NewClient(socket)
 	defer client.Close()
@@ -25,6 +25,6 @@ func reloadIfRunning(ctx context.Context, s streams, file string) error {
 		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w\nCorrect that, and run kuberelay reload%s",
 			err, configFlag(file))
 	}
-	_, err := fmt.Fprintln(s.err, "The running kuberelay has reloaded the configuration.")
-	return err
+	fmt.Fprintln(s.err, "The running kuberelay has reloaded the configuration.")
+	return nil
 }

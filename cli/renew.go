@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 
@@ -69,15 +68,12 @@ kuberelay hosts add --replace bastion-2.example.org |
 				return &usageError{cmd, errors.New("--new-authority cannot be combined with --with-config or --replace-self-signed: run one command after the other")}
 			case o.Context != "" && kubeconfig == "":
 				return &usageError{cmd, errors.New("--context needs --kubeconfig")}
-			case len(args) == 1 && args[0] == "-":
-				o.Bundle = os.Stdin
 			case len(args) == 1:
-				f, err := os.Open(args[0])
+				bundle, err := receiveBundle(args[0])
 				if err != nil {
-					return fmt.Errorf("cannot read the bundle: %w", err)
+					return err
 				}
-				defer f.Close()
-				o.Bundle = f
+				o.Bundle = bundle
 			case kubeconfig != "":
 				o.Admin = adminKubeconfig(kubeconfig, o.Context)
 			}
@@ -128,8 +124,9 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	if creates {
 		text += afterNewAuthority(o.Config)
 	}
-	if err := writeOutcome(s, r.Warnings, text); err != nil || !o.WithConfig {
-		return err
+	writeOutcome(s, r.Warnings, text)
+	if !o.WithConfig {
+		return nil
 	}
 	return reloadIfRunning(ctx, s, o.Config)
 }

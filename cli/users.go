@@ -56,7 +56,8 @@ credential, run "kuberelay doctor".`,
 
 func listUsers(s streams, users []setup.User) error {
 	if len(users) == 0 {
-		return writeOutcome(s, nil, "There are no users. Add one with kuberelay users add.\n")
+		writeOutcome(s, nil, "There are no users. Add one with kuberelay users add.\n")
+		return nil
 	}
 	if slices.ContainsFunc(users, func(u setup.User) bool { return u.File != "" && u.Stored == nil }) {
 		fmt.Fprintln(s.err, "warning: some credentials cannot be read: use sudo, or see what kuberelay check reports")

@@ -110,9 +110,7 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool
 	}
 	others := otherHostsOf(ctx, r.Configuration, r.Config)
 	r.Warnings = slices.Concat(r.Warnings, revokedNameWarnings(ctx, r), others.warnings)
-	if err := writeOutcome(s, r.Warnings, addedUser(o, r, others)); err != nil {
-		return err
-	}
+	writeOutcome(s, r.Warnings, addedUser(o, r, others))
 	return reloadIfRunning(ctx, s, r.Config)
 }
 
@@ -144,8 +142,7 @@ func printUserRoles(ctx context.Context, s streams, r *setup.AddedUser, clusterR
 		}
 		text = slices.Concat(text, []byte("---\n# The user's permissions. They also apply without kuberelay.\n"), binding)
 	}
-	_, err = s.out.Write(text)
-	return err
+	return printTo(s.out)(text)
 }
 
 // addedUser says what was added, and what to do next.

@@ -54,9 +54,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 			}
 			certificates := remainingCertificates(ctx, &r)
 			others := otherHostsOf(ctx, r.Configuration, r.Config)
-			if err := writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates); err != nil {
-				return err
-			}
+			writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
 			return reloadIfRunning(ctx, s, r.Config)
 		},
 	}

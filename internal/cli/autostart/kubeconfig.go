@@ -133,11 +133,10 @@ func (k kubeconfig) check(p Proxy) error {
 
 // add adds p's context to a kubeconfig file. If the original context is current, p's context becomes current.
 func (k kubeconfig) add(file *api.Config, p Proxy) {
-	// The official JavaScript client refuses http:// without InsecureSkipTLSVerify.
-	file.Clusters[p.Context()] = &api.Cluster{
-		Server: "http://" + p.Address(), InsecureSkipTLSVerify: true,
-		Extensions: mark{Original: p.Original}.extensions(),
-	}
+	cluster := cmp.Or(file.Clusters[p.Context()], &api.Cluster{Extensions: mark{Original: p.Original}.extensions()})
+	cluster.Server = "http://" + p.Address()
+	cluster.InsecureSkipTLSVerify = true // the official JavaScript client refuses http:// without it
+	file.Clusters[p.Context()] = cluster
 	if file.Contexts[p.Context()] == nil { // else the user may have chosen a namespace since
 		m := mark{p.Original, new(k.Contexts[p.Original].Namespace)}
 		file.Contexts[p.Context()] = &api.Context{Cluster: p.Context(), Namespace: *m.Namespace, Extensions: m.extensions()}
@@ -148,7 +147,9 @@ func (k kubeconfig) add(file *api.Config, p Proxy) {
 	user := k.AuthInfos[p.Context()]
 	if user == nil || originalOf(user.Extensions) == p.Original {
 		c.AuthInfo = cmp.Or(c.AuthInfo, p.Context())
-		file.AuthInfos[p.Context()] = &api.AuthInfo{Extensions: mark{Original: p.Original}.extensions()}
+		if file.AuthInfos[p.Context()] == nil {
+			file.AuthInfos[p.Context()] = &api.AuthInfo{Extensions: mark{Original: p.Original}.extensions()}
+		}
 	}
 	if k.CurrentContext == p.Original {
 		file.CurrentContext = p.Context()

@@ -23,8 +23,9 @@ const extension = "kuberelay/login"
 
 // mark is the content of the extension.
 type mark struct {
-	URL     string `json:"url"`
-	Cluster string `json:"cluster,omitempty"`
+	URL         string `json:"url"`
+	Cluster     string `json:"cluster,omitempty"`
+	OwnIssuerCA bool   `json:"ownIssuerCA,omitempty"` // only in a user entry
 }
 
 func markOf(extensions map[string]runtime.Object) (m mark) {
@@ -47,6 +48,8 @@ type Kubeconfig struct {
 	// the CA that was saved with it.
 	Exec      *api.ExecConfig
 	Authority []byte
+	// OwnIssuerCA says that the person, and not the host, has named the issuer's CA in Exec. Save records it.
+	OwnIssuerCA bool
 
 	host   *Host
 	merged *api.Config // of all files
@@ -67,6 +70,7 @@ func Open(files []string, h *Host) (*Kubeconfig, error) {
 		if k.owns(user.Extensions) {
 			k.File = user.LocationOfOrigin
 			k.Exec = user.Exec
+			k.OwnIssuerCA = markOf(user.Extensions).OwnIssuerCA
 		}
 	}
 	for _, cluster := range merged.Clusters {
@@ -96,11 +100,7 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 		return s, fmt.Errorf("cannot create the kubeconfig: %w; name another file with --kubeconfig", err)
 	}
 	_, err = userfile.EditKubeconfig(k.File, func(file *api.Config) {
-		own := mark{URL: k.host.URL.String()}
-		user := nameFor(file.AuthInfos, k.merged.AuthInfos, func(u *api.AuthInfo) bool {
-			return markOf(u.Extensions) == own
-		}, "kuberelay@"+k.host.URL.Host)
-		file.AuthInfos[user] = &api.AuthInfo{Exec: exec, Extensions: own.extensions()}
+		user := k.addUser(file, exec)
 		s.Removed = k.removeOthers(file, targets)
 		for _, t := range targets {
 			if t.Server != "" {
@@ -116,9 +116,24 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 	return s, err
 }
 
+// addUser adds or updates the host's user, and returns its name. An existing user keeps all but the plugin's
+// command line.
+func (k *Kubeconfig) addUser(file *api.Config, exec *api.ExecConfig) string {
+	name := nameFor(file.AuthInfos, k.merged.AuthInfos, func(u *api.AuthInfo) bool {
+		return k.owns(u.Extensions)
+	}, "kuberelay@"+k.host.URL.Host)
+	user := cmp.Or(file.AuthInfos[name], api.NewAuthInfo())
+	user.Exec = cmp.Or(user.Exec, exec.DeepCopy())
+	user.Exec.Command = exec.Command
+	user.Exec.Args = exec.Args
+	maps.Copy(user.Extensions, mark{URL: k.host.URL.String(), OwnIssuerCA: k.OwnIssuerCA}.extensions())
+	file.AuthInfos[name] = user
+	return name
+}
+
 // add adds or updates the cluster and the context of a target, and returns the context's name.
 func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
-	own := mark{k.host.URL.String(), t.Cluster}
+	own := mark{URL: k.host.URL.String(), Cluster: t.Cluster}
 	qualified := t.Cluster + "@" + k.host.URL.Host
 	cluster := nameFor(file.Clusters, k.merged.Clusters, func(c *api.Cluster) bool {
 		return markOf(c.Extensions) == own

@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+)
+
+// receiveBundle reads a whole bundle from a file or, for "-", from standard input. A pipe may never deliver
+// it, so call this before taking a lock or catching signals.
+func receiveBundle(name string) (_ io.Reader, err error) {
+	f := os.Stdin
+	if name != "-" {
+		if f, err = os.Open(name); err != nil {
+			return nil, fmt.Errorf("cannot read the bundle: %w", err)
+		}
+		defer f.Close()
+	}
+	text, err := io.ReadAll(io.LimitReader(f, setup.MaxBundle))
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the bundle: %w", err)
+	}
+	return bytes.NewReader(text), nil
+}

@@ -47,15 +47,17 @@ type Text struct {
 	sized         bool // Resize was called
 	insert        bool // IRM is set
 	noWrap        bool // DECAWM is reset
-	fullScreen    bool // the cursor was moved to an absolute row, which line editors never do
-	jumps         int  // counts those moves
+	alternate     bool // the alternate screen is shown
+	mayBeRaw      bool // the cursor was moved to an absolute row of this screen
+	jumps         int  // counts such moves
 	unchangedRows int  // at least so many rows at the top have nothing to report
 
 	// See text_editors.go.
-	textEnd  int  // the column after the last character, if only carriage returns have followed
-	returns  int  // counts those carriage returns
-	dosLines bool // the last line has ended with CR CR LF
-	literal  bool // the cursor moves exactly as on a real screen
+	fullScreen bool // the output is that of a full-screen program, and not of a line editor
+	textEnd    int  // the column after the last character, if only carriage returns have followed
+	returns    int  // counts those carriage returns
+	dosLines   bool // the last line has ended with CR CR LF
+	literal    bool // the cursor moves exactly as on a real screen
 
 	head   []byte // the part of the first row's line that has scrolled off the screen
 	buffer []byte
@@ -196,6 +198,7 @@ func (t *Text) lineFeed() {
 		t.rows[t.y].typed = true
 	}
 	if ends && !t.rows[t.y].used {
+		t.shellMayFollow()
 		t.reportAbove(t.y)
 		if empty {
 			t.report(Line{At: t.Now})

@@ -9,6 +9,14 @@ import (
 // assumedWidth is the width that BusyBox assumes for a terminal whose size is not known yet.
 const assumedWidth = 80
 
+// shellMayFollow is called when the cursor reaches an unused row through a line feed, or the top of a cleared
+// screen. Programs such as clear and top give no other sign of their end, unlike those on the alternate screen.
+func (t *Text) shellMayFollow() {
+	if !t.alternate {
+		t.fullScreen = false
+	}
+}
+
 // joinAtMargin is called before a line feed. BusyBox's line editor does not let the terminal wrap:
 // it writes CR LF after the last column, which the terminal's driver turns into CR CR LF. The lines
 // of a DOS file end in the same way, so a row is joined to the next one only after a prompt.

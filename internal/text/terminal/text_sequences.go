@@ -28,7 +28,7 @@ func (t *Text) character(r rune) {
 		t.textEnd = 0
 		// Only a full-screen program has its terminal in raw mode, where no carriage return is added.
 		t.x = min(t.x, t.width-1)
-		if !t.fullScreen || !t.sized {
+		if !t.mayBeRaw || !t.sized {
 			t.x = 0
 		}
 		t.lineFeed()
@@ -166,18 +166,26 @@ func (t *Text) moveTo(x, y int) {
 // jumpTo is a move to an absolute row.
 func (t *Text) jumpTo(x, y int) {
 	t.jumps++
+	t.mayBeRaw = true
 	t.fullScreen = true
 	t.moveTo(x, y)
+	if t.atHome() && !t.rows[0].used {
+		t.shellMayFollow()
+	}
 }
 
+func (t *Text) atHome() bool { return t.x == 0 && t.y == 0 }
+
 // newScreen reports all lines, and begins with an empty screen.
-func (t *Text) newScreen() {
+func (t *Text) newScreen(alternate bool) {
 	t.Flush()
 	t.clearRows(0, len(t.rows))
 	t.x = 0
 	t.y = 0
 	t.top = 0
 	t.bottom = len(t.rows)
+	t.alternate = alternate
+	t.mayBeRaw = false
 	t.fullScreen = false
 }
 
@@ -206,7 +214,7 @@ func (t *Text) escape(intermediates []byte, final byte) {
 	case 'c':
 		t.insert = false
 		t.noWrap = false
-		t.newScreen()
+		t.newScreen(false)
 	}
 }
 
@@ -244,7 +252,7 @@ func (t *Text) mode(private bool, n int, set bool) {
 	case n == 7:
 		t.noWrap = !set
 	case n == 47 || n == 1047 || n == 1049: // the alternate screen
-		t.newScreen()
+		t.newScreen(set)
 	case n == 2004 && !set: // a shell turns bracketed paste off before it runs a command
 		if t.y > 0 && len(t.rows[t.y].cells) == 0 { // the command has become shorter, and ends at the margin
 			t.rows[t.y-1].wrapAt = 0
@@ -341,6 +349,10 @@ func (t *Text) eraseRow(part int) {
 
 // eraseScreen is eraseRow for the whole screen.
 func (t *Text) eraseScreen(part int) {
+	// BusyBox clears the screen in this way. Without the jump, a line editor is drawing the first row again.
+	if part == 0 && t.atHome() && t.rows[0].jumps != t.jumps {
+		part = 2
+	}
 	switch part {
 	case 0:
 		t.reportBeforeOverwrite(t.y)
@@ -357,5 +369,8 @@ func (t *Text) eraseScreen(part int) {
 	case 2:
 		t.Flush()
 		t.clearRows(0, len(t.rows))
+		if t.atHome() {
+			t.shellMayFollow()
+		}
 	}
 }

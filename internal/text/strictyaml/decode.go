@@ -84,6 +84,8 @@ func parse(data []byte) (*yaml.Node, *Problem) {
 var (
 	syntaxLine    = regexp.MustCompile(`^yaml: line (\d+): `)
 	unknownAnchor = regexp.MustCompile(`^yaml: unknown anchor '(.*)' referenced`)
+	// fromParser matches the errors of parserc.go. Many of the scanner's begin with the same words.
+	fromParser = regexp.MustCompile(`^(did not find expected (key|node content|<|'[-,]')|found (duplicate %|incompatible YAML|undefined tag))`)
 )
 
 func syntaxProblem(data []byte, err error) *Problem {
@@ -98,7 +100,7 @@ func syntaxProblem(data []byte, err error) *Problem {
 	if m := syntaxLine.FindStringSubmatch(text); m != nil {
 		p.Line, _ = strconv.Atoi(m[1]) // an overflow would only misplace the message
 		text = text[len(m[0]):]
-		if strings.HasPrefix(text, "did not find expected ") {
+		if fromParser.MatchString(text) {
 			p.Line++ // yaml's parser, unlike its scanner, counts lines from 0
 		}
 		p.Line = min(p.Line, 1+bytes.Count(bytes.TrimSuffix(data, []byte("\n")), []byte("\n")))
@@ -117,6 +119,9 @@ func syntaxProblem(data []byte, err error) *Problem {
 	}
 	if text == "did not find expected key" {
 		text += ": is this line, or one before it, indented more or less than its neighbours?"
+	}
+	if text == "did not find expected alphabetic or numeric character" {
+		text += `: put a value that begins with * or & in quotes, as in "*"`
 	}
 	p.Err = fmt.Errorf("is not valid YAML: %s", text)
 	return p

@@ -37,6 +37,8 @@ func quote(s string) string { return fmt.Sprintf("%q", message.Cut(s, maxQuoted)
 //   - is not UTF-8 when it is decoded, or has bytes that
 //     RFC 3986, section 3.3, requires to be encoded.
 //
+// The name of an RBAC object may have encoded backslashes, if no piece between them is empty, "." or "..".
+//
 // The part after …/proxy/ of pods, services and nodes is meant for the server behind them. It may
 // contain all of the above, except control characters and dot segments that lead out of that part. A
 // proxy in front of the API server could resolve such segments.
@@ -82,7 +84,8 @@ const (
 	badClimb    = `has segments ".." that may lead out of the part after proxy/`
 	badEmpty    = `has an empty segment ("//")`
 	badSlash    = "has an encoded slash (%2F), which no name can have"
-	badBack     = "has a backslash, which no name can have"
+	badBack     = "has a backslash, which is accepted only in the name of an RBAC object, encoded as %5C"
+	badPiece    = `has a backslash beside a piece that is empty, "." or ".."`
 	badPercent  = "has an encoded percent sign (%25), which no name can have"
 	badQuestion = `has a "?" or "#" that is not percent-encoded`
 	badRaw      = "has a byte that must be percent-encoded"
@@ -92,6 +95,7 @@ const (
 // none.
 func headProblem(head string) string {
 	var s segment
+	inName := false
 	for i := 1; i < len(head); i++ {
 		c := head[i]
 		if c == '/' {
@@ -118,7 +122,15 @@ func headProblem(head string) string {
 			case c == '%':
 				return badPercent
 			case c == '\\':
-				return badBack
+				inName = inName || inRBACName(head, i) // asked once, because it reads the whole name
+				if !inName {
+					return badBack
+				}
+				if s.len == 0 || s.dots() || i == len(head)-1 {
+					return badPiece
+				}
+				s = segment{}
+				continue
 			}
 		} else if !pathByte[c] {
 			return rawProblem(c)

@@ -26,6 +26,7 @@ func FuzzParse(f *testing.F) {
 		"/api/v1/namespaces/a/status", "/api/v1/namespaces/a/finalize/x", "/api/v1/namespaces/status/pods/web",
 		pod, pod + "/%65xec", pod + "/exec/", pod + "%2Fexec", pod + "/p%2fexec", "/api/v1/namespaces/a%2F..%2Fb/secrets",
 		"/api/v1/namespaces/../secrets", "/api/v1/namespaces/%2e%2e/secrets", "//api/v1/pods", "/api/v1/pods//", "/api/v1/pods/",
+		"/apis/rbac.authorization.k8s.io/v1/clusterroles/a%5cb",
 		pod + "#x", pod + `\x`, pod + "%5cx", pod + "%00", pod + "%0a", pod + "%", pod + "%C3%BC", pod + "%252e%252e", pod + ";x", pod + "/..;/x",
 		pod + "/proxy/..%2f..%2fexec", pod + "/proxy/a/../b", pod + "/proxy/a//../../exec", pod + "/proxy/%252e%252e/exec", pod + `/proxy/a\..\..`,
 		pod + "/proxy/%2e%2e;x/", pod + "/proxy/a%2fb%5c..", pod + "/proxy/\xff%ff", "/api/v1/nodes/n/proxy/run/a/b/c",
@@ -147,6 +148,13 @@ func holdCleaned(t *testing.T, escaped string, read *http.Request, want *request
 		url := *read.URL
 		other.URL, url.Path = &url, cleaned
 		got := requestInfo(t, &other)
+		if want.APIGroup == "rbac.authorization.k8s.io" && strings.Contains(want.Name, `\`) && got.Subresource != "" {
+			// RBAC objects have no subresources, so this gets 404.
+			if cleaned != slashes(want.Path) {
+				t.Fatalf("%s, %q leads out of its name: %q", name, escaped, cleaned)
+			}
+			continue
+		}
 		if tail == "" {
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Fatalf("%s, %q is another request, read -, cleaned +:\n%s", name, escaped, diff)

@@ -104,6 +104,7 @@ func (e *endpoint) memberlistConfig(a transport.Addresses) *memberlist.Config {
 	c.Conflict = delegate
 	c.Ping = delegate
 	lines := newLogWriter(e.options.Log, e.metrics.ignore)
+	lines.node = e.known.name
 	lines.otherKey = e.known.noteOtherKey
 	c.Logger = log.New(lines, "", 0)
 	return c

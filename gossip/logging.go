@@ -21,6 +21,7 @@ type logWriter struct {
 	log    *zap.Logger
 	ignore func(reason string)
 	kinds  logthrottle.Throttle
+	node   string // the name of this node
 	// otherKey gets the sender of each message that cannot be decrypted. It may be nil.
 	otherKey func(from netip.Addr)
 }
@@ -69,6 +70,16 @@ var debugOnly = []string{
 	"over TCP but UDP probes failed",
 	"Conflicting address for",
 	"ignoring alive message for",
+	"Refuting an alive message for", // from an earlier process with this node's name and address
+}
+
+// isRoutine reports whether a line needs no operator's attention, whatever memberlist's level for it is.
+func (w *logWriter) isRoutine(text string) bool {
+	// A node leaves by declaring itself dead, and hears of that again after its restart.
+	if text == "Refuting a dead message (from: "+w.node+")" {
+		return true
+	}
+	return slices.ContainsFunc(debugOnly, func(s string) bool { return strings.Contains(text, s) })
 }
 
 // Write implements [io.Writer]. It takes one line, on any goroutine of memberlist's.
@@ -90,7 +101,7 @@ func (w *logWriter) write(line []byte) {
 	text = strings.ToValidUTF8(strings.TrimPrefix(text, "memberlist: "), "?")
 	kind, _, _ := strings.Cut(text, ":")
 	kind = kind[:min(len(kind), 24)]
-	if slices.ContainsFunc(debugOnly, func(s string) bool { return strings.Contains(text, s) }) {
+	if w.isRoutine(text) {
 		level = zapcore.DebugLevel
 	}
 	if level >= zapcore.WarnLevel {

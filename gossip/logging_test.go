@@ -77,3 +77,19 @@ func TestWarningsThatAnyoneCanProvokeAreCountedAndThrottled(t *testing.T) {
 		}
 	})
 }
+
+func TestCorrectingWhatAnEarlierProcessSaidIsNoWarning(t *testing.T) {
+	for line, warnings := range map[string]int{
+		"Refuting a dead message (from: n1)":                    0,
+		"Refuting an alive message for 'n1' (10.0.0.1:7946) me": 0,
+		"Refuting a dead message (from: n10)":                   1,
+	} {
+		core, logs := observer.New(zap.InfoLevel)
+		w := newLogWriter(zap.New(core), func(string) {})
+		w.node = "n1"
+		_, _ = w.Write([]byte("[WARN] memberlist: " + line))
+		if logs.Len() != warnings {
+			t.Errorf("%s: %v, want %d warnings", line, logs.All(), warnings)
+		}
+	}
+}

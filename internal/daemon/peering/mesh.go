@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,7 +86,7 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 		OnMoves:  o.Moved,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("gossip: %w", err)
+		return nil, withSubject(err)
 	}
 	name := g.Snapshot().Node
 	m.gossip = g
@@ -107,6 +108,14 @@ func New(c gossip.Config, o Options) (*Mesh, error) {
 	return m, nil
 }
 
+// withSubject makes an error begin with "gossip", as some of that package's errors already do.
+func withSubject(err error) error {
+	if strings.HasPrefix(err.Error(), "gossip") {
+		return err
+	}
+	return fmt.Errorf("gossip: %w", err)
+}
+
 // Enabled reports whether gossip is configured.
 func (m *Mesh) Enabled() bool { return m.gossip != nil }
 
@@ -121,7 +130,7 @@ func (m *Mesh) Start(ctx context.Context) error {
 	m.store.RememberPeers(m.gossip.KnownPeers())
 	m.Describe()
 	if err := m.gossip.Start(ctx); err != nil {
-		return fmt.Errorf("gossip: %w", err)
+		return withSubject(err)
 	}
 	m.Describe() // again, with the address that it has now
 	return nil
@@ -157,7 +166,7 @@ func (m *Mesh) Reload(c gossip.Config, force bool) error {
 		return nil
 	}
 	if err := m.gossip.Reload(c, force); err != nil {
-		return fmt.Errorf("gossip: %w", err)
+		return withSubject(err)
 	}
 	return nil
 }

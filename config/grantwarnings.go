@@ -34,7 +34,7 @@ func (c *Configuration) discoveryWarnings() (w []string) {
 			if paths := lacking[g.Policy]; len(paths) > 0 && !covered {
 				w = append(w,
 					fmt.Sprintf("policy %q does not allow discovery (%s), which kubectl and Helm need: add the rule %s",
-						g.Policy, message.List(paths), policy.DiscoveryRule))
+						g.Policy, message.List(paths), message.ClientPathsRule))
 				delete(lacking, g.Policy)
 			}
 		}

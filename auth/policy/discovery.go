@@ -3,7 +3,7 @@ package policy
 import "net/http"
 
 // DiscoveryRule is the rule, in YAML, for the discovery paths that kubectl and Helm read before they run
-// a command.
+// a command. Other clients need further paths: see docs/policies.md.
 const DiscoveryRule = "{verbs: [get], nonResourceURLs: [/version, /api, /api/*, /apis, /apis/*, /openapi/*]}"
 
 // AllowsPath reports whether the policy allows a GET of a path.

@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -54,9 +55,9 @@ var table = []struct {
 		name: "a policy, in exec", refusal: "Policy", kubectl: "exec p -- true", before: allow(onPods("get"), onPaths("*")),
 		want: `pods/exec "p" in namespace "team-a"`,
 	},
-	{name: "a policy without discovery", refusal: "Policy", want: "add the rule " + policy.DiscoveryRule, coldOnly: true, before: allow(onPods("get"))},
+	{name: "a policy without discovery", refusal: "Policy", want: "add the rule " + message.ClientPathsRule, coldOnly: true, before: allow(onPods("get"))},
 	{
-		name: "a policy without OpenAPI", refusal: "Policy", want: "add the rule " + policy.DiscoveryRule, kubectl: "apply -f pod.json",
+		name: "a policy without OpenAPI", refusal: "Policy", want: "add the rule " + message.ClientPathsRule, kubectl: "apply -f pod.json",
 		before: func(s *scene) {
 			s.File("pod.json", `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"p"}}`)
 			allow(onPods("*"), onPaths("/api", "/api/*", "/apis"))(s)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/filter"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
@@ -103,10 +104,11 @@ func TestRefusalsSayWhatWasAskedAndHowToGoOn(t *testing.T) {
 		`host name "example.com"; use`:      Host(get("/api")),
 		"exist; check the server's URL":     Cluster(""),
 		"exist; request it":                 Cluster("; request it"),
+		"set the listener's field cluster":  NoCluster(),
 		"no; request it":                    denied("/api/v1/pods", "; request it"),
 		"no; kubectl auth can-i --list":     denied("/api/v1/pods", ""),
 		"add that path":                     denied("/version/", ""),
-		policy.DiscoveryRule:                denied("/api", ""),
+		message.ClientPathsRule:             denied("/api", ""),
 		"no; leave out --as":                Impersonation(errors.New("no"), ""),
 		"give them to kuberelay run itself": Impersonation(errors.New("no"), "--read-only"),
 		"into the address bar":              CrossSite(get("/api", "Sec-Fetch-Mode", "navigate")),

@@ -50,7 +50,8 @@ func Cluster(onRequest string) Status {
 // not a 404, which a client that deletes an object would take for success.
 func NoCluster() Status {
 	return Forbidden("Cluster", "the path names no cluster: this listener serves only paths that begin with /clusters/NAME, as the server's URL in the kubeconfig should; "+
-		"kubectl proxy keeps that part only with --append-server-path, and kubectl --raw up to 1.33 needs it in its argument")
+		"kubectl proxy keeps that part only with --append-server-path, and kubectl --raw up to 1.33 needs it in its argument; "+
+		"or ask kuberelay's operator to set the listener's field cluster")
 }
 
 // Policy is for a request that no policy allows. onRequest is as for [Cluster].
@@ -58,10 +59,10 @@ func Policy(reason string, r *policy.Request, onRequest string) Status {
 	switch {
 	case onRequest != "":
 		reason += onRequest
-	case r.Info.Path == "/version/": // as Python's clients write it; the rule below would not allow it
+	case r.Info.Path == "/version/", r.Info.Path == "/healthz": // a policy that serves kubectl may lack these
 		reason += "; ask kuberelay's operator to add that path to the policy's nonResourceURLs"
 	case !r.Info.IsResourceRequest && isDiscovery(r.Info.Path):
-		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + policy.DiscoveryRule
+		reason += "; kubectl and Helm need it: ask kuberelay's operator to add the rule " + message.ClientPathsRule
 	case !strings.Contains(reason, "; "): // otherwise [policy.Decision.Reason] has added a hint
 		reason += "; kubectl auth can-i --list shows what is allowed"
 	}

@@ -101,7 +101,8 @@ func controlSocketOf(path string) (string, error) {
 type noControlSocketError struct{ path, address string }
 
 func (e noControlSocketError) Error() string {
-	return "--config: " + e.path + " does not set admin.controlSocket, so its process cannot be reached"
+	return "--config: " + e.path + " does not set admin.controlSocket, so its process cannot be reached: " +
+		"set it to a path such as " + defaultControlSocket + ", and restart kuberelay"
 }
 
 // do sends a request to the process. A refusal becomes one error per problem.
@@ -126,7 +127,8 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 // withSocketHint adds other ways to reach a process to the error about a missing control socket.
 func withSocketHint(err error) error {
 	if errors.Is(err, admin.ErrNoSocket) {
-		return fmt.Errorf("%w (--config, --control-socket). To reach kuberelay proxy, start it with "+
+		return fmt.Errorf("%w (--config, --control-socket). kuberelay serve has a socket only if admin.controlSocket is set. "+
+			"To reach kuberelay proxy, start it with "+
 			"--admin-address=127.0.0.1:9801, and pass the same flag to kuberelay status", err)
 	}
 	return err

@@ -99,6 +99,8 @@ type ClusterStatus struct {
 	// Failover says in a sentence between how many servers requests can fail over, or why there is
 	// only one and what to do. It is empty until that is known, and while no server works.
 	Failover string `json:"failover,omitempty"`
+	// ViaHosts is true if the upstreams are kuberelay hosts instead of API servers.
+	ViaHosts bool `json:"viaHosts,omitempty"`
 }
 
 // MixedVersions reports whether the upstreams serve the APIs of different versions.

@@ -79,7 +79,7 @@ func TestSlowAPIServersStayInUse(t *testing.T) {
 	for i := range r.Servers {
 		r.Await("the server is DEGRADED as a last resort", func() bool {
 			s := r.State(i)
-			return s.State == "DEGRADED" && strings.Contains(s.Reason, "in time; no other API server is better")
+			return s.State == "DEGRADED" && strings.Contains(s.Reason, "in time; no other server is better")
 		})
 	}
 	r.Await("the cluster is ready", func() bool { return r.Daemon.Status().Clusters[0].Ready })

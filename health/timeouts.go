@@ -11,7 +11,7 @@ import (
 
 const (
 	// lastResortSuffix is appended to the reason of a target that is kept as a last resort.
-	lastResortSuffix = "; no other API server is better"
+	lastResortSuffix = "; no other server is better"
 	// detectionLag is how long a server is assumed to have been unresponsive before the first probe
 	// that timed out. It is the default probe interval plus the maximum jitter.
 	detectionLag = 2400 * time.Millisecond

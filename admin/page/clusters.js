@@ -75,7 +75,8 @@ function cluster(c, routesOf, alone, now) {
     d = { section: document.createElement('section'), heading: document.createElement('h2'), why: document.createElement('p') };
     d.heading.id = `h-cluster-${made++}`;
     d.section.setAttribute('aria-labelledby', d.heading.id);
-    d.table = new Table(`API servers of cluster ${c.name}`, ['API server', 'State', 'Breaker', { head: 'Clients', cls: right },
+    const noun = c.viaHosts ? 'kuberelay host' : 'API server';
+    d.table = new Table(`${noun}s of cluster ${c.name}`, [noun, 'State', 'Breaker', { head: 'Clients', cls: right },
       { head: 'Requests', cls: right }, 'First byte', 'Hosts reach it', 'Last error']);
     d.section.append(d.heading, d.why, d.table.table);
     drawn.set(c.name, d);

@@ -79,7 +79,8 @@ export function verdict(s) {
   if (errors > 0) return { level: 'error', text: `${plural(errors, 'error')}, listed below` };
   const upstreams = s.clusters.flatMap(servers);
   const ready = upstreams.filter(u => u.state === 'READY' && !u.draining);
-  const text = `${ready.length} of ${plural(upstreams.length, 'API server')} ready, ` +
+  const noun = s.clusters.some(c => c.viaHosts) ? 'upstream' : 'API server';
+  const text = `${ready.length} of ${plural(upstreams.length, noun)} ready, ` +
     `${s.clusters.length === 1 ? 'the cluster is' : `all ${s.clusters.length} clusters are`} served`;
   return { level: s.problems.length > 0 ? 'warn' : 'good', text };
 }

@@ -101,3 +101,11 @@ func (u *Upstreams) copy() *upstreams {
 	maps.DeleteFunc(next.revoked, func(_ string, at time.Time) bool { return time.Since(at) >= revokedFor })
 	return next
 }
+
+// UpstreamNoun returns what messages call an upstream of a cluster.
+func UpstreamNoun(viaHosts bool) string {
+	if viaHosts {
+		return "kuberelay host"
+	}
+	return "API server"
+}

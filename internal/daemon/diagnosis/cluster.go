@@ -18,10 +18,11 @@ func (r *report) cluster(c admin.ClusterStatus) {
 	has := func(state string) bool {
 		return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
 	}
+	upstreams := hosts.UpstreamNoun(c.ViaHosts) + "s"
 	if !c.Ready {
-		remedy := "check its API servers, and the network between them and this host"
+		remedy := "check its " + upstreams + ", and the network between them and this host"
 		if has("MISCONFIGURED") { // such a server responds, so the network to it works
-			remedy = "check the kubeconfig's server and CA, and the API servers' certificates"
+			remedy = "check the kubeconfig's server and CA, and the " + upstreams + "' certificates"
 			if has("DOWN") {
 				remedy += "; for those that are DOWN, check the server and the network"
 			}
@@ -31,11 +32,7 @@ func (r *report) cluster(c admin.ClusterStatus) {
 		return
 	}
 	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
-		remedy := "check etcd, and the load on the API servers"
-		if slices.ContainsFunc(c.Upstreams, lacksCredential) {
-			remedy = "ask kuberelay's operator to repair the hosts' credential"
-		}
-		r.add(Error, "upstreams", remedy, "cluster %s has only DEGRADED API servers left", c.Name)
+		r.add(Error, "upstreams", degradedRemedy(c), "cluster %s has only DEGRADED %s left", c.Name, upstreams)
 	}
 	if c.Failing {
 		r.add(Error, "requests", "read the error that a client gets, and see docs/runbooks.md#kuberelayerrorratiohigh",
@@ -79,7 +76,8 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		facts = []string{"is drained"}
 	}
 	if facts != nil {
-		r.add(severity, "upstreams", remedy, "API server %s of cluster %s %s", u.ID, c.Name, strings.Join(facts, "; "))
+		r.add(severity, "upstreams", remedy, "%s %s of cluster %s %s",
+			hosts.UpstreamNoun(c.ViaHosts), u.ID, c.Name, strings.Join(facts, "; "))
 	}
 }
 

@@ -57,6 +57,10 @@ func compareWith(accepting *server) string {
 	return accepting.id + " accepts it: compare the two servers' authentication flags, keys and clocks"
 }
 
+// unlessServersDisagree precedes the advice to renew a credential that was tried at only one address. That may be a
+// load balancer's, and a refused credential discovers no other.
+const unlessServersDisagree = "if some requests with it succeed, compare the API servers' authentication flags, keys and clocks; otherwise "
+
 // unit returns the packaged unit that reads the configuration; "" if there is none.
 func (d *doctor) unit() string {
 	instance, isYAML := strings.CutSuffix(filepath.Base(d.options.File), ".yaml")

@@ -35,6 +35,7 @@ type clusterState struct {
 	timeout    time.Duration
 	viaHosts   bool      // the servers are kuberelay hosts
 	responsive []*server // the servers that respond, in order
+	further    []*server // the verified servers that respond, and that discovery has added to those
 	failover   endpoints.Failover
 	cached     cluster.CachedServers
 }
@@ -47,6 +48,7 @@ type server struct {
 	serverName string // the name that its certificate is verified for
 	accept     string // the Accept header, if it is not JSON
 	ready      bool   // it responded, and accepted the credential
+	verified   bool   // it has passed the cluster identity check
 	failing    bool   // it has failed its health check, or a read
 	discovered bool   // known only through discovery
 	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
@@ -129,6 +131,7 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	unlisted := s.discovered(s.cached.Unlisted, s.cached.PerNode, slices.Concat(servers, more))
 	servers = slices.Concat(servers, more, unlisted)
 	ofMore = bySubject(slices.Concat(ofMore, inParallel(unlisted, examine), s.verify(servers)))
+	s.further = slices.DeleteFunc(responding(slices.Concat(more, unlisted)), func(target *server) bool { return !target.verified })
 	d.failover(ctx, f, s, servers)
 	if !d.serversOnly {
 		d.groups(ctx, f, s)
@@ -240,6 +243,11 @@ type response struct {
 	body []byte
 	date string
 	tls  *tls.ConnectionState
+}
+
+// wantsTLS reports whether a TLS port has refused plain HTTP, in the way of Go's servers and nginx.
+func (a response) wantsTLS() bool {
+	return a.tls == nil && a.code == http.StatusBadRequest && bytes.Contains(a.body, []byte("HTTPS"))
 }
 
 // maxResponseBytes limits how much of a response body is read.

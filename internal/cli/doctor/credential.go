@@ -265,7 +265,7 @@ func (s *clusterState) authenticate(ctx context.Context, lease *auth.Lease) (str
 
 // disagreeing returns a server that refuses a credential, and one that authenticates it. Either may be nil.
 func (s *clusterState) disagreeing(ctx context.Context, lease *auth.Lease) (refusing, accepting *server) {
-	for _, target := range s.responsive {
+	for _, target := range slices.Concat(s.responsive, s.further) {
 		one := *s
 		one.responsive = []*server{target}
 		switch name, err := one.authenticate(ctx, lease); {

@@ -51,7 +51,7 @@ func (d *doctor) listServers(ctx context.Context, f *findings, s *clusterState) 
 	case s.endpoint.TLS == nil || s.endpoint.TLS.InsecureSkipVerify:
 		return endpoints.Insecure, nil
 	}
-	do := "check the API servers and etcd, or name all servers and " + d.setting("pass --discover-servers=false", "set discovery.mode to none")
+	do := "see the API servers' logs, or name all servers and " + d.setting("pass --discover-servers=false", "set discovery.mode to none")
 	a, err := s.request(ctx, nil, http.MethodGet, endpoints.Path, nil)
 	addresses, invalid := endpoints.Parse(a.body)
 	switch {

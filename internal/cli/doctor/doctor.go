@@ -51,6 +51,7 @@ type doctor struct {
 	own       *config.Host                                                          // nil without a host file
 	stateless bool                                                                  // discovered servers are not remembered
 	running   admin.Status                                                          // of the running process; set by process
+	mayRun    bool                                                                  // without a control socket, it is unknown whether a process runs; set by process
 
 	reported sync.Map // the near and past expiries in the findings, as keys in Unix time; set by until
 	unusable []string // the credentials whose files are already in the findings; set by file

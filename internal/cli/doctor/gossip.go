@@ -60,9 +60,9 @@ func (d *doctor) checkUDPPort(ctx context.Context, f *findings, address string) 
 		f.ok("udp", "%s is free", address)
 		return
 	}
-	do := "correct gossip.bindAddress, which comes from " + d.fileWith(address)
 	if neterr.Of(err) == neterr.AddressInUse {
-		do = "stop the process that uses it (see ss -lunp), or choose another port"
+		d.portInUse(f, "udp", "ss -lunp", err)
+		return
 	}
-	f.fail("udp", do, "%v", err)
+	f.fail("udp", "correct gossip.bindAddress, which comes from "+d.fileWith(address), "%v", err)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
@@ -51,8 +52,9 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 	case r.Kind != health.Pass && r.Host != nil:
 		f.fail(check, "ask kuberelay's operator to check that host", "the server is not ready (%d): %s", r.Code, r.Host.Problem.Describe())
 	case r.Kind != health.Pass:
-		f.fail(check, "see the API server's own log, and check etcd",
-			"the server is not ready (%d)%s", r.Code, strings.TrimSuffix(": "+strings.Join(r.FailedChecks, ", "), ": "))
+		failed := strings.Join(r.FailedChecks, ", ")
+		f.fail(check, diagnosis.ServerRemedy(failed),
+			"the server is not ready (%d)%s", r.Code, strings.TrimSuffix(": "+failed, ": "))
 	case r.Note == "":
 		f.ok(check, "is ready")
 	case r.Code == http.StatusUnauthorized, r.Code == http.StatusForbidden:
@@ -75,7 +77,7 @@ func reportRead(f *findings, target *server) bool {
 	if e.Throttled {
 		f.warn("requests", "check its load, and API Priority and Fairness", "the server is ready, but throttles requests: %v", e)
 	} else {
-		f.fail("requests", "see the API server's own log, and check etcd", "the server is ready, but fails requests: %v", e)
+		f.fail("requests", diagnosis.ServerRemedy(e.Error()), "the server is ready, but fails requests: %v", e)
 	}
 	return false
 }
@@ -83,15 +85,20 @@ func reportRead(f *findings, target *server) bool {
 const refusedAtReadyz = "the server refuses the credential of the kubeconfig's user (401)"
 
 // blameRefusingServers changes the advice for servers that refuse the kubeconfig's credential, if another
-// server accepts it.
+// server accepts it, or may do so.
 func blameRefusingServers(found []Finding, servers []*server) []Finding {
 	accepting := slices.IndexFunc(servers, func(s *server) bool {
 		return s.health != nil && s.health.Kind == health.Pass && s.url.Scheme == "https" &&
 			!s.noUID.Unauthenticated // a gateway may respond to the probe itself
 	})
 	for i := range found {
-		if f := &found[i]; accepting >= 0 && f.Text == refusedAtReadyz {
+		switch f := &found[i]; {
+		case f.Text != refusedAtReadyz:
+			continue
+		case accepting >= 0:
 			f.Do = compareWith(servers[accepting])
+		case len(servers) == 1:
+			f.Do = unlessServersDisagree + f.Do
 		}
 	}
 	return found
@@ -128,8 +135,10 @@ func (s *clusterState) verify(servers []*server) (found []Finding) {
 		_ = check(target) // a later server's response can change the result
 	}
 	for _, target := range servers {
+		err := check(target)
+		target.verified = err == nil
 		// The daemon would ask the kubeconfig's server again.
-		if err := check(target); err != nil && target.ready && !errors.Is(err, verify.ErrAwaitingPrimary) {
+		if err != nil && target.ready && !errors.Is(err, verify.ErrAwaitingPrimary) {
 			do := "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system"
 			switch {
 			case errors.Is(err, verify.ErrNoGrant), errors.Is(err, verify.ErrPrimaryHasNoGrant):

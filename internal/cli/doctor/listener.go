@@ -69,13 +69,23 @@ func (d *doctor) port(ctx context.Context, f *findings, address string) {
 	do := "correct the address"
 	switch {
 	case neterr.Of(err) == neterr.AddressInUse:
-		do = "stop the process that uses it (see ss -ltnp), or choose another port"
+		d.portInUse(f, "port", "ss -ltnp", err)
+		return
 	case neterr.Of(err) == neterr.NoLocalAddress:
 		do = "use one of this host's addresses (see ip address) in " + d.fileWith(address)
 	case neterr.Of(err) == neterr.Denied:
 		do = "ports below 1024 need CAP_NET_BIND_SERVICE, or a systemd socket unit"
 	}
 	f.fail("port", do, "%v", err)
+}
+
+// portInUse reports a port that a process holds. command shows which one.
+func (d *doctor) portInUse(f *findings, check, command string, err error) {
+	if d.mayRun {
+		f.warn(check, "nothing is needed if this kuberelay uses it (see "+command+"); otherwise choose another port", "%v", err)
+		return
+	}
+	f.fail(check, "stop the process that uses it (see "+command+"), or choose another port", "%v", err)
 }
 
 // fileWith returns the file that sets an address: the host file or the configuration file.

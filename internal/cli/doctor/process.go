@@ -26,7 +26,8 @@ import (
 func (d *doctor) process(ctx context.Context, cfg *config.Configuration) (running bool, all []Finding) {
 	f := &findings{of: "process"}
 	if cfg.Admin.ControlSocket == "" {
-		f.warn("process", "set admin.controlSocket: drain, revoke and reload need it, too",
+		d.mayRun = true
+		f.warn("process", "set admin.controlSocket, and restart kuberelay if it runs: drain, revoke and reload need it, too",
 			"the configuration has no control socket, so a running process cannot be examined")
 		return false, f.list
 	}

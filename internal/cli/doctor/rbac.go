@@ -29,6 +29,9 @@ func (o *credentialSet) checkPermissions(
 	if err != nil {
 		where := u.Cluster
 		do := o.d.howToRenewCredential("renew it, or correct the cluster that grants use it for", kubeconfig)
+		if errors.Is(err, whoami.ErrRefused) && len(r.responsive)+len(r.further) == 1 {
+			do = unlessServersDisagree + do
+		}
 		if errors.Is(err, errAnonymous) {
 			do = "use https, and a kind of credential that reaches the API server: a gateway that ends TLS drops client certificates"
 		}

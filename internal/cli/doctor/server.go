@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
@@ -87,6 +88,10 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	target.wrongName = errors.As(err, new(x509.HostnameError))
 	if err != nil {
 		d.reportRequestError(f, target, err)
+		return
+	}
+	if a.wantsTLS() {
+		f.fail("tls", diagnosis.UseHTTPS, "%s expects TLS, but is sent plain HTTP", target.id)
 		return
 	}
 	if a.tls != nil {

@@ -123,7 +123,7 @@ func unrecordedHint(file string) string {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); err != nil {
 		return "The record is on the host that has the CA key: run kuberelay certificates there."
 	}
-	return "Certificates from earlier releases and from other CAs are not recorded; the audit log names those that were used."
+	return "Certificates from earlier releases and from other CAs are not recorded; the audit log, if there is one, names those that were used."
 }
 
 func writeCertificates(out io.Writer, all []issued.Certificate, output string) error {

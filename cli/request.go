@@ -216,7 +216,7 @@ func requestGoneError(request string, current admission.GrantState) error {
 	case current.Denied == request:
 		return fmt.Errorf("request %s was refused%s", request, reasonSuffix(current.DeniedReason))
 	}
-	return fmt.Errorf("request %s was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason", request)
+	return fmt.Errorf("request %s was refused, withdrawn or not approved in time: ask an operator for the reason", request)
 }
 
 // reasonSuffix returns ": REASON", or "" if reason is empty.

@@ -105,7 +105,7 @@ func TestWhyARequestNoLongerWaits(t *testing.T) {
 		"request a was replaced by request b": {Request: "b"},
 		"request a was refused":               {Denied: "a"},
 		"request a was refused: no":           {Denied: "a", DeniedReason: "no"},
-		"request a was refused, withdrawn or not approved in time: ask an operator, kuberelay's audit log has the reason": {Denied: "b", DeniedReason: "no"},
+		"request a was refused, withdrawn or not approved in time: ask an operator for the reason": {Denied: "b", DeniedReason: "no"},
 	} {
 		if got := requestGoneError("a", state).Error(); got != want {
 			t.Errorf("%+v: %q, want %q", state, got, want)

@@ -84,6 +84,14 @@ func (in *incoming) event(a answer.Status) audit.Event {
 // auditLog returns the current audit log. A reload closes the previous one.
 func (s shared) auditLog() *audit.Log { return s.listener.Shared.Access.Load().Audit }
 
+// auditedID returns the ID under which the audit log has the request; "" if there is no audit log.
+func (s shared) auditedID() string {
+	if s.auditLog() == nil {
+		return ""
+	}
+	return s.AuditID
+}
+
 // auditReceived writes an event before the request is sent, if the log is in block mode and the
 // request may change something, or if the log blocks reads too. If the event cannot be written, the
 // request is refused.

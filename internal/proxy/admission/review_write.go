@@ -79,7 +79,7 @@ func (s shared) checkWriteAs(c *Caller) *forward.Failure {
 		return forward.FailureEnded(ended)
 	case !refused:
 		return &forward.Failure{
-			Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.AuditID)),
+			Answer: answer.NoUpstream("the policy needs a dry run of the request, which has failed" + answer.LookUp(s.auditedID())),
 			Cause:  err,
 		}
 	case refusal.ByRules:

@@ -81,7 +81,7 @@ func (s shared) Header(h http.Header, scheme string) (injected bool) {
 func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	if errors.Is(err, forward.ErrPlainHTTP) {
 		a := answer.Credential("a credential of this listener is not sent to an API server over plain HTTP" +
-			answer.LookUp(s.AuditID))
+			answer.LookUp(s.auditedID()))
 		a.RetryAfter = 0 // the same request would fail again
 		return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
 	}
@@ -91,7 +91,7 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	s.logUnavailable(err)
 	reason := string(unavailable.ReasonOf(err))
 	detail := "cannot obtain a credential of this listener: the one that kuberelay uses for you " + reason +
-		answer.AskOperator(s.AuditID)
+		answer.AskOperator(s.auditedID())
 	if uncertain {
 		return &forward.Failure{Answer: answer.BadGateway(detail), Cause: err}
 	}
@@ -101,7 +101,7 @@ func (s shared) NoCredential(err error, uncertain bool) *forward.Failure {
 	a := answer.Credential(detail)
 	if _, lasts := errors.AsType[permanentError](err); lasts {
 		a.RetryAfter = 0
-		s.Caller.adviseRenewal(&a, reason, s.AuditID)
+		s.Caller.adviseRenewal(&a, reason, s.auditedID())
 	}
 	return &forward.Failure{Answer: a, Cause: err, Refused: forward.RefusedCredential}
 }
@@ -145,8 +145,8 @@ func (s shared) refusedCredentialOf(c *Caller) *forward.Failure {
 			zap.String("cluster", s.Cluster.Name), zap.String("upstream", s.Result.Upstream),
 			zap.String("credential", c.Grant.Credential), zap.String("client", c.Client.Name))
 	}
-	a := answer.RefusedCredential(s.AuditID)
-	c.adviseRenewal(&a, "has expired or was revoked", s.AuditID)
+	a := answer.RefusedCredential(s.auditedID())
+	c.adviseRenewal(&a, "has expired or was revoked", s.auditedID())
 	return &forward.Failure{Answer: a, Cause: errRefusedCredential, Refused: forward.RefusedCredential}
 }
 

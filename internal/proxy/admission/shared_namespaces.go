@@ -148,7 +148,7 @@ func (s shared) namespaceLookupFailed(err error) *forward.Failure {
 	switch {
 	case !answered || !json.Valid(refused.Body):
 		return &forward.Failure{
-			Answer: answer.NoUpstream("the lookup of namespaces has failed" + answer.LookUp(s.AuditID)), Cause: err,
+			Answer: answer.NoUpstream("the lookup of namespaces has failed" + answer.LookUp(s.auditedID())), Cause: err,
 		}
 	case refused.Code == http.StatusForbidden:
 		return &forward.Failure{Answer: answer.Forbidden("Namespaces", s.Caller.cannotListNamespaces()), Cause: err}

@@ -28,8 +28,12 @@ func NewAuditID() string {
 	return id.String()
 }
 
-// LookUp returns a suffix for a message, which tells an operator how to find the request.
+// LookUp returns a suffix for a message, which tells an operator how to find the request. auditID is empty if
+// there is no audit log, and so is the suffix.
 func LookUp(auditID string) string {
+	if auditID == "" {
+		return ""
+	}
 	return " (look up Audit-Id " + auditID + " in kuberelay's audit log)"
 }
 

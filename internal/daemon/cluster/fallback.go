@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"syscall"
@@ -173,7 +172,7 @@ func (c *Cluster) Connect(ctx context.Context) error {
 		case slices.ContainsFunc(servers, responds):
 			return nil
 		case !failed.IsZero() && (time.Since(failed) > connectProbeWait || !slices.ContainsFunc(servers, undecided)):
-			return fmt.Errorf("no API server is usable%s", reasons(servers))
+			return c.noneUsable(servers)
 		}
 	}
 }

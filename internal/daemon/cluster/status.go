@@ -8,6 +8,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // Status begins to gather the cluster's status, and returns a func that waits for it. If gathering
@@ -19,11 +20,11 @@ func (c *Cluster) Status() (wait func() (s admin.ClusterStatus, current bool)) {
 func (c *Cluster) readStatus() admin.ClusterStatus {
 	s := admin.ClusterStatus{
 		Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0,
-		APIVersion: c.pool.Version().String(),
+		APIVersion: c.pool.Version().String(), ViaHosts: c.viaHosts(),
 	}
 	s.Failover, _ = c.describeFailover(c.canTakeOver)
 	if !s.Ready {
-		s.Reason = "no API server is usable" + reasons(c.group.Snapshot())
+		s.Reason = c.noneUsable(c.group.Snapshot()).Error()
 	}
 	for _, m := range c.pool.Status() {
 		st, known := c.group.Status(m.ID)
@@ -71,7 +72,26 @@ func (c *Cluster) Ready() error {
 	if c.pool.Eligible() > 0 {
 		return nil
 	}
-	return fmt.Errorf("cluster %s: no API server is usable%s", c.name, reasons(c.group.Snapshot()))
+	return fmt.Errorf("cluster %s: %w", c.name, c.noneUsable(c.group.Snapshot()))
+}
+
+// noneUsable returns the error for a cluster that has no usable upstream.
+func (c *Cluster) noneUsable(servers []health.Status) error {
+	return fmt.Errorf("no %s is usable%s", hosts.UpstreamNoun(c.viaHosts()), reasons(servers))
+}
+
+// viaHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
+// of them are down.
+func (c *Cluster) viaHosts() bool {
+	for id, m := range c.members.all() {
+		if m.advertised {
+			return true
+		}
+		if m.primary() && c.hosts.upstreams.Is(id) {
+			return true
+		}
+	}
+	return false
 }
 
 // reasons lists the upstreams' states, with the reason for each. Upstreams that have both in common are

@@ -98,6 +98,8 @@ func (all approvers) resolve(ctx context.Context, users *identify.Users, recorde
 					a = user
 				}
 			}
+		} else if _, listed := all.entry(Approver{client: name}); listed { // a client without people
+			a.client = name
 		}
 		found = append(found, a)
 	}

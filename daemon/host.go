@@ -108,15 +108,15 @@ func (h *host) start(ctx context.Context, counts *admission.Counts) error {
 	return nil
 }
 
-// report responds to a client's probe of the named cluster. The name is empty if the client may not use
-// the cluster.
-func (h *host) report(name string) (r hosts.Report) {
+// report responds to a client's probe of the named cluster at a listener. The name is empty if the client may
+// not use the cluster.
+func (h *host) report(listener, name string) (r hosts.Report) {
 	g := h.current.Load()
 	h.notice.Probed()
 	if c := g.cluster(name); c != nil {
 		r = c.Report()
 	}
-	r.Removed = h.peers.RemovedURLs()
+	r.Removed = h.peers.RemovedURLs(listener)
 	switch {
 	case h.life.stopping.Load():
 		r.Problem = hosts.Stopping

@@ -168,7 +168,7 @@ func (f *listenerFactory) addHosts(s *admission.SharedOptions, c config.Listener
 		}
 		return f.host.peers.Serving(c.Name, own)
 	}
-	s.Report = f.host.report
+	s.Report = func(cluster string) hosts.Report { return f.host.report(c.Name, cluster) }
 	s.Reopened = f.host.moves.Reopened
 	if c.TLS != nil && slices.Contains(c.Identify, identify.OIDC) {
 		s.Enrolling = &loginService{current: &f.current, peers: f.host.peers, listener: c}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -109,9 +108,14 @@ func (d *directory) removable(added []Added) (all []gossip.Intent, alive map[str
 func (d *directory) servicesAt(name string) map[string]string {
 	services := map[string]string{}
 	for listener, own := range d.ownServices() {
-		services[listener] = "https://" + withHost(strings.TrimPrefix(own, "https://"), name)
+		services[listener] = urlAt(own, name)
 	}
 	return services
+}
+
+// urlAt replaces the host in an advertised URL.
+func urlAt(advertised, host string) string {
+	return "https://" + withHost(strings.TrimPrefix(advertised, "https://"), host)
 }
 
 // withHost replaces the host in an address whose port is optional.
@@ -186,27 +190,4 @@ func (d *directory) ownServices() map[string]string {
 // IsRemoved reports whether an operator has removed this host. It takes no lock.
 func (d *directory) IsRemoved() bool {
 	return slices.ContainsFunc(d.removed(), func(i gossip.Intent) bool { return i.Name == d.name })
-}
-
-// RemovedURLs returns the URLs to which proxies must send nothing; nil only without gossip. A URL
-// that another host has taken over is not among them. RemovedURLs takes no lock.
-func (d *directory) RemovedURLs() []string {
-	if d == nil {
-		return nil
-	}
-	urls := []string{}
-	for _, i := range d.removed() {
-		urls = append(urls, removedHost(i).URLs...)
-	}
-	inUse := func(services map[string]string) {
-		urls = slices.DeleteFunc(urls, func(u string) bool { return slices.Contains(slices.Collect(maps.Values(services)), u) })
-	}
-	if !d.IsRemoved() {
-		inUse(d.ownServices())
-	}
-	peers, _ := d.Peers()
-	for _, p := range peers {
-		inUse(p.Services)
-	}
-	return urls[:min(len(urls), hosts.Max)]
 }

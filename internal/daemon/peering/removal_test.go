@@ -45,12 +45,12 @@ func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
 		t.Errorf("a waits for %+v", got)
 	}
 	for _, h := range []*host{a, b} {
-		if urls := h.RemovedURLs(); !slices.Equal(urls, []string{"https://b.example.org"}) || h.peer("b").State != admin.PeerRemoved || len(h.Status().RemovedHosts) != 1 {
+		if urls := h.RemovedURLs("people"); !slices.Equal(urls, []string{"https://b.example.org"}) || h.peer("b").State != admin.PeerRemoved || len(h.Status().RemovedHosts) != 1 {
 			t.Errorf("%s reports %q as removed; status %+v", h.Name(), urls, h.Status())
 		}
 	}
 	a.SetServices(map[string]string{"people": "https://b.example.org"})
-	if urls := a.RemovedURLs(); urls == nil || len(urls) > 0 {
+	if urls := a.RemovedURLs("people"); urls == nil || len(urls) > 0 {
 		t.Errorf("after a has taken the URL over: %q", urls)
 	}
 
@@ -60,7 +60,7 @@ func TestARemovedHostIsNeitherListedNorAwaited(t *testing.T) {
 		}
 	}
 	a.await("b's return", func() bool { return listed() && !b.IsRemoved() })
-	if _, err := new(Mesh).Remove("b", true, nil); err == nil || new(Mesh).RemovedURLs() != nil {
+	if _, err := new(Mesh).Remove("b", true, nil); err == nil || new(Mesh).RemovedURLs("people") != nil {
 		t.Errorf("without gossip: %v", err)
 	}
 }
@@ -75,7 +75,7 @@ func TestAHostThatHasNeverJoinedIsRemovedByItsName(t *testing.T) {
 			t.Fatalf("%s: %+v, %v", name, done, err)
 		}
 	}
-	if urls := a.RemovedURLs(); !slices.Equal(urls, []string{"https://b.example.org", "https://b.example.org:8443"}) {
+	if urls := a.RemovedURLs("robots"); !slices.Equal(urls, []string{"https://b.example.org", "https://b.example.org:8443"}) {
 		t.Errorf("the removed URLs are %q", urls)
 	}
 	b := n.host("b") // somebody has installed its bundle after all

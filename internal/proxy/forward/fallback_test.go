@@ -75,6 +75,7 @@ func TestEveryReadOfADeadServerIsRetried(t *testing.T) {
 		})
 	}
 	dying.Await("/api/v1/pods", reads)
+	dying.SetFault(fakeapi.Mute) // otherwise a probe could pass while the connections are reset one by one
 	dying.Down()
 	all.Wait()
 }

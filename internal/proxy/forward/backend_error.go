@@ -23,6 +23,29 @@ func (r *Request) mayBeBackendError(resp *http.Response) bool {
 	return !r.isProxied() && isDenial(resp)
 }
 
+// classifyBackendError returns the outcome of such a response.
+func (r *Request) classifyBackendError(resp *http.Response) outcome {
+	switch {
+	case r.mayBeRestart(resp):
+		return outcomeUnconfirmedRestart
+	case resp.StatusCode == http.StatusTooManyRequests:
+		return outcomeThrottled
+	}
+	return outcomeServerError
+}
+
+// mayBeRestart reports whether the API server itself sends the same response while it shuts down or starts.
+// One that starts has already chosen a flow schema when it finds that it lacks the path.
+func (r *Request) mayBeRestart(resp *http.Response) bool {
+	if classifyStatus(r.Target, r.MayBeAggregated(), resp) != outcomeShuttingDown {
+		return false
+	}
+	if r.Protocol != "" {
+		return true
+	}
+	return r.isGetOrHead() && stillStarting(peekBody(resp))
+}
+
 // mayBeAggregatedDiscovery reports whether an aggregated API may have responded to a request for the discovery or
 // OpenAPI document of its group. An API server that shuts down responds before it chooses a flow schema.
 func (r *Request) mayBeAggregatedDiscovery(resp *http.Response) bool {

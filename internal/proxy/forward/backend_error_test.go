@@ -42,8 +42,8 @@ func TestAnErrorFromBehindTheAPIServerIsNotHeldAgainstIt(t *testing.T) {
 		},
 
 		"an exec at a server that shuts down":  {pod + "/exec", true, false, 429, shutdown, outcomeShuttingDown, false},
-		"an upgrade at a pod that shuts down":  {pod + "/proxy/a", true, false, 429, shutdown, outcomeThrottled, false},
-		"an upgrade at an API that shuts down": {discovery + "/a/b/c", true, false, 429, shutdown, outcomeThrottled, false},
+		"an upgrade at a pod that shuts down":  {pod + "/proxy/a", true, false, 429, shutdown, outcomeUnconfirmedRestart, false},
+		"an upgrade at an API that shuts down": {discovery + "/a/b/c", true, false, 429, shutdown, outcomeUnconfirmedRestart, false},
 	} {
 		x := &exchange{Request: classifiedRequest(c.request)}
 		x.Cluster.Groups.Learn("metrics.k8s.io", "v1beta1")
@@ -64,6 +64,51 @@ func TestAnErrorFromBehindTheAPIServerIsNotHeldAgainstIt(t *testing.T) {
 		}
 		if got := x.Cluster.Pool.PausedFor("a", nil); got != c.pauses {
 			t.Errorf("%s: the server is paused: %t", name, got)
+		}
+	}
+}
+
+func TestARequestForABackendIsRetriedWhileItsAPIServerRestarts(t *testing.T) {
+	const (
+		service  = "GET /api/v1/namespaces/a/services/s/proxy/socket"
+		group    = "GET /apis/subresources.kubevirt.io/v1"
+		console  = group + "/namespaces/a/virtualmachineinstances/v/console"
+		shutdown = "The apiserver is shutting down, please try again later."
+		startup  = "the request has been made before all known HTTP paths have been installed, please try again"
+	)
+	for name, c := range map[string]struct {
+		request string
+		closes  bool
+		code    int
+		body    string
+		want    retryAction
+	}{
+		"a Service's WebSocket at a shutdown": {service, true, 429, shutdown, actionRetryOrHold},
+		"a console at a shutdown":             {console, true, 429, shutdown, actionRetryOrHold},
+		"discovery at a startup":              {group, false, 503, startup, actionRetryOrHold},
+
+		"a Service throttles":        {service, true, 429, "busy", actionStop},
+		"the connection stays open":  {console, false, 429, shutdown, actionStop},
+		"the group's API shuts down": {group, true, 503, shutdown, actionStop},
+	} {
+		x := &exchange{Request: classifiedRequest(c.request)}
+		x.Cluster.Groups.Learn("subresources.kubevirt.io", "v1")
+		resp := &http.Response{
+			StatusCode: c.code, Close: c.closes, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(c.body)),
+		}
+		upgrade := c.request != group
+		if upgrade {
+			x.UpgradeTo("websocket")
+		} else {
+			resp.Header.Set(flowSchemaHeader, "1")
+		}
+		o := x.classifyResponse(resp)
+		in := retryInput{outcome: o, responded: true, upgrade: upgrade, pinned: true, rewindable: true}
+		if got, reason, _ := decideRetry(in, retryHistory{}); got != c.want {
+			t.Errorf("%s: action %d (%s), want %d", name, got, reason, c.want)
+		}
+		if o.observe == ObserveShuttingDown {
+			t.Errorf("%s: the server is marked as shutting down without a probe", name)
 		}
 	}
 }

@@ -84,10 +84,8 @@ func (x *exchange) classifyResponse(resp *http.Response) outcome {
 	case resp.StatusCode == http.StatusGatewayTimeout &&
 		(x.HTTP.Method == http.MethodHead || x.deadlineOf(x.attempt.sent).passed()):
 		return outcomeServerError // the cause is known without reading the body
-	case resp.StatusCode == http.StatusTooManyRequests && x.mayBeBackendError(resp):
-		return outcomeThrottled
-	case resp.StatusCode > http.StatusInternalServerError && x.mayBeBackendError(resp):
-		return outcomeServerError
+	case Transient(resp.StatusCode) && resp.StatusCode != http.StatusInternalServerError && x.mayBeBackendError(resp):
+		return x.classifyBackendError(resp)
 	}
 	return classifyStatus(x.Target, x.MayBeAggregated(), resp)
 }

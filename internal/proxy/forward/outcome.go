@@ -75,6 +75,11 @@ var (
 		label: "shutting_down", breaker: balancer.Neutral, observe: ObserveShuttingDown, retry: retryAll,
 		free: true,
 	}
+	// The same, unless a backend has sent the response. Neither has processed the request, but only a probe
+	// can tell which it was.
+	outcomeUnconfirmedRestart = outcome{
+		label: "shutting_down", breaker: balancer.Neutral, observe: ObserveDoubt, retry: retryAll, free: true,
+	}
 	// Either the API server or an aggregated API server is shutting down. The request gets a single
 	// retry, which may reach another replica, and nothing is reported to the health checks.
 	outcomeAggregatedShutdown = outcome{
@@ -271,8 +276,11 @@ func coldCache(resp *http.Response) bool {
 // Source: k8s.io/apiserver, pkg/server/filters/{with_retry_after,waitgroup}.go, pkg/server/routes
 // and util/notfoundhandler.
 func shuttingDown(body []byte) bool {
-	return bytes.Contains(body, []byte("apiserver is shutting down")) ||
-		bytes.Contains(body, []byte("request has been made before all known HTTP paths have been installed"))
+	return bytes.Contains(body, []byte("apiserver is shutting down")) || stillStarting(body)
+}
+
+func stillStarting(body []byte) bool {
+	return bytes.Contains(body, []byte("request has been made before all known HTTP paths have been installed"))
 }
 
 // unauthorizedStatus recognises the API server's own 401: a Status, as JSON or

@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -50,7 +51,9 @@ type comparison struct {
 func readAnchors(logs []io.Reader) (anchors, error) {
 	a := make(anchors)
 	for _, log := range logs {
-		lines := scanLines(log, maxEntry)
+		lines := bufio.NewScanner(log)
+		lines.Buffer(nil, maxEntry)
+		lines.Split(splitAuditLog)
 		for lines.Scan() {
 			var event struct{ Annotations map[string]string }
 			if !bytes.Contains(lines.Bytes(), []byte(AnnotationChain)) || json.Unmarshal(lines.Bytes(), &event) != nil {
@@ -65,6 +68,14 @@ func readAnchors(logs []io.Reader) (anchors, error) {
 		}
 	}
 	return a, nil
+}
+
+// splitAuditLog is [bufio.ScanLines], but skips the NULs that logrotate's copytruncate can leave before a line.
+func splitAuditLog(data []byte, atEOF bool) (int, []byte, error) {
+	text := bytes.TrimLeft(data, "\x00")
+	skipped := len(data) - len(text)
+	advance, token, err := bufio.ScanLines(text, atEOF)
+	return skipped + advance, token, err
 }
 
 // add records an entry that an audit event names. A truncated index reuses entry numbers, so a number

@@ -27,6 +27,10 @@ type directory struct {
 	protected atomic.Int64          // bytes that retention may not remove, at the last count
 	failure   atomic.Pointer[error] // why nothing can be recorded; nil if recording works
 
+	// config is the last configuration that named the directory. Its limits stay in force for the sessions that
+	// still write here after a reload.
+	config atomic.Pointer[Config]
+
 	syncing sync.Mutex // held while the index is synced; taken before mu
 
 	mu      sync.Mutex // guards what follows, and is held while the index is read or written

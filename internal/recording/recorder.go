@@ -62,6 +62,7 @@ func (r *Recorder) Configure(c Config) {
 			}
 		}
 		r.directories[s.directory] += 0
+		s.directory.config.Store(&s.Config)
 	}
 	r.settings.Store(s)
 	select {

@@ -147,7 +147,7 @@ func (s *Shell) write(e *events, immediate bool) error {
 	if err != nil || len(b) == 0 {
 		return err
 	}
-	limits := &s.recorder.settings.Load().Config
+	limits := s.directory.config.Load()
 	if s.file.size+int64(len(b)) > limits.MaxSessionBytes {
 		return errSessionLimit
 	}

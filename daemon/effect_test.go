@@ -1,7 +1,10 @@
 package daemon_test
 
 import (
+	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -34,5 +37,26 @@ listeners: [{name: l, address: "unix:///s", mode: shared, cluster: test, identif
 	}
 	if _, err := control.Compare(t.Context(), []byte("kind: none")); err == nil {
 		t.Error("a file that is not valid was compared")
+	}
+}
+
+// Users of the control socket must not read what only the daemon's user can.
+func TestADryRunDoesNotQuoteTheHostFile(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) { cfg.Admin.ControlSocket = r.Path("control") })
+	control := admin.NewClient(r.Path("control"))
+	defer control.Close()
+	const content = "an-opaque-value"
+	path := r.Path("private")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file := fmt.Appendf(nil, "apiVersion: kuberelay/v1alpha1\nkind: Configuration\nhostFile: %s\n", path)
+	_, err := control.Compare(t.Context(), file)
+	if err == nil || !strings.Contains(err.Error(), path) || strings.Contains(err.Error(), content) {
+		t.Errorf("error %v, want the file's path without its content", err)
+	}
+	if _, err := control.Compare(t.Context(), []byte("kind: none")); err == nil || !strings.Contains(err.Error(), "apiVersion") {
+		t.Errorf("error %v, want the missing field of the configuration", err)
 	}
 }

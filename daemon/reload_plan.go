@@ -1,10 +1,14 @@
 package daemon
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
 // compare is the dry run of a reload. file is the content of the new configuration file.
@@ -14,12 +18,24 @@ func (r *reloader) compare(file string) ([]string, error) {
 	}
 	next, err := config.Parse([]byte(file), r.options.ConfigFile) // the path is needed to find the hostFile
 	if err != nil {
-		return nil, err
+		return nil, withoutHostFileContent(err, r.options.ConfigFile)
 	}
 	if next.StateFile == "" && r.initial.StateFile == decision.SystemdStateFile() { // Load adds this default
 		next.StateFile = r.initial.StateFile
 	}
 	return r.plan(r.current.Load(), next).Preview(), nil
+}
+
+// withoutHostFileContent replaces the problems of a host file, which may quote it. The caller of a dry run
+// chooses that file's path, and may not be allowed to read it.
+func withoutHostFileContent(err error, configFile string) error {
+	problems, _ := errors.AsType[strictyaml.Problems](err)
+	for _, p := range problems {
+		if p.File != configFile {
+			return fmt.Errorf("hostFile: %s is invalid: kuberelay check lists its problems", p.File)
+		}
+	}
+	return err
 }
 
 // plan says what replacing a generation's configuration with next does.

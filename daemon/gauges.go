@@ -13,7 +13,7 @@ func (r *statusReporter) gauges() admin.GaugeState {
 	clusters := r.clusters(g)
 	s := admin.GaugeState{
 		CredentialExpiries: r.credentialExpiries(g),
-		Revoked:            len(r.clients.access.Load().Revoked),
+		Revoked:            countUnexpired(r.clients.access.Load().Revoked, time.Now()),
 		NoticesWaiting:     r.decisions.webhook.Waiting(),
 		Clusters:           clusters(),
 	}
@@ -21,6 +21,16 @@ func (r *statusReporter) gauges() admin.GaugeState {
 		s.Config = r.reloads().status(r.options.ConfigFile, g.hash)
 	}
 	return s
+}
+
+// countUnexpired counts the revocations that are in force. Expired ones stay in the map until it is replaced.
+func countUnexpired(revoked map[string]time.Time, now time.Time) (n int) {
+	for _, until := range revoked {
+		if until.IsZero() || now.Before(until) {
+			n++
+		}
+	}
+	return n
 }
 
 // credentialExpiries takes no lock. Unlike [statusReporter.credentials], it includes the credential of a

@@ -100,7 +100,10 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 	latest := s.latest()
 	missed := func(name string) bool {
 		about := subject{gossip.Revoke, gossip.ClientID(name)}
-		return latest[about].Counter > before[about].Counter
+		known := before[about]
+		last := latest[about]
+		liftsKnown := known.On && !last.On && last.Counter == known.Counter+1 // see [gossip.Mesh.Intend]
+		return last.Counter > known.Counter && !liftsKnown
 	}
 	for _, i := range s.decided(gossip.Grant, latest) {
 		client, _, _ := strings.Cut(i.Name, "/")

@@ -84,7 +84,7 @@ func (e *expectedPeers) absences(now time.Time) []Absence {
 		switch {
 		case p.Removed, p.State != PeerAlive && !expected:
 			continue
-		case !e.allowed.Allows(own.address.Addr()): // such a peer stays alive while it accepts our connections
+		case !e.allowed.Allows(own.address.Addr()): // such a peer stays alive while other peers reach it
 			cause = CauseNetwork
 		case p.State == PeerAlive:
 			continue

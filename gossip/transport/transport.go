@@ -163,8 +163,12 @@ func (t *Transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 // StreamCh implements [memberlist.Transport].
 func (t *Transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// DialTimeout implements [memberlist.Transport].
+// DialTimeout implements [memberlist.Transport]. It dials only the allowed networks, because memberlist keeps
+// the members that it had before those changed.
 func (t *Transport) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
+	if to, err := netip.ParseAddrPort(address); err == nil && !t.allowed.Allows(to.Addr()) {
+		return nil, fmt.Errorf("%v is not in any network of allowedCIDRs", to.Addr())
+	}
 	dialer := net.Dialer{Timeout: timeout, LocalAddr: t.from}
 	conn, err := dialer.DialContext(t.ctx, "tcp", address)
 	if err != nil {

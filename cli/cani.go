@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
 const canILong = `Check whether a client's policy allows a request, and show the deciding rule.
@@ -60,7 +61,7 @@ COMMAND alice get /version`,
 	complete(cmd, "namespace")
 	complete(cmd, "subresource", "exec", "attach", "portforward", "log", "status", "scale")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	completeFromConfiguration(cmd, &f.file, "cluster", clusterNames)
+	completeFromConfiguration(cmd, &f.file, "cluster", setup.ClusterNames)
 	return cmd
 }
 

@@ -106,7 +106,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 	for _, name := range []string{"context", "port", "service-account"} {
 		complete(cmd, name)
 	}
-	completeFromConfiguration(cmd, &o.Config, "grants-like", clusterNames)
+	completeFromConfiguration(cmd, &o.Config, "grants-like", setup.ClusterNames)
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
 }

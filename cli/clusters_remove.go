@@ -35,7 +35,7 @@ kuberelay hosts add --replace bastion-2.example.org |
 		Args:                  exactly("NAME"),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 			if cfg, err := readConfiguration(o.Config); err == nil && len(args) == 0 {
-				names = clusterNames(cfg)
+				names = setup.ClusterNames(cfg)
 			}
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -160,7 +161,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 		}
 		return names
 	})
-	completeFromConfiguration(cmd, &file, "cluster", clusterNames)
+	completeFromConfiguration(cmd, &file, "cluster", setup.ClusterNames)
 	return cmd
 }
 
@@ -189,13 +190,6 @@ func completeFromConfiguration(cmd *cobra.Command, path *string, flag string, na
 	})
 }
 
-func clusterNames(c *config.Configuration) (names []string) {
-	for _, cluster := range c.Clusters {
-		names = append(names, cluster.Name)
-	}
-	return names
-}
-
 // served returns the clusters to write contexts for, the listener's own first.
 func (w *kubeconfigOptions) served(c *config.Configuration, l *config.Listener) ([]string, error) {
 	var all []string
@@ -203,7 +197,7 @@ func (w *kubeconfigOptions) served(c *config.Configuration, l *config.Listener) 
 		all = append(all, l.Cluster)
 	}
 	if l.Mode == config.Shared {
-		for _, name := range clusterNames(c) {
+		for _, name := range setup.ClusterNames(c) {
 			if name != l.Cluster {
 				all = append(all, name)
 			}

@@ -7,6 +7,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // loginArgs returns the arguments with which a context's user runs kuberelay login; nil if it does not.
@@ -54,7 +55,7 @@ func (o *loginOptions) howToLogIn() string {
 			if i == 0 {
 				return "run kuberelay login in a terminal"
 			}
-			return "run kuberelay login --context=" + shellWord(name) + " in a terminal"
+			return "run kuberelay login --context=" + message.ShellWord(name) + " in a terminal"
 		}
 	}
 	return "run kuberelay login in a terminal, with this program's --kubeconfig and --context"

@@ -189,7 +189,7 @@ func (o *loginOptions) choose(h *enroll.Host, offered []hosts.Login, before logi
 	var fitting []hosts.Login
 	var all []string
 	for _, l := range offered {
-		all = append(all, "--issuer="+shellWord(l.Issuer)+" --client-id="+shellWord(l.ClientID))
+		all = append(all, "--issuer="+message.ShellWord(l.Issuer)+" --client-id="+message.ShellWord(l.ClientID))
 		if (o.issuer == "" || o.issuer == l.Issuer) && (o.clientID == "" || o.clientID == l.ClientID) {
 			if l.Issuer == before.issuer && l.ClientID == before.clientID {
 				return l, nil
@@ -261,17 +261,9 @@ func confirm(s streams, l loginFlags) error {
 		return nil
 	case answer == "" && err != nil:
 		return fmt.Errorf("there was no answer, so the host has got no token. To confirm without a question, add --issuer=%s --client-id=%s",
-			shellWord(l.issuer), shellWord(l.clientID))
+			message.ShellWord(l.issuer), message.ShellWord(l.clientID))
 	}
 	return errors.New("not confirmed: the host has got no token, and the kubeconfig is unchanged")
-}
-
-// shellWord quotes a text that a person may paste into a shell, unless it needs no quotes.
-func shellWord(text string) string {
-	if strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.:/@") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // ownProgram returns this program's absolute path, so that kubectl finds it even under an editor with

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
 const rbacLong = `Print the minimal RBAC roles and bindings that kuberelay needs on a cluster, for
@@ -83,7 +84,7 @@ COMMAND --cluster=prod --credential=broker \
 		complete(cmd, name)
 	}
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
-	completeFromConfiguration(cmd, &f.file, "cluster", clusterNames)
+	completeFromConfiguration(cmd, &f.file, "cluster", setup.ClusterNames)
 	completeFromConfiguration(cmd, &f.file, "credential", credentialNames)
 	return cmd
 }
@@ -175,7 +176,7 @@ func (f *rbacFlags) selectCluster(cfg *config.Configuration) (config.Cluster, er
 		return config.Cluster{}, fmt.Errorf("--credential: %s has no credential %q: it has %s",
 			f.file, f.credential, strings.Join(credentialNames(cfg), ", "))
 	}
-	names := strings.Join(clusterNames(cfg), ", ")
+	names := strings.Join(setup.ClusterNames(cfg), ", ")
 	if f.cluster == "" && len(cfg.Clusters) > 1 {
 		return config.Cluster{}, fmt.Errorf("choose one cluster with --cluster: %s", names)
 	}

@@ -104,7 +104,7 @@ COMMAND alice --lift`,
 				if other := message.OneLine(done.Similar); other != "" {
 					err = errors.Join(err,
 						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s",
-							other, shellWord(other)))
+							other, message.ShellWord(other)))
 				}
 				return err
 			})

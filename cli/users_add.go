@@ -86,7 +86,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		"Default: none; only the user's existing role bindings apply.")
 	complete(cmd, "cluster-role", "view", "edit", "admin")
 	complete(cmd, "context")
-	completeFromConfiguration(cmd, &o.Config, "cluster", clusterNames)
+	completeFromConfiguration(cmd, &o.Config, "cluster", setup.ClusterNames)
 	completeFromConfiguration(cmd, &o.Config, "policy", setup.PolicyNames)
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd

@@ -41,9 +41,6 @@ func newReloader(b *base, h *host, e *enforce.Enforcer, f factories) *reloader {
 	r.mu = lock.New("a reload", reloadTimeout, b.pulse.Of(stuckReload).Beat("a reload in progress"))
 	hash := cmp.Or(b.initial.FileHash, hashFile(b.options.ConfigFile))
 	r.state.Store(&reloadState{loaded: time.Now(), hash: hash})
-	if b.options.ConfigFile != "" {
-		b.metrics.Reload(true, time.Now())
-	}
 	return r
 }
 
@@ -243,7 +240,6 @@ func (r *reloader) noteReload(hash string, err error) {
 		state.loaded = now
 	}
 	r.state.Store(&state)
-	r.metrics.Reload(err == nil, now)
 	r.host.advertise()
 	r.host.peers.Describe()
 	file := zap.String("file", r.options.ConfigFile)

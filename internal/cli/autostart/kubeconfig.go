@@ -17,6 +17,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // extension marks the contexts, clusters and users that this package has added.
@@ -88,7 +89,7 @@ func load(files []string) (kubeconfig, error) {
 
 // has reports whether a file is part of the kubeconfig.
 func (k kubeconfig) has(file string) bool {
-	return slices.ContainsFunc(k.files, func(f string) bool { return f == file || sameFile(f, file) })
+	return slices.ContainsFunc(k.files, func(f string) bool { return f == file || filestate.SameFile(f, file) })
 }
 
 // choose returns the original context for a name, by default the current context's.

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // systemctlTimeout is longer than systemd's 90 s timeout for starting a unit.
@@ -35,7 +37,7 @@ func Current() (User, error) {
 		return User{}, err
 	}
 	// A link in PATH outlasts an upgrade; its target, as with Nix or Homebrew, does not.
-	if link, err := exec.LookPath("kuberelay"); err == nil && sameFile(link, program) {
+	if link, err := exec.LookPath("kuberelay"); err == nil && filestate.SameFile(link, program) {
 		program = link
 	}
 	return User{Units: filepath.Join(config, "systemd", "user"), Program: program, Systemctl: systemctl}, nil
@@ -76,7 +78,7 @@ func (u User) Reachable(ctx context.Context) error {
 // otherwise fall back to the packages' template, with another port and context.
 func (u User) checkLoaded(ctx context.Context, p Proxy) error {
 	path, err := u.Systemctl(ctx, "show", "--value", "--property=FragmentPath", p.socket())
-	if err == nil && !sameFile(path, filepath.Join(u.Units, p.socket())) {
+	if err == nil && !filestate.SameFile(path, filepath.Join(u.Units, p.socket())) {
 		err = fmt.Errorf("systemd does not read units from %s: run this command with the XDG_CONFIG_HOME of your login, usually none", u.Units)
 	}
 	return err
@@ -107,10 +109,4 @@ func (u User) State(ctx context.Context, p Proxy) (string, error) {
 	default:
 		return service + ": see " + p.Journal(), err
 	}
-}
-
-func sameFile(a, b string) bool {
-	first, errFirst := os.Stat(a)
-	second, errSecond := os.Stat(b)
-	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/text/message"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // clusterState holds the state of one cluster's checks.
@@ -191,7 +192,7 @@ func (d *doctor) hosts(f *findings, s *clusterState) []cluster.KnownHost {
 		f.warn("hosts", "write the kubeconfig again with kuberelay kubeconfig", "%v", err)
 	}
 	known := cluster.KnownHosts(s.endpoint, seeds, d.options.CacheDirectory)
-	if hostPort(known[0].URL) != hostPort(s.endpoint.URL) {
+	if upstream.HostPort(known[0].URL) != upstream.HostPort(s.endpoint.URL) {
 		f.warn("hosts", "get a new kubeconfig: kubectl still sends the credential there",
 			"an operator has removed the host %s", s.endpoint.URL.Host)
 		s.viaHosts = true
@@ -211,7 +212,7 @@ func (s *clusterState) servers(ctx context.Context, d *doctor, known []cluster.K
 			addresses = []string{""}
 		}
 		for _, address := range addresses {
-			id := cmp.Or(address, hostPort(u))
+			id := cmp.Or(address, upstream.HostPort(u))
 			if i := slices.IndexFunc(all, func(other *server) bool { return other.id == id }); i >= 0 {
 				all[i].namedAgain = named
 			} else {
@@ -329,14 +330,4 @@ func (s *clusterState) tls(target *server, other *auth.Lease) *tls.Config {
 		}
 	}
 	return c
-}
-
-func hostPort(u *url.URL) string {
-	if u.Port() != "" {
-		return u.Host
-	}
-	if u.Scheme == "http" {
-		return u.Host + ":80"
-	}
-	return u.Host + ":443"
 }

@@ -7,13 +7,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // dialer returns a function that connects to a server by the daemon's route, whatever address it is given.
 func (s *clusterState) dialer(target *server) httpclient.DialFunc {
 	dial := httpclient.EgressDial(target.url, s.endpoint.Proxy, nil, s.endpoint.TLS)
 	return func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return dial(ctx, network, cmp.Or(target.address, hostPort(target.url)))
+		return dial(ctx, network, cmp.Or(target.address, upstream.HostPort(target.url)))
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -126,7 +126,7 @@ func (d *doctor) checkConfigInEffect(f *findings, cfg *config.Configuration, s a
 	}
 	if !same {
 		do := "run kuberelay reload, which applies it or says what is wrong"
-		if filepath.IsAbs(s.Config.File) && !sameFile(d.options.File, s.Config.File) {
+		if filepath.IsAbs(s.Config.File) && !filestate.SameFile(d.options.File, s.Config.File) {
 			do = "to apply it, run cp " + message.ShellWord(d.options.File) + " " + message.ShellWord(s.Config.File)
 		}
 		f.warn("in-force", do, "%s is not the configuration in effect (the process loaded %s)", d.options.File, s.Config.File)
@@ -135,10 +135,4 @@ func (d *doctor) checkConfigInEffect(f *findings, cfg *config.Configuration, s a
 	if len(s.Config.NeedRestart) == 0 {
 		f.ok("in-force", "%s is in effect", d.options.File)
 	}
-}
-
-func sameFile(a, b string) bool {
-	first, _ := os.Stat(a)
-	second, _ := os.Stat(b)
-	return os.SameFile(first, second)
 }

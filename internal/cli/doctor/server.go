@@ -23,6 +23,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // The clock skews above which the check warns and fails. The validity of tokens and certificates depends
@@ -120,7 +121,7 @@ func (d *doctor) addresses(ctx context.Context, s *clusterState, u *url.URL) []s
 	ctx, cancel := d.step(ctx)
 	defer cancel()
 	ips, _ := lookup(ctx, "ip", u.Hostname()) // see [doctor.name]
-	_, port, _ := net.SplitHostPort(hostPort(u))
+	_, port, _ := net.SplitHostPort(upstream.HostPort(u))
 	v4, v6 := endpoints.Families(ips, port)
 	switch {
 	case len(v4) < 2 && len(v6) < 2:

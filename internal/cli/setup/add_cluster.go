@@ -135,7 +135,8 @@ func (o *ClusterOptions) connect() (*cluster, error) {
 	})
 }
 
-func clusterNames(cfg *config.Configuration) (names []string) {
+// ClusterNames returns the names of a configuration's clusters, in order.
+func ClusterNames(cfg *config.Configuration) (names []string) {
 	for i := range cfg.Clusters {
 		names = append(names, cfg.Clusters[i].Name)
 	}
@@ -144,7 +145,7 @@ func clusterNames(cfg *config.Configuration) (names []string) {
 
 // check returns an error if the options do not fit the installation.
 func (o *ClusterOptions) check(old *config.Configuration, p Paths) error {
-	clusters := clusterNames(old)
+	clusters := ClusterNames(old)
 	switch {
 	case old.Host != nil && len(old.Host.Directories) > 0:
 		return fmt.Errorf("this host joined with another directory than %s, which the configuration names: add clusters on one that has its files there",

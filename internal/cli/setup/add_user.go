@@ -122,7 +122,7 @@ func (a *addition) warn(format string, args ...any) {
 }
 
 func (a *addition) chooseCluster() error {
-	names := clusterNames(a.old)
+	names := ClusterNames(a.old)
 	a.Cluster = cmp.Or(a.options.Cluster, names[0])
 	i := slices.Index(names, a.Cluster)
 	switch h := a.old.Host; {

@@ -47,7 +47,7 @@ func deleteUnused(file string, old, next *config.Configuration) (deleted, warnin
 	named := sharedFiles(next)
 	unused := unusedUserCredentials(dir, named)
 	used, _ := readUsedPorts(dir, old) // it also has the clusters that an earlier edit has removed
-	for _, name := range slices.AppendSeq(clusterNames(old), maps.Values(used)) {
+	for _, name := range slices.AppendSeq(ClusterNames(old), maps.Values(used)) {
 		kubeconfig, token := clusterFiles(dir, name)
 		written := generatedServer(kubeconfig, name, token) != nil || kubecred.LoadForHealthChecks(kubeconfig) != nil
 		if filepath.Dir(token) != dir || !written {

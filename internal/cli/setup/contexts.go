@@ -26,8 +26,8 @@ func localContexts(
 		return nil, nil
 	}
 	before := maps.Clone(k.Contexts)
-	oldNames := clusterNames(old)
-	newNames := clusterNames(next)
+	oldNames := ClusterNames(old)
+	newNames := ClusterNames(next)
 	for _, name := range slices.Concat(oldNames, newNames) {
 		// A new cluster may have the name of one that was removed by hand, whose context has another port.
 		addedOrRemoved := slices.Contains(oldNames, name) != slices.Contains(newNames, name)
@@ -61,7 +61,7 @@ func leadsToAnotherInstance(k *api.Config, name, file string, own *config.Config
 		}
 	}
 	return slices.ContainsFunc(siblingsOf(file), func(s sibling) bool {
-		return s.cfg != nil && !s.isCopyOf(own) && slices.Contains(clusterNames(s.cfg), name)
+		return s.cfg != nil && !s.isCopyOf(own) && slices.Contains(ClusterNames(s.cfg), name)
 	})
 }
 

@@ -74,7 +74,7 @@ func checkRemovable(cfg *config.Configuration, name, file string) error {
 			needing = append(needing, l.Name)
 		}
 	}
-	switch names := clusterNames(cfg); {
+	switch names := ClusterNames(cfg); {
 	case !slices.Contains(names, name):
 		return fmt.Errorf("there is no cluster %q: name one of the configuration, which has %s", name, message.List(names))
 	case len(names) == 1:

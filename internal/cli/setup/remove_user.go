@@ -84,7 +84,7 @@ func (r *RemovedUser) warnOfRemainingAccess() {
 		if u.Stored == nil {
 			continue
 		}
-		health := healthCredential(&cfg.Clusters[slices.Index(clusterNames(cfg), u.Cluster)])
+		health := healthCredential(&cfg.Clusters[slices.Index(ClusterNames(cfg), u.Cluster)])
 		if health != nil && health.SameUser(u.Stored) {
 			warn("health checks and discovery of the cluster %s still use a credential of %s, and failover depends on it: "+
 				"replace it with kuberelay renew --kubeconfig=FILE before you revoke it", u.Cluster, u.Name)

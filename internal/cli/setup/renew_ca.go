@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -124,7 +124,7 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 		}
 	}
 	slices.Sort(paths)
-	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return path == "" || sameFile(path, own) })
+	paths = slices.DeleteFunc(slices.Compact(paths), func(path string) bool { return path == "" || filestate.SameFile(path, own) })
 	r.trustInKubeconfig(successor, former)
 	for _, path := range append(paths, own) {
 		text, err := textfile.Read(path)
@@ -138,12 +138,6 @@ func (r *renewal) trustSuccessor(successor *x509.Certificate, former []*x509.Cer
 		}
 	}
 	return nil
-}
-
-func sameFile(a, b string) bool {
-	one, _ := os.Stat(a)
-	other, _ := os.Stat(b)
-	return os.SameFile(one, other) // false if one is missing
 }
 
 // trustInKubeconfig updates the kubeconfig of this machine's users, if there is one.

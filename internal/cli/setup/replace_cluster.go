@@ -68,10 +68,10 @@ func (r *AddedCluster) replace(ctx context.Context, o ClusterOptions, d *disk) (
 // warns of the settings that may still describe the earlier cluster.
 func (r *AddedCluster) checkReplaceable(name string) error {
 	cfg := r.Configuration
-	i := slices.Index(clusterNames(cfg), name)
+	i := slices.Index(ClusterNames(cfg), name)
 	if i < 0 {
 		return fmt.Errorf("there is no cluster %q to replace: the configuration has %s; for a new one, leave out --replace",
-			name, message.List(clusterNames(cfg)))
+			name, message.List(ClusterNames(cfg)))
 	}
 	served := &cfg.Clusters[i]
 	if healthCredential(served) != nil {

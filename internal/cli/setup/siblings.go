@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
 // sibling is another YAML file in a configuration's directory, such as that of kuberelay@NAME.service.
@@ -25,7 +26,7 @@ func siblingsOf(file string) (all []sibling) {
 	names, _ := fs.Glob(os.DirFS(dir), "*.y*ml") // the pattern is valid
 	for _, name := range names {
 		s := sibling{path: filepath.Join(dir, name)}
-		if sameFile(s.path, file) {
+		if filestate.SameFile(s.path, file) {
 			continue
 		}
 		s.text = contentOf(s.path)
@@ -55,7 +56,7 @@ func (s sibling) uses(path string) bool {
 }
 
 func containsFile(paths []string, path string) bool {
-	return slices.ContainsFunc(paths, func(other string) bool { return sameFile(path, other) })
+	return slices.ContainsFunc(paths, func(other string) bool { return filestate.SameFile(path, other) })
 }
 
 // deleteFiles deletes files that the configuration in file no longer needs, unless a sibling uses them. A copy

@@ -73,8 +73,8 @@ func (k *keeper) keepLast(err error, current *filestate.State) {
 	k.mu.Lock()
 	s := k.loaded.source
 	k.mu.Unlock()
-	if isWithheld { // any other failure says nothing about whose token the file holds
-		k.withheld = withheld.Withholds(s.TokenFile)
+	if isWithheld && withheld.Withholds(s.TokenFile) {
+		k.withheld = true // only a good load shows that the file has this cluster's token again
 	}
 	if k.withheld {
 		return

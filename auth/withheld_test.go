@@ -65,6 +65,7 @@ func TestAWithheldTokenFileStaysUnreadWhenTheKubeconfigBreaks(t *testing.T) {
 	}{
 		{withholding(file), "foreign", "first"},
 		{os.ErrNotExist, "foreign", "first"},
+		{withholding("another file"), "foreign", "first"}, // the other cluster's user was deleted
 		{nil, "first", "first"},
 		{os.ErrNotExist, "renewed", "renewed"},
 	} {

@@ -23,5 +23,5 @@
 // 1, 2 and 4 s and then every 5 s, or as late as its Retry-After says, up to a minute. A server
 // that refuses the request may still be starting, so it is asked five times. Meanwhile, requests
 // go on as before: an exec plugin still renews the previous credential, and so does a token file,
-// unless the new kubeconfig names it too.
+// unless a rejected kubeconfig has named it too.
 package pin

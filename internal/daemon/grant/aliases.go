@@ -96,6 +96,7 @@ func (all Aliases) RevocationOf(a Approver) string {
 	for _, name := range people {
 		client, _, _ := strings.Cut(name, "/")
 		names = append(append(names, client), all.of(name)...)
+		names = append(names, all.access.RevokedPeople.OfName(name)...)
 	}
 	if a.uid != nil {
 		names = append(names, "uid:"+strconv.FormatUint(uint64(*a.uid), 10))

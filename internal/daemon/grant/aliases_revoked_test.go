@@ -1,0 +1,41 @@
+package grant
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+)
+
+func TestAnApproverIsRevokedWheneverTheirListedNameIsRefused(t *testing.T) {
+	group := func(name, prefix string) identify.Client {
+		match := identify.Match{Certificate: &identify.CertificateMatch{Organization: name}}
+		return identify.Client{Name: name, People: &identify.People{Prefix: prefix}, Match: []identify.Match{match}}
+	}
+	d, err := identify.NewDirectory([]identify.Client{group("dev", "corp:"), group("ops", "corp:")}, identify.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	onRequest := &config.OnRequest{Approvers: map[string][]string{"bob": {"corp:robert"}}}
+	cfg := &config.Configuration{Clients: []config.Client{{Name: "dev", Grants: []config.Grant{{OnRequest: onRequest}}}}}
+	bob := Approver{Operator: identify.Operator{Name: "bob"}}
+	for revoked, want := range map[string]bool{
+		"dev/corp:robert":     true,
+		"ops/corp:robert":     true,
+		"renamed/corp:robert": true,
+		"ops/corp:ann":        false,
+		"ops":                 false,
+	} {
+		access := &admission.Access{Directory: d, Revoked: map[string]time.Time{revoked: {}}}
+		access.RevokedPeople = d.RevokedPeople(maps.Keys(access.Revoked))
+		if refused := access.RevocationOf("dev/corp:robert", time.Now()) != ""; refused != want {
+			t.Errorf("with %s revoked, the person is refused: %v, want %v", revoked, refused, want)
+		}
+		if refused := (Aliases{config: cfg, access: access}).RevocationOf(bob) != ""; refused != want {
+			t.Errorf("with %s revoked, the approver is refused: %v, want %v", revoked, refused, want)
+		}
+	}
+}

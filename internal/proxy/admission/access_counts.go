@@ -49,6 +49,13 @@ func (all *Counts) Of(name string, c limit.Config) *Count {
 	return made
 }
 
+// find returns the count of a client or person, or nil if there is none.
+func (all *Counts) find(name string) *Count {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return all.byName[name]
+}
+
 // forget drops the counts of persons who are idle. The caller holds all.mu.
 func (all *Counts) forget(now time.Time) {
 	for name, known := range all.byName {

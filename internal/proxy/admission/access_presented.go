@@ -40,18 +40,20 @@ func (s *Seen) rememberCredentials(i *identify.Identity, d *identify.Directory) 
 // other names that they map to. These are recorded only for clients that can request a grant. The
 // result must not be modified.
 func (a *Access) Presented(name string) []string {
-	clientName, person, _ := strings.Cut(name, "/")
+	clientName, _, isPerson := strings.Cut(name, "/")
 	client := a.Clients[clientName]
-	if client != nil && client.People != nil {
-		client.People.mu.RLock()
-		known := client.People.known[person]
-		client.People.mu.RUnlock()
-		client = known.Client
-	}
 	if client == nil {
 		return nil
 	}
-	if names := client.Seen.presented.Load(); names != nil {
+	seen := client.Seen
+	if client.People != nil {
+		count := client.People.counts.find(name) // People lacks those who have not called since the last reload
+		if !isPerson || count == nil {
+			return nil
+		}
+		seen = &count.Seen
+	}
+	if names := seen.presented.Load(); names != nil {
 		return *names
 	}
 	return nil

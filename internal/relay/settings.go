@@ -54,8 +54,9 @@ func Load(c gossip.Config) (*Settings, error) {
 		return nil, message.FieldErrorf("caFile", "%s does not contain a PEM certificate: want the CA of all hosts' relay certificates",
 			c.Relay.CAFile)
 	}
-	s.caExpires = expiry.Last(pemcert.Parse(pem))
-	if err := s.loadOwn(c); err != nil {
+	cas := pemcert.Parse(pem)
+	s.caExpires = expiry.Last(cas)
+	if err := s.loadOwn(c, cas); err != nil {
 		return nil, message.FieldErrorf("certFile", "%s %w", c.Relay.CertFile, err)
 	}
 	for _, text := range c.AllowedCIDRs {
@@ -66,7 +67,7 @@ func Load(c gossip.Config) (*Settings, error) {
 	return s, nil
 }
 
-func (s *Settings) loadOwn(c gossip.Config) (err error) {
+func (s *Settings) loadOwn(c gossip.Config, cas []*x509.Certificate) (err error) {
 	if s.own, err = textfile.KeyPair(c.Relay.CertFile, c.Relay.KeyFile); err != nil {
 		return fmt.Errorf("cannot be used with its keyFile: %w", err)
 	}
@@ -82,8 +83,13 @@ func (s *Settings) loadOwn(c gossip.Config) (err error) {
 	if !forServerAndClient(s.chain[0]) {
 		return errors.New("is not for both server and client use: issue it with extendedKeyUsage=serverAuth,clientAuth")
 	}
-	for _, at := range []time.Time{time.Now(), s.chain[0].NotBefore, s.chain[0].NotAfter} { // its CA may begin later
-		if s.expires, err = s.verify(s.chain, at); err == nil {
+	if s.expires, err = s.verify(s.chain, time.Now()); err == nil {
+		return nil
+	}
+	// If a chain is ever valid, it is so when its newest certificate begins. The leaf comes last, so that the
+	// error is not about its dates.
+	for _, certificate := range slices.Backward(slices.Concat(s.chain, cas)) {
+		if s.expires, err = s.verify(s.chain, certificate.NotBefore); err == nil {
 			return nil
 		}
 	}

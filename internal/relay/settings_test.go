@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 func TestFilesThatAreRefused(t *testing.T) {
@@ -55,6 +56,23 @@ func TestExpiredCertificateThatIsOlderThanItsCADoesNotKeepAHostFromStarting(t *t
 			}
 			if err := s.Current(time.Now()); (err == nil) != (left > 0) {
 				t.Errorf("Current: %v", err)
+			}
+		})
+	}
+}
+
+func TestExpiredCADoesNotKeepAHostFromStarting(t *testing.T) {
+	start := time.Now().Add(-48 * time.Hour)
+	end := start.Add(24 * time.Hour)
+	ca := &fakeapi.CA{Pair: pki.NewAuthority("relay", pki.From(start), pki.Until(end))}
+	for name, offset := range map[string]time.Duration{"issued after the CA": time.Hour, "backdated": -time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			s, err := Load(configOf(t, ca, "a", pki.From(start.Add(offset)), pki.Until(end.Add(time.Hour))))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Current(time.Now()); err == nil || s.expires.Unix() != end.Unix() {
+				t.Errorf("now: %v; it expires at %v, want %v", err, s.expires, end)
 			}
 		})
 	}

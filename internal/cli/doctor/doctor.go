@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
@@ -96,7 +97,8 @@ func Run(ctx context.Context, o Options) []Finding {
 }
 
 // file loads the configuration file. If the file is valid but refers to unusable files, it reports them
-// and still returns the configuration, so that the other checks can run.
+// and still returns the configuration, so that the other checks can run. It returns none if the file
+// itself, or its host file, has unsafe permissions.
 func (d *doctor) file() ([]Finding, *config.Configuration) {
 	f := &findings{of: "configuration " + d.options.File}
 	cfg, err := config.Load(d.options.File)
@@ -121,6 +123,9 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 				advice = "restore or fix the file of credential " + file.Credential + ", then run kuberelay check"
 			}
 			f.fail("configuration", advice, "%v", p)
+			if p.Path == "" && errors.As(p, new(*fileperm.Error)) {
+				return f.list, nil // another user could choose the plugins that the checks run
+			}
 		}
 	} else {
 		f.fail("configuration", do, "%v", err)

@@ -13,11 +13,11 @@ import (
 // errSecretTyped is returned if a command line has a secret where a name belongs.
 var errSecretTyped = errors.New("an argument is a token or a key, where a name belongs; if a token has leaked, give it to kuberelay revoke -")
 
-// refuseSecrets keeps a command from sending or printing a secret that was typed as a name. Three
-// commands are exempt: revoke accepts tokens, proxy ignores its arguments, and run passes them to
-// another program.
+// refuseSecrets keeps a command from sending or printing a secret that was typed as a name. Four
+// commands are exempt: revoke accepts tokens, proxy ignores its arguments, run passes them to
+// another program, and sessions search only compares its text with recordings.
 func refuseSecrets(cmd *cobra.Command, args []string) error {
-	if cmd.Name() == "revoke" || cmd.Name() == "proxy" || cmd.Name() == "run" {
+	if slices.Contains([]string{"revoke", "proxy", "run", "search"}, cmd.Name()) {
 		return nil
 	}
 	if name := cmd.Flags().Lookup("name"); name != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -34,6 +35,16 @@ func TestAnAuditorSearchesShells(t *testing.T) {
 	b.want("0 No recording is missing or changed: 3 intact", append([]string{"sessions", "verify"}, both...)...)
 	b.want("0 ID [^\n]*\nid-003 [^\n]* héllo\nwarning: id-004: not searched: the recording is encrypted.*the search is incomplete", append([]string{"sessions", "search", "héllo"}, both...)...)
 	b.want("0 .*\nid-004 [^\n]* héllo\n", append([]string{"sessions", "search", "héllo", "-i", storedRecordings + ".key"}, both...)...)
+}
+
+func TestAnAuditorSearchesForALeakedToken(t *testing.T) {
+	b := newBastion(t)
+	token, _ := identify.NewToken()
+	w, id := b.shell(testdaemon.AliceToken, "command=env", "TOKEN="+token+"\n")
+	b.end(w, id)
+	for _, text := range []string{"TOKEN=", token} {
+		b.want("0 .*Found 1 line in 1 recording", "sessions", "search", text)
+	}
 }
 
 func TestASearchShowsItsProgressOnATerminal(t *testing.T) {

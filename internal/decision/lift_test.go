@@ -30,3 +30,28 @@ func TestALiftEndsGrantsOnlyIfItsRevocationWasMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestALiftThatWaitedForAPeerEndsNoLaterGrant(t *testing.T) {
+	granted := approved("dev/ann")
+	granted.Counter = 1
+	revoked := gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID("dev"), Name: "dev", On: true, By: "a", Counter: 10}
+	for name, c := range map[string]struct {
+		counter uint64
+		want    string
+	}{
+		"the lift has been sent":               {11, "dev/ann"},
+		"a peer has lifted a later revocation": {12, ""},
+	} {
+		s := openStore(t, "")
+		s.Settle([]gossip.Intent{revoked}, nil, &Known{})
+		if err := s.Unrevoke("dev"); err != nil {
+			t.Fatal(err)
+		}
+		s.Request(granted)
+		lifted := gossip.Intent{Kind: gossip.Revoke, Target: revoked.Target, By: "a", Counter: c.counter}
+		s.Settle([]gossip.Intent{granted, lifted}, nil, &Known{})
+		if got := list(s); got != c.want {
+			t.Errorf("%s: the grants are %q, want %q", name, got, c.want)
+		}
+	}
+}

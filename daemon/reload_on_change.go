@@ -61,7 +61,8 @@ func (r *reloader) watchFiles(ctx context.Context) {
 
 // fileDiffers reports whether the configuration file has another content than the one in force.
 func (r *reloader) fileDiffers() bool {
-	return !isSpecialFile(r.options.ConfigFile) && hashFile(r.options.ConfigFile) != r.state.Load().hash
+	file := r.options.ConfigFile
+	return file != "" && !isSpecialFile(file) && hashFile(file) != r.state.Load().hash
 }
 
 // isSpecialFile reports whether path is something like a pipe, where a read may block.

@@ -127,6 +127,9 @@ func grantKey(g *config.Grant) string {
 
 // grant says what has changed in a grant.
 func (of *comparison) grant(before, after *config.Grant) (changes []string) {
+	if of.after[after.Policy] == nil {
+		return nil // the configuration was not validated, and the reload will reject it
+	}
 	at := "at cluster " + after.Cluster
 	whom := ""
 	if after.OnRequest != nil {

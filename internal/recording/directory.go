@@ -38,6 +38,7 @@ type directory struct {
 	index   index
 	running map[string]int64 // the numbers of the begin entries, by ID
 	ends    ends
+	overdue deletions
 	notices []Notice // held until their index entries are on disk
 	kept
 }
@@ -126,6 +127,7 @@ func (d *directory) load() error {
 	open := make(map[string]*Session)
 	var last line
 	d.ends = nil
+	d.overdue = nil
 	err = readIndex(d.path, "", func(l *line) bool {
 		last = *l
 		if l.Number > d.index.head.number && !errors.Is(l.err, ErrTorn) {
@@ -141,7 +143,7 @@ func (d *directory) load() error {
 			found.add(l.Session)
 			d.ends.add(l.Session)
 		} else if l.Event == eventEnd {
-			_ = os.Remove(filepath.Join(d.path, l.Session.File())) // retention has usually removed it already
+			_ = d.overdue.attempt(filepath.Join(d.path, l.Session.File())) // retention has usually removed it already
 		}
 		return true
 	})
@@ -276,6 +278,7 @@ func (d *directory) maintain(c *Config, now time.Time) {
 	d.mu.Lock()
 	err := d.open()
 	if err == nil { // retention comes first, because it may make room for the index
+		d.overdue.retry()
 		err = d.retain(c, now, probeSize)
 	}
 	if err == nil {

@@ -3,9 +3,7 @@ package recording
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -136,7 +134,7 @@ func (d *directory) remove(c *Config, now time.Time, excess int64) error {
 		}
 	}
 	for _, path := range r.files {
-		if failed := os.Remove(path); err == nil && !errors.Is(failed, fs.ErrNotExist) {
+		if failed := d.overdue.attempt(path); err == nil {
 			err = failed
 		}
 	}

@@ -72,13 +72,17 @@ func headerLine(s *Session) []byte {
 func (c *cast) add(e *events, p piece) error {
 	switch p.channel {
 	case status:
-		c.status = append(c.status, p.data[:min(len(p.data), maxStatus-len(c.status))]...)
+		c.addStatus(p.data)
 	case resize:
 		return c.addSizes(e, p.data)
 	default:
 		c.addData(e, p)
 	}
 	return nil
+}
+
+func (c *cast) addStatus(data []byte) {
+	c.status = append(c.status, data[:min(len(data), maxStatus-len(c.status))]...)
 }
 
 func (c *cast) addData(e *events, p piece) {

@@ -102,6 +102,7 @@ func (s *Shell) Switched(h http.Header) (*Tap, error) {
 // record writes the pieces to the recording. If it returns an error, they must not be forwarded.
 func (s *Shell) record(pieces []piece) error {
 	if failure := s.failure.Load(); failure != nil {
+		s.keepStatus(pieces)
 		return s.fail(*failure)
 	}
 	return s.fail(s.withDisk(func(e *events) error {
@@ -114,6 +115,16 @@ func (s *Shell) record(pieces []piece) error {
 		mayWait := len(e.lines) == 0 || s.session.Encrypted || keystroke
 		return s.write(e, !mayWait)
 	}))
+}
+
+// keepStatus keeps the exit status of a session whose recording has stopped. It does not wait for s.mu, which a write
+// to a hanging disk may hold: until [Shell.Close], only the goroutine that writes to the client uses the status.
+func (s *Shell) keepStatus(pieces []piece) {
+	for _, p := range pieces {
+		if p.channel == status {
+			s.cast.addStatus(p.data)
+		}
+	}
 }
 
 // isKeystroke reports whether the data is one printable character, typed or echoed. Keystrokes may be buffered

@@ -10,26 +10,31 @@ import (
 )
 
 func TestABusyCallbackPortIsReportedUnlessLocalhostHasAnotherAddress(t *testing.T) {
-	busy, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer busy.Close()
-	probe, noIPv6 := net.Listen("tcp6", "[::1]:0")
-	if noIPv6 == nil {
-		probe.Close()
-	}
-	for host, reported := range map[string]bool{"": true, "127.0.0.1": true, "localhost": noIPv6 != nil} {
-		ctx, cancel := context.WithCancel(t.Context())
-		l := &Login{CallbackHost: host, CallbackPort: busy.Addr().(*net.TCPAddr).Port, Terminal: io.Discard}
-		l.Browser = func(context.Context, string) error {
-			cancel()
-			return nil
-		}
-		_, err := (&issuer{Login: l}).byBrowser(ctx)
-		cancel()
-		if (neterr.Of(err) == neterr.AddressInUse) != reported {
-			t.Errorf("host %q: %v", host, err)
-		}
+	for _, host := range []string{"", "127.0.0.1", "localhost"} {
+		// Each host has its own port, because a cancelled login can close its listener after it has returned.
+		t.Run(host, func(t *testing.T) {
+			busy, err := net.Listen("tcp4", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer busy.Close()
+			port := busy.Addr().(*net.TCPAddr).Port
+			probe, noIPv6 := net.ListenTCP("tcp6", &net.TCPAddr{IP: net.IPv6loopback, Port: port})
+			if noIPv6 == nil {
+				probe.Close()
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			l := &Login{CallbackHost: host, CallbackPort: port, Terminal: io.Discard}
+			l.Browser = func(context.Context, string) error {
+				cancel()
+				return nil
+			}
+			_, err = (&issuer{Login: l}).byBrowser(ctx)
+			want := host != "localhost" || noIPv6 != nil
+			if reported := neterr.Of(err) == neterr.AddressInUse; reported != want {
+				t.Errorf("reported: %t; %v", reported, err)
+			}
+		})
 	}
 }

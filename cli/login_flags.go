@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cli/login"
+	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
@@ -118,15 +119,15 @@ func (o *loginOptions) login(s streams) (*login.Login, error) {
 	if o.issuer == "" || o.clientID == "" {
 		return nil, errors.New("--issuer and --client-id are both needed")
 	}
-	cache, err := os.UserCacheDir()
+	cache, err := userfile.CacheDirectory()
 	if err != nil {
-		return nil, fmt.Errorf("no directory for logins: %w: set one of them", err)
+		return nil, fmt.Errorf("no directory for logins: %w", err)
 	}
 	l, err := o.settings()
 	if err != nil {
 		return nil, err
 	}
-	l.Directory = filepath.Join(cache, "kuberelay", "logins")
+	l.Directory = filepath.Join(cache, "logins")
 	l.Terminal = s.err
 	if o.browser && (o.browserAsked || !login.UnderWSL()) {
 		l.Browser = login.Browser()

@@ -3,8 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
+	"github.com/kuberelay/kuberelay/internal/cli/userfile"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/proxy/filter"
@@ -268,9 +267,9 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 
 // cacheDirectory returns kuberelay's subdirectory of the user's cache directory, or "" if the user has none.
 func cacheDirectory() string {
-	dir, err := os.UserCacheDir()
+	dir, err := userfile.CacheDirectory()
 	if err != nil {
 		return ""
 	}
-	return filepath.Join(dir, "kuberelay")
+	return dir
 }

@@ -1,0 +1,43 @@
+package userfile
+
+import (
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+)
+
+// CacheDirectory returns kuberelay's subdirectory of the user's cache directory. It need not exist.
+//
+// sudo can keep the caller's $HOME. Root then uses its own home, because its private files and directories
+// would lock the caller out of their cache.
+func CacheDirectory() (string, error) { return cacheDirectory(os.Geteuid()) }
+
+func cacheDirectory(uid int) (string, error) {
+	base, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("%w: set one of them", err)
+	}
+	dir := filepath.Join(base, "kuberelay")
+	if uid != 0 || !belongsToSudoCaller(dir) {
+		return dir, nil
+	}
+	root, err := user.LookupId("0")
+	if err != nil {
+		return "", fmt.Errorf("%s is not root's, whose home is unknown (%w): run the command without sudo", dir, err)
+	}
+	return filepath.Join(root.HomeDir, ".cache", "kuberelay"), nil
+}
+
+// belongsToSudoCaller reports whether an ordinary user who ran sudo owns a directory or, if that is missing,
+// the one that it would be created in.
+func belongsToSudoCaller(dir string) bool {
+	if owner, _, known := fileperm.Owner(dir); known {
+		return owner != 0 && strconv.Itoa(owner) == os.Getenv("SUDO_UID")
+	}
+	parent := filepath.Dir(dir)
+	return parent != dir && belongsToSudoCaller(parent)
+}

@@ -102,7 +102,8 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 		about := subject{gossip.Revoke, gossip.ClientID(name)}
 		known := before[about]
 		last := latest[about]
-		liftWasPending := known.Counter > 0 && known.By == "" // only gossip sets By
+		// Only gossip sets By.
+		liftWasPending := known.Counter > 0 && known.By == ""
 		liftsKnown := (known.On || liftWasPending) && !last.On && last.Counter == known.Counter+1 // see [gossip.Mesh.Intend]
 		return last.Counter > known.Counter && !liftsKnown
 	}

@@ -27,4 +27,5 @@ if [ ! -e "$library" ]; then
 	x86_64-w64-mingw32-as -o "$dir/empty.o" </dev/null
 	x86_64-w64-mingw32-ld --shared --entry=0 -o "$library" "$dir/empty.o" "$dir/library.def"
 fi
+GOOS=windows GOARCH=amd64 go test -exec=wine -count=1 -run=Backslash ./proxy/static
 go test -tags=wine -count=1 -v "$@" ./test/windows

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -99,6 +100,7 @@ func notExist(name string) error {
 // hidden reports whether an element of the path begins with a dot. That includes "." and "..",
 // which never occur in the links that this package generates.
 func hidden(path string) bool {
+	path = filepath.ToSlash(path) // on Windows, a backslash separates elements too
 	return strings.HasPrefix(path, ".") || strings.Contains(path, "/.")
 }
 

@@ -83,7 +83,8 @@ func controlSocketOf(path string) (string, error) {
 		} `yaml:"admin"`
 	}
 	if err := yaml.Unmarshal(data, &file); err != nil {
-		return "", fmt.Errorf("--config: %s: %w", path, err)
+		return "", fmt.Errorf("--config: %s: %w\nTo reach the running kuberelay without that file, pass --control-socket. "+
+			"To find the mistake, run kuberelay check%s", path, err, configFlag(path))
 	}
 	socket := file.Admin.ControlSocket
 	address := file.Admin.Address

@@ -142,7 +142,7 @@ func (b *builder) addAuditLog() (err error) {
 	}
 	b.undo.add("audit log", func() { _ = b.next.audit.Close() }) // nothing was written
 	if b.old != nil {
-		b.next.changed = append(b.next.changed, "audit log changed")
+		b.next.changed = append(b.next.changed, configdiff.Audit(b.old.config.Audit, b.next.config.Audit))
 	}
 	return nil
 }

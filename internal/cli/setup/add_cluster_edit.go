@@ -47,7 +47,7 @@ func (r *AddedCluster) copyGrants(o ClusterOptions, old *config.Configuration, c
 			}
 			if storedFile(old, g.Credential) != "" { // a copy of the grant would make the user kuberelay's service account
 				r.Warnings = append(r.Warnings, fmt.Sprintf("%s has their own credential for %s, so that grant is not copied: "+
-					"run kuberelay users add %[1]s --cluster=%[3]s", old.Clients[i].Name, g.Cluster, o.Name))
+					"run kuberelay users add %[1]s --cluster=%[3]s --credential-from=KUBECONFIG", old.Clients[i].Name, g.Cluster, o.Name))
 				continue
 			}
 			grants := clients.item(i).field("grants")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
@@ -66,5 +67,13 @@ func TestAddsClientRecognizesTheReleasedLine(t *testing.T) {
 	want := map[string]bool{"client bob added": true, "client ann removed": false, "listener client added": false}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAuditSaysWhenTheLogEnds(t *testing.T) {
+	for file, want := range map[string]string{"/b": "audit log changed (file)", "": "audit log changed: there is none from now on"} {
+		if got := Audit(audit.Config{File: "/a"}, audit.Config{File: file}); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
 	}
 }

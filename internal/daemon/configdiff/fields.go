@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/config"
 )
 
@@ -52,4 +53,12 @@ func Cluster(old, next config.Cluster) string {
 		}
 	}
 	return "cluster " + next.Name + " changed (" + strings.Join(parts, "; ") + ")"
+}
+
+// Audit describes how the settings of the audit log differ.
+func Audit(old, next audit.Config) string {
+	if old.File != "" && next.File == "" {
+		return "audit log changed: there is none from now on"
+	}
+	return "audit log changed (" + strings.Join(changedFields(old, next), ", ") + ")"
 }

@@ -100,7 +100,11 @@ func (w *twin) expand(text string) string {
 }
 
 func (w *twin) load() (*config.Configuration, error) {
-	return config.Load(w.expand("$OWN/config.yaml"))
+	cfg, err := config.Load(w.expand("$OWN/config.yaml"))
+	if err == nil {
+		cfg.FileHash = "" // it is not the watched file's, so it would look like an edit during the start
+	}
+	return cfg, err
 }
 
 func (w *twin) write(t testing.TB, text string) {
@@ -182,10 +186,13 @@ func (w *twin) look() map[string]string {
 	seen["readyz"] = fmt.Sprint(ready.Code, ready.Body)
 	maps.Copy(seen, w.gauges())
 	var status map[string]any
-	if err := json.Unmarshal([]byte(w.Do("GET", "/status", "", "Accept", "application/json").Body), &status); err != nil {
+	if err := json.Unmarshal([]byte(w.Do("GET", "/api/v1/status", "").Body), &status); err != nil {
 		w.T.Fatal(err)
 	}
 	flattenJSON("status", status, seen)
+	if seen["status.startedAt"] == "" {
+		w.T.Fatalf("this is no status: %v", status)
+	}
 	kept := make(map[string]string)
 	own := strings.NewReplacer(w.files["OWN"], "$OWN")
 	for key, value := range seen {

@@ -2,6 +2,7 @@ package testdaemon
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -46,12 +47,27 @@ func poll(holds func() bool) bool {
 	return true
 }
 
-// AwaitState waits until the status shows a server in a state.
+// AwaitState waits until the status shows a server in a state, and the balancer has that state too.
 func (r *Relay) AwaitState(server int, want string) {
 	r.T.Helper()
-	if !poll(func() bool { return r.State(server).State == want }) {
+	reached := func() bool {
+		s := r.State(server)
+		return s.State == want && r.applied(s)
+	}
+	if !poll(reached) {
 		r.T.Fatalf("server %d is %+v, want %s", server, r.State(server), want)
 	}
+}
+
+// applied reports whether a server's state has reached the balancer and the log. The status shows
+// the state before that, and its event afterwards.
+func (r *Relay) applied(s admin.UpstreamStatus) bool {
+	if time.Since(s.Since) > 5*time.Second { // An initial state has no event, and old events are dropped.
+		return true
+	}
+	return slices.ContainsFunc(r.Daemon.Status().Events, func(e admin.Event) bool {
+		return e.Kind == admin.EventState && e.Upstream == s.ID && !e.At.Before(s.Since)
+	})
 }
 
 // AwaitStatus waits until something holds of a daemon's status.

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/health"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
@@ -146,12 +148,16 @@ func (p liveness) summary() string {
 
 // check fails while a part of the daemon is stuck. Otherwise it sends a request to each
 // listener until one responds. One is enough: a listener at its connection limit does
-// not respond, but is not dead.
+// not respond, but is not dead. A passthrough or connect listener counts as alive without a request,
+// because its response depends on allowedCIDRs and on the API servers.
 func (p liveness) check(ctx context.Context) error {
 	if err := p.daemon.Moving(); err != nil {
 		return &stalledError{err}
 	}
 	listeners := p.daemon.Status().Listeners
+	if slices.ContainsFunc(listeners, func(l admin.ListenerStatus) bool { return config.Mode(l.Mode).Passes() }) {
+		return nil
+	}
 	results := make(chan error, len(listeners))
 	for _, l := range listeners {
 		address := p.daemon.Addr(l.Name)

@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -20,8 +21,15 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 	}
 	var documents [][]byte
 	safe, omitted := rbac.WithoutUnsafeGrants(cfg, c.Name, nil)
-	r.Warnings = slices.Concat(r.Warnings, omitted, slices.Sorted(maps.Values(rbac.DirectPermissions(safe, c.Name))))
+	direct := rbac.DirectPermissions(safe, c.Name)
+	maps.DeleteFunc(direct, func(credential, _ string) bool { return !r.usesToken(cfg, credential) })
+	r.Warnings = slices.Concat(r.Warnings, omitted, slices.Sorted(maps.Values(direct)))
 	for _, role := range rbac.Roles(safe, c.Name, constrained) {
+		if role.Credential != "" && !r.usesToken(cfg, role.Credential) {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("the role of the credential %s is not printed: "+
+				"once that credential works, apply the roles of kuberelay rbac --cluster=%s", role.Credential, c.Name))
+			continue
+		}
 		document, err := role.Manifest(rbac.Subject{Kind: "ServiceAccount", Namespace: c.Namespace, Name: c.ServiceAccount})
 		if err != nil {
 			return nil, err
@@ -45,6 +53,16 @@ func (r *Result) manifests(ctx context.Context, c *cluster, cfg *config.Configur
 			append([]byte("# The users' permissions. They also apply when these users connect without kuberelay.\n"), binding...))
 	}
 	return bytes.Join(documents, []byte("---\n")), nil
+}
+
+// usesToken reports whether a credential authenticates with the service account's token.
+func (r *Result) usesToken(cfg *config.Configuration, credential string) bool {
+	c := credentialOf(cfg, credential)
+	files := []string{c.TokenFile}
+	if c.Kubeconfig != nil {
+		files = kubeconfigFiles(c.Kubeconfig.Path)
+	}
+	return slices.Contains(files, r.Token) || containsFile(files, r.Token) // the token may not exist yet
 }
 
 // impersonated returns the users that grants impersonate on a cluster. For a client that stands for many

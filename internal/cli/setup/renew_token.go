@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
@@ -84,7 +85,12 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 	known := false
 	r.servers = map[string]*api.Cluster{}
 	for _, path := range r.ownTokenFilesFirst(admin) {
+		written, same := r.clusterOfToken(admin, path)
 		current, err := os.ReadFile(path)
+		if written == nil && errors.Is(err, fs.ErrNotExist) {
+			r.warn("%s is missing, so its token is not renewed", path)
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("%w: run this as root", err)
 		}
@@ -97,7 +103,6 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		if err != nil {
 			return err
 		}
-		written, same := r.clusterOfToken(c, path)
 		if !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount {
 			issued = true
 			c.replaces = old.accountUID()

@@ -34,6 +34,7 @@ func checkAbsent(paths ...string) error {
 type disk struct {
 	owner   *Owner
 	before  snapshot
+	private []string // existing files that only their owner may read once they are replaced
 	created []string
 	err     error
 }

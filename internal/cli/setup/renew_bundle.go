@@ -193,6 +193,9 @@ func (r *renewal) takeConfiguration(text []byte) {
 	r.Warnings = append(r.Warnings, warnings...)
 	if !bytes.Equal(r.text, text) {
 		backup := filepath.Base(r.Config) + ".before"
+		if private(r.Config) {
+			r.disk.private = append(r.disk.private, filepath.Join(r.dir, backup))
+		}
 		r.put(bundleFile{Name: backup, Secret: private(r.Config), Content: r.text})
 		r.files = append(r.files, replacement{r.Config, text})
 		r.Changes = append(r.Changes, r.Config+" is the bundle's; its previous content is in "+backup)

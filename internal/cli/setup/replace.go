@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
@@ -58,7 +59,11 @@ func (d *disk) replace(files []replacement) error {
 		}
 		_ = os.Remove(target + stagedSuffix) // left by a crash; if it stays, creating it fails
 		d.owner = ownerOf(info)
-		d.file(target+stagedSuffix, f.content, info.Mode().Perm(), true)
+		mode := info.Mode().Perm()
+		if slices.Contains(d.private, f.path) {
+			mode = 0o600
+		}
+		d.file(target+stagedSuffix, f.content, mode, true)
 		if d.err != nil {
 			return fmt.Errorf("cannot replace %s: %w", f.path, d.failure())
 		}

@@ -120,7 +120,7 @@ func (h *Host) clusters(ctx context.Context, token secret.String) ([]hosts.Clust
 // Target is how kubectl reaches one cluster.
 type Target struct {
 	Cluster string
-	// Server is "" if the cluster's port cannot be reached now. An existing context then stays as it is.
+	// Server is "" if the cluster's port cannot be reached now. An existing context then keeps its server.
 	Server string
 	Hosts  []string
 }

@@ -107,6 +107,11 @@ func (k *Kubeconfig) Save(targets []Target, exec *api.ExecConfig) (s Saved, err 
 				s.Contexts = append(s.Contexts, k.add(file, t, user))
 			}
 		}
+		for _, c := range file.Clusters {
+			if k.owns(c.Extensions) { // also if it is unreachable now, or it would keep trusting a replaced CA
+				c.CertificateAuthorityData = k.host.Authority
+			}
+		}
 		s.Current = cmp.Or(k.merged.CurrentContext, file.CurrentContext)
 		if s.Current == "" && len(s.Contexts) > 0 {
 			s.Current = s.Contexts[0]
@@ -140,7 +145,6 @@ func (k *Kubeconfig) add(file *api.Config, t Target, user string) string {
 	}, qualified)
 	entry := cmp.Or(file.Clusters[cluster], &api.Cluster{Extensions: own.extensions()}) // the person may have added a proxy-url
 	entry.Server = t.Server
-	entry.CertificateAuthorityData = k.host.Authority
 	hosts.ToKubeconfig(entry, t.Hosts)
 	file.Clusters[cluster] = entry
 

@@ -59,7 +59,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	if via != nil {
 		dialed = httpclient.ProxyAddress(via)
 		host = via.Hostname()
-		f.ok("egress-proxy", "is %s", via.Redacted())
+		f.ok("egress-proxy", "is %s://%s", via.Scheme, via.Host) // its user name can be a token
 	}
 	if target.address != "" {
 		f.ok("dns", "is one of the addresses of %s", host)

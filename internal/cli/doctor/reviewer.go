@@ -105,7 +105,8 @@ func (r reviewer) constrained(ctx context.Context, u rbac.Needs, allowed map[rba
 	slices.Sort(clients)
 	return slices.DeleteFunc(slices.Compact(clients), func(client string) bool {
 		return slices.Contains(u.Unconstrained, client) || slices.ContainsFunc(needs[client], func(a rbac.Attributes) bool {
-			return !narrowly[a]
+			permitted, reviewed := narrowly[a] // checkImpersonation warns of those beyond maxReviews
+			return reviewed && !permitted
 		})
 	})
 }

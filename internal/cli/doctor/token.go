@@ -54,15 +54,35 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	if !slices.ContainsFunc(cfg.Listeners, accepts) {
 		f.fail("listeners", "add "+who.Method()+" to the identify of a listener", "no listener accepts it")
 	}
-	client := &cfg.Clients[slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == who.Client })]
-	for i := range client.Grants {
-		granted(f, &client.Grants[i], clients, &who)
-	}
-	if len(client.Grants) == 0 {
-		f.fail("grant", "add one to the client", "client %s has no grant", client.Name)
-	}
-	d.revoked(ctx, f, cfg, slices.Concat([]string{who.Client}, who.Names(clients), who.Evidence()))
+	names := grantsOf(ctx, f, cfg, clients, &who)
+	d.revoked(ctx, f, cfg, slices.Concat(names, []string{who.Client}, who.Names(clients), who.Evidence()))
 	return d.withConfigFlag(f.list)
+}
+
+// grantsOf adds the grants that apply to an identity. It returns the names of the clients to which it falls through.
+func grantsOf(
+	ctx context.Context, f *findings, cfg *config.Configuration, clients *identify.Directory, who *identify.Identity,
+) (others []string) {
+	before := len(f.list)
+	for i := range cfg.Clusters {
+		cluster := cfg.Clusters[i].Name
+		there := clients.For(ctx, *who, cluster)
+		of := ""
+		if there.Client != who.Client {
+			of = " of client " + there.Client
+			others = append(others, there.Client)
+		}
+		client := &cfg.Clients[slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == there.Client })]
+		for j := range client.Grants {
+			if g := &client.Grants[j]; g.Cluster == cluster {
+				granted(f, g, of, clients, &there)
+			}
+		}
+	}
+	if len(f.list) == before {
+		f.fail("grant", "add one to the client", "client %s has no grant", who.Client)
+	}
+	return others
 }
 
 // refused adds the error that the client gets, or the logged error if that has more detail. It splits the
@@ -81,9 +101,9 @@ func refused(f *findings, check string, err error) {
 	f.fail(check, cmp.Or(strings.ReplaceAll(do, "ask an administrator to ", ""), "use another token"), "%s", what)
 }
 
-// granted adds the user that a grant's cluster sees.
-func granted(f *findings, g *config.Grant, clients *identify.Directory, who *identify.Identity) {
-	at := "cluster " + g.Cluster + ", policy " + g.Policy
+// granted adds the user that a grant's cluster sees. of follows the policy's name.
+func granted(f *findings, g *config.Grant, of string, clients *identify.Directory, who *identify.Identity) {
+	at := "cluster " + g.Cluster + ", policy " + g.Policy + of
 	if g.OnRequest != nil {
 		at += " on request"
 	}

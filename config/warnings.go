@@ -95,6 +95,8 @@ func (l *Listener) warnings() []string {
 		w = append(w, fmt.Sprintf("listener %q: %s", l.Name, fmt.Sprintf(format, args...)))
 	}
 	if l.Mode == Single {
+		socket, _ := unixSocket(l.Address)
+		abstract := strings.HasPrefix(socket, "@") // it has no file mode
 		switch reach := l.reach(); {
 		case reach == reachNetwork:
 			warn("anyone who can reach %s, from this machine or another, can use the credential in the kubeconfig of cluster %q",
@@ -102,7 +104,7 @@ func (l *Listener) warnings() []string {
 		case reach == reachLoopback:
 			warn("every user of this machine can reach %s and use the credential in the kubeconfig of cluster %q",
 				l.Address, l.Cluster)
-		case reach == reachUnix && l.SocketMode&0o002 != 0:
+		case reach == reachUnix && (abstract || l.SocketMode&0o002 != 0):
 			warn("every user of this machine can connect to its socket and use the credential in the kubeconfig of cluster %q",
 				l.Cluster)
 		}

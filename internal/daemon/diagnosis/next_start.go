@@ -31,5 +31,5 @@ func preventsStart(c admin.ClusterStatus, u admin.UpstreamStatus) bool {
 }
 
 func isConfigured(u admin.UpstreamStatus) bool {
-	return u.Source != admin.SourceDiscovered && !u.Unlisted
+	return u.Source != admin.SourceDiscovered && !u.Unlisted && u.Through == ""
 }

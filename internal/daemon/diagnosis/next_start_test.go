@@ -16,6 +16,8 @@ func TestOnlyConfiguredServersOfTwoClustersPreventTheNextStart(t *testing.T) {
 	foreign := func(source string) admin.UpstreamStatus {
 		return admin.UpstreamStatus{Source: source, State: "MISCONFIGURED", Reason: "belongs to another cluster: the UID differs"}
 	}
+	relayed := foreign("flag")
+	relayed.Through = "peer"
 	for name, test := range map[string]struct {
 		servers servers
 		want    bool
@@ -23,6 +25,7 @@ func TestOnlyConfiguredServersOfTwoClustersPreventTheNextStart(t *testing.T) {
 		"a listed server differs":           {servers{own("kubeconfig"), foreign("flag")}, true},
 		"the kubeconfig's server differs":   {servers{foreign("kubeconfig"), own("flag")}, true},
 		"a discovered server differs":       {servers{own("kubeconfig"), own("flag"), foreign("discovered")}, false},
+		"a route through a peer differs":    {servers{own("kubeconfig"), relayed}, false},
 		"no servers are listed":             {servers{own("kubeconfig"), foreign("kubeconfig")}, false},
 		"all configured servers have moved": {servers{foreign("kubeconfig"), foreign("flag"), own("discovered")}, false},
 	} {

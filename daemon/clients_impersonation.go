@@ -15,7 +15,7 @@ import (
 var impersonationTrialGuard = guard.At("trials of impersonation")
 
 // tryImpersonation tests whether the clusters honour impersonation. It does so at startup, after a reload,
-// and when a credential's file has changed.
+// and when a credential's file or a kubeconfig's server has changed.
 func (cs *clients) tryImpersonation(ctx context.Context) {
 	var g *generation
 	var users map[credcheck.Use][]*header.As // computed from g
@@ -51,11 +51,12 @@ func impersonated(cfg *config.Configuration) map[credcheck.Use][]*header.As {
 func newTrial(ctx context.Context, g *generation, use credcheck.Use, users []*header.As) credcheck.Trial {
 	credential := g.credentials[use.Credential].live
 	route := g.cluster(use.Cluster).Route()
+	origin := g.cluster(use.Cluster).Origin()
 	var lease *auth.Lease
 	if _, fromFile := credential.Expiry(); fromFile { // a plugin is not run just to look for a change
 		lease, _ = credential.Lease(ctx) // Try will report the same error
 	}
-	return credcheck.Trial{Version: [2]any{g, lease}, Try: func(ctx context.Context) error {
+	return credcheck.Trial{Version: [3]any{g, lease, origin}, Try: func(ctx context.Context) error {
 		return whoami.Post(func(as *header.As, path string, body []byte) (int, []byte, error) {
 			got, err := forward.PostAs(ctx, route, credential, as, path+"?timeout=5s", body)
 			return got.Status, got.Body, err

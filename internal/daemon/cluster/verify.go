@@ -54,6 +54,13 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 	return id
 }
 
+// Origin returns the [auth.Endpoint.Origin] of the upstreams in use. The kubeconfig's changes a moment earlier.
+func (c *Cluster) Origin() string {
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	return c.identity.Load().origin
+}
+
 // confirm reports whether this is the first check after which the cluster's UID is the inherited one.
 func (id *identity) confirm(uid string) bool {
 	return uid != "" && uid == id.inheritedUID && id.confirmed.CompareAndSwap(false, true)

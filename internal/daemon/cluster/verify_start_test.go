@@ -20,11 +20,14 @@ func TestACachedAddressOfAnotherClusterDoesNotStopTheStart(t *testing.T) {
 			earlier.cache.save(earlier.kubeconfig.Endpoint(), serverList{addresses: []string{cached.Addr}})
 
 			c := buildWithServers(t, named, discovering, caching)
-			if err := c.CheckIdentity(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			if verified := c.member(cached.Addr).verified(); verified != (want == "READY") {
-				t.Errorf("the cached address is verified: %t", verified)
+			c.await("a check within startIdentityTimeout", func() bool {
+				if err := c.CheckIdentity(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				return want != "READY" || c.member(cached.Addr).verified()
+			})
+			if want != "READY" && c.member(cached.Addr).verified() {
+				t.Error("the address of another cluster is verified")
 			}
 			ctx := c.tasks.start(t.Context())
 			c.tasks.all.Go(func() { c.group.Run(ctx) })

@@ -148,14 +148,15 @@ func (p liveness) summary() string {
 
 // check fails while a part of the daemon is stuck. Otherwise it sends a request to each
 // listener until one responds. One is enough: a listener at its connection limit does
-// not respond, but is not dead. A passthrough or connect listener counts as alive without a request,
-// because its response depends on allowedCIDRs and on the API servers.
+// not respond, but is not dead. It sends none if there are only passthrough and connect listeners,
+// because their responses depend on allowedCIDRs and on the API servers.
 func (p liveness) check(ctx context.Context) error {
 	if err := p.daemon.Moving(); err != nil {
 		return &stalledError{err}
 	}
 	listeners := p.daemon.Status().Listeners
-	if slices.ContainsFunc(listeners, func(l admin.ListenerStatus) bool { return config.Mode(l.Mode).Passes() }) {
+	respondsItself := func(l admin.ListenerStatus) bool { return !config.Mode(l.Mode).Passes() }
+	if !slices.ContainsFunc(listeners, respondsItself) {
 		return nil
 	}
 	results := make(chan error, len(listeners))

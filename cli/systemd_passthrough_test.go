@@ -20,3 +20,14 @@ func TestARefusalOfAPassthroughListenerDoesNotStarveTheWatchdog(t *testing.T) {
 		}
 	}
 }
+
+func TestAPassthroughListenerDoesNotHideThatNoListenerResponds(t *testing.T) {
+	refusing := &net.UnixAddr{Net: "unix", Name: filepath.Join(t.TempDir(), "none")}
+	s := stub{
+		status:    admin.Status{Listeners: []admin.ListenerStatus{{Name: "nodes", Mode: "passthrough"}, {Name: "people", Mode: "shared"}}},
+		addresses: map[string]net.Addr{"nodes": refusing, "people": refusing},
+	}
+	if err := (liveness{s}).check(t.Context()); err == nil {
+		t.Error("the check passes")
+	}
+}

@@ -115,7 +115,7 @@ func (o *Options) paths() Paths {
 	l := o.Layout
 	in := filepath.Join
 	return Paths{
-		Config: in(l.Config, "config.yaml"), Kubeconfig: in(l.Config, o.Name+".kubeconfig"), Token: in(l.Config, o.Name+".token"),
+		Config: in(l.Config, mainConfig), Kubeconfig: in(l.Config, o.Name+".kubeconfig"), Token: in(l.Config, o.Name+".token"),
 		Certificate: in(l.Config, "tls.crt"), Key: in(l.Config, "tls.key"), ClientKubeconfig: in(l.Config, clientKubeconfig),
 		Authority: in(l.Config, authority.CertFile), AuthorityKey: in(l.Config, authority.KeyFile),
 		HostFile: in(l.Config, "host.yaml"), GossipKey: in(l.Config, "gossip.key"),

@@ -14,6 +14,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
+// mainConfig is the name of the configuration file that kuberelay init writes.
+const mainConfig = "config.yaml"
+
 // sibling is another YAML file in a configuration's directory, such as that of kuberelay@NAME.service.
 type sibling struct {
 	path string
@@ -39,8 +42,11 @@ func siblingsOf(file string) (all []sibling) {
 }
 
 // isCopyOf reports whether s configures the same instance as cfg, as a backup or a draft does. Two instances
-// cannot share a control socket.
+// cannot share a control socket. The file that kuberelay init writes is the original, and never the copy.
 func (s sibling) isCopyOf(cfg *config.Configuration) bool {
+	if filepath.Base(s.path) == mainConfig {
+		return false
+	}
 	return s.cfg != nil && cfg.Admin.ControlSocket != "" && s.cfg.Admin.ControlSocket == cfg.Admin.ControlSocket
 }
 

@@ -70,3 +70,14 @@ func TestAnEditOfAnyReplacedFileStopsACommand(t *testing.T) {
 		t.Errorf("the edit is lost: %v", err)
 	}
 }
+
+func TestARemovalFromADraftKeepsTheFilesOfTheMainConfiguration(t *testing.T) {
+	f, added := twoClusters(t)
+	o := f.ClusterOptions
+	o.Config = beside(added.Config, "draft.yaml")
+	write(t, o.Config, string(must(os.ReadFile(added.Config))))
+	r := must(RemoveCluster(t.Context(), o))
+	if !fileExists(added.Kubeconfig) || !fileExists(added.Token) || !mentions(r.Warnings, added.Config) {
+		t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
+	}
+}

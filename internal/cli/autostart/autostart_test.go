@@ -409,3 +409,15 @@ func TestMalformedKubeconfigIsExplained(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestAProxyIsNotGivenAnotherFilesContextOfTheSameName(t *testing.T) {
+	m := newMachine(t)
+	other := filepath.Join(m.home, "other")
+	must(t, os.WriteFile(other, []byte(strings.ReplaceAll(contexts, "bastion", "elsewhere")), 0o600))
+	m.install(m.request("prod"))
+	m.install(Request{Files: []string{m.file, other}, Context: "prod"})
+	before := m.state()
+	_, _, err := m.Install(t.Context(), Request{Files: []string{other, m.file}, Context: "prod"})
+	wantError(t, err, "--kubeconfig")
+	m.unchanged(before)
+}

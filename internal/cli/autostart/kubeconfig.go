@@ -110,6 +110,10 @@ func (k kubeconfig) check(p Proxy) error {
 	if original == nil {
 		return fmt.Errorf("the kubeconfig has no context %q: kubectl config get-contexts lists them", p.Original)
 	}
+	if p.isShadowedBy(original) {
+		return fmt.Errorf("context %q of %s has a proxy, which would now lead to the context of that name in %s: "+
+			"choose one file with --kubeconfig, or rename one context", p.Original, p.Kubeconfig, original.LocationOfOrigin)
+	}
 	cluster := k.Clusters[original.Cluster]
 	if cluster == nil {
 		return fmt.Errorf("context %q names the cluster %q, which the kubeconfig does not have", p.Original, original.Cluster)
@@ -130,6 +134,15 @@ func (k kubeconfig) check(p Proxy) error {
 		return fmt.Errorf("the kubeconfig already has a context or cluster %q of your own: rename it", p.Context())
 	}
 	return nil
+}
+
+// isShadowedBy reports whether a context of another file hides the original context in an existing proxy's file.
+func (p Proxy) isShadowedBy(c *api.Context) bool {
+	if p.Unit == "" || filestate.SameFile(p.Kubeconfig, c.LocationOfOrigin) {
+		return false
+	}
+	file, err := clientcmd.LoadFromFile(p.Kubeconfig)
+	return err == nil && file.Contexts[p.Original] != nil
 }
 
 // add adds p's context to a kubeconfig file. If the original context is current, p's context becomes current.

@@ -38,7 +38,7 @@ func ProxyDial(proxyURL *url.URL, dial DialFunc, tlsConfig *tls.Config) (DialFun
 		dial = NewDialer().DialContext
 	}
 	if proxyURL.Hostname() == "" {
-		return nil, fmt.Errorf("proxy URL %s has no host", proxyURL.Redacted())
+		return nil, fmt.Errorf("proxy URL %s://%s has no host", proxyURL.Scheme, proxyURL.Host)
 	}
 	switch proxyURL.Scheme {
 	case "http", "https":
@@ -50,8 +50,7 @@ func ProxyDial(proxyURL *url.URL, dial DialFunc, tlsConfig *tls.Config) (DialFun
 	case "socks5", "socks5h":
 		return socksDial(proxyURL, dial), nil
 	}
-	return nil, fmt.Errorf("proxy URL %s: unsupported scheme %q, use http, https or socks5",
-		proxyURL.Redacted(), proxyURL.Scheme)
+	return nil, fmt.Errorf("proxy %s: unsupported scheme %q, use http, https or socks5", proxyURL.Host, proxyURL.Scheme)
 }
 
 // EgressDial returns a DialFunc that takes the same route to a server as requests do: [ProxyDial] if proxyFor

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/proxy/flight"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Activity tracks the connections to one server, and what they show of its health. It is safe for concurrent use.
@@ -32,6 +33,40 @@ func (a *Activity) ResetAt(address string) {
 			c.(*connection).cut(flight.ErrCut)
 		}
 	}
+}
+
+// Transfer assigns the connections that lead to one IP:port of a server that is dialled by name to that
+// address's own upstream and Activity. They stay open. It reports whether there were any.
+func (a *Activity) Transfer(address string, u *upstream.Upstream, to *Activity) (found bool) {
+	for key, value := range a.remotes.Range {
+		c := key.(*connection)
+		remote := value.(net.Addr)
+		if remote.String() == address && c.changeActivity(a, to, remote) {
+			c.trackAt(u)
+			found = true
+		}
+	}
+	return found
+}
+
+// changeActivity moves the connection between two activities, unless it has left the first.
+func (c *connection) changeActivity(from, to *Activity, remote net.Addr) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, open := from.remotes.Load(c); !open {
+		return false
+	}
+	from.remove(c)
+	to.receive() // the connection's earlier data is not recorded there, and it must not seem quiet
+	to.add(c, remote)
+	c.activity.Store(to)
+	return true
+}
+
+func (c *connection) leaveActivity() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.activity.Load().remove(c)
 }
 
 func (a *Activity) add(c *connection, remote net.Addr) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,8 +46,11 @@ type connection struct {
 	ctx      context.Context
 	end      context.CancelCauseFunc
 
-	target, upstream string    // for the log; they belong to the goroutine of serve
-	activity         *Activity // of the server; set by dial
+	target, upstream string // for the log; they belong to the goroutine of serve
+
+	mu       sync.Mutex               // held while the connection leaves or changes its activity
+	activity atomic.Pointer[Activity] // of the server; set by dial
+	trackAt  func(*upstream.Upstream) // records its server in the registry; set before it is added to an activity
 
 	toServer, toClient atomic.Int64 // bytes
 	awaitsResponse     atomic.Bool  // the last bytes were the client's
@@ -103,15 +107,18 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	defer attempt.Done()
 	defer server.Close()
-	c.activity.add(c, server.RemoteAddr())
-	defer c.activity.remove(c)
 	c.upstream = attempt.ID()
 	// TLS hides frame boundaries, so a drain may start at any time, and then waits for a pause in the
 	// traffic.
 	frames := flight.NewStream(c.drain)
 	frames.At(true, false)
-	f.Attempt(attempt.Value(), false, c.cut)
-	f.Streaming(true, frames)
+	c.trackAt = func(u *upstream.Upstream) {
+		f.Attempt(u, false, c.cut)
+		f.Streaming(true, frames)
+	}
+	c.trackAt(attempt.Value())
+	c.activity.Load().add(c, server.RemoteAddr())
+	defer c.leaveActivity()
 	if cluster.Route.Pool.DrainedSince(attempt) {
 		c.drain(errDrained)
 	}
@@ -145,7 +152,7 @@ func (c *connection) join(server net.Conn, early int, toServer, toClient prometh
 		duplex.Side{Conn: c.client, Passed: sent, Arrived: func() { c.awaitsResponse.Store(true) }},
 		duplex.Side{Conn: server, Passed: received, Arrived: func() {
 			c.awaitsResponse.Store(false)
-			c.activity.receive()
+			c.activity.Load().receive()
 		}})
 }
 

@@ -67,7 +67,7 @@ func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn
 		server, activity, err := cluster.Dial(ctx, a.ID())
 		abandon(nil)
 		if err == nil {
-			c.activity = activity
+			c.activity.Store(activity)
 			return server, a, nil
 		}
 		a.Done()

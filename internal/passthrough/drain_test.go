@@ -36,7 +36,8 @@ func TestHowLongADrainWaits(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				client, toClient := net.Pipe()
 				server, toServer := net.Pipe()
-				c := &connection{client: preempted{toClient}, settings: &Settings{DrainLimit: tt.limit}, activity: NewActivity()}
+				c := &connection{client: preempted{toClient}, settings: &Settings{DrainLimit: tt.limit}}
+				c.activity.Store(NewActivity())
 				c.server = new(Server)
 				c.ctx, c.end = context.WithCancelCause(t.Context())
 				counter := prometheus.NewCounter(prometheus.CounterOpts{Name: "bytes_total", Help: "Bytes."})

@@ -333,12 +333,13 @@ func (c *Cluster) breaker(m *member) balancer.BreakerState {
 
 // hasStreams reports whether an upstream has streams or passthrough connections.
 func (c *Cluster) hasStreams(id string) bool {
-	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.Streams > 0 })
+	return c.hasPassthrough(id) ||
+		slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool { return m.ID == id && m.Streams > 0 })
 }
 
 // busy reports whether an upstream has requests.
 func (c *Cluster) busy(id string) bool {
-	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
+	return c.hasPassthrough(id) || slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
 		return m.ID == id && m.InFlight+m.Streams > 0
 	})
 }

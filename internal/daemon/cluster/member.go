@@ -50,6 +50,8 @@ type member struct {
 
 	activity *passthrough.Activity // shared by all members with this ID, because the connections outlive them
 	tests    *[testKinds]testState // likewise, because the breaker outlives them; guarded by serverTests.mu
+	// nameActivity has the connections that were dialled by name. All members with this name share it.
+	nameActivity *passthrough.Activity
 	*memberState
 }
 

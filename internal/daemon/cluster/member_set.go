@@ -15,7 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -138,15 +137,14 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 	addByName(wanted, endpoint)
 	identity := c.identityOf(endpoint)
 	old := r.withByName()
+	assignActivities(wanted, old)
 	for id, m := range wanted {
 		// A verification survives a new client certificate, but not a new URL or route.
 		m.identity = identity
 		m.record = identity.Record(fmt.Sprintln(id, m.url, m.through))
 		m.probing = new(atomic.Int32)
-		m.activity = passthrough.NewActivity()
 		m.tests = new([testKinds]testState)
 		if before := old[id]; before != nil {
-			m.activity = before.activity
 			m.tests = before.tests
 		}
 		if before := old[id]; before != nil && before.record == m.record {

@@ -265,7 +265,7 @@ func (w *openWork) endStreams(ctx context.Context, id string, f fault) (ended in
 
 // logDelayed says why passthrough connections stay. It is rate-limited.
 func (w *openWork) logDelayed(id string, f fault) {
-	if connections, _ := w.cluster.passthroughActivity(id); !connections {
+	if !w.cluster.hasPassthrough(id) {
 		return
 	}
 	if _, due := w.logged.Due(id, time.Now()); due {

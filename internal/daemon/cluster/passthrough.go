@@ -46,6 +46,49 @@ func (c *Cluster) passthroughActivity(id string) (open bool, received time.Time)
 	return false, time.Time{}
 }
 
+// assignActivities gives new members the activities of the old ones with the same ID or name.
+func assignActivities(members, old map[string]*member) {
+	byID := make(map[string]*passthrough.Activity)
+	for id, m := range old {
+		byID[id] = m.activity
+		byID[m.name] = m.nameActivity
+	}
+	activity := func(id string) *passthrough.Activity {
+		if byID[id] == nil {
+			byID[id] = passthrough.NewActivity()
+		}
+		return byID[id]
+	}
+	for id, m := range members {
+		m.activity = activity(id)
+		m.nameActivity = activity(m.name)
+	}
+}
+
+// adoptPassthrough gives one address of a name the connections that were dialled by that name and lead to it,
+// because the name is not probed once its addresses replace it. The address must have worked or timed out: until
+// then it is only assumed to be DOWN, which must not reset them.
+func (c *Cluster) adoptPassthrough(m *member) {
+	if m.address == "" || m.relayed() {
+		return
+	}
+	if !m.nameActivity.Transfer(m.address, m.upstream, m.activity) {
+		return
+	}
+	c.members.mu.Lock()
+	drained := m.in(c.members.drained)
+	c.members.mu.Unlock()
+	if drained {
+		c.drainStreams(m.upstream.ID)
+	}
+}
+
+// hasPassthrough reports whether an upstream has passthrough connections. The pool does not count adopted ones.
+func (c *Cluster) hasPassthrough(id string) bool {
+	open, _ := c.passthroughActivity(id)
+	return open
+}
+
 func (c *Cluster) describeMembers() (all []passthrough.Member) {
 	for id, m := range c.members.all() {
 		d := passthrough.Member{

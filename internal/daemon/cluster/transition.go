@@ -65,6 +65,9 @@ func (c *Cluster) onTransition(t health.Transition) {
 		c.tests.reset(m)
 		c.repaired(t.ID)
 	}
+	if t.To == health.Ready {
+		c.adoptPassthrough(m)
+	}
 	if !m.retained || t.To != health.Ready {
 		c.probeRetained()
 	}
@@ -203,6 +206,9 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		m.reportedBy.store("")
 	}
 	c.markProbed(id)
+	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.names.works(id) {
+		c.adoptPassthrough(m)
+	}
 	c.recordForFailover(m, r)
 	c.progress.send()
 	c.reportFailing(id)

@@ -68,6 +68,34 @@ type expectedPeers struct {
 	allowed *transport.AllowList
 	search  *join.Search
 	names   atomic.Pointer[map[string]string] // see [Config.PeerNames]
+
+	listed atomic.Pointer[[]netip.AddrPort]     // the configured peers that are IP addresses
+	own    *atomic.Pointer[transport.Addresses] // see [endpoint.addresses]
+}
+
+// configure applies the configured peers. It needs no lock.
+func (e *expectedPeers) configure(c Config) {
+	var listed []netip.AddrPort
+	for _, entry := range c.Peers {
+		host, port, _ := transport.SplitHostPort(entry) // only entries that are no address can fail
+		if ip, err := netip.ParseAddr(host); err == nil {
+			listed = append(listed, netip.AddrPortFrom(ip.Unmap(), port))
+		}
+	}
+	e.listed.Store(&listed)
+	e.names.Store(&c.PeerNames)
+}
+
+// disallowed returns the configured IP addresses of peers that are outside allowedCIDRs, which the search skips.
+// A name's addresses do not count, because they may be further addresses of a peer or of this host.
+func (e *expectedPeers) disallowed() (addresses []string) {
+	own := e.own.Load()
+	for _, address := range *e.listed.Load() {
+		if own != nil && !e.allowed.Allows(address.Addr()) && !own.Include(address) {
+			addresses = append(addresses, address.String())
+		}
+	}
+	return addresses
 }
 
 // absences returns the known peers that are expected back, sorted by name, followed by the
@@ -97,8 +125,11 @@ func (e *expectedPeers) absences(now time.Time) []Absence {
 		}
 		all = append(all, Absence{p.Name, p.Address, cause})
 	}
+	disallowed := e.disallowed()
 	for _, address := range unfound {
-		if err := failed.Joins[address]; err != nil { // otherwise the first attempt is under way
+		if slices.Contains(disallowed, address) {
+			all = append(all, Absence{(*e.names.Load())[address], address, CauseNetwork})
+		} else if err := failed.Joins[address]; err != nil { // otherwise the first attempt is under way
 			all = append(all, Absence{(*e.names.Load())[address], address, causeOf(err)})
 		}
 	}
@@ -111,7 +142,9 @@ func (e *expectedPeers) absences(now time.Time) []Absence {
 // missing returns the addresses at which a peer is expected and has not been found. It leaves out
 // those whose node was removed or is known at another address.
 func (e *expectedPeers) missing() []string {
-	return slices.DeleteFunc(e.search.Missing(), func(address string) bool {
+	addresses := slices.Concat(e.search.Missing(), e.disallowed())
+	slices.Sort(addresses)
+	return slices.DeleteFunc(slices.Compact(addresses), func(address string) bool {
 		name := (*e.names.Load())[address]
 		p := e.known.peerTable.peers[name]
 		moved := p != nil && p.address.String() != address

@@ -120,3 +120,23 @@ func TestWhyAJoinHasFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestAConfiguredPeerOutsideTheAllowedNetworksIsReported(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		const outside = "127.76.0.2:7946"
+		ip := newIP()
+		a := start(t, at(ip.String()), allow(ip), realTiming, func(c *Config, _ *Options) {
+			c.Peers = []string{outside, outside}
+		})
+		a.awaitAbsent(Absence{"", outside, CauseNetwork})
+		if silent := a.silentAfter(); !slices.Equal(silent, []string{outside}) {
+			t.Errorf("a revocation warns of %q, want %s", silent, outside)
+		}
+		c := a.life.config
+		c.Peers = nil
+		if err := a.Reload(c, false); err != nil {
+			t.Fatal(err)
+		}
+		a.awaitAbsent()
+	})
+}

@@ -66,7 +66,8 @@ func New(c Config, o Options) (*Mesh, error) {
 		Interval: o.Profile.RejoinInterval, Resolver: o.Resolver,
 		Reachable: m.endpoint.reachable, Log: o.Log, Meter: m.metrics, Pulse: o.Pulse,
 	}, c.seeds())}
-	m.expected.names.Store(&c.PeerNames)
+	m.expected.own = &m.endpoint.addresses
+	m.expected.configure(c)
 	m.keys = &keyChanger{keyring: keys, known: m.known, endpoint: m.endpoint, log: o.Log}
 	m.metrics.watch(m.totals, o.Pulse)
 	if err := m.metrics.register(o.Registerer); err != nil {

@@ -36,7 +36,7 @@ func (m *Mesh) Reload(c Config, force bool) error {
 	}
 	m.endpoint.allowed.Set(c.prefixes())
 	m.life.config = c
-	m.expected.names.Store(&c.PeerNames)
+	m.expected.configure(c)
 	m.expected.search.Seek(c.seeds())
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
 
 // other is the label value that replaces unknown values.
@@ -74,6 +76,8 @@ type Metrics struct {
 	retryCache   *cache[string, *reasonCache] // by cluster
 	refreshCache *cache[string, *reasonCache] // by credential
 	deniedCache  *reasonCache
+
+	loads stall.Query[map[string]*clusterLoad] // reads loadCache for a scrape
 }
 
 // reasonCache has a counter for each reason or result.
@@ -168,6 +172,7 @@ func NewMetrics(b Build) *Metrics {
 
 	m.requestCache = newCache(maxRequestSeries, m.bindRequest, foldRequest)
 	m.loadCache = newNameCache(m.bindLoad)
+	m.loads.Read = m.loadCache.all
 	m.retryCache = reasonsByName(m.retries)
 	m.refreshCache = reasonsByName(m.credentialRefresh)
 	m.deniedCache = newCache(maxReasonSeries, func(reason string) prometheus.Counter {

@@ -126,7 +126,8 @@ func (g stateGauges) collectLoad(to chan<- prometheus.Metric, clusters []Cluster
 		configured[label(c.Name)] = true
 	}
 	byLabel := make(map[string]*clusterLoad, len(clusters))
-	for name, load := range g.loadCache.all() {
+	loads, _ := g.loads.Get()
+	for name, load := range loads {
 		byLabel[label(name)] = load
 	}
 	for name, load := range byLabel {

@@ -11,10 +11,11 @@ import (
 func (r *statusReporter) gauges() admin.GaugeState {
 	g := r.current.Load()
 	clusters := r.clusters(g)
+	notices, _ := r.views.notices.Get()
 	s := admin.GaugeState{
 		CredentialExpiries: r.credentialExpiries(g),
 		Revoked:            countUnexpired(r.clients.access.Load().Revoked, time.Now()),
-		NoticesWaiting:     r.decisions.webhook.Waiting(),
+		NoticesWaiting:     notices,
 		Clusters:           clusters(),
 	}
 	if r.options.ConfigFile != "" {

@@ -42,6 +42,7 @@ type views struct {
 	credentials stall.Query[[]admin.CredentialStatus]
 	expiring    stall.Query[[]admin.ExpiringStatus]
 	decisions   stall.Query[admin.DecisionsStatus]
+	notices     stall.Query[int]
 }
 
 // connect sets up the views, and registers the metrics that are computed at each scrape.
@@ -65,6 +66,8 @@ func (r *statusReporter) connect() {
 	v.expiring.Beat = p.Beat("expiring credentials")
 	v.decisions.Read = r.countDecisions
 	v.decisions.Beat = p.Beat("decisions")
+	v.notices.Read = r.decisions.webhook.Waiting
+	v.notices.Beat = p.Beat("webhook notices")
 
 	r.metrics.Gauges(r.gauges)
 	r.metrics.Connections(r.connections)

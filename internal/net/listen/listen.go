@@ -9,6 +9,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 )
@@ -21,6 +22,9 @@ const DefaultSocketMode fs.FileMode = 0o700
 
 // Options of a listener. The zero value is kubectl proxy's behaviour.
 type Options struct {
+	// KeepAlive is the period of TCP keep-alive probes on accepted
+	// connections. Zero means Go's default, 15 seconds; negative, none.
+	KeepAlive time.Duration
 	// MaxConnections is how many accepted connections may be open at once;
 	// further ones wait in the kernel's queue. Zero means
 	// DefaultMaxConnections; negative, no bound.
@@ -49,7 +53,10 @@ func Listen(ctx context.Context, address string, o Options, replaced ...net.List
 	if path, ok := strings.CutPrefix(address, "unix:"); ok {
 		l, err = listenUnix(ctx, path, o)
 	} else {
-		var config net.ListenConfig
+		config := net.ListenConfig{
+			KeepAlive:       o.KeepAlive, // Only a negative value matters here.
+			KeepAliveConfig: net.KeepAliveConfig{Enable: o.KeepAlive >= 0, Idle: o.KeepAlive, Interval: o.KeepAlive},
+		}
 		// A multipath connection outlives the socket that it began with, so its
 		// peer cannot be identified. Clients fall back to plain TCP.
 		config.SetMultipathTCP(false)

@@ -36,9 +36,11 @@ func TestAbstractSocket(t *testing.T) {
 }
 
 func TestKeepAlive(t *testing.T) {
-	_, server := connect(t, open(t, "127.0.0.1:0", listen.Options{}))
-	if got := keepAlive(t, server); got != 15 {
-		t.Errorf("a probe every %d s, want 15", got)
+	for period, want := range map[time.Duration]int{0: 15, 7 * time.Second: 7, -1: 0} {
+		_, server := connect(t, open(t, "127.0.0.1:0", listen.Options{KeepAlive: period}))
+		if got := keepAlive(t, server); got != want {
+			t.Errorf("KeepAlive %v: a probe every %d s, want %d", period, got, want)
+		}
 	}
 }
 

@@ -100,7 +100,7 @@ var table = []struct {
 		before: dryRun(fakeapi.Never(), largePod()),
 	},
 	{
-		name: "containers that are too large to record", refusal: "BadRequest in shared_containers.go", want: "containers have to be recorded", coldOnly: true,
+		name: "containers that are too large to record", refusal: "BadRequest in review_write.go", want: "containers have to be recorded", coldOnly: true,
 		kubectl: "replace -f pod.json --raw=" + testdaemon.Pods + "/p/ephemeralcontainers",
 		before:  func(s *scene) { s.File("pod.json", largePod()) },
 	},

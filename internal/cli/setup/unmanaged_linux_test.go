@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,3 +82,5 @@ func TestARemovalFromADraftKeepsTheFilesOfTheMainConfiguration(t *testing.T) {
 		t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
 	}
 }
+
+func mentions(v any, text string) bool { return strings.Contains(fmt.Sprint(v), text) }

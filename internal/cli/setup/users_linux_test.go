@@ -74,8 +74,6 @@ func (h *host) withToken(t *testing.T, name, token string) UserOptions {
 	return UserOptions{Config: h.paths().Config, Name: name, CredentialFrom: from}
 }
 
-func mentions(v any, text string) bool { return strings.Contains(fmt.Sprint(v), text) }
-
 func noRoles(*AddedUser) error { return nil }
 
 // Later releases must open these files. If the format changes, keep reading this one.

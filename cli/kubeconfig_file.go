@@ -80,9 +80,7 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	var exposed []string
 	for _, name := range names {
 		at, server := w.listenerFor(c, l, base, name)
-		if at.Mode == config.Shared { // even for the listener's default cluster, which may change
-			server.Path = "/clusters/" + name
-		}
+		server.Path = serverPath(at, name)
 		if at.Cluster != name && at.Cluster != "" {
 			exposed = append(exposed, name)
 		}
@@ -100,6 +98,17 @@ func (w *kubeconfigOptions) kubeconfig(ctx context.Context, c *config.Configurat
 	k.CurrentContext = w.prefix + names[0]
 	w.warnings = w.droppedPathWarnings(c, l, exposed)
 	return k, notes, nil
+}
+
+// serverPath returns the path under which a listener serves a cluster.
+func serverPath(l *config.Listener, cluster string) string {
+	if l.Mode == config.Shared { // even for the listener's default cluster, which may change
+		return "/clusters/" + cluster
+	}
+	if strings.HasPrefix(l.APIPrefix, "/api") { // the listener does not strip such a prefix
+		return ""
+	}
+	return strings.TrimSuffix(l.APIPrefix, "/")
 }
 
 // droppedPathWarnings returns the warnings about contexts that reach l's own cluster if a program drops

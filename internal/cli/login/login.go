@@ -198,8 +198,15 @@ func (l *Login) End(ctx context.Context) (ended bool, err error) {
 	}
 	defer unlock()
 	kept, unreadable := f.read()
-	if ended, err = f.remove(); err != nil || !ended || unreadable != nil || kept.RefreshToken == "" {
+	if ended, err = f.remove(); err != nil || !ended {
 		return ended, err
+	}
+	if unreadable != nil {
+		return true, fmt.Errorf("the login is deleted here, but its file was damaged or not private, "+
+			"so %s may still accept its refresh token: end your session there", l.Issuer)
+	}
+	if kept.RefreshToken == "" {
+		return true, nil
 	}
 	if err := l.revoke(ctx, kept); err != nil {
 		return true, fmt.Errorf("the login is deleted here, but %s may still accept its refresh token: %w", l.Issuer, err)

@@ -234,6 +234,20 @@ func TestFilesOfOthersAreRefused(t *testing.T) {
 	}
 }
 
+func TestALogoutSaysThatAnUnusableLoginIsNotRevoked(t *testing.T) {
+	f := newFixture(t)
+	file, err := f.Login.open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file.path, []byte("{"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if ended, err := f.End(t.Context()); !ended || err == nil || !strings.Contains(err.Error(), "may still accept") {
+		t.Errorf("%t, %v, want an error about the refresh token", ended, err)
+	}
+}
+
 func TestALogout(t *testing.T) {
 	f := newFixture(t)
 	end := func(want bool) {

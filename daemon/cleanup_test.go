@@ -114,9 +114,6 @@ func TestARejectedReloadLeavesEverythingAsItWas(t *testing.T) {
 					t.Errorf("the cluster has changed to %+v with %v", is.Config(), is.IDs())
 				}
 				want := slices.DeleteFunc(slices.Clone(c.undone), func(part string) bool { return slices.Contains(change.kept, part) })
-				if c.step == "gossip" { // the plan rejects it before anything is built
-					want = nil
-				}
 				if got := undone(logs); !slices.Equal(got, want) {
 					t.Errorf("undone: %q, want %q", got, want)
 				}

@@ -141,13 +141,13 @@ func (r *reloader) load() (*config.Configuration, error) {
 // replace builds a configuration and puts it into force.
 func (r *reloader) replace(ctx context.Context, cfg *config.Configuration, old *generation, force bool) ([]string, error) {
 	plan := r.plan(old, cfg)
-	if plan.Rejection != nil {
-		return nil, plan.Rejection
-	}
 	var undo cleanups
 	next, err := r.generate(cfg, old, &undo)
 	if err == nil {
 		err = next.open(ctx, old)
+	}
+	if err == nil { // this advises a restart, so the errors that would also fail a restart come first
+		err = plan.Rejection
 	}
 	var renewRelay func()
 	if err == nil {

@@ -125,7 +125,7 @@ func documentedPolicies(t *testing.T) []string {
 func readOnly(q asked) bool {
 	switch {
 	case q.resource == "":
-		return q.path != "/healthz" && q.path != "/metrics" && q.path != "/logs"
+		return q.path != "/metrics" && q.path != "/logs"
 	case strings.HasPrefix(q.resource, "selfsubject"):
 		return true
 	}

@@ -97,8 +97,8 @@ func TestTheWatchdogIsFedDespitePanics(t *testing.T) {
 		if err := cmd.Process.Signal(end); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); (err == nil) != good {
-			t.Errorf("%s: the program ended with %v", where, err)
+		if code := exitCodeOf(t, cmd.Wait()); code < 0 || (code == 0) != good { // negative if killed at the deadline
+			t.Errorf("%s: the program ended with %v", where, cmd.ProcessState)
 		}
 		wantTold(t, where, out.String())
 	}

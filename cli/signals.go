@@ -74,13 +74,22 @@ func abortQuietly() (undo func()) {
 	c := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(c, syscall.SIGABRT)
+	// After a panic, SIGABRT must still end the process, also one that has arrived meanwhile.
+	release := func() {
+		signal.Stop(c)
+		select {
+		case s := <-c:
+			os.Exit(interrupted{s}.code())
+		default:
+		}
+	}
 	abortGuard.Go(func() {
 		select {
 		case s := <-c:
 			os.Exit(interrupted{s}.code())
 		case <-over:
 		}
-	}, func() { signal.Stop(c) }) // after a panic, SIGABRT must still end the process
+	}, release)
 	return func() {
 		signal.Stop(c)
 		close(over)

@@ -33,7 +33,7 @@ func conceptsExample(t *testing.T) string {
 		}
 	}
 	write(t, filepath.Join(dir, "prod.token"), "for-clients")
-	write(t, filepath.Join(dir, "gossip.key"), run(t, "kuberelay", "gossip-key").stdout)
+	write(t, filepath.Join(dir, "gossip.key"), runProcess(t, "gossip-key").stdout)
 
 	_, example, _ := strings.Cut(read(t, "../docs/concepts.md"), "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
@@ -74,20 +74,20 @@ func TestTheExampleInConceptsCanBeOperated(t *testing.T) {
 	log.await(t, "Serving kubectl")
 
 	testdaemon.Eventually(t, "a healthy status", func() bool {
-		r := run(t, "kuberelay", "status", flag)
+		r := runProcess(t, "status", flag)
 		if r.code == 1 {
 			t.Fatalf("status: %+v", r)
 		}
 		return r.code == 0 && strings.Contains(r.stdout, "READY")
 	})
-	r := run(t, "kuberelay", "doctor", "--timeout=1m", flag)
+	r := runProcess(t, "doctor", "--timeout=1m", flag)
 	if r.code != 0 || !strings.Contains(r.stdout, "is in effect") {
 		t.Errorf("doctor: %+v", r)
 	}
-	if r := run(t, "kuberelay", "revoke", "alice", flag); r.code != 0 {
+	if r := runProcess(t, "revoke", "alice", flag); r.code != 0 {
 		t.Errorf("revoke: %+v", r)
 	}
-	if r := run(t, "kuberelay", "status", flag); !strings.Contains(r.stdout, "until lifted") {
+	if r := runProcess(t, "status", flag); !strings.Contains(r.stdout, "until lifted") {
 		t.Errorf("status after the revocation: %+v", r)
 	}
 }

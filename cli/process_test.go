@@ -77,8 +77,11 @@ func coverageDir(t *testing.T) string {
 // run runs a command line in this process, which has neither a kubeconfig nor a
 // cluster around it: see TestMain. What takes signals, serves, or needs another
 // environment is a process of its own: see [command].
+//
+// Commands replace the process's loggers, so a parallel test must use [runProcess].
 func run(t *testing.T, name string, args ...string) result {
 	t.Helper()
+	t.Setenv("KUBERELAY_TEST_SEQUENTIAL", "1") // panics in a parallel test
 	dir := t.TempDir()
 	out, err := os.Create(filepath.Join(dir, "stdout"))
 	if err != nil {
@@ -92,6 +95,12 @@ func run(t *testing.T, name string, args ...string) result {
 	defer errout.Close()
 	code := Run(append([]string{name}, args...), out, errout)
 	return result{code, read(t, out.Name()), read(t, errout.Name())}
+}
+
+// runProcess is [run] in a new process.
+func runProcess(t *testing.T, args ...string) result {
+	t.Helper()
+	return execute(t, command(t, "kuberelay", args...))
 }
 
 func read(t *testing.T, path string) string {

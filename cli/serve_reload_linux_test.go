@@ -88,7 +88,7 @@ func TestATokenOfAReloadedSocketSurvivesARestart(t *testing.T) {
 			}
 			var credential struct{ Status struct{ Token string } }
 			s.run(atStart, socket("new"), func() {
-				if r := run(t, "kuberelay", "credential", "--socket="+s.dir+"/new"); json.Unmarshal([]byte(r.stdout), &credential) != nil {
+				if r := runProcess(t, "credential", "--socket="+s.dir+"/new"); json.Unmarshal([]byte(r.stdout), &credential) != nil {
 					t.Fatalf("%+v", r)
 				}
 			})

@@ -20,7 +20,7 @@ func TestATokenAndItsRevocationSurviveARestart(t *testing.T) {
 	}
 	defer os.RemoveAll(dir)
 	file, address, api := dir+"/config.yaml", port.Reserve(t), fakeapi.New(t, fakeapi.Options{})
-	if r := run(t, "kuberelay", "serve", "--config="+file); !strings.Contains(r.stderr, "kuberelay init") {
+	if r := runProcess(t, "serve", "--config="+file); !strings.Contains(r.stderr, "kuberelay init") {
 		t.Errorf("without a configuration: %+v", r)
 	}
 	api.Handle("GET /x", fakeapi.Text(200, "fine"))
@@ -59,13 +59,13 @@ listeners: [{name: tokens, address: "unix://%[1]s/api", mode: shared, identify: 
 		}
 	}
 	whileServing(func() {
-		if r := run(t, "kuberelay", "credential", "--socket="+dir+"/api"); json.Unmarshal([]byte(r.stdout), &credential) != nil {
+		if r := runProcess(t, "credential", "--socket="+dir+"/api"); json.Unmarshal([]byte(r.stdout), &credential) != nil {
 			t.Fatalf("%+v", r)
 		}
 	})
 	whileServing(func() {
 		want(200)
-		run(t, "kuberelay", "revoke", "me", "--config="+file)
+		runProcess(t, "revoke", "me", "--config="+file)
 	})
 	whileServing(func() { want(401) })
 }

@@ -273,7 +273,7 @@ func TestStatusOfAStoppedProcess(t *testing.T) {
 	defer l.Close()
 	address := l.Addr().String()
 	want := result{4, "", "error: kuberelay does not respond on " + address + ": the process hangs or is stopped; restart it, unless a watchdog does\n"}
-	if r := run(t, "kuberelay", "status", "--admin", address); r != want {
+	if r := runProcess(t, "status", "--admin", address); r != want {
 		t.Errorf("%+v, want %+v", r, want)
 	}
 }

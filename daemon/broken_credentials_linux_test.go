@@ -109,6 +109,13 @@ func breakCredentials(t *testing.T, moment string) {
 		}
 		h.wantCode(leaver, http.StatusUnauthorized)
 	}
+	// The last good credential may stay in use for only a minute, so these checks precede the slow ones.
+	for _, u := range victims {
+		if !atStart && brokenCredentials[u.kind][u.fault] == unreadable {
+			h.Await(u.name+" has an error", func() bool { return h.credential(u).Error != "" })
+			h.wantCode(u, http.StatusOK)
+		}
+	}
 	for _, u := range victims {
 		says := brokenCredentials[u.kind][u.fault].later
 		if atStart {
@@ -117,10 +124,7 @@ func breakCredentials(t *testing.T, moment string) {
 		switch {
 		case u.name == "account-hanging":
 			h.hangTokenRequest(u)
-		case says == "":
-			h.Await(u.name+" has an error", func() bool { return h.credential(u).Error != "" })
-			h.wantCode(u, http.StatusOK)
-		default:
+		case says != "":
 			h.awaitFailure(u, says)
 		}
 		if atStart && says != saysRejected && len(h.api.Requests(u.path())) > 0 {

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -114,6 +115,8 @@ func (f *fixture) silent(err error) {
 	if err != nil {
 		said += err.Error()
 	}
+	// The PKCE challenge is a hash in base64, and can contain the first letters of a JWT by chance.
+	said = regexp.MustCompile(`code_challenge=[\w-]{43}&`).ReplaceAllString(said, "")
 	if strings.Contains(said, fakeissuer.Canary) || strings.Contains(said, "eyJ") || strings.Contains(said, "\x1b") {
 		f.t.Errorf("a secret or a control character in %q", said)
 	}

@@ -13,7 +13,7 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	t.Parallel()
-	earlier := release(t, "v0.10.0")
+	earlier := release(t, "v0.11.0")
 	for name, programs := range map[string]struct{ proxy, firstHosts string }{
 		"an earlier proxy": {earlier, kuberelay},
 		"earlier hosts":    {kuberelay, earlier},

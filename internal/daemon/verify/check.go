@@ -219,6 +219,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	}
 	if verified {
 		c.markVerified(now)
+		t.noteStartup(c.probe, t.hidden && t.epoch != oldEpoch, now)
 	} else {
 		r.expire(now)
 		r.foreign = errors.Is(err, ErrOtherUID) || r.state(now) == Foreign
@@ -230,7 +231,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	e.CloseAll = hadNoGrant && !r.noGrant && err != nil
 	beganFailing := a.Primary && r.cannotIdentify() && !wasFailing
 	noLongerPrimary := wasPrimary && !a.Primary
-	othersMustIdentify := (beganFailing || noLongerPrimary) && !t.identified()
+	othersMustIdentify := (beganFailing || noLongerPrimary) && t.undecided()
 	exemptionsChanged := t.allowsTestServers() != allowedTestServers || t.noGrantAnywhere() != noneHadGrant
 	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged
 	if a.namedTestServer && !t.testServers.inUse {

@@ -37,6 +37,9 @@
 // provisional then. Any other known UID changes only if the cluster has never had more than one address:
 // such a cluster may be rebuilt without a restart of kuberelay.
 //
+// A starting server forbids everything. So if an address has hidden the UID and forbids its probes too, it can be
+// replaced in the same ways during the first 30 s.
+//
 // A host without a grant for the client defines nothing. If it is primary, it counts as failed only once it is
 // DOWN. Such hosts are Verified only until the cluster is identified: see no_grant.go.
 //

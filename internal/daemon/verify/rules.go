@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
+	"time"
 
 	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/health"
 )
 
 // response is what one check has found out about the cluster behind an address.
@@ -54,6 +57,9 @@ func otherUID(uid, want string) error {
 
 // identified reports whether the cluster's UID is known, or known to be hidden.
 func (t *Tracker) identified() bool { return t.uid != "" || t.hidden }
+
+// undecided reports whether the cluster is not identified, or only by a server that may be starting.
+func (t *Tracker) undecided() bool { return !t.identified() || !t.mayBeStartingSince.IsZero() }
 
 // evaluate updates the cluster's UID from a response, and reports whether the response verifies the
 // address. An error says why the address must not get requests.
@@ -135,7 +141,7 @@ func (t *Tracker) definesUID(a snapshot) bool { return a.Primary && (!t.identifi
 // replacesPrimary reports whether the address may identify the cluster, because no primary one can.
 func (t *Tracker) replacesPrimary(a snapshot) bool {
 	mayBeStale := a.Discovered && t.urlChanged && t.savedUID == ""
-	return !t.identified() && a.primariesFail && !mayBeStale
+	return t.undecided() && a.primariesFail && !mayBeStale
 }
 
 // learnUID takes the cluster's UID from a response, if the address may define it.
@@ -191,4 +197,20 @@ func (t *Tracker) setUID(uid string, provisional bool) {
 	t.uid = uid
 	t.hidden = uid == ""
 	t.provisional = provisional
+	t.mayBeStartingSince = time.Time{}
+}
+
+// startupGrace is for how long an API server may forbid everything while it starts.
+const startupGrace = 30 * time.Second
+
+// noteStartup keeps a hidden UID undecided while the probes are forbidden too, for up to startupGrace. Otherwise
+// a server that crashes while it starts would exclude all others. newlyHidden is true if this check has hidden it.
+func (t *Tracker) noteStartup(p Probe, newlyHidden bool, now time.Time) {
+	switch {
+	case !p.Regular || p.Kind != health.Pass:
+	case p.Code == http.StatusForbidden && newlyHidden:
+		t.mayBeStartingSince = now
+	case p.Code/100 == 2, now.Sub(t.mayBeStartingSince) >= startupGrace:
+		t.mayBeStartingSince = time.Time{}
+	}
 }

@@ -49,3 +49,29 @@ func TestAProbeBetweenTwoUIDRequestsKeepsTheirFailure(t *testing.T) {
 		t.Errorf("the reason was %v, and is now %v", first, second)
 	}
 }
+
+func TestOthersReplaceAPrimaryThatCrashesWhileItStarts(t *testing.T) {
+	forbidsAll := regular(health.Result{Kind: health.Pass, Code: 403})
+	for name, c := range map[string]struct {
+		before func(*fixture)
+		want   State
+	}{
+		"it has forbidden everything for 29 s": {func(f *fixture) {
+			f.after(0, forbidsAll, status403).advance(29*time.Second).after(0, forbidsAll, status403)
+		}, Verified},
+		"it has done so for 30 s, as a hardened server does": {func(f *fixture) {
+			f.after(0, forbidsAll, status403).advance(30*time.Second).after(0, forbidsAll, status403)
+		}, Unverified},
+		"it has become ready, and still forbids the UID": {func(f *fixture) {
+			f.after(0, forbidsAll, status403).after(0, passes, status403)
+		}, Unverified},
+		"it was ready from the beginning": {func(f *fixture) { f.after(0, passes, status403) }, Unverified},
+	} {
+		f := track(server, configured)
+		c.before(f)
+		f.after(1, passes, prodUID)
+		want(t, name+": the other server, while the primary runs", f.state(1), Unverified)
+		f.after(0, refused, noReply).after(1, passes, prodUID)
+		want(t, name+": the other server, after the crash", f.state(1), c.want)
+	}
+}

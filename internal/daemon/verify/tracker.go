@@ -21,6 +21,8 @@ type Tracker struct {
 	savedUID    string // the UID that an earlier process or kubeconfig had
 	urlChanged  bool   // an earlier kubeconfig had another URL, so discovered addresses may be another cluster's
 
+	mayBeStartingSince time.Time // see [Tracker.noteStartup]; zero unless hidden is undecided
+
 	multiAddress bool            // the cluster has, or once had, more than one address
 	firstServer  string          // the [Address.Server] that first returned uid
 	strictWrites bool            // a second server has returned uid, so no write is exempt from verification

@@ -12,35 +12,29 @@ import (
 
 // These tests check that a full queue of API Priority and Fairness is not taken for lost storage.
 
-// rejectAfter is a queue that rejects each request after a time.
-func rejectAfter(wait time.Duration) func(http.Handler) http.Handler {
-	return func(h http.Handler) http.Handler { return incident.Delay(wait)(incident.Status(429, 1)(h)) }
-}
-
-// queueUntilTimeout is a queue that rejects nothing. Only the request's own timeout ends the wait.
-func queueUntilTimeout(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		timeout, err := time.ParseDuration(r.URL.Query().Get("timeout"))
-		if err != nil {
-			timeout = time.Minute
-		}
-		incident.Delay(timeout)(incident.Status(504, 0)(h)).ServeHTTP(w, r)
-	})
+// oldQueue is a full queue before Kubernetes 1.29. It rejects a request after 15 s, whatever that one's timeout.
+func oldQueue(h http.Handler) http.Handler {
+	return incident.Delay(15 * time.Second)(incident.Status(429, 1)(h))
 }
 
 func TestPromisedAQueueEndsNothing(t *testing.T) {
-	for name, queue := range map[string]func(http.Handler) http.Handler{
-		"requests are served late":   incident.Delay(7 * time.Second),
-		"requests are rejected late": rejectAfter(15 * time.Second),
-		"requests time out":          queueUntilTimeout,
-		"further requests are rejected at once": func(h http.Handler) http.Handler {
-			return storageFault(incident.Delay(15 * time.Second)).Wrap(rejectAfter(0)(h))
-		},
+	for name, c := range map[string]struct {
+		queue func(http.Handler) http.Handler
+		minor int
+	}{
+		"requests are served late":           {incident.Queue(7 * time.Second), 34},
+		"requests are rejected late":         {incident.Queue(time.Hour), 29},
+		"requests time out at an old server": {oldQueue, 28},
+		"further requests are rejected at once": {func(h http.Handler) http.Handler {
+			return storageFault(incident.Delay(15 * time.Second)).Wrap(incident.Status(429, 1)(h))
+		}, 34},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onStage(t, withPassthrough(2), func(s *stage) {
+			plan := withPassthrough(2)
+			plan.minor = c.minor
+			onStage(t, plan, func(s *stage) {
 				server, over := s.watchThroughPassthrough()
-				s.inject(&incident.Fault{Extent: incident.API, Wrap: queue}, server)
+				s.inject(&incident.Fault{Extent: incident.API, Wrap: c.queue}, server)
 				time.Sleep(3 * time.Minute)
 				s.staysOpen(over)
 				if server.injector.Injected.Load() == 0 {
@@ -68,8 +62,8 @@ func TestPromisedOverdueReadsMoveWatchesUnlessTheServerQueues(t *testing.T) {
 		after time.Duration
 		moved bool
 	}{
-		"requests are served late":   {&incident.Fault{Extent: incident.API, Wrap: incident.Delay(7 * time.Second)}, time.Minute, false},
-		"requests are rejected late": {&incident.Fault{Extent: incident.API, Wrap: rejectAfter(15 * time.Second)}, time.Minute, false},
+		"requests are served late":   {&incident.Fault{Extent: incident.API, Wrap: incident.Queue(7 * time.Second)}, time.Minute, false},
+		"requests are rejected late": {&incident.Fault{Extent: incident.API, Wrap: incident.Queue(time.Hour)}, time.Minute, false},
 		"requests hang":              {&incident.Fault{Extent: incident.API, Wrap: incident.Delay(time.Hour)}, 25 * time.Second, true},
 		"storage hangs":              {storageFault(incident.Delay(time.Hour)), 5 * time.Second, true},
 	} {

@@ -21,12 +21,15 @@ const stageTick = 100 * time.Millisecond
 
 // stageServer is an API server that answers at once, and whose streams are never quiet. Every
 // answer and every line names the way that its request has taken, as "server1-relay0".
-type stageServer struct{ *apiServer }
+type stageServer struct {
+	*apiServer
+	minor int // of its Kubernetes version
+}
 
-func (w *world) startStageServer(n int) *apiServer {
+func (w *world) startStageServer(n, minor int) *apiServer {
 	name := fmt.Sprintf("server%d", n)
 	s := &apiServer{world: w, n: n, name: name, host: w.net.listen(name, fmt.Sprintf("10.0.0.%d", n+1), 6443)}
-	handler := s.injector.Wrap(stageServer{s})
+	handler := s.injector.Wrap(stageServer{s, minor})
 	s.http = &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == identity && r.URL.Query().Has("resourceVersion") {
 			s.uidReads.Add(1)
@@ -51,7 +54,7 @@ func (s stageServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !s.awaitEtcd(w, r):
 	case r.URL.Path == "/version":
-		reply(w, http.StatusOK, map[string]string{"major": "1", "minor": "34", "gitVersion": "v1.34.0"})
+		reply(w, http.StatusOK, map[string]string{"major": "1", "minor": strconv.Itoa(s.minor), "gitVersion": fmt.Sprintf("v1.%d.0", s.minor)})
 	case !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces/default/") && !strings.HasPrefix(r.URL.Path, incident.NewSecrets):
 		serveProbe(w, r, cluster, true)
 	case r.Header.Get("Upgrade") != "":

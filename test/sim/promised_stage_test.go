@@ -36,6 +36,7 @@ const stageTravel = 50 * time.Millisecond
 // stagePlan describes the daemons between one client and the API servers.
 type stagePlan struct {
 	servers     int
+	minor       int  // of their Kubernetes version; 0: 34
 	hosts       int  // of `kuberelay serve`
 	proxy       bool // the client has a `kuberelay proxy`; otherwise it calls the first host
 	monitored   bool // that proxy keeps probing in idle mode, as with --admin-address
@@ -103,7 +104,7 @@ func (s *stage) open(p stagePlan) {
 	s.log, s.logs = zap.New(zapcore.NewTee(s.log.Core(), core)), logs
 	s.prepareFiles()
 	for n := range p.servers {
-		s.servers = append(s.servers, s.startStageServer(n))
+		s.servers = append(s.servers, s.startStageServer(n, cmp.Or(p.minor, 34)))
 	}
 	if p.before != nil {
 		p.before(s)

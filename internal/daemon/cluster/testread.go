@@ -173,7 +173,7 @@ func (t test) counts(r testRead) bool {
 	case r.failure == "":
 		return false
 	case t.kind == storageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
-		return t.passesProbes(t.server)
+		return t.seemsReady(t.server)
 	case !r.overloaded(), t.heldOpen(t.server): // keeping a breaker open moves no load
 		return true
 	}

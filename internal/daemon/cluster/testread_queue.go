@@ -13,10 +13,10 @@ import (
 // Open streams and other priority levels then work, so nothing may be closed. A read from the watch cache waits
 // in the same queues, and tells the cases apart:
 //
-//	the cache read        the server
-//	is prompt             has lost its storage
-//	is late or throttled  queues
-//	gets no response      hangs
+//	the cache read           the server
+//	is prompt                has lost its storage
+//	is late or throttled     queues
+//	gets 504 or no response  hangs
 
 const (
 	// queueCheckTarget has a timeout, so that a server responds however long its queue is.
@@ -73,9 +73,15 @@ func (q *queueCheck) readCache(ctx context.Context) (mayQueue bool) {
 		return true
 	case r.Kind == health.Timeout:
 		return false
+	case r.Code == http.StatusGatewayTimeout && rejectsBeforeTimeout(q.tests.cluster.versionOf(q.server)):
+		return false
 	}
 	return waited > promptRead || r.Code == http.StatusTooManyRequests
 }
+
+// rejectsBeforeTimeout reports whether a server's queue is known to reject a request with 429 after a quarter of
+// that request's timeout. In an older server, a request can time out in the queue.
+func rejectsBeforeTimeout(v health.Version) bool { return v.Major == 1 && v.Minor >= 29 }
 
 // mayQueue waits for the cache reads, and reports whether a queue can explain a late storage read.
 func (q *queueCheck) mayQueue(ctx context.Context) bool {

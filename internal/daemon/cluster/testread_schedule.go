@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// A test begins only after a probe has passed. Other servers are left to the health checks.
+// A test begins only after /readyz has passed. Other servers are left to the health checks.
 
 const (
 	// longWait is how long a request may wait for its response headers before a test is due.
@@ -101,7 +101,7 @@ func (t *serverTests) beginTrial(m *member) {
 }
 
 func (t *serverTests) testStorageIfDue(m *member) {
-	if !t.passesProbes(m) {
+	if !t.seemsReady(m) {
 		return
 	}
 	if s := t.state(m, storageTest); s.due {
@@ -160,6 +160,12 @@ func (t *serverTests) release(m *member, kind testKind) {
 // passesProbes is also true for a server that only its hanging requests have made SUSPECT.
 func (t *serverTests) passesProbes(m *member) bool {
 	return m.lastProbe.load().Kind == health.Pass && t.cluster.group.State(m.upstream.ID) <= health.Suspect
+}
+
+// seemsReady is like passesProbes, but also true for a server that fails only its verification, as one whose
+// handlers hang does. It gets no new requests, but the health checks leave it its open work.
+func (t *serverTests) seemsReady(m *member) bool {
+	return t.passesProbes(m) || m.lastProbe.load().Kind == health.Unproved
 }
 
 // passesProbesPromptly is like passesProbes, but false once the current probe is slow.

@@ -218,6 +218,9 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	if m.upstream.Silence.NoteProbe(r.Kind == health.Timeout, r.Code != 0) {
 		m.upstream.CloseUnpinged()
 	}
+	if r.Kind == health.Unproved {
+		c.tests.testStorageIfDue(m)
+	}
 	if m.onStandby() {
 		return
 	}

@@ -67,6 +67,13 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 	}
 }
 
+// versionOf returns the version that was last read from a member.
+func (c *Cluster) versionOf(m *member) health.Version {
+	c.members.mu.Lock()
+	defer c.members.mu.Unlock()
+	return m.version
+}
+
 // sameVersion reports whether the balancer takes two members for the same version.
 func (c *Cluster) sameVersion(a, b *member) bool {
 	assumed := c.pool.Version()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/net/http2"
+
+	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
 // RST reads the whole request and then resets the TCP connection instead of
@@ -111,13 +113,30 @@ func GoAwayThenHangup() http.Handler {
 	})
 }
 
-// Never reads the request and answers nothing until the client goes away.
+// Never reads the request and answers nothing until the client goes away, or its ?timeout= has passed.
 func Never() http.Handler {
-	return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		drain(r)
-		<-r.Context().Done()
-		unanswered(r)
+		await[struct{}](w, r, nil)
 	})
+}
+
+// await reports whether done has received while the request was still waiting. Otherwise it ends the
+// request, which gets 504 after its ?timeout=, as from a real server.
+func await[T any](w http.ResponseWriter, r *http.Request, done <-chan T) bool {
+	var expired <-chan time.Time
+	if timeout, ok := incident.RequestTimeout(r); ok {
+		expired = time.After(timeout)
+	}
+	select {
+	case <-done:
+		return true
+	case <-expired:
+		incident.TimedOut.ServeHTTP(w, r)
+	case <-r.Context().Done():
+		unanswered(r)
+	}
+	return false
 }
 
 // unanswered ends the handler of a client that has gone. net/http would answer 200, which a client
@@ -133,11 +152,8 @@ func unanswered(r *http.Request) {
 func Until(release <-chan struct{}, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hold(r)
-		select {
-		case <-release:
+		if await(w, r, release) {
 			next.ServeHTTP(w, r)
-		case <-r.Context().Done():
-			unanswered(r)
 		}
 	})
 }
@@ -146,13 +162,8 @@ func Until(release <-chan struct{}, next http.Handler) http.Handler {
 func Delay(d time.Duration, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hold(r)
-		timer := time.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
+		if await(w, r, time.After(d)) {
 			next.ServeHTTP(w, r)
-		case <-r.Context().Done():
-			unanswered(r)
 		}
 	})
 }

@@ -53,7 +53,7 @@ var Common = []Fault{
 // Rare are further faults.
 var Rare = []Fault{
 	{"gateway-502", API, false, instead(badGateway)},
-	{"server-timeout", API, false, instead(status(504, 0, "Timeout: request did not complete within the allotted timeout"))},
+	{"server-timeout", API, false, instead(TimedOut.ServeHTTP)},
 	{"503-retry-after", API, false, Status(503, 3)},
 	{"priority-and-fairness", API, true, instead(throttleFlow)},
 	{"late-500", API, true, func(h http.Handler) http.Handler { return Delay(3 * time.Second)(Status(500, 0)(h)) }},
@@ -138,6 +138,15 @@ func (f *Fault) affects(r *http.Request) bool {
 	}
 }
 
+// handler returns the handler of the affected requests. A server that passes its health checks still runs, and so
+// responds when a request's timeout has passed.
+func (f *Fault) handler(working http.Handler) http.Handler {
+	if f.Extent == Everything {
+		return f.Wrap(working)
+	}
+	return withTimeout(f.Wrap(working))
+}
+
 // Injector breaks one server. The zero value injects nothing.
 type Injector struct {
 	Fault    atomic.Pointer[Fault]
@@ -160,7 +169,7 @@ func (i *Injector) Wrap(working http.Handler) http.Handler {
 		}
 		if f != nil && f.affects(r) {
 			i.Injected.Add(1)
-			f.Wrap(working).ServeHTTP(w, r)
+			f.handler(working).ServeHTTP(w, r)
 			return
 		}
 		if strings.HasPrefix(r.URL.Path, Collection) {

@@ -105,11 +105,11 @@ func (c *Cluster) dialName(ctx context.Context, network, name string) (net.Conn,
 // identifiesCluster reports whether ctx is that of a probe of the kubeconfig's server, which has yet to show the
 // cluster's UID. Until then, addresses are compared with a saved UID, which a rebuilt cluster no longer has.
 func identifiesCluster(ctx context.Context) bool {
-	m, _ := ctx.Value(memberKey{}).(*member)
-	if m == nil || !m.byName() {
+	probe := probeRequestsOf(ctx)
+	if probe == nil || !probe.member.byName() {
 		return false
 	}
-	uid, hidden := m.identity.UID()
+	uid, hidden := probe.member.identity.UID()
 	return uid == "" && !hidden
 }
 

@@ -5,21 +5,47 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/source"
 )
 
-// memberKey is the key of the *member in a probe's context.
-type memberKey struct{}
+// probeRequests is the context value of a sequence of requests that the health checks send to a member.
+type probeRequests struct {
+	member *member
+	lease  *auth.Lease // the credential of the latest request that had one; only the sender uses it
+}
+
+type probeRequestsKey struct{}
+
+func withProbeRequests(ctx context.Context, m *member) context.Context {
+	return context.WithValue(ctx, probeRequestsKey{}, &probeRequests{member: m})
+}
+
+// probeRequestsOf returns nil for the context of any other request.
+func probeRequestsOf(ctx context.Context) *probeRequests {
+	requests, _ := ctx.Value(probeRequestsKey{}).(*probeRequests)
+	return requests
+}
+
+// credential returns a digest of the lease, which is zero if there is none.
+func (r *probeRequests) credential() source.Identity {
+	if r.lease == nil {
+		return source.Identity{}
+	}
+	return source.Identify(r.lease.Authorization().Reveal(), source.CertificateDER(r.lease.Certificate()))
+}
 
 // probeContext returns the context for requests over a member's probe connections. The caller calls
 // done after those requests.
 func probeContext(ctx context.Context, m *member) (_ context.Context, done func()) {
 	m.probing.Add(1)
-	return context.WithValue(ctx, memberKey{}, m), func() { m.probing.Add(-1) }
+	return withProbeRequests(ctx, m), func() { m.probing.Add(-1) }
 }
 
 // dialForProbe opens a probe's connection, by the same route as those of requests.
 func dialForProbe(ctx context.Context, _, _ string) (net.Conn, error) {
-	m, _ := ctx.Value(memberKey{}).(*member)
+	m := probeRequestsOf(ctx).member
 	conn, err := m.dial(ctx)
 	if err != nil {
 		return nil, err

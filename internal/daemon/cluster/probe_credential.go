@@ -8,7 +8,6 @@ import (
 	"net/url"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/health"
 )
 
@@ -31,14 +30,11 @@ func (c *Cluster) authorizeProbe(ctx context.Context, t health.Target, h http.He
 	return c.setProbeCredential(ctx, h, t, lease)
 }
 
-// reauthorizeProbe refreshes a credential that the API server has rejected, and adds the new one to a probe.
+// reauthorizeProbe replaces the credential that the API server has rejected. A client's request may have done
+// so already, and the rejection says nothing about the new one.
 func (c *Cluster) reauthorizeProbe(ctx context.Context, t health.Target, h http.Header) error {
-	ctx = auth.Unattended(ctx)
-	lease, err := c.kubeconfig.Lease(ctx)
+	lease, err := c.kubeconfig.Refused(auth.Unattended(ctx), probeRequestsOf(ctx).lease)
 	if err != nil {
-		return err
-	}
-	if lease, err = c.kubeconfig.Refused(ctx, lease); err != nil {
 		return err
 	}
 	return c.setProbeCredential(ctx, h, t, lease)
@@ -56,14 +52,9 @@ func (c *Cluster) setProbeCredential(ctx context.Context, h http.Header, t healt
 		return errKubeconfigChanged
 	}
 	setAuthorization(h, t.URL, lease)
-	if sent, ok := ctx.Value(credentialKey{}).(*source.Identity); ok {
-		*sent = source.Identify(lease.Authorization().Reveal(), source.CertificateDER(lease.Certificate()))
-	}
+	probeRequestsOf(ctx).lease = lease
 	return nil
 }
-
-// credentialKey is a context key. Its *source.Identity gets a digest of the credential that is sent.
-type credentialKey struct{}
 
 func setAuthorization(h http.Header, server *url.URL, lease *auth.Lease) {
 	if secret := lease.Authorization(); !secret.IsEmpty() && server.Scheme == "https" {

@@ -50,6 +50,9 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	switch {
 	case onlyConnectingFails(ctx, m, r, began):
 		r.Kind = health.Local // this says nothing about the server
+	case r.Kind == health.Credential && m.generation != c.kubeconfig.Endpoint().Generation:
+		r.Kind = health.Local // the refused client certificate has been replaced meanwhile
+		r.Err = errKubeconfigChanged
 	case r.Kind == health.ConnectTimeout && m.proxy != nil:
 		r.Err = errors.New("no connection through the egress proxy in time")
 	case m.proxy != nil && (r.Kind == health.Refused || r.Kind == health.Unreachable):

@@ -136,7 +136,7 @@ func (t *serverTests) readStorage(ctx context.Context, m *member, timeout time.D
 // connect. sent is false if the request has not reached the server with a credential.
 func (t *serverTests) getBesideProbes(ctx context.Context, m *member, target string) (r health.Result, waited time.Duration, sent bool) {
 	var connected time.Time
-	ctx = context.WithValue(ctx, memberKey{}, m)
+	ctx = withProbeRequests(ctx, m)
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = time.Now() }})
 	r = t.cluster.prober.storage.Probe(ctx, m.target(), target, false)
 	if connected.IsZero() || r.Unconnected || r.CredentialErr != nil || r.Kind == health.Local {
@@ -158,6 +158,5 @@ func (t *serverTests) hasCredential(ctx context.Context, m *member) (bool, error
 
 // dialForStorageRead is like dialForProbe, but the end of its connection does not end the address's verification.
 func dialForStorageRead(ctx context.Context, _, _ string) (net.Conn, error) {
-	m, _ := ctx.Value(memberKey{}).(*member)
-	return m.dial(ctx)
+	return probeRequestsOf(ctx).member.dial(ctx)
 }

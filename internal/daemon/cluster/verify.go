@@ -92,11 +92,11 @@ func (c *Cluster) isListedHost(m *member) bool {
 func (c *Cluster) readUID(ctx context.Context, m *member) (uid string, failure health.IdentityError, sent source.Identity) {
 	ctx, done := probeContext(ctx, m)
 	defer done()
-	uid, err := c.prober.http.ClusterIdentity(context.WithValue(ctx, credentialKey{}, &sent), m.target())
+	uid, err := c.prober.http.ClusterIdentity(ctx, m.target())
 	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
 		failure = *failed
 	}
-	return uid, failure, sent
+	return uid, failure, probeRequestsOf(ctx).credential()
 }
 
 // finishCheck finishes a check and applies its effects. An error says why the member must not get requests.

@@ -30,10 +30,9 @@ type MemberStatus struct {
 
 // member holds an upstream's mutable state, which all snapshots of the pool share.
 type member struct {
-	id       string
-	breaker  *breaker
-	inFlight atomic.Int64
-	streams  atomic.Int64
+	id      string
+	breaker *breaker
+	*counts
 
 	readySince atomic.Int64 // when it entered the best tier by the pool's clock, or notReady
 	avoidance  avoidance
@@ -47,13 +46,18 @@ type member struct {
 // notReady is later than any time.
 const notReady = math.MaxInt64
 
+// counts holds the numbers of an upstream's open requests, which can outlive its member.
+type counts struct{ inFlight, streams atomic.Int64 }
+
 // count returns the in-flight counter for streams or for short requests.
-func (m *member) count(stream bool) *atomic.Int64 {
+func (c *counts) count(stream bool) *atomic.Int64 {
 	if stream {
-		return &m.streams
+		return &c.streams
 	}
-	return &m.inFlight
+	return &c.inFlight
 }
+
+func (c *counts) idle() bool { return c.inFlight.Load() == 0 && c.streams.Load() == 0 }
 
 // entry is a member in one snapshot of the pool. It does not change once the
 // snapshot is published.

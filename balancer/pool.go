@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -44,6 +45,9 @@ type Pool[T any] struct {
 
 	mu      sync.Mutex // serialises changes of the snapshot
 	version Version    // see [Pool.Version]; guarded by mu
+	// counts has those of the members, and of removed members that had open requests at the last Set. It is
+	// keyed by ID, and guarded by mu.
+	counts map[string]*counts
 
 	waiters atomic.Int64 // calls of Wait in progress
 }
@@ -69,6 +73,7 @@ func NewPool[T any](c Config, o Options) *Pool[T] {
 		budget:   newBudget(c.Retry.Budget),
 		changes:  changeQueue{signal: make(chan struct{}, 1)},
 		bindings: newBindings(),
+		counts:   make(map[string]*counts),
 	}
 	p.config.Store(&c)
 	p.current.Store(&snapshot[T]{replaced: make(chan struct{})})
@@ -100,7 +105,8 @@ func (p *Pool[T]) Configure(c Config) {
 
 // Set replaces the pool's members. If two members have the same ID, the first one is used. A member
 // whose ID was already in the pool keeps its counts, breaker, bindings, version, slow start and
-// drain, and changes its class as with SetClass.
+// drain, and changes its class as with SetClass. A member that returns gets back the counts of its
+// open requests.
 func (p *Pool[T]) Set(members []Member[T]) {
 	for _, m := range p.set(members) {
 		m.breaker.reset()
@@ -138,12 +144,16 @@ func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 	if !slices.ContainsFunc(entries, func(e *entry[T]) bool { return e.version != Version{} }) {
 		p.version = Version{} // the new members may belong to another cluster
 	}
+	maps.DeleteFunc(p.counts, func(id string, c *counts) bool { return c.idle() && find(entries, id) == nil })
 	p.publish(entries)
 	return recovered
 }
 
 func (p *Pool[T]) newMember(id string) *member {
-	m := &member{id: id}
+	if p.counts[id] == nil {
+		p.counts[id] = new(counts)
+	}
+	m := &member{id: id, counts: p.counts[id]}
 	m.readySince.Store(notReady)
 	m.breaker = newBreaker(p.config.Load().Breaker, p.clock, p.options.Random, func(from, to BreakerState) {
 		if p.rerank(m) && p.options.OnBreaker != nil {

@@ -147,6 +147,20 @@ type step struct {
 	class Class
 }
 
+func TestAMemberThatReturnsHasItsOpenRequests(t *testing.T) {
+	p := newTestPool(PolicyRoundRobin, Ready)
+	defer p.Set(nil)
+	members := testMembers(Ready)
+	open := attemptAt(t, p, members[0].ID)
+	p.Set(nil)
+	p.Set(members)
+	equal(t, "in flight after the return", status(t, p, members[0].ID).InFlight, int64(1))
+	open.Done()
+	equal(t, "in flight after the end", status(t, p, members[0].ID).InFlight, int64(0))
+	p.Set(nil)
+	equal(t, "counts kept for removed members", len(p.counts), 0)
+}
+
 func TestSlowStart(t *testing.T) {
 	for _, test := range []struct {
 		name   string

@@ -138,17 +138,11 @@ func (w *walk) finish() {
 
 // counts compares the pool's counts with the attempts in flight.
 func (w *walk) counts() {
-	current := map[string]*member{}
-	for _, e := range w.pool.current.Load().entries {
-		current[e.id] = e.member
-	}
 	requests, streams := map[string]int64{}, map[string]int64{}
 	for _, a := range w.inFlight {
-		switch {
-		case current[a.ID()] != a.of: // of one that was removed
-		case a.kind == Watch, a.kind == Upgrade:
+		if a.kind == Watch || a.kind == Upgrade {
 			streams[a.ID()]++
-		default:
+		} else {
 			requests[a.ID()]++
 		}
 	}

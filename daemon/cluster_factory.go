@@ -75,7 +75,7 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 			Drain: func(ctx context.Context, upstream string) {
 				f.registry.End(ctx, at(upstream), flight.Drain(enforce.ErrDrained))
 			},
-			Removed: func(ctx context.Context, upstream string) { f.retireServer(ctx, at(upstream)) },
+			Removed: func(ctx context.Context, upstream, path string) { f.retireServer(ctx, at(upstream).Path(path)) },
 		},
 	})
 	return made, err
@@ -96,9 +96,9 @@ func (f *clusterFactory) pinned(c config.Cluster, uid func() string, gate *resti
 	return func() (*rest.Config, error) { return kept.Load(f.life.ctx) }
 }
 
-// retireServer ends the requests at an API server that a reload has removed: watches and followed
-// logs now, and whatever else is left after the grace time. ctx ends if the server is configured
-// again.
+// retireServer ends the requests at an API server that a reload or a changed kubeconfig has removed:
+// watches and followed logs now, and whatever else is left after the grace time. ctx ends if the
+// server is configured again.
 func (f *clusterFactory) retireServer(ctx context.Context, at flight.Match) {
 	grace, cancel := context.WithTimeout(ctx, f.current.Load().config.Grace)
 	defer cancel()

@@ -6,7 +6,8 @@ type Match struct {
 	key      any    // Request.Cluster or Request.Listener
 	upstream string // the upstream's ID
 
-	byPassthrough, passthrough bool // see [Match.Passthrough]
+	byPassthrough, passthrough bool    // see [Match.Passthrough]
+	path                       *string // see [Match.Path]; nil matches all
 }
 
 type subject uint8
@@ -40,6 +41,12 @@ func (m Match) Passthrough(want bool) Match {
 	return m
 }
 
+// Path narrows the result of [AtUpstream] to the requests whose upstream has this [upstream.Upstream.Path].
+func (m Match) Path(path string) Match {
+	m.path = &path
+	return m
+}
+
 // matches reports whether m selects the flight. The caller holds the flight's lock.
 func (f *Flight[C]) matches(m Match) bool {
 	if m.byPassthrough && m.passthrough != (f.Kind == "connection" && f.phase == streaming) {
@@ -49,7 +56,10 @@ func (f *Flight[C]) matches(m Match) bool {
 	case everything:
 		return true
 	case byUpstream:
-		return f.phase != idle && f.upstream.ID == m.upstream && f.Cluster == m.key
+		if f.phase == idle || f.upstream.ID != m.upstream || f.Cluster != m.key {
+			return false
+		}
+		return m.path == nil || f.upstream.Path == *m.path
 	case byCluster:
 		return f.Cluster == m.key
 	case byListener:

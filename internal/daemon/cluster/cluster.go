@@ -108,9 +108,9 @@ type Hooks struct {
 	// Drain ends the watches and followed logs at an upstream at their next frame
 	// boundary.
 	Drain func(ctx context.Context, upstream string)
-	// Removed ends the requests in flight at an upstream that is no longer configured. ctx ends if
-	// the upstream is added again.
-	Removed func(ctx context.Context, upstream string)
+	// Removed ends the requests in flight at an upstream that is no longer configured with the given
+	// [upstream.Upstream.Path]. ctx ends if it is added again.
+	Removed func(ctx context.Context, upstream, path string)
 }
 
 // Cluster is one cluster's API servers. Its methods are safe for concurrent use.
@@ -180,7 +180,7 @@ func New(o Options) (*Cluster, error) {
 	c.hosts = hostDiscovery{cluster: c, wake: newSignal(), responded: make(chan struct{})}
 	c.hosts.open()
 	c.router = router{cluster: c, relay: o.Relay, wake: newSignal(), aborted: make(map[string]time.Time)}
-	c.members = memberSet{cluster: c, removed: make(map[string]context.CancelFunc), drained: o.Drained}
+	c.members = memberSet{cluster: c, drained: o.Drained}
 	c.usage = usage{
 		cluster: c, gate: o.Rest, inUse: o.InUse, key: o.Key, rarelyProbed: o.RarelyProbed,
 		followsKubeconfig: o.followsKubeconfig(),
@@ -228,17 +228,7 @@ func New(o Options) (*Cluster, error) {
 		OnResetPassthrough: c.openWork.resetPassthrough,
 	})
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
-	c.kubeconfig.OnChange(func(e *auth.Endpoint) {
-		c.log.Info("connection parameters changed; new connections use them")
-		if c.discovery.setEndpoint(e) {
-			c.outage.end()
-		}
-		c.hosts.open()
-		if err := c.members.update(); err != nil {
-			c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))
-		}
-		c.hooks.Reconnected()
-	})
+	c.kubeconfig.OnChange(c.onKubeconfigChange)
 	if err := c.members.refresh(); err != nil {
 		c.Close()
 		return nil, err

@@ -101,7 +101,8 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 			Observed: func(key string) { c.note("observed " + key) },
 			Stalled:  func(time.Duration) []*upstream.Upstream { return nil },
 			Abandon:  func(id string) int { c.note("abandon " + id); return 1 },
-			Cut:      noting("cut"), Drain: noting("drain"), Removed: noting("removed"),
+			Cut:      noting("cut"), Drain: noting("drain"),
+			Removed: func(_ context.Context, id, path string) { c.note("removed " + id + path) },
 
 			ResetPassthrough: func(_ context.Context, id string) int { c.note("reset " + id); return 1 },
 			EndStale:         func(_ context.Context, id, _ string) int { c.note("end stale " + id); return 1 },

@@ -247,13 +247,11 @@ func (f *hostDiscovery) retireRemoved(previous map[string]*member) {
 			continue
 		}
 		names[name] = true
-		if id != name {
-			c.members.retire(id)
-		}
+		// The name may have requests even after its addresses have replaced it.
+		c.members.retireDropped([]location{m.location(), {name, m.upstream.Path}})
 	}
 	for name := range names {
 		c.log.Warn("an operator has removed the host; it gets no more requests or credentials", zap.String("host", name))
-		c.members.retire(name) // it may have requests even after its addresses have replaced it
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
@@ -27,10 +28,11 @@ type memberSet struct {
 	// name's addresses have replaced it. It is nil if that server is a removed host.
 	byName atomicValue[*member]
 
-	mu      sync.Mutex                    // serialises changes, and guards the fields below
-	removed map[string]context.CancelFunc // by ID; each cancels a call of [Hooks.Removed]
-	drained []string                      // the upstreams that operators have drained
-	closed  bool
+	mu         sync.Mutex                       // serialises changes, and guards the fields below
+	removed    map[location]context.CancelFunc  // each cancels a call of [Hooks.Removed]
+	activities map[string]*passthrough.Activity // by ID or name: see [memberSet.assignActivities]
+	drained    []string                         // the upstreams that operators have drained
+	closed     bool
 }
 
 func (r *memberSet) all() map[string]*member { return r.byID.load() }
@@ -82,16 +84,13 @@ func (r *memberSet) refresh() error {
 		}
 		members[id] = m
 		targets = append(targets, target)
-		if cancelRemoval := r.removed[id]; cancelRemoval != nil {
-			cancelRemoval()
-			delete(r.removed, id)
-		}
 	}
 	var byName *member
 	identity := c.identity.Load()
 	addresses := make(map[*verify.Record]verify.Address)
 	for id, m := range wanted {
 		addresses[m.record] = m.describe(members[id] != nil)
+		r.cancelRemoval(m.location())
 		if m.byName() {
 			byName = m
 		}
@@ -99,6 +98,7 @@ func (r *memberSet) refresh() error {
 	identity.SetAddresses(addresses, time.Now())
 	r.byID.store(members)
 	r.byName.store(byName)
+	r.keepActivities(wanted)
 	c.group.Set(targets)
 	r.fillPool(order)
 	for id, m := range old {
@@ -137,7 +137,7 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 	addByName(wanted, endpoint)
 	identity := c.identityOf(endpoint)
 	old := r.withByName()
-	assignActivities(wanted, old)
+	r.assignActivities(wanted)
 	for id, m := range wanted {
 		// A verification survives a new client certificate, but not a new URL or route.
 		m.identity = identity
@@ -203,15 +203,6 @@ func (r *memberSet) fillPool(order []string) {
 	}
 	c.pool.Set(members)
 	r.syncDrained()
-}
-
-// retire ends the requests at an upstream that the cluster no longer has.
-func (r *memberSet) retire(id string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.withByName()[id] == nil {
-		r.removed[id] = r.cluster.tasks.run(func(ctx context.Context) { r.cluster.hooks.Removed(ctx, id) })
-	}
 }
 
 // close closes the connections. Requests in flight may finish.

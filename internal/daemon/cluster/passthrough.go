@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"time"
 
@@ -46,23 +47,36 @@ func (c *Cluster) passthroughActivity(id string) (open bool, received time.Time)
 	return false, time.Time{}
 }
 
-// assignActivities gives new members the activities of the old ones with the same ID or name.
-func assignActivities(members, old map[string]*member) {
-	byID := make(map[string]*passthrough.Activity)
-	for id, m := range old {
-		byID[id] = m.activity
-		byID[m.name] = m.nameActivity
-	}
+// assignActivities gives members the activities of their IDs and names. r.mu is held.
+func (r *memberSet) assignActivities(members map[string]*member) {
+	all := make(map[string]*passthrough.Activity)
+	maps.Copy(all, r.activities)
 	activity := func(id string) *passthrough.Activity {
-		if byID[id] == nil {
-			byID[id] = passthrough.NewActivity()
+		if all[id] == nil {
+			all[id] = passthrough.NewActivity()
 		}
-		return byID[id]
+		return all[id]
 	}
 	for id, m := range members {
 		m.activity = activity(id)
 		m.nameActivity = activity(m.name)
 	}
+}
+
+// keepActivities remembers the activities of the new members, and all others that have connections: a server can
+// be dropped and found again, as after a change of the kubeconfig's URL. r.mu is held.
+func (r *memberSet) keepActivities(members map[string]*member) {
+	kept := make(map[string]*passthrough.Activity)
+	for id, activity := range r.activities {
+		if open, _ := activity.Load(); open {
+			kept[id] = activity
+		}
+	}
+	for id, m := range members {
+		kept[id] = m.activity
+		kept[m.name] = m.nameActivity
+	}
+	r.activities = kept
 }
 
 // adoptPassthrough gives one address of a name the connections that were dialled by that name and lead to it,

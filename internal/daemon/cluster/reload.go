@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"context"
+
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 )
 
@@ -56,12 +59,28 @@ func (ch *Change) Apply() {
 	if before.Discovery != next.Discovery {
 		c.discovery.reconfigured.send()
 	}
-	previous := c.IDs()
+	previous := c.members.locations()
 	if err := c.members.refresh(); err != nil { // the kubeconfig has changed since Prepare
 		c.log.Warn("cannot use the changed list of API servers; keeping the previous one", zap.Error(err))
 		return
 	}
-	for _, id := range previous {
-		c.members.retire(id)
+	c.members.retireDropped(previous)
+}
+
+// onKubeconfigChange applies new connection parameters. A single user's open streams stay where they are, as they
+// would with kubectl.
+func (c *Cluster) onKubeconfigChange(e *auth.Endpoint) {
+	c.log.Info("connection parameters changed; new connections use them")
+	previous := c.members.locations()
+	if c.discovery.setEndpoint(e) {
+		c.outage.end()
 	}
+	c.hosts.open()
+	if err := c.members.update(); err != nil {
+		c.log.Warn("cannot use the changed connection parameters; keeping the previous ones", zap.Error(err))
+	}
+	if !c.personal {
+		c.tasks.run(func(ctx context.Context) { c.members.retireAfterDiscovery(ctx, previous) })
+	}
+	c.hooks.Reconnected()
 }

@@ -26,7 +26,7 @@ func TestAServerThatIsConfiguredAgainKeepsItsRequests(t *testing.T) {
 	all := servers(t, 3)
 	var c *cluster
 	c = run(t, all, func(o *Options) {
-		o.Hooks.Removed = func(ctx context.Context, id string) {
+		o.Hooks.Removed = func(ctx context.Context, id, _ string) {
 			c.note("removed " + id)
 			<-ctx.Done()
 			c.note("back " + id)
@@ -46,7 +46,7 @@ func TestAServerThatIsConfiguredAgainKeepsItsRequests(t *testing.T) {
 	c.awaitState(second, "READY")
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.members.removed) != 1 || c.members.removed[first] == nil {
+	if len(c.members.removed) != 1 || c.members.removed[location{id: first}] == nil {
 		t.Errorf("%d servers are removed, want one", len(c.members.removed))
 	}
 }

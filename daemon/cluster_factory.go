@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -55,7 +56,12 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 			Changed:     f.enforcer.UpdatePeers,
 			Reconnected: func() { f.current.Load().dropTokensOf(name) },
 			Observed:    f.host.peers.Observe,
-			Stalled:     f.registry.Stalled,
+			SharesCA: func() bool {
+				return slices.ContainsFunc(f.current.Load().clusters, func(other *cluster.Cluster) bool {
+					return cluster.SharesCA(made, other)
+				})
+			},
+			Stalled: f.registry.Stalled,
 			Abandon: func(upstream string) int {
 				return f.registry.End(f.life.ctx, at(upstream), flight.Abandon)
 			},

@@ -146,6 +146,9 @@ func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 // responds 403 until it has loaded its RBAC rules, but allowed the probe before its restart.
 func (w *worker) recordForbidden(r Result, now time.Time) {
 	switch {
+	case r.CredentialErr != nil && r.Kind == Pass && r.Code == http.StatusForbidden:
+		w.showedReadiness = false // it always forbids probes without a credential, and further ones may follow
+		w.forbiddenSince = time.Time{}
 	case r.Code == 0, r.CredentialErr != nil:
 		w.forbiddenSince = time.Time{}
 	case r.Code != http.StatusForbidden:

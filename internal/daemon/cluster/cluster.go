@@ -88,6 +88,8 @@ type Hooks struct {
 	// Observed is called when the state or the breaker of an upstream has changed.
 	// The key is its gossip.UpstreamID.
 	Observed func(key string)
+	// SharesCA reports whether [SharesCA] is true for this cluster and another configured one.
+	SharesCA func() bool
 
 	// Stalled returns the upstreams, of any cluster, at which a request has been waiting for response
 	// headers for longer than the given duration.
@@ -115,14 +117,15 @@ type Hooks struct {
 
 // Cluster is one cluster's API servers. Its methods are safe for concurrent use.
 type Cluster struct {
-	name     string
-	config   atomic.Pointer[config.Cluster]
-	log      *zap.Logger
-	metrics  *admin.Metrics
-	series   *SeriesOwners
-	hooks    Hooks
-	dial     httpclient.DialFunc // nil for the default dialer
-	personal bool                // see [Options.Personal]
+	name       string
+	config     atomic.Pointer[config.Cluster]
+	log        *zap.Logger
+	metrics    *admin.Metrics
+	series     *SeriesOwners
+	hooks      Hooks
+	dial       httpclient.DialFunc // nil for the default dialer
+	personal   bool                // see [Options.Personal]
+	credential string              // see [Options.Credential]
 
 	// The sources of upstreams, and the member set that is built from them.
 	kubeconfig *auth.Kubeconfig
@@ -162,7 +165,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		name: o.Config.Name, log: o.Log.With(zap.String("cluster", o.Config.Name)),
 		metrics: o.Metrics, hooks: o.Hooks, dial: o.Dial, personal: o.Personal, groups: apigroups.New(),
-		series: cmp.Or(o.Series, new(SeriesOwners)),
+		series: cmp.Or(o.Series, new(SeriesOwners)), credential: o.Credential,
 	}
 	c.config.Store(&o.Config)
 	var err error
@@ -209,7 +212,11 @@ func New(o Options) (*Cluster, error) {
 	}
 	storageReads := probes
 	storageReads.Dial = dialForStorageRead
-	c.prober = prober{cluster: c, http: health.NewHTTPProber(probes), storage: health.NewHTTPProber(storageReads)}
+	anonymous := health.HTTPProberOptions{TLS: c.anonymousTLS, Dial: dialForProbe, UserAgent: probes.UserAgent, Via: probes.Via}
+	c.prober = prober{
+		cluster: c, http: health.NewHTTPProber(probes), anonymous: health.NewHTTPProber(anonymous),
+		storage: health.NewHTTPProber(storageReads),
+	}
 	c.group = health.NewGroup(o.Config.HealthCheck, &c.prober, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
@@ -218,7 +225,7 @@ func New(o Options) (*Cluster, error) {
 		OnStale:      c.openWork.onLostEtcd,
 		Standby:      func(id string) bool { return c.member(id).onStandby() },
 		Waiting:      c.usage.stalledUpstreams,
-		OnTrouble:    func(trouble string) { logTrouble(c.log, trouble) },
+		OnTrouble:    c.onTrouble,
 		Unused:       c.usage.isUnused,
 		Random:       o.Random,
 		Pulse:        o.HealthPulse,

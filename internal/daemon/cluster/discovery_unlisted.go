@@ -145,7 +145,7 @@ func (c *Cluster) onlyRetainedLeft() bool {
 // READY, or to begin, because another is: see [verify.Probe.LastResort].
 func (c *Cluster) probeRetained() {
 	for id, m := range c.members.all() {
-		if m.retained && m.onStandby() != c.hasOtherReady(id) {
+		if m.retained && m.onStandby() != c.otherTakesRequests(id) {
 			c.group.ProbeNow(id)
 		}
 	}

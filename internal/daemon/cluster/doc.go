@@ -59,6 +59,7 @@
 //
 //   - The UID request: twice a second while writes wait for verification, and when the kubeconfig
 //     has changed.
+//   - A probe with a refused credential, while the others omit it: see probe_anonymous.go.
 //   - Test reads, which obey only their own Retry-After: see testread_schedule.go.
 //   - The list that precedes such a watch of namespaces, and the last lines at the start of a log
 //     with --tail=0 or --since.
@@ -77,6 +78,6 @@
 //
 // Probes and discovery never rerun a user's plugin that has failed, because it may open a browser. Only the
 // next client request does. In kuberelay serve, and after a 401, they do rerun it, with exponential backoff
-// from 5 s to 10 minutes. While no server is READY, discovery does not use a credential that was rejected.
+// from 5 s to 10 minutes. While the status shows no READY server, discovery does not use a credential that was rejected.
 // A probe that lacks a credential only because of idle mode changes no state.
 package cluster

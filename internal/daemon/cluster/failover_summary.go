@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
@@ -89,9 +88,4 @@ func (m *member) worksNow() bool {
 		return !m.onStandby()
 	}
 	return kind == health.Pass
-}
-
-// canTakeOver reports whether a member counts as failover in the status.
-func (c *Cluster) canTakeOver(m *member) bool {
-	return m.worksNow() && c.breaker(m) == balancer.BreakerClosed
 }

@@ -99,6 +99,7 @@ func build(t testing.TB, load func() (*rest.Config, error), edit ...func(*Option
 			},
 			Changed: func() { c.note("changed") }, Reconnected: func() { c.note("reconnected") },
 			Observed: func(key string) { c.note("observed " + key) },
+			SharesCA: func() bool { return false },
 			Stalled:  func(time.Duration) []*upstream.Upstream { return nil },
 			Abandon:  func(id string) int { c.note("abandon " + id); return 1 },
 			Cut:      noting("cut"), Drain: noting("drain"),

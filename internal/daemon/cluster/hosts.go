@@ -319,7 +319,7 @@ func (c *Cluster) Report() hosts.Report {
 	r := hosts.Report{Cluster: c.name}
 	servers := c.activeServers()
 	r.UID, r.UIDHidden = c.identity.Load().UID()
-	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
+	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.member(s.ID).reportedState(s.State) == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {
 	case c.pool.Eligible() == 0:

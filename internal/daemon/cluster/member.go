@@ -63,6 +63,10 @@ type memberState struct {
 	dial     relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect  relay.Connect // does the same for requests, if package verify allows it
 
+	anonymousTLS      *tls.Config // see [Cluster.anonymousTLS]
+	refusesCredential atomic.Bool // see [Cluster.setRefusesCredential]
+	credentialRetry   credentialRetry
+
 	initial   bool         // the member was added before any server was READY
 	probed    atomic.Bool  // it was probed at least once
 	responded atomic.Bool  // it has responded to a probe
@@ -212,6 +216,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		m.tls = m.tls.Clone() // routes through peers share the original
 		endpoints.AcceptNodeCertificate(m.tls, m.name, m.nodeVerified.Store)
 	}
+	m.anonymousTLS = withoutClientCertificate(m.tls)
 	address := cmp.Or(m.address, m.name)
 	verified := c.verifiedDial(m, m.recordTimeouts(dial))
 	evidence := silence.Source(func() silence.Evidence {
@@ -219,7 +224,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		e.Resting = c.usage.gate.Closed()
 		e.Woken = c.usage.justWoken()
 		if e.Direct = m.byName(); e.Direct && e.Alternative {
-			e.Alternative = c.hasOtherReady(id)
+			e.Alternative = c.otherTakesRequests(id)
 		}
 		return e
 	})
@@ -251,16 +256,4 @@ func (m *member) recordTimeouts(dial httpclient.DialFunc) httpclient.DialFunc {
 		}
 		return conn, err
 	}
-}
-
-// hasOtherReady reports whether another member is READY, and is not about to be removed. A member whose
-// dial has just timed out does not count: it is READY only because its probes reuse an open connection.
-func (c *Cluster) hasOtherReady(id string) bool {
-	for otherID, other := range c.members.all() {
-		dials := time.Since(other.dialTimedOut.load()) > silence.SlowDial
-		if otherID != id && !other.leaving && !other.onStandby() && dials && c.group.State(otherID) == health.Ready {
-			return true
-		}
-	}
-	return false
 }

@@ -108,7 +108,7 @@ func (r *memberSet) refresh() error {
 		if next := wanted[id]; next == nil || next.upstream != m.upstream {
 			c.tests.endPauses(m)
 			m.upstream.Close()
-			c.prober.http.Forget(id)
+			c.prober.closeConnections(id)
 		} else if next.retained != m.retained {
 			c.group.ProbeNow(id)
 		}
@@ -156,8 +156,11 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 			}
 		}
 		m.memberState = &memberState{initial: !c.everReady.Load()}
-		workedBefore := old[id] != nil && old[id].record == m.record && old[id].worked.Load()
-		m.worked.Store(m.retained || workedBefore)
+		m.worked.Store(m.retained)
+		if before := old[id]; before != nil && before.record == m.record {
+			m.worked.Store(m.retained || before.worked.Load())
+			m.refusesCredential.Store(before.refusesCredential.Load())
+		}
 		if err = m.open(c, id, endpoint); err != nil {
 			return nil, nil, err
 		}
@@ -212,7 +215,7 @@ func (r *memberSet) close() {
 	r.closed = true
 	for id, m := range r.withByName() {
 		m.upstream.Close()
-		r.cluster.prober.http.Forget(id)
+		r.cluster.prober.closeConnections(id)
 	}
 	r.cluster.pool.Set(nil) // ends the breakers' timers
 }

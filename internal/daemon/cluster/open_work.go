@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 )
@@ -91,7 +90,7 @@ func (w *openWork) onUnresponsive(id string) {
 	}
 	f := w.unresponsive(id)
 	w.moveWaiting(id, f)
-	if !w.otherTakesStreams(id) {
+	if !c.otherTakesStreams(id) {
 		return
 	}
 	if m != nil && c.tests.testable(m, cacheTest) && c.tests.passesProbesPromptly(m) {
@@ -112,7 +111,7 @@ func (w *openWork) moveWatchesUnlessQueuing(m *member, f fault) {
 	c.tasks.run(func(ctx context.Context) {
 		defer m.testingQueue.Store(false)
 		mayQueue := c.tests.newQueueCheck(m).readCache(ctx)
-		if !mayQueue && ctx.Err() == nil && w.otherTakesStreams(id) {
+		if !mayQueue && ctx.Err() == nil && c.otherTakesStreams(id) {
 			w.moveWatches(ctx, id, f)
 		}
 		sleep(ctx, nil, time.After(testInterval)) // an overdue request is reported several times a second
@@ -126,7 +125,7 @@ func (w *openWork) resetPassthrough(id string) {
 	m := c.member(id)
 	state := c.group.State(id)
 	keptByVersion := state == health.Suspect && c.pool.OnlyOlderBeside(id)
-	clientsWouldReturn := state != health.Down && (keptByVersion || !w.otherTakesStreams(id))
+	clientsWouldReturn := state != health.Down && (keptByVersion || !c.otherTakesStreams(id))
 	if m == nil || clientsWouldReturn || m.resetting.Swap(true) {
 		return
 	}
@@ -187,7 +186,7 @@ func (w *openWork) otherPassedAfter(m *member, t time.Time) bool {
 	if time.Now().Before(t) {
 		return false
 	}
-	for _, other := range w.cluster.healthyBeside(m) {
+	for _, other := range w.cluster.referencesFor(m) {
 		if !w.steadilyReady(other) || other.lastProbe.load().Code/100 != 2 { // a 403 hides the checks
 			continue
 		}
@@ -226,21 +225,12 @@ func (w *openWork) leave(id string, f fault, stayedWorse bool) {
 func (w *openWork) run(id string, task func(context.Context)) {
 	c := w.cluster
 	m := c.member(id)
-	if m == nil || !c.busy(id) || !w.otherTakesStreams(id) || m.movingWork.Swap(true) {
+	if m == nil || !c.busy(id) || !c.otherTakesStreams(id) || m.movingWork.Swap(true) {
 		return
 	}
 	c.tasks.run(func(ctx context.Context) {
 		defer m.movingWork.Store(false)
 		task(ctx)
-	})
-}
-
-// otherTakesStreams reports whether streams that leave an upstream can continue at another one now.
-func (w *openWork) otherTakesStreams(id string) bool {
-	c := w.cluster
-	return slices.ContainsFunc(c.pool.Status(), func(m balancer.MemberStatus) bool {
-		ready := c.group.State(m.ID) == health.Ready && !c.member(m.ID).onStandby()
-		return m.ID != id && ready && m.Breaker != balancer.BreakerOpen && !m.Draining && !c.pool.Paused(m.ID)
 	})
 }
 

@@ -13,7 +13,10 @@ import (
 // probeRequests is the context value of a sequence of requests that the health checks send to a member.
 type probeRequests struct {
 	member *member
-	lease  *auth.Lease // the credential of the latest request that had one; only the sender uses it
+
+	// Only the sender uses these.
+	lease       *auth.Lease // the credential of the latest request that had one
+	unavailable bool        // a request has had none, and not because an exec plugin is still running
 }
 
 type probeRequestsKey struct{}

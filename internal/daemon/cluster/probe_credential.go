@@ -25,6 +25,7 @@ func (c *Cluster) probeTLS(t health.Target) *tls.Config {
 func (c *Cluster) authorizeProbe(ctx context.Context, t health.Target, h http.Header) error {
 	lease, err := c.kubeconfig.Lease(auth.Unattended(ctx))
 	if err != nil {
+		probeRequestsOf(ctx).unavailable = ctx.Err() == nil
 		return err
 	}
 	return c.setProbeCredential(ctx, h, t, lease)

@@ -22,9 +22,10 @@ const pingWait = 300 * time.Millisecond
 // prober probes a cluster's members, and verifies that they belong to the cluster. An address passes a
 // probe only if it may get requests.
 type prober struct {
-	cluster *Cluster
-	http    *health.HTTPProber
-	storage *health.HTTPProber // for storage reads, which may hang, and so must not occupy the probes' connections
+	cluster   *Cluster
+	http      *health.HTTPProber
+	anonymous *health.HTTPProber // replaces http while the credential is omitted: see probe_anonymous.go
+	storage   *health.HTTPProber // for requests that may hang, and so must not occupy the probes' connections
 }
 
 // Probe implements health.Prober.
@@ -42,7 +43,15 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
 	}
 	stop := c.router.probeRoute(ctx, t.ID, m)
-	r := p.send(ctx, m, t, path, fresh)
+	sender := p.http
+	failure, anonymous := m.record.OmitsCredential()
+	if anonymous {
+		sender = p.anonymous
+	}
+	r := p.send(ctx, sender, m, t, path, fresh)
+	if anonymous {
+		r = interpretAnonymous(r, path, failure)
+	}
 	if !m.retained {
 		r = c.hosts.onProbe(m, path, began, r)
 	}
@@ -63,28 +72,42 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	}
 	liveness := path == "/livez" || path == "/livez/ping"
 	regular := !liveness || path == c.config.Load().HealthCheck.Path
+	credential := verify.CredentialOmitted
+	if !anonymous {
+		credential = c.credentialResult(r, probeRequestsOf(ctx))
+	}
 	r = p.verify(ctx, m, check, verify.Probe{
 		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
 		KnownHost: c.hosts.upstreams.Is(t.ID), ListedHost: c.isListedHost(m),
 		LastResort: m.retained && c.onlyRetainedLeft(),
 		Down:       c.group.State(t.ID) >= health.Down || c.group.LastResort(t.ID),
+		Credential: credential, CAIdentifies: c.caIdentifies(m),
 	})
 	if c.usage.causedByIdle(t.ID, r) {
 		r.Kind = health.Local
 		r.Err = errIdle
-	} else if regular {
-		p.readVersion(ctx, t, m, r)
+		return r
+	}
+	if !regular {
+		return r
+	}
+	p.readVersion(ctx, sender, t, m, r)
+	if r.Kind == health.Pass {
+		c.setRefusesCredential(m, anonymous && failure == verify.CredentialRefused, r.Reason(path))
+	}
+	if anonymous {
+		c.retryCredential(m, r, failure)
 	}
 	return r
 }
 
 // send sends a probe's request. probeSent leaves out the identity check that follows, which can wait in a queue.
-func (p *prober) send(ctx context.Context, m *member, t health.Target, path string, fresh bool) health.Result {
+func (p *prober) send(ctx context.Context, sender *health.HTTPProber, m *member, t health.Target, path string, fresh bool) health.Result {
 	if path == p.cluster.config.Load().HealthCheck.Path {
 		m.probeSent.store(time.Now())
 		defer m.probeSent.store(time.Time{})
 	}
-	return p.http.Probe(ctx, t, path, fresh)
+	return sender.Probe(ctx, t, path, fresh)
 }
 
 // processMayHaveEnded lists the probe results that end an address's verification. Timeout is not among
@@ -124,6 +147,8 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 	}
 	current := c.member(m.upstream.ID)
 	replaced := current != nil && current.record != m.record // the kubeconfig changed during the probe
+	_, omits := m.record.OmitsCredential()
+	outdated := probe.Credential == verify.CredentialOmitted && !omits // the credential is in use again
 	switch {
 	case errors.As(err, new(verify.ForeignError)):
 		if r.Host != nil {
@@ -134,7 +159,7 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		r.Err = err
 	case err == nil || r.Kind != health.Pass:
 		return r
-	case errors.Is(err, verify.ErrAwaitingPrimary), replaced:
+	case errors.Is(err, verify.ErrAwaitingPrimary), replaced, outdated:
 		r.Kind = health.Local // this says nothing about the address
 		r.Err = err
 	case !c.personal && m.record.LacksOnlyCredential():
@@ -165,7 +190,12 @@ func onlyConnectingFails(ctx context.Context, m *member, r health.Result, began 
 // Forget implements health.Prober.
 func (p *prober) Forget(id string) {
 	p.cluster.hosts.forget(id)
+	p.closeConnections(id)
+}
+
+func (p *prober) closeConnections(id string) {
 	p.http.Forget(id)
+	p.anonymous.Forget(id)
 	p.storage.Forget(id)
 }
 

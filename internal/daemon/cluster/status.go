@@ -22,7 +22,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0,
 		APIVersion: c.pool.Version().String(), ViaHosts: c.viaHosts(),
 	}
-	s.Failover, _ = c.describeFailover(c.canTakeOver)
+	s.Failover, _ = c.describeFailover(c.countsAsFailover)
 	if !s.Ready {
 		s.Reason = c.noneUsable(c.group.Snapshot()).Error()
 	}
@@ -33,7 +33,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		}
 		metrics := c.metrics.Upstream(c.name, m.ID)
 		u := admin.UpstreamStatus{
-			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
+			ID: m.ID, URL: st.URL, State: c.member(m.ID).reportedState(st.State).String(), Since: st.Since,
 			Reason: st.Reason, Breaker: m.Breaker.String(), Failing: c.failing(m.ID),
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,

@@ -175,11 +175,12 @@ func (t *serverTests) passesProbesPromptly(m *member) bool {
 	return !slow && t.passesProbes(m)
 }
 
-// testable reports whether a member may get test reads. A kuberelay host tests its own servers.
+// testable reports whether a member may get test reads. A kuberelay host tests its own servers. Without a
+// working credential, the reads would reach nothing that they test.
 func (t *serverTests) testable(m *member, kind testKind) bool {
 	c := t.cluster
 	paused := time.Now().Before(t.state(m, kind).pausedUntil)
-	return !paused && !c.usage.gate.Resting() && !c.hosts.upstreams.Is(m.upstream.ID)
+	return !paused && !c.usage.gate.Resting() && !c.hosts.upstreams.Is(m.upstream.ID) && !m.identity.CredentialFails()
 }
 
 // others returns the servers with which a server can be compared. Those that have recently not served a test
@@ -188,23 +189,11 @@ func (t *serverTests) others(m *member, kind testKind) []*member {
 	if !t.testable(m, kind) {
 		return nil
 	}
-	others := slices.DeleteFunc(t.cluster.healthyBeside(m), func(other *member) bool {
+	others := slices.DeleteFunc(t.cluster.referencesFor(m), func(other *member) bool {
 		return !t.testable(other, kind) || !t.cluster.sameVersion(m, other)
 	})
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	slices.SortStableFunc(others, func(a, b *member) int { return a.tests[kind].unservedAt.Compare(b.tests[kind].unservedAt) })
-	return others
-}
-
-// healthyBeside returns the other servers that are READY and undrained, and have a closed breaker.
-func (c *Cluster) healthyBeside(m *member) (others []*member) {
-	for _, s := range c.pool.Status() {
-		other := c.member(s.ID)
-		ready := other != nil && !other.onStandby() && c.group.State(s.ID) == health.Ready
-		if ready && s.Breaker == balancer.BreakerClosed && !s.Draining && !c.sameServer(m.upstream.ID, s.ID) {
-			others = append(others, other)
-		}
-	}
 	return others
 }

@@ -42,7 +42,7 @@ func (t *serverTests) offerTakeover(m *member) {
 	if !t.heldOpen(m) || !t.testable(m, cacheTest) {
 		return
 	}
-	others := t.cluster.healthyBeside(m)
+	others := t.cluster.referencesFor(m)
 	if slices.ContainsFunc(others, func(other *member) bool { return !t.failedReadWithin(other, 2*testInterval) }) {
 		return
 	}

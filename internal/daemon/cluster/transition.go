@@ -55,8 +55,8 @@ func (c *Cluster) onTransition(t health.Transition) {
 	} else {
 		c.names.wake.send()
 	}
-	logTransition(c.log, t, first, m)
 	if m == nil {
+		logTransition(c.log, t, false, nil)
 		return
 	}
 	if t.To == health.Down {
@@ -74,18 +74,31 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if first && m.primary() && t.To == health.Ready {
 		c.pool.ReturnToPreferred() // a cached address may have become READY a moment earlier
 	}
+	reported := t
+	reported.From = m.reportedState(t.From)
+	reported.To = m.reportedState(t.To)
+	if reported == t || reported.From != reported.To {
+		c.reportTransition(m, reported, first)
+	} else {
+		c.hooks.Observed(m.key) // only the reason has changed
+	}
 	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.enabled() {
 		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: "+
 			"name another one with --servers, or servers in the configuration",
 			zap.String("upstream", t.ID))
 	}
+	c.closeUnusable(m, t)
+}
+
+// reportTransition tells operators and peers of a server's new state.
+func (c *Cluster) reportTransition(m *member, t health.Transition, first bool) {
+	logTransition(c.log, t, first, m)
 	c.hooks.Observed(m.key)
 	text := t.To.String() + ", was " + t.From.String() + ": " + t.Reason
 	if first { // the previous state was only assumed
 		text = t.To.String() + ": " + t.Reason
 	}
 	c.hooks.Event(admin.Event{Kind: admin.EventState, Cluster: c.name, Upstream: t.ID, Text: text})
-	c.closeUnusable(m, t)
 }
 
 // closeUnusable closes the connections that a transition has made useless. It aborts requests in flight
@@ -108,7 +121,7 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 		if t.To == health.Down {
 			m.upstream.Dismiss()
 		}
-		if t.Cause == health.Unproved && c.hasOtherReady(t.ID) { // it may hang on everything but its probes
+		if t.Cause == health.Unproved && c.otherTakesRequests(t.ID) { // it may hang on everything but its probes
 			c.openWork.moveWaiting(t.ID, c.openWork.byHealth(t.ID, "cannot be verified"))
 		}
 	}
@@ -237,6 +250,13 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {
 			m.upstream.Own().Keep() // connect in advance, so that a failover to this server is fast
 		}
+	}
+}
+
+// onTrouble implements [health.Options.OnTrouble]. Probes that omit the credential hide that failure, but do not end it.
+func (c *Cluster) onTrouble(trouble string) {
+	if trouble != "" || !c.identity.Load().CredentialFails() {
+		logTrouble(c.log, trouble)
 	}
 }
 

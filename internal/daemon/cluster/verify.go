@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -61,6 +62,17 @@ func (c *Cluster) Origin() string {
 	return c.identity.Load().origin
 }
 
+// SharesCA reports whether two clusters have the same CA in their kubeconfigs, and are known to have different UIDs.
+func SharesCA(a, b *Cluster) bool {
+	ca := a.kubeconfig.Endpoint().Authority
+	if len(ca) == 0 || !bytes.Equal(ca, b.kubeconfig.Endpoint().Authority) {
+		return false
+	}
+	uidA := a.identity.Load().LastUID()
+	uidB := b.identity.Load().LastUID()
+	return uidA != "" && uidB != "" && uidA != uidB
+}
+
 // confirm reports whether this is the first check after which the cluster's UID is the inherited one.
 func (id *identity) confirm(uid string) bool {
 	return uid != "" && uid == id.inheritedUID && id.confirmed.CompareAndSwap(false, true)
@@ -119,6 +131,7 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 		c.log.Warn("a server has responded as Kubernetes does; test servers are no longer used, until kuberelay restarts",
 			zap.String("upstream", m.upstream.ID))
 	}
+	c.onCredentialChange(effects)
 	if effects.SaveUID || m.identity.confirm(effects.UID) {
 		c.cache.saveUID(m.identity.origin, effects.UID)
 	}

@@ -79,7 +79,8 @@ func (c *Cluster) checkForWrite(m *member) (health.IdentityError, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), silence.Limit)
 	defer cancel()
 	defer c.tasks.onStop(cancel)()
-	if c.hosts.upstreams.Is(m.upstream.ID) { // a host reports the UID in its response to a probe
+	// A host reports the UID in its response to a probe. Without a credential, a probe is all that can be sent.
+	if c.hosts.upstreams.Is(m.upstream.ID) || m.identity.CredentialFails() {
 		r := c.prober.Probe(ctx, m.target(), c.config.Load().HealthCheck.Path, false)
 		if hosts.NoGrant(r.Host) {
 			return health.IdentityError{}, verify.ErrNoGrant

@@ -17,7 +17,7 @@ const versionTries = 3
 
 // readVersion reads a server's version during the probe that makes the server usable, so that the version
 // is known before the first request. It reads the version again whenever the server may have restarted.
-func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r health.Result) {
+func (p *prober) readVersion(ctx context.Context, sender *health.HTTPProber, t health.Target, m *member, r health.Result) {
 	c := p.cluster
 	passed := r.Kind == health.Pass
 	c.members.mu.Lock()
@@ -39,7 +39,7 @@ func (p *prober) readVersion(ctx context.Context, t health.Target, m *member, r 
 	var version health.Version // stays zero for a host, which handles the version skew of its API servers itself
 	if r.Host == nil {
 		var err error
-		if version, err = p.http.Version(ctx, t); err != nil {
+		if version, err = sender.Version(ctx, t); err != nil {
 			c.log.Debug("cannot read the version of an API server; a later probe asks again",
 				zap.String("upstream", t.ID), zap.Error(err))
 			return

@@ -23,6 +23,8 @@ const (
 	primaryGrace = 4 * time.Second
 )
 
+var errNoCredential = errors.New("the probe has no credential that the server accepts")
+
 // Check is one attempt to verify an address. It belongs to one goroutine, which calls in this order:
 //
 //	Record.BeginProbe, Check.SetProbe, Check.SetUID if SetProbe asks for it, Check.Finish
@@ -46,6 +48,9 @@ type Probe struct {
 	LastResort bool  // the address is Retained, and only such addresses may be usable
 	Down       bool  // earlier probes have failed often enough for the address to be DOWN
 	Mismatch   error // why the address is not the kind of server that it was listed as
+
+	Credential   CredentialResult
+	CAIdentifies bool // the certificate was verified, and no other cluster is known to have the same CA
 }
 
 // BeginProbe begins the check that goes with a health probe, and reports whether the last probe failed.
@@ -85,8 +90,10 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	switch {
 	case p.Host != nil:
 		c.response = r.readReport(p.Host, now)
+	case p.Credential == CredentialOmitted:
+		c.response = response{noCredential: p.Code != 0, err: errNoCredential}
 	case p.Kind == health.Credential && !r.needsUIDDespiteRefusal(p, c.before, now), p.Code != 0 && p.CredentialErr != nil:
-		c.response = response{noCredential: true, err: errors.New("the probe has no credential that the server accepts")}
+		c.response = response{noCredential: true, err: errNoCredential}
 	case !r.needsUID(p, c.before, now):
 		c.response.err = errors.New(cmp.Or(r.readFailure, "it has not shown the UID of its kube-system namespace yet"))
 	default:
@@ -187,6 +194,9 @@ type Effects struct {
 	ProbeOthers   bool   // probe the other addresses, whose checks may have another result now
 	TestServers   bool   // warn that test servers are used without verification from now on
 	NoTestServers bool   // warn that this address has ended that
+
+	CredentialFails CredentialResult // unless it is zero, warn that probes omit the credential from now on
+	CredentialWorks bool             // that has ended
 }
 
 // Finish applies the check to the address and the cluster. An error says why the address must not get
@@ -212,9 +222,14 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 
 	verified := false
 	err := c.probe.Mismatch
-	if err == nil && a.Retained {
+	switch {
+	case err != nil:
+	case c.verifiesByCA(a):
+		verified = true
+		r.credential.byCA = true
+	case a.Retained:
 		verified, err = t.evaluateRetained(c.response, a, c.probe.LastResort)
-	} else if err == nil {
+	default:
 		verified, err = t.evaluate(c.response, a)
 	}
 	if verified {
@@ -229,11 +244,13 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
 	e.CloseAll = hadNoGrant && !r.noGrant && err != nil
+	credentialFailed := t.credentialFails
+	c.noteCredential(a, err, now, &e)
 	beganFailing := a.Primary && r.cannotIdentify() && !wasFailing
 	noLongerPrimary := wasPrimary && !a.Primary
 	othersMustIdentify := (beganFailing || noLongerPrimary) && t.undecided()
 	exemptionsChanged := t.allowsTestServers() != allowedTestServers || t.noGrantAnywhere() != noneHadGrant
-	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged
+	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged || t.credentialFails != credentialFailed
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers = true
 		t.testServers.inUse = true

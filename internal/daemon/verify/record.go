@@ -51,6 +51,8 @@ type Record struct {
 	testServer   bool       // it has responded to the UID request as a test server
 	emptySince   time.Time  // since when a host's reports have had no UID
 	writeCheck   writeCheck // the latest check that a write has started
+
+	credential credentialState
 }
 
 // State returns the address's state.
@@ -119,7 +121,7 @@ func (r *Record) cannotIdentify() bool {
 	if r.noGrant {
 		return r.gone
 	}
-	return r.failing || r.readsFail
+	return r.failing || r.readsFail || r.omitsCredential()
 }
 
 func (r *Record) removed() bool { return r.tracker.records[r.key] != r }
@@ -130,7 +132,7 @@ type snapshot struct {
 	state           State
 	sole            bool // it is primary, and the cluster has never had another address
 	primariesFail   bool // every primary address has failed its latest probe, or keeps failing the UID request
-	primaryPasses   bool // some primary address has not failed its latest probe
+	primaryPasses   bool // some primary address has not failed its latest probe, and gets the credential
 	otherVerified   bool // another address is Verified and not DOWN
 	namedTestServer bool // see [testServers]
 
@@ -152,7 +154,7 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
 			s.primariesFail = s.primariesFail && (!other.primary() || other.cannotIdentify())
-			if other.primary() && !other.failing {
+			if other.primary() && !other.failing && !other.omitsCredential() {
 				s.primaryPasses = true
 			}
 			if other.primary() && other.noGrant && !other.gone {

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -28,7 +29,8 @@ type Tracker struct {
 	strictWrites bool            // a second server has returned uid, so no write is exempt from verification
 	readWith     source.Identity // the credential that last read uid; zero if a host reported it
 
-	testServers testServers
+	testServers     testServers
+	credentialFails bool // see credential.go
 }
 
 // NewTracker returns a tracker without addresses. savedUID may be empty. urlChanged is true if this
@@ -93,6 +95,13 @@ func (t *Tracker) UID() (uid string, hidden bool) {
 		hidden = hidden || (r.noGrant && r.primary())
 	}
 	return t.uid, hidden && t.uid == ""
+}
+
+// LastUID returns the cluster's UID, or else the saved one, which may be empty too.
+func (t *Tracker) LastUID() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return cmp.Or(t.uid, t.savedUID)
 }
 
 // Changed returns a channel that is closed when a check ends, or when the addresses or their health

@@ -53,7 +53,7 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	if err != nil {
 		return nil, 0, err
 	}
-	if c.refused.Load() == lease && c.ReadyServers != nil && len(c.ReadyServers()) == 0 {
+	if c.refused.Load() == lease && !c.mayAcceptOwn() {
 		return nil, http.StatusUnauthorized, nil // the probes find out when the credential is accepted again
 	}
 	got, _, err := c.call(ctx, lease, Call{Method: http.MethodGet, Path: path, accept: accept, own: true, background: true})
@@ -61,6 +61,11 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 		c.refused.Store(lease)
 	}
 	return got.Body, got.Status, err
+}
+
+// mayAcceptOwn reports whether some READY server may accept the cluster's own credential.
+func (c *Cluster) mayAcceptOwn() bool {
+	return c.ReadyServers == nil || slices.ContainsFunc(c.ReadyServers(), func(s ReadyServer) bool { return !s.RefusesOwn })
 }
 
 // Post sends a JSON body to a path of the cluster with a configured credential. The request goes to

@@ -1,0 +1,173 @@
+package verify
+
+import (
+	"time"
+
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// The clients of kuberelay serve have credentials of their own, so they can be served while that of the health
+// checks is refused or unavailable. If it works at no address, the addresses at which it has failed are probed
+// without it, and a valid certificate verifies them. Once it works again, they have to return the UID.
+
+// failuresInARow is how often the credential must fail at one address.
+const failuresInARow = 2
+
+// CredentialResult is what a probe has shown of the health checks' credential.
+type CredentialResult uint8
+
+const (
+	// CredentialUntested means that the probe has shown nothing, or that the credential must never be omitted.
+	CredentialUntested CredentialResult = iota
+	// CredentialAccepted means that the probe has passed authentication.
+	CredentialAccepted
+	// CredentialRefused means that the probe has got a 401.
+	CredentialRefused
+	// CredentialUnavailable means that the probe has got a response, but no credential could be obtained for it.
+	CredentialUnavailable
+	// CredentialOmitted means that the probe was sent without it, because of [Record.OmitsCredential].
+	CredentialOmitted
+)
+
+// credentialState is what a [Record] knows about the credential at its address.
+type credentialState struct {
+	accepted bool             // its latest result was an acceptance, and the address could be used
+	failure  CredentialResult // refused or unavailable; untested while failures is zero
+	failures int              // in a row
+	// conclusive is true if one of these failures cannot be explained by another cluster at the address.
+	conclusive bool
+	denied     bool // the address was not verified, and has refused the credential or withheld the UID
+	excluded   bool // after that, another address has accepted the credential; the CA does not verify this one
+	byCA       bool // only the CA has verified the process that its open connections may lead to
+}
+
+// OmitsCredential returns why the address is to be probed without the credential, or false if it is not.
+func (r *Record) OmitsCredential() (CredentialResult, bool) {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	return r.credential.failure, r.omitsCredential()
+}
+
+func (r *Record) omitsCredential() bool {
+	return r.tracker.credentialFails && r.credential.failures > 0
+}
+
+// RetryCredential has the address probed with the credential again, which may work now.
+func (r *Record) RetryCredential(now time.Time) {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	r.retryCredential(now)
+}
+
+func (r *Record) retryCredential(now time.Time) {
+	r.credential.forgetFailures()
+	r.credential.denied = false
+	if r.credential.byCA {
+		r.invalidate(now)
+		r.verifiedUntil = time.Time{} // its open connections may lead to any cluster
+	}
+}
+
+func (s *credentialState) forgetFailures() {
+	s.failure = CredentialUntested
+	s.failures = 0
+	s.conclusive = false
+}
+
+// CredentialFails reports whether the credential works at no address.
+func (t *Tracker) CredentialFails() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.credentialFails
+}
+
+// verifiesByCA reports whether a valid certificate is enough for the check's address.
+func (c *Check) verifiesByCA(a snapshot) bool {
+	r := c.record
+	unverifiable := r.tracker.credentialFails && c.response.noCredential
+	inDoubt := a.state == Foreign || a.Unlisted || a.Retained || r.credential.excluded || r.removed()
+	return unverifiable && c.probe.CAIdentifies && a.state != Verified && !inDoubt
+}
+
+// noteCredential records what the check has shown of the credential, and applies the consequences. a is the
+// address before the check, and err says why it must not get requests.
+func (c *Check) noteCredential(a snapshot, err error, now time.Time, e *Effects) {
+	r := c.record
+	t := r.tracker
+	s := &r.credential
+	verified := r.state(now) == Verified
+	switch result := c.probe.Credential; {
+	case r.removed() || !c.probe.Regular:
+		return
+	case c.probe.Kind == health.Certificate: // another server may have the address
+		s.forgetFailures()
+		s.accepted = false
+	case result == CredentialRefused, result == CredentialUnavailable:
+		s.accepted = false
+		s.failure = result
+		s.failures++
+		s.conclusive = s.conclusive || result == CredentialUnavailable || t.speaksForCluster(a)
+		s.denied = result == CredentialRefused && !verified
+	case result == CredentialAccepted:
+		s.forgetFailures()
+		s.accepted = err == nil && !c.response.noCredential
+		s.denied = !verified && c.response.withholdsUID()
+	}
+	if verified && c.response.kind != noResponse {
+		s.byCA = false
+		s.excluded = false
+	}
+	if s.excluded && s.byCA {
+		s.byCA = false
+		e.CloseAll = true
+	}
+	accepted := s.accepted && c.probe.Credential == CredentialAccepted
+	switch {
+	case accepted && t.credentialFails:
+		t.credentialFails = false
+		e.CredentialWorks = true
+		for _, other := range t.records {
+			other.retryCredential(now)
+		}
+	case accepted:
+		t.excludeDenied(r, now)
+	case !t.credentialFails:
+		e.CredentialFails = t.failureEverywhere()
+		t.credentialFails = e.CredentialFails != CredentialUntested
+	}
+}
+
+// speaksForCluster reports whether an address's refusal is the cluster's. Once the UID is known, an unverified
+// address may refuse the credential because it belongs to another cluster.
+func (t *Tracker) speaksForCluster(a snapshot) bool {
+	definesCluster := t.uid == "" && (a.Primary || a.primariesFail)
+	return a.state == Verified || definesCluster
+}
+
+// withholdsUID reports whether a server that is ready has denied the UID request.
+func (resp response) withholdsUID() bool {
+	return resp.ready && (resp.noCredential || resp.kind == forbidden || resp.kind == notKubernetes)
+}
+
+// excludeDenied is called when an address has accepted the credential.
+func (t *Tracker) excludeDenied(accepting *Record, now time.Time) {
+	for _, r := range t.records {
+		if r != accepting && r.credential.denied && r.state(now) != Verified {
+			r.credential.excluded = true
+		}
+	}
+}
+
+// failureEverywhere returns how the credential fails, or CredentialUntested if it may work at some address.
+func (t *Tracker) failureEverywhere() (failure CredentialResult) {
+	for _, r := range t.records {
+		s := r.credential
+		if s.accepted && !r.down {
+			return CredentialUntested
+		}
+		if s.failures >= failuresInARow && s.conclusive && !s.excluded {
+			failure = s.failure
+		}
+	}
+	return failure
+}

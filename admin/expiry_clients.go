@@ -1,10 +1,11 @@
 package admin
 
 import (
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // ExpiringStatus is a client's credential that is in use, and is due for renewal.
@@ -37,7 +38,7 @@ func (e *clientExpiries) Describe(to chan<- *prometheus.Desc) { to <- e.desc }
 func (e *clientExpiries) Collect(to chan<- prometheus.Metric) {
 	exported := make(map[[2]string]bool)
 	for _, c := range e.read() {
-		client, _, _ := strings.Cut(c.Client, "/")
+		client := revocable.Name(c.Client).Client()
 		if labels := [2]string{label(client), c.Kind}; !exported[labels] && len(exported) < maxClients {
 			exported[labels] = true
 			to <- prometheus.MustNewConstMetric(e.desc, prometheus.GaugeValue, float64(c.ExpiresAt.Unix()), labels[:]...)

@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -115,7 +115,7 @@ func (c *Control) applyRevocation(ctx context.Context, o RevokeOrder) (done Revo
 	called := slices.ContainsFunc(c.options.Status().Clients, func(s ClientStatus) bool {
 		return s.Name == o.Client && s.Requests > 0
 	})
-	done.Unseen = !called && strings.Contains(o.Client, "/") && !strings.HasPrefix(o.Client, "oidc:")
+	done.Unseen = !called && revocable.Name(o.Client).IsPerson()
 	done.Cut, err = ops.Revoke(o.Client, o.Until, o.Reason)
 	return done, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 const canILong = `Check whether a client's policy allows a request, and show the deciding rule.
@@ -131,7 +132,7 @@ func decide(cfg *config.Configuration, g *config.Grant, request *policy.Request)
 // grants returns the client's grants for the cluster, with onRequest grants last. It returns an error
 // if there are none.
 func (f *canIFlags) grants(cfg *config.Configuration, client string) (all []*config.Grant, err error) {
-	name, person, hasPerson := strings.Cut(client, "/")
+	name, person, hasPerson := revocable.Name(client).Split()
 	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("%s has no client %q", f.file, name)
@@ -177,7 +178,7 @@ func rbacReminder(g *config.Grant, d policy.Decision, client string) string {
 	if g.Impersonate.User != "" && d.Rule != policy.OwnNamespaces {
 		who = g.Impersonate.User
 	}
-	if _, person, hasPerson := strings.Cut(client, "/"); hasPerson {
+	if _, person, hasPerson := revocable.Name(client).Split(); hasPerson {
 		who = strings.ReplaceAll(who, "{person}", person)
 	}
 	if strings.Contains(who, "{person}") {

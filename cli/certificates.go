@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -175,7 +176,7 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string
 	recorded := len(all)
 	text := ""
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.State.MayWork() })
-	client, _, _ := strings.Cut(lifted, "/")
+	client := revocable.Name(lifted).Client()
 	switch _, err := commonNameOf(cfg, client); {
 	case len(all) > 0:
 		text = "\nThese certificates work again. If one was stolen, revoke it for good with kuberelay revoke NAME.\n" + certificatesTable(all)

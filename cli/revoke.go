@@ -12,6 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
@@ -74,7 +75,7 @@ COMMAND alice --lift`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("CLIENT"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return c.suggest(cmd, func(st admin.Status) []string { return revocable(st, args, lift) })
+			return c.suggest(cmd, func(st admin.Status) []string { return revocableNames(st, args, lift) })
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch flags := cmd.Flags(); {
@@ -170,12 +171,12 @@ func otherNamesNote(names string) string {
 // tokenOwnerNote explains that a token's owner was revoked instead of only the token. It returns "" in
 // other cases.
 func tokenOwnerNote(typed, revoked string) string {
-	switch {
+	switch kind := revocable.Name(revoked).Kind(); {
 	case identify.CleanName(typed) == revoked:
 		return ""
-	case strings.HasPrefix(revoked, "oidc:"):
+	case kind == revocable.OIDC:
 		return "That is an ID token, so its subject is revoked, with every token.\n"
-	case strings.HasPrefix(revoked, "uid:"):
+	case kind == revocable.UID:
 		return "That token is of kuberelay credential, so its user is revoked.\n"
 	}
 	return ""
@@ -237,14 +238,14 @@ func describeEndedRequests(n int) string {
 
 // displayName returns how messages refer to a client, a person or a client credential.
 func displayName(name string) string {
-	if identify.IsEvidence(name) {
+	if revocable.Name(name).IsCredential() {
 		return name
 	}
 	return "Client " + name
 }
 
-// revocable returns the completions for CLIENT: clients with access or, with lift, revoked ones.
-func revocable(s admin.Status, args []string, lift bool) []string {
+// revocableNames returns the completions for CLIENT: clients with access or, with lift, revoked ones.
+func revocableNames(s admin.Status, args []string, lift bool) []string {
 	var names []string
 	for _, c := range s.Clients {
 		if len(args) == 0 && c.Revoked == lift {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/shells"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/terminal"
@@ -118,7 +119,7 @@ func (r *sessionFilter) check() error {
 		return errors.New("--until is before --since")
 	}
 	// Accept values copied from the table.
-	if client, person, both := strings.Cut(r.Client, "/"); both {
+	if client, person, both := revocable.Name(r.Client).Split(); both {
 		if r.Person != "" && r.Person != person {
 			return errors.New("--client and --person name different people")
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -50,12 +51,7 @@ func sessionRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 func shortID(id string) string { return fmt.Sprintf("%.13s", id) }
 
 // callerName returns CLIENT or CLIENT/PERSON, as kuberelay revoke accepts it.
-func callerName(client, person string) string {
-	if person == "" {
-		return client
-	}
-	return client + "/" + person
-}
+func callerName(client, person string) string { return revocable.OfCaller(client, person).String() }
 
 // byteSize formats a size with a binary unit.
 func byteSize(n int64) string {

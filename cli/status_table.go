@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -216,7 +217,7 @@ func clientRows(s admin.Status, now time.Time, all bool) (rows [][]any) {
 	unused := 0
 	called := make(map[string]bool) // clients in which some person has sent requests
 	for _, c := range s.Clients {
-		if client, _, person := strings.Cut(c.Name, "/"); person && c.Requests > 0 {
+		if client, _, person := revocable.Name(c.Name).Split(); person && c.Requests > 0 {
 			called[client] = true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // approversTimeout bounds the lookups of all approvers.
@@ -21,7 +22,7 @@ func (o *OnRequest) countDistinct(cfg *Configuration, limit int) int {
 	for listed := range o.Approvers {
 		bareName[listed] = listed
 		if name, is := strings.CutPrefix(listed, ClientApprover); is {
-			client, person, one := strings.Cut(name, "/")
+			client, person, one := revocable.Name(name).Split()
 			switch c := cfg.clientNamed(client); {
 			case c == nil || c.People == nil:
 				bareName[listed] = name

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -23,7 +24,7 @@ func (c *Configuration) clientNamed(name string) *Client {
 // requester's access requests, or could approve their own. aliases are the approver's names among
 // requester's people.
 func (c *Configuration) checkClientApprover(name string, aliases []string, requester *Client) error {
-	client, person, hasPerson := strings.Cut(name, "/")
+	client, person, hasPerson := revocable.Name(name).Split()
 	approver := c.clientNamed(client)
 	switch {
 	case approver == nil:
@@ -81,7 +82,7 @@ func (c *Configuration) approverNameSources(requester *Client, o *OnRequest) (so
 	everybody := false
 	for listed := range o.Approvers {
 		name, isClient := strings.CutPrefix(listed, ClientApprover)
-		client, _, hasPerson := strings.Cut(name, "/")
+		client, _, hasPerson := revocable.Name(name).Split()
 		if !isClient {
 			sources = append(sources, byUnixUser)
 		} else if approver := c.clientNamed(client); approver != nil && approver.People != nil {
@@ -124,7 +125,7 @@ func (c *Configuration) approves(client string) bool {
 				continue
 			}
 			for listed := range g.OnRequest.Approvers {
-				if whole, _, _ := strings.Cut(listed, "/"); whole == ClientApprover+client {
+				if name, isClient := strings.CutPrefix(listed, ClientApprover); isClient && revocable.Name(name).Client() == client {
 					return true
 				}
 			}

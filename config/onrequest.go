@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // OnRequest configures access requests (just-in-time access) for a grant.
@@ -86,7 +87,7 @@ func (o *OnRequest) validateApprovers(field string, requester *Client, cfg *Conf
 			}
 			continue
 		}
-		if client, _, person := strings.Cut(user, "/"); person && cfg.clientNamed(client) != nil {
+		if client, _, person := revocable.Name(user).Split(); person && cfg.clientNamed(client) != nil {
 			p.add(field, fmt.Errorf("%q is not a Unix user, and could never approve: write %q",
 				shorten(user), ClientApprover+shorten(user)))
 			continue

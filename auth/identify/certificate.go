@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // certificate is a client certificate that the listener has verified, with the time during
@@ -108,7 +109,7 @@ func (c *certificate) serial() string {
 	if c.leaf.SerialNumber != nil {
 		serial = c.leaf.SerialNumber.Text(16)
 	}
-	return "certificate:" + printable(serial, 64)
+	return revocable.OfCredential(revocable.Certificate, printable(serial, 64)).String()
 }
 
 func (c *certificate) resolve(d *Directory, now time.Time, purpose string) (subject, time.Time, *Refusal) {

@@ -7,17 +7,19 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // credentialForms has the syntax of each kind of credential name, as [Identity.ID] writes it.
-var credentialForms = map[string]struct {
+var credentialForms = map[revocable.Kind]struct {
 	form    *regexp.Regexp // matches the part after the colon
 	example string
 }{
-	"uid":         {regexp.MustCompile(`^(0|[1-9][0-9]{0,9})$`), "uid:1001"},
-	"token":       {regexp.MustCompile(`^[0-9a-f]{8}$`), "token:3fa9c1d2"},
-	"certificate": {regexp.MustCompile(`^[0-9a-f]{1,64}(@[0-9a-f]{8})?$`), "certificate:1f00c3@9c41d2e0"},
-	"oidc":        {regexp.MustCompile(`^https://([!-~]+)#([!#$&-*,-\[\]-~]|%[0-9A-F]{2})+$`), "oidc:https://login.example.org#7f3a"},
+	revocable.UID:         {regexp.MustCompile(`^(0|[1-9][0-9]{0,9})$`), "uid:1001"},
+	revocable.Token:       {regexp.MustCompile(`^[0-9a-f]{8}$`), "token:3fa9c1d2"},
+	revocable.Certificate: {regexp.MustCompile(`^[0-9a-f]{1,64}(@[0-9a-f]{8})?$`), "certificate:1f00c3@9c41d2e0"},
+	revocable.OIDC:        {regexp.MustCompile(`^https://([!-~]+)#([!#$&-*,-\[\]-~]|%[0-9A-F]{2})+$`), "oidc:https://login.example.org#7f3a"},
 }
 
 // maxCredentialName limits the length of a credential's name in bytes, because peers gossip these
@@ -32,35 +34,31 @@ func shortHash(data []byte, length int) string {
 }
 
 // IsEvidence reports whether a name refers to a client credential, and not to a client or person.
-func IsEvidence(name string) bool {
-	kind, _, found := strings.Cut(name, ":")
-	_, known := credentialForms[kind]
-	return found && known
-}
+func IsEvidence(name string) bool { return revocable.Name(name).IsCredential() }
 
 // CleanName converts a name to the form that revocations use. The name may have been copied from
 // the audit log, or from openssl's output for a certificate.
 func CleanName(name string) string {
 	name = strings.TrimPrefix(name, "minted:")
-	if serial, is := strings.CutPrefix(name, "certificate:"); is {
+	if kind, serial, _ := revocable.Name(name).Credential(); kind == revocable.Certificate {
 		serial = strings.ReplaceAll(strings.ToLower(serial), ":", "")
 		for len(serial) > 1 && serial[0] == '0' && serial[1] != '@' {
 			serial = serial[1:]
 		}
-		return "certificate:" + serial
+		return revocable.OfCredential(kind, serial).String()
 	}
 	return name
 }
 
 // CheckEvidence returns an error unless name is a well-formed name of a client credential.
 func CheckEvidence(name string) error {
-	kind, rest, _ := strings.Cut(name, ":")
+	kind, id, _ := revocable.Name(name).Credential()
 	switch syntax := credentialForms[kind]; {
 	case syntax.form == nil:
 		return errors.New("a client credential is a uid, a token, a certificate or an oidc subject")
 	case len(name) > maxCredentialName:
 		return fmt.Errorf("the name has %d bytes, and may have %d", len(name), maxCredentialName)
-	case !syntax.form.MatchString(rest):
+	case !syntax.form.MatchString(id):
 		return fmt.Errorf("%.80q: want the form %s, as the audit log has it in kuberelay/auth-id", name, syntax.example)
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // idToken is an ID token whose signature, issuer and times were verified.
@@ -41,7 +43,7 @@ func (t *idToken) appendShortID(names []string) []string {
 
 // idWithin returns the ID, after cutting the encoded subject to limit bytes.
 func (t *idToken) idWithin(limit int) string {
-	issuer := "oidc:" + printable(t.issuer.url, 256) + "#"
+	issuer := revocable.OfCredential(revocable.OIDC, printable(t.issuer.url, 256)+"#").String()
 	subject := printable(t.subject, limit)
 	if room := min(maxCredentialName-len(issuer), 256); len(subject) > room {
 		digest := "~" + shortHash([]byte(t.subject), 8)

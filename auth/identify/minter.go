@@ -8,9 +8,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 const (
@@ -126,7 +127,7 @@ type minted struct {
 
 func (*minted) method() Method { return Bearer }
 
-func (m *minted) id() string { return "minted:uid:" + strconv.FormatUint(uint64(m.uid), 10) }
+func (m *minted) id() string { return "minted:" + revocable.OfUID(m.uid).String() }
 
 // resolve checks that the token's user still belongs to the token's client. It does not check the
 // expiry, which is left to checkExpiry, so that a stream outlives the token that opened it. The token

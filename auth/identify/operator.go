@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // Operator is a user of this system who approves or denies the requests of others.
@@ -35,7 +37,7 @@ func (d *Directory) Operator(ctx context.Context, uid uint32) (Operator, error) 
 // MayBe reports whether an operator may be the same as the named client or person (CLIENT/PERSON),
 // whatever credential that client presents. In doubt, it returns true: see [SamePerson].
 func (d *Directory) MayBe(o Operator, name string) bool {
-	client, person, many := strings.Cut(name, "/")
+	client, person, many := revocable.Name(name).Split()
 	prefix := ""
 	if people := d.people[client]; people != nil {
 		prefix = people.Prefix
@@ -45,7 +47,7 @@ func (d *Directory) MayBe(o Operator, name string) bool {
 		bare = strings.TrimPrefix(person, prefix)
 	}
 	authenticatesAs := slices.ContainsFunc(o.calls, func(own string) bool {
-		_, ownPerson, _ := strings.Cut(own, "/")
+		ownPerson := revocable.Name(own).Person()
 		samePerson := many && ownPerson == person
 		return own == name || samePerson
 	})

@@ -8,17 +8,13 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/header"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // subject is the owner of a credential: a client, or one person of a client with many people.
 type subject struct{ client, person string }
 
-func (s subject) name() string {
-	if s.person == "" {
-		return s.client
-	}
-	return s.client + "/" + s.person
-}
+func (s subject) name() string { return revocable.OfCaller(s.client, s.person).String() }
 
 func (i *Identity) subject() subject { return subject{i.Client, i.Person} }
 
@@ -95,8 +91,8 @@ func (d *Directory) CheckPerson(client, name string) error {
 	case name == "":
 		return errors.New("the person's name is missing after the slash")
 	case !strings.HasPrefix(name, people.Prefix):
-		return fmt.Errorf("the names of client %s begin with %q: did you mean %s/%s%s?",
-			client, people.Prefix, client, people.Prefix, name)
+		return fmt.Errorf("the names of client %s begin with %q: did you mean %s?",
+			client, people.Prefix, revocable.OfPerson(client, people.Prefix+name))
 	case len(name) > maxPerson, !header.Writable(name):
 		return errors.New("the person's name is too long, or has characters that a name cannot have")
 	}

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
@@ -22,7 +22,9 @@ func (d *Directory) NameOfToken(text string) string {
 		return text
 	}
 	token, certain := strings.CutPrefix(strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")), "Bearer ")
-	token = strings.TrimPrefix(token, "token:")
+	if kind, id, _ := revocable.Name(token).Credential(); kind == revocable.Token {
+		token = id
+	}
 	entry := tokenEntry{sum: sha256.Sum256([]byte(token))}
 	if d.tokens[entry.sum] == nil {
 		if name := d.nameOfIssued(token); name != "" {
@@ -87,24 +89,24 @@ func (d *Directory) Scrub(text string) string {
 // name must have passed [CheckEvidence]. A certificate's full name, with its CA, always passes: the
 // certificate outlives its client, and would identify the next one that has its common name.
 func (d *Directory) CheckPresentable(name string) error {
-	switch kind, _, _ := strings.Cut(name, ":"); kind {
-	case "token":
-		hasName := func(sum digest) bool { return "token:"+sum.fingerprint() == name }
+	switch kind, id, _ := revocable.Name(name).Credential(); kind {
+	case revocable.Token:
+		hasName := func(sum digest) bool { return sum.fingerprint() == id }
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(d.tokens)), hasName) {
 			return errors.New("no client has this token, and no configured issuer has made it")
 		}
-	case "uid":
-		uid, ok := UIDOf(name)
+	case revocable.UID:
+		uid, ok := revocable.Name(name).UID()
 		matchesUser := ok && d.uids[uid] != nil
 		mayMatchGroup := ok && !matchesUser && len(d.unixGroups) > 0 && !d.excludedFromGroups(uid)
 		if !matchesUser && !mayMatchGroup {
 			return errors.New("no client has this user ID")
 		}
-	case "certificate":
-		if len(d.commonNames)+len(d.organizations) == 0 && !strings.Contains(name, "@") {
+	case revocable.Certificate:
+		if len(d.commonNames)+len(d.organizations) == 0 && !strings.Contains(id, "@") {
 			return errors.New("no client authenticates with a certificate")
 		}
-	case "oidc":
+	case revocable.OIDC:
 		issuers := slices.Sorted(maps.Keys(d.issuers))
 		if len(issuers) == 0 {
 			return errors.New("no client authenticates with an ID token")
@@ -117,11 +119,7 @@ func (d *Directory) CheckPresentable(name string) error {
 }
 
 // UIDOf returns the user ID in a name such as uid:1001.
-func UIDOf(name string) (uid uint32, ok bool) {
-	number, is := strings.CutPrefix(name, "uid:")
-	parsed, err := strconv.ParseUint(number, 10, 32)
-	return uint32(parsed), is && err == nil
-}
+func UIDOf(name string) (uid uint32, ok bool) { return revocable.Name(name).UID() }
 
 // NamesOfUser returns every client and person that a user's processes can authenticate as, as far
 // as that is known without another lookup.
@@ -132,7 +130,7 @@ func (d *Directory) NamesOfUser(uid uint32) []string {
 // Unprefixed returns a person's name without the client and its prefix: "ann" for
 // "engineering/corp:ann". Any other name is returned unchanged.
 func (d *Directory) Unprefixed(name string) string {
-	if client, person, _ := strings.Cut(name, "/"); d.people[client] != nil && person != "" {
+	if client, person, _ := revocable.Name(name).Split(); d.people[client] != nil && person != "" {
 		return strings.TrimPrefix(person, d.people[client].Prefix)
 	}
 	return name

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // The sources of people's names, besides issuers' URLs.
@@ -83,10 +85,10 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 		}
 	}
 	for name := range revoked {
-		client, person, isPerson := strings.Cut(name, "/")
+		client, person, isPerson := revocable.Name(name).Split()
 		_, configured := d.names[client]
 		isClient := configured && !isPerson
-		if IsEvidence(name) || isClient {
+		if revocable.Name(name).IsCredential() || isClient {
 			continue
 		}
 		if isPerson {
@@ -182,7 +184,7 @@ func (r *RevokedPeople) OfName(name string) (revoked []string) { return r.OfMeth
 // OfMethod is [RevokedPeople.OfName] for a person who authenticates by [UID], [Certificate] or [OIDC]. An
 // empty method stands for any of them.
 func (r *RevokedPeople) OfMethod(name string, method Method) (revoked []string) {
-	client, person, _ := strings.Cut(name, "/")
+	client, person, _ := revocable.Name(name).Split()
 	if r == nil {
 		return nil
 	}

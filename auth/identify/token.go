@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // tokenPrefix begins every token of [NewToken], so that secret scanners find them.
@@ -46,7 +48,9 @@ type tokenEntry struct {
 
 func (*tokenEntry) method() Method { return Bearer }
 
-func (t *tokenEntry) id() string { return "token:" + t.sum.fingerprint() }
+func (t *tokenEntry) id() string {
+	return revocable.OfCredential(revocable.Token, t.sum.fingerprint()).String()
+}
 
 func (t *tokenEntry) resolve(d *Directory, now time.Time, _ string) (subject, time.Time, *Refusal) {
 	e := d.tokens[t.sum]

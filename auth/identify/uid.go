@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strconv"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // uidEntry is the credential of a peer that is authenticated by its user ID.
@@ -15,7 +17,7 @@ type uidEntry struct {
 
 func (*uidEntry) method() Method { return UID }
 
-func (u *uidEntry) id() string { return "uid:" + strconv.FormatUint(uint64(u.uid), 10) }
+func (u *uidEntry) id() string { return revocable.OfUID(u.uid).String() }
 
 func (u *uidEntry) resolve(d *Directory, _ time.Time, purpose string) (subject, time.Time, *Refusal) {
 	who, refusal := d.subjectOfUID(u.uid, purpose)

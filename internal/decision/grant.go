@@ -2,10 +2,10 @@ package decision
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // GrantName identifies a grant that a client can request. It is compared with ==.
@@ -40,9 +40,8 @@ func (s State) Grants() []gossip.Intent {
 
 // Refuses reports whether name is revoked. For CLIENT/PERSON, a revocation of CLIENT also counts.
 func (s State) Refuses(name string, now time.Time) bool {
-	client, _, _ := strings.Cut(name, "/")
 	return slices.ContainsFunc(s.Revoked, func(r Revocation) bool {
-		return (r.Client == name || r.Client == client) && !r.expired(now)
+		return revocable.Name(r.Client).Includes(revocable.Name(name)) && !r.expired(now)
 	})
 }
 
@@ -84,9 +83,7 @@ func (s *State) endGrant(client, target string) {
 // endGrants ends all grants and requests of a client or person that is being revoked.
 func (s *State) endGrants(of string) {
 	for _, i := range s.decided(gossip.Grant, s.latest()) {
-		// Match by prefix only if a whole client is revoked, since a person's name may contain slashes.
-		person := !strings.Contains(of, "/") && strings.HasPrefix(i.Name, of+"/")
-		if i.Name == of || person {
+		if revocable.Name(of).Includes(revocable.Name(i.Name)) {
 			s.endGrant(i.Name, i.Target)
 		}
 	}
@@ -108,7 +105,7 @@ func (s *State) endRevoked(before map[subject]gossip.Intent, now time.Time) {
 		return last.Counter > known.Counter && !liftsKnown
 	}
 	for _, i := range s.decided(gossip.Grant, latest) {
-		client, _, _ := strings.Cut(i.Name, "/")
+		client := revocable.Name(i.Name).Client()
 		old := before[subjectOf(i)].Counter == i.Counter
 		missedRevocation := old && (missed(client) || missed(i.Name))
 		if s.Refuses(i.Name, now) || missedRevocation {

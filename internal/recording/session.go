@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	textmessage "github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -72,7 +73,7 @@ func (s Session) File() string {
 
 // title names the session's client and pod.
 func (s *Session) title() string {
-	return fmt.Sprintf("%s in %s/%s of %s", strings.TrimSuffix(s.Client+"/"+s.Person, "/"), s.Namespace, s.Pod, s.Cluster)
+	return fmt.Sprintf("%s in %s/%s of %s", revocable.OfCaller(s.Client, s.Person), s.Namespace, s.Pod, s.Cluster)
 }
 
 // ReadQuery takes command, container and terminal from the query of an exec or attach, as the API

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -94,7 +95,7 @@ func refused(f *findings, check string, err error) {
 		case r.Reason == identify.ReasonIssuerUnavailable:
 			what = cause
 			do = diagnosis.IssuerRemedy(oidcclient.Cause(r.Err), cause)
-		case identify.IsEvidence(cause): // the cause begins with the token's identity
+		case revocable.Name(cause).IsCredential(): // the cause begins with the token's identity
 			what = strings.TrimSuffix(cause, "; "+do)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // State says whether a certificate works, or why it does not.
@@ -61,7 +62,7 @@ func Assess(all []Certificate, cfg *config.Configuration, status *admin.Status, 
 		if client := a.clients[c.CommonName]; client != nil {
 			c.Client = client.Name
 			if client.People != nil {
-				c.person = client.Name + "/" + client.People.Prefix + c.CommonName
+				c.person = revocable.OfPerson(client.Name, client.People.Prefix+c.CommonName).String()
 			}
 		}
 		c.State, c.RevokedUntil = a.state(c)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
 
@@ -86,7 +87,7 @@ func approverWarnings(cfg *config.Configuration, name string) (warnings []string
 	keys := []string{name}
 	for i := range cfg.Clients {
 		if c := &cfg.Clients[i]; c.People != nil {
-			keys = append(keys, config.ClientApprover+c.Name+"/"+c.People.Prefix+name)
+			keys = append(keys, config.ClientApprover+revocable.OfPerson(c.Name, c.People.Prefix+name).String())
 		}
 	}
 	for i := range cfg.Clients {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
@@ -55,7 +56,7 @@ func (e *Enforcer) Effect(of decision.Target) decision.Effect {
 // HasCalled reports whether a client or person has sent requests recently. For a person, requests through
 // any client count.
 func (e *Enforcer) HasCalled(name string) bool {
-	client, _, person := strings.Cut(name, "/")
+	client, _, person := revocable.Name(name).Split()
 	a := e.o.Access.Load()
 	c := a.Clients[client]
 	switch {

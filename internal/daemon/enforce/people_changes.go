@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
@@ -76,7 +77,7 @@ func comparePeople(clients *clientChanges, before, next *identify.Directory, rev
 	p := &peopleChanges{clients: clients, moves: clients.moves(), next: next, byPerson: make(map[string][]decision.Revocation)}
 	var names []string
 	for _, r := range revoked {
-		_, person, _ := strings.Cut(r.Client, "/")
+		person := revocable.Name(r.Client).Person()
 		p.byPerson[person] = append(p.byPerson[person], r)
 		names = append(names, r.Client)
 	}
@@ -91,14 +92,14 @@ func comparePeople(clients *clientChanges, before, next *identify.Directory, rev
 // newNames returns the names under which a revoked person has to be revoked too. It returns as few as
 // possible, because an operator has to lift each.
 func (p *peopleChanges) newNames(r decision.Revocation) (names []string) {
-	client, person, isPerson := strings.Cut(r.Client, "/")
-	if !isPerson || identify.IsEvidence(r.Client) {
+	client, person, isPerson := revocable.Name(r.Client).Split()
+	if !isPerson {
 		return nil
 	}
 	var added *identify.RevokedPeople
 	for _, m := range p.movesOf(client, person) {
 		newPerson := m.to.People.Prefix + strings.TrimPrefix(person, m.from.People.Prefix)
-		name := m.to.Name + "/" + newPerson
+		name := revocable.OfPerson(m.to.Name, newPerson).String()
 		if p.next.CheckPerson(m.to.Name, newPerson) != nil || len(added.OfMethod(name, m.method)) > 0 {
 			continue
 		}
@@ -133,14 +134,14 @@ func (p *peopleChanges) movesOf(client, person string) []move {
 
 // needsName reports whether a revocation needs the new name in order to hold after a move.
 func (p *peopleChanges) needsName(revoked string, m move, name string) bool {
-	client, person, _ := strings.Cut(revoked, "/")
+	client, person, _ := revocable.Name(revoked).Split()
 	own := m.from.Name == client && m.sameClient
 	switch {
 	case own && m.changesPrefix():
 		return true
 	case own && m.method == identify.UID && p.hasUIDClient: // uids are resolved only for a configured client
 		return true
-	case !slices.Contains(p.revokedBefore.OfMethod(m.from.Name+"/"+person, m.method), revoked):
+	case !slices.Contains(p.revokedBefore.OfMethod(revocable.OfPerson(m.from.Name, person).String(), m.method), revoked):
 		return false // a namesake
 	case !slices.Contains(p.revokedNext.OfMethod(name, m.method), revoked):
 		return true
@@ -152,7 +153,7 @@ func (p *peopleChanges) needsName(revoked string, m move, name string) bool {
 // isResultOf reports whether a revocation already has the name that a move gives to another one. That
 // happens if a peer has reloaded first. Otherwise each host would add the prefix once more.
 func (p *peopleChanges) isResultOf(r decision.Revocation, m move) bool {
-	_, person, _ := strings.Cut(r.Client, "/")
+	person := revocable.Name(r.Client).Person()
 	name, fits := strings.CutPrefix(person, m.to.People.Prefix)
 	if !fits || len(m.to.People.Prefix) <= len(m.from.People.Prefix) {
 		return false

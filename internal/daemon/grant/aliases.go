@@ -3,12 +3,11 @@ package grant
 import (
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
@@ -47,8 +46,7 @@ func (all Aliases) of(name string) []string {
 			names = append(names, p.Name)
 		}
 	}
-	client, _, _ := strings.Cut(name, "/")
-	c := all.Client(client)
+	c := all.Client(revocable.Name(name).Client())
 	if c == nil {
 		return names
 	}
@@ -57,7 +55,7 @@ func (all Aliases) of(name string) []string {
 		subject := ""
 		switch {
 		case m.TokenSHA256 != "":
-			names = append(names, "token:"+m.TokenSHA256[:8])
+			names = append(names, revocable.OfCredential(revocable.Token, m.TokenSHA256[:8]).String())
 		case m.OIDC == nil:
 			// Only an OIDC match has a subject.
 		case c.People != nil && bySubject(c.People.Claim):
@@ -76,7 +74,7 @@ func (all Aliases) of(name string) []string {
 
 // concerns reports whether the revocation of a name is about a client or person.
 func (all Aliases) concerns(revoked, name string) bool {
-	uid, user := identify.UIDOf(revoked)
+	uid, user := revocable.Name(revoked).UID()
 	if slices.Contains(all.of(name), revoked) {
 		return true
 	}
@@ -94,21 +92,21 @@ func (all Aliases) RevocationOf(a Approver) string {
 	}
 	names := slices.Clone(people)
 	for _, name := range people {
-		client, _, _ := strings.Cut(name, "/")
+		client := revocable.Name(name).Client()
 		names = append(append(names, client), all.of(name)...)
 		names = append(names, all.access.RevokedPeople.OfName(name)...)
 	}
 	if a.uid != nil {
-		names = append(names, "uid:"+strconv.FormatUint(uint64(*a.uid), 10))
+		names = append(names, revocable.OfUID(*a.uid).String())
 	}
 	for _, revoked := range slices.Sorted(maps.Keys(all.access.Revoked)) {
 		until := all.access.Revoked[revoked]
 		expired := !until.IsZero() && !time.Now().Before(until)
-		switch {
-		case expired, strings.HasPrefix(revoked, "token:"), strings.HasPrefix(revoked, "certificate:"):
+		switch name := revocable.Name(revoked); {
+		case expired, name.Kind() == revocable.Token, name.Kind() == revocable.Certificate:
 			continue
 		case slices.Contains(names, revoked),
-			!identify.IsEvidence(revoked) && all.access.Directory.MayBe(a.Operator, revoked):
+			!name.IsCredential() && all.access.Directory.MayBe(a.Operator, revoked):
 			return revoked
 		}
 	}
@@ -127,7 +125,7 @@ func (all Aliases) peopleOf(a Approver) (people []string, approves bool) {
 			known, listed := approvers{listed: g.OnRequest.Approvers}.entry(a)
 			approves = approves || listed
 			for _, person := range known {
-				people = append(people, c.Name+"/"+person)
+				people = append(people, revocable.OfPerson(c.Name, person).String())
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // maxOperator bounds the bytes of an approver's name, so that five names fit into a message to
@@ -64,7 +65,7 @@ type approvers struct {
 }
 
 func (s *Service) approversOf(g *Grant) approvers {
-	client, _, _ := strings.Cut(g.Client, "/")
+	client := revocable.Name(g.Client).Client()
 	t, _ := s.offers().find(g.GrantName)
 	return approvers{client, t.Approvers, s.directory(), s.Aliases()}
 }
@@ -79,7 +80,7 @@ func (all approvers) entry(a Approver) (known []string, listed bool) {
 	if known, listed = all.listed[config.ClientApprover+a.client]; listed {
 		return known, true
 	}
-	whole, _, _ := strings.Cut(a.client, "/")
+	whole := revocable.Name(a.client).Client()
 	known, listed = all.listed[config.ClientApprover+whole]
 	return known, listed
 }

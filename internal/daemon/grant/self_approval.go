@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // check returns why somebody may not approve a request. An approver has to be listed, because only
@@ -60,7 +61,7 @@ func (all approvers) aliases(approver string) []string {
 			continue
 		}
 		for _, name := range known {
-			names = append(names, all.person(all.of+"/"+name))
+			names = append(names, all.person(revocable.OfPerson(all.of, name).String()))
 		}
 	}
 	return names

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
@@ -33,8 +34,7 @@ func offersOf(cfg *config.Configuration) offers {
 
 // to returns the terms of the grants that a client or CLIENT/PERSON can request.
 func (o offers) to(name string) []terms {
-	client, _, _ := strings.Cut(name, "/")
-	return o[client]
+	return o[revocable.Name(name).Client()]
 }
 
 // find returns the terms of a grant. They are zero if a reload has removed the grant.

@@ -5,12 +5,12 @@ package observe
 import (
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
@@ -147,7 +147,7 @@ func (r *Requests) Denied(req *http.Request, d admission.Denial) {
 	r.metrics.Denied(d.Reason)
 	r.metrics.Outcome(d.Cluster, outcomeOfDenial(d))
 	if d.Reason == admin.DeniedLimit && d.Client != "" {
-		client, _, _ := strings.Cut(d.Client, "/") // metrics name no person
+		client := revocable.Name(d.Client).Client() // metrics name no person
 		r.metrics.Limited(client)
 	}
 	if d.Err != nil {

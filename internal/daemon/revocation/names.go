@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 )
@@ -43,10 +44,10 @@ func (s *Service) remembered(name string) bool {
 // configured returns an error unless the name is a client's, or is a well-formed name of a person or credential.
 func (s *Service) configured(name string) (err error) {
 	a := s.o.Access.Load()
-	switch client, person, one := strings.Cut(name, "/"); {
+	switch client, person, one := revocable.Name(name).Split(); {
 	case strings.Contains(name, secret.Redacted):
 		err = errors.New("the name has a secret in it: to revoke a token, give it alone, best on standard input (kuberelay revoke -)")
-	case identify.IsEvidence(name):
+	case revocable.Name(name).IsCredential():
 		err = identify.CheckEvidence(name)
 	case a.Clients[client] == nil:
 		return &admin.NotFoundError{Kind: "client", Name: client, Have: slices.Sorted(maps.Keys(a.Clients))}
@@ -71,7 +72,7 @@ func (s *Service) matchable(ctx context.Context, name string) error {
 	if _, revoked := access.Revoked[name]; revoked {
 		return nil
 	}
-	if uid, is := identify.UIDOf(name); is {
+	if uid, is := revocable.Name(name).UID(); is {
 		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		defer cancel()
 		// The lookup also finds the persons whose grants have to end.
@@ -79,10 +80,10 @@ func (s *Service) matchable(ctx context.Context, name string) error {
 			return nil
 		}
 	}
-	if identify.IsEvidence(name) {
+	if revocable.Name(name).IsCredential() {
 		return d.CheckPresentable(name)
 	}
-	client, _, one := strings.Cut(name, "/")
+	client, _, one := revocable.Name(name).Split()
 	if c := known.Client(client); one && c != nil && c.People != nil {
 		return canName(c, d.Unprefixed(name))
 	}

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/enforce"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
@@ -128,7 +128,7 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 			done.Similar = cmp.Or(done.Similar, h.Similar)
 		}
 	}
-	done.Unseen = !called && strings.Contains(done.Client, "/") && !identify.IsEvidence(done.Client)
+	done.Unseen = !called && revocable.Name(done.Client).IsPerson()
 	return done, nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // spellingTimeout is how long a command waits for the system to resolve a user's name.
@@ -48,7 +49,7 @@ func isUnix(m identify.Match) bool { return m.UID != nil || m.UnixUser != "" || 
 // person returns CLIENT/PERSON with the system's spelling of a Unix user. The given spelling follows
 // if it can also be the name in an ID token or a certificate. Any other name is returned as it is.
 func (s *nameResolver) person(name string) []string {
-	client, _, one := strings.Cut(name, "/")
+	client, _, one := revocable.Name(name).Split()
 	c := s.o.Aliases().Client(client)
 	if !one || c == nil || c.People == nil || !slices.ContainsFunc(c.Match, isUnix) {
 		return []string{name}
@@ -66,7 +67,7 @@ func (s *nameResolver) person(name string) []string {
 		}
 		return []string{name}
 	}
-	printed := client + "/" + c.People.Prefix + spellings[0]
+	printed := revocable.OfPerson(client, c.People.Prefix+spellings[0]).String()
 	if onlyUnix || printed == name {
 		return []string{printed}
 	}
@@ -105,9 +106,9 @@ func (s *Service) PersonName(ctx context.Context, client, person string) (string
 	clients := s.o.Aliases().Clients()
 	for i := range clients {
 		c := &clients[i]
-		if name := c.Name + "/" + person; (client == "" || client == c.Name) && s.configured(name) == nil {
+		if name := revocable.OfPerson(c.Name, person).String(); (client == "" || client == c.Name) && s.configured(name) == nil {
 			if printed := resolver.person(name)[0]; printed != name {
-				return strings.TrimPrefix(printed, c.Name+"/"), nil
+				return revocable.Name(printed).Person(), nil
 			}
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/header"
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/secret"
 )
 
@@ -80,9 +80,9 @@ func (s *nameResolver) candidatesFor(user string, asTyped bool) (names []string)
 			continue
 		}
 		for _, person := range personsOf(c, user) {
-			name := c.Name + "/" + person
+			name := revocable.OfPerson(c.Name, person).String()
 			bare := d.Unprefixed(name)
-			mistyped := strings.Contains(bare, "/") || identify.IsEvidence(bare) // more likely a typo than a person's name
+			mistyped := strings.Contains(bare, "/") || revocable.Name(bare).IsCredential() // more likely a typo than a person's name
 			if d.CheckPerson(c.Name, person) != nil || canName(c, bare) != nil {
 				continue
 			}

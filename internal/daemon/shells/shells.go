@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/recording"
 )
 
@@ -85,7 +86,7 @@ func document(v any, err error, fields ...zap.Field) (admin.SessionAnswer, error
 // about returns the audit fields that identify a session which an operator has viewed or ended.
 func about(s recording.Session) []zap.Field {
 	return []zap.Field{
-		zap.String("session", s.ID), zap.String("client", strings.TrimSuffix(s.Client+"/"+s.Person, "/")),
+		zap.String("session", s.ID), zap.String("client", revocable.OfCaller(s.Client, s.Person).String()),
 		zap.String("cluster", s.Cluster), zap.String("pod", s.Namespace+"/"+s.Pod),
 	}
 }

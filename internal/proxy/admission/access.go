@@ -2,7 +2,6 @@ package admission
 
 import (
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/limit"
 	"github.com/kuberelay/kuberelay/auth/policy"
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/recording"
@@ -166,7 +166,7 @@ func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
 // itself, its client's name, or the same person's name under another client. It returns "" if there is
 // none.
 func (a *Access) RevocationOf(name string, now time.Time) string {
-	client, _, _ := strings.Cut(name, "/")
+	client := revocable.Name(name).Client()
 	for _, revoked := range append([]string{name, client}, a.RevokedPeople.OfName(name)...) {
 		if a.revokedName(revoked, now) {
 			return revoked

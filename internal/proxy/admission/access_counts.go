@@ -3,12 +3,12 @@ package admission
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // Count has the counters of one client, or of one person of a client. It survives reloads.
@@ -59,7 +59,7 @@ func (all *Counts) find(name string) *Count {
 // forget drops the counts of persons who are idle. The caller holds all.mu.
 func (all *Counts) forget(now time.Time) {
 	for name, known := range all.byName {
-		if strings.Contains(name, "/") && idle(&known.Seen, known.Limiter, now) {
+		if revocable.Name(name).IsPerson() && idle(&known.Seen, known.Limiter, now) {
 			known.forgotten.Store(true)
 			delete(all.byName, name)
 		}
@@ -92,8 +92,7 @@ func (all *Counts) Limit(limits map[string]limit.Config) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for name, known := range all.byName {
-		client, _, _ := strings.Cut(name, "/") // a person's name is CLIENT/PERSON
-		c, configured := limits[client]
+		c, configured := limits[revocable.Name(name).Client()]
 		switch {
 		case !configured:
 			delete(all.byName, name)

@@ -2,13 +2,13 @@ package admission
 
 import (
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // People tracks the members of a group client, which is a client with the field "people". Each member gets
@@ -53,7 +53,7 @@ func (p *People) Of(name string) *Client {
 		maps.DeleteFunc(p.known, func(_ string, c person) bool { return idle(c.Seen, c.Limiter, now) })
 		p.pruneAt = max(personsKept, 2*len(p.known))
 	}
-	count := p.counts.Of(p.client.Name+"/"+name, p.limits)
+	count := p.counts.Of(revocable.OfPerson(p.client.Name, name).String(), p.limits)
 	made := person{p.client.person(name, count), count}
 	p.known[name] = made
 	return made.Client
@@ -71,7 +71,7 @@ func (p person) current() bool { return p.Client != nil && !p.count.forgotten.Lo
 // person returns the Client that represents one of the client's people.
 func (c *Client) person(name string, count *Count) *Client {
 	one := &Client{
-		Name: c.Name + "/" + name, Allowed: c.Allowed, Grants: make(map[string]*Grant, len(c.Grants)),
+		Name: revocable.OfPerson(c.Name, name).String(), Allowed: c.Allowed, Grants: make(map[string]*Grant, len(c.Grants)),
 		Limiter: count.Limiter, Seen: &count.Seen, Surplus: &count.Surplus,
 	}
 	for cluster, grant := range c.Grants {
@@ -105,7 +105,7 @@ func (p *People) Callers() (names []string) {
 	p.counts.mu.Lock()
 	defer p.counts.mu.Unlock()
 	for name, count := range p.counts.byName {
-		if client, _, one := strings.Cut(name, "/"); one && client == p.client.Name && count.Seen.Requests() > 0 {
+		if client, _, one := revocable.Name(name).Split(); one && client == p.client.Name && count.Seen.Requests() > 0 {
 			names = append(names, name)
 		}
 	}

@@ -2,9 +2,9 @@ package admission
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // maxPresented is how many credential names are remembered for a client or person. The oldest names are
@@ -40,7 +40,7 @@ func (s *Seen) rememberCredentials(i *identify.Identity, d *identify.Directory) 
 // other names that they map to. These are recorded only for clients that can request a grant. The
 // result must not be modified.
 func (a *Access) Presented(name string) []string {
-	clientName, _, isPerson := strings.Cut(name, "/")
+	clientName, _, isPerson := revocable.Name(name).Split()
 	client := a.Clients[clientName]
 	if client == nil {
 		return nil

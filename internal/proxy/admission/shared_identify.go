@@ -4,10 +4,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 )
@@ -39,8 +39,7 @@ func (in *incoming) identifyForAllClusters(accepted identify.Accepted) (*Client,
 
 func (in *incoming) mayUseAnyCluster() bool {
 	for _, name := range in.identity.Names(in.access.Directory) {
-		name, _, _ = strings.Cut(name, "/")
-		client := in.access.Clients[name]
+		client := in.access.Clients[revocable.Name(name).Client()]
 		if client == nil {
 			continue
 		}

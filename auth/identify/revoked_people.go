@@ -66,9 +66,10 @@ type RevokedPeople struct {
 // RevokedPeople indexes revoked names.
 //
 // A revocation of CLIENT/PERSON applies to everybody whom any client would name PERSON, unless their
-// token comes from a different issuer than CLIENT's. If CLIENT has been removed or changed, the origin
-// of the name is unknown, so the revocation applies to everybody whose credential has that name. The
-// same holds for the revocation of a whole client that has been removed, because a client usually has
+// token comes from a different issuer than CLIENT's. If PERSON has a former prefix, it applies to that
+// name in CLIENT's own issuers and kinds of credentials. If CLIENT has been removed or has no people, the
+// origin of the name is unknown, so the revocation applies to everybody whose credential has that name.
+// The same holds for the revocation of a whole client that has been removed, because a client usually has
 // its user's name.
 func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 	r := &RevokedPeople{
@@ -130,10 +131,28 @@ func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[na
 			prefixed = prefixed || n.prefix != ""
 		}
 	}
-	if gone && !prefixed { // the prefix may be gone with its client
-		r.addEverywhere(person, revoked)
+	if gone && !prefixed { // no client has the prefix any more
+		r.addToSourcesOf(client, person, revoked)
 		if _, name, found := strings.Cut(person, ":"); found {
-			r.addEverywhere(name, revoked)
+			r.addToSourcesOf(client, name, revoked)
+		}
+	}
+}
+
+// addToSourcesOf revokes a person's name wherever a client gets its people's names from. If the client has
+// no people, that may have been anywhere.
+func (r *RevokedPeople) addToSourcesOf(client, name, revoked string) {
+	if r.d.people[client] == nil {
+		r.addEverywhere(name, revoked)
+		return
+	}
+	for _, n := range r.d.namings[client] {
+		claims := []string{""}
+		if n.method() == OIDC {
+			claims = r.claims // the client may have had another claim too
+		}
+		for _, claim := range claims {
+			r.add(personKey{n.source, claim, name}, revoked)
 		}
 	}
 }

@@ -60,3 +60,28 @@ func TestWhomARevokedNameConcerns(t *testing.T) {
 		t.Errorf("personal names %q", got)
 	}
 }
+
+func TestAFormerPrefixConcernsOnlyTheSourcesOfItsClient(t *testing.T) {
+	corp, lab := newIssuerServer(t, newClock()), newIssuerServer(t, newClock())
+	d := newDirectory(t, []Client{
+		{Name: "dev", People: &People{Claim: "email", Prefix: "corp:"}, Match: []Match{corp.match("groups", "dev")}},
+		{Name: "data", People: &People{Prefix: "data:"}, Match: []Match{corp.match("groups", "data")}},
+		{Name: "guests", People: &People{Prefix: "lab:"}, Match: []Match{lab.match("groups", "guests")}},
+		{Name: "web", People: &People{Prefix: "cert:"}, Match: []Match{{Certificate: &CertificateMatch{Organization: "web"}}}},
+		{Name: "local", People: &People{Prefix: "unix:"}, Match: []Match{{UnixGroup: "dev"}}},
+	}, Options{OIDC: corp.newIssuers(t), Now: corp.clock.now, Users: withGroups()})
+	everybody := []string{"dev/corp:ann", "data/data:ann", "guests/lab:ann", "web/cert:ann", "local/unix:ann"}
+	for revoked, want := range map[string][]string{
+		"dev/sso:ann":     {"dev/corp:ann", "data/data:ann"},
+		"dev/ann":         {"dev/corp:ann", "data/data:ann"},
+		"web/sso:ann":     {"web/cert:ann"},
+		"local/sso:ann":   {"local/unix:ann"},
+		"deleted/sso:ann": everybody,
+	} {
+		r := d.RevokedPeople(slices.Values([]string{revoked}))
+		got := slices.DeleteFunc(slices.Clone(everybody), func(name string) bool { return len(r.OfName(name)) == 0 })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s refuses %q, want %q", revoked, got, want)
+		}
+	}
+}

@@ -41,6 +41,9 @@ type Revoked struct {
 	Also string `json:"also,omitempty"`
 	// Similar is a caller who is still served, and whose name differs only in letter case.
 	Similar string `json:"similar,omitempty"`
+	// Namesakes lists, one on each line, the clients and people that a cluster knows by the name of the
+	// revoked client, and that are still served.
+	Namesakes string `json:"namesakes,omitempty"`
 }
 
 // EndedShells are exec sessions whose connection was closed. Their processes in the pod may keep

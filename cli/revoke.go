@@ -32,7 +32,8 @@ It survives reloads, and survives restarts if a stateFile is configured.
 CLIENT can be any of these:
 
   A client      Revokes the client, whichever credential it presents. It may
-                have been removed since kuberelay started.
+                have been removed since kuberelay started. If it impersonates
+                its own name, that user is also revoked in clients with people.
   A person      The user name in the cluster, or CLIENT/PERSON. Revokes the
                 person in every client, even if their groups change.
   An auth ID    A token, certificate, uid or OIDC subject, as shown in the audit
@@ -102,6 +103,7 @@ COMMAND alice --lift`,
 				}
 				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return describeEndedRequests(h.Ended) })
 				fmt.Fprint(s.out, describeEndedSessions(done))
+				fmt.Fprint(s.out, describeNamesakes(done))
 				if other := message.OneLine(done.Similar); other != "" {
 					err = errors.Join(err,
 						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s",
@@ -221,6 +223,19 @@ func describeEndedSessions(r admin.Revoked) string {
 	}
 	if elsewhere > 0 {
 		b.WriteString("If exec sessions were ended on other hosts, their processes may go on: kuberelay sessions list there names the pods of recorded ones.\n")
+	}
+	return b.String()
+}
+
+// describeNamesakes gives the command that revokes each namesake of a revoked client.
+func describeNamesakes(r admin.Revoked) string {
+	if r.Namesakes == "" {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "The user name %s is still served through other clients. If that is the same user, also run:\n", r.Client)
+	for name := range strings.SplitSeq(r.Namesakes, "\n") {
+		fmt.Fprintf(&b, "  kuberelay revoke %s\n", message.ShellWord(message.OneLine(name)))
 	}
 	return b.String()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
@@ -73,5 +74,20 @@ warning: no response from c, 10.1.0.4:7946. `
 	}
 	if got := describeRevocation(admin.Revoked{Client: "dev/ann", Hosts: hosts, Unseen: true}); strings.Contains(got, "nothing open") || !strings.Contains(got, "lately on these hosts") {
 		t.Errorf("with gossip: %s", got)
+	}
+}
+
+func TestRevokeNamesTheNamesakesOfAClient(t *testing.T) {
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, c *config.Configuration) {
+		c.Admin.ControlSocket = r.Path("control.sock")
+		testdaemon.ClientOf(c, "bob").Grants[0].Impersonate.User = "alice"
+		testdaemon.ClientOf(c, "local").Grants[0].Impersonate.User = "alice"
+	})
+	got := execute(t, command(t, "kuberelay", "revoke", "alice", "--control-socket", r.Path("control.sock")))
+	if got.code != 0 || !strings.Contains(got.stdout, "\n  kuberelay revoke bob\n  kuberelay revoke local\n") {
+		t.Errorf("%+v, want 0 and a command for each namesake", got)
+	}
+	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err != nil {
+		t.Errorf("a namesake is refused: %v", err)
 	}
 }

@@ -50,7 +50,13 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	typed := s.nameOf(o.Client)
 	resolver := s.newNameResolver(ctx)
 	names := resolver.resolve(typed, o.Lift)
+	before := s.active(typed)
 	done, err := s.order(ctx, o, names[0])
+	client := s.o.Aliases().Client(typed)
+	if client != nil { // only now, so that a client's revocation never waits for the system's user database
+		resolver = s.newNameResolver(ctx)
+		names = append(names, resolver.peopleWith(client, o, before)...)
+	}
 	for _, name := range names[1:] { // continue after an error, which may just be a full disk
 		further, failed := s.order(ctx, o, name)
 		addEffect(&done, further)
@@ -59,6 +65,9 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	done.Also = strings.Join(names[1:], ", ")
 	if !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
+	}
+	if client != nil && !o.Lift {
+		done.Namesakes = strings.Join(resolver.namesakes(client), "\n")
 	}
 	if doubt := resolver.unverified(names); doubt != nil && err == nil && !o.Lift && done.Unseen && done.Similar == "" {
 		err = &admin.InvalidError{Err: doubt}

@@ -26,15 +26,9 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 	if strings.Contains(name, secret.Redacted) {
 		return []string{name}
 	}
-	a := s.o.Access.Load()
 	all := s.candidatesFor(name, lift)
-	var names []string
 	if lift {
-		for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
-			if slices.ContainsFunc(all, func(one string) bool { return s.covers([]string{revoked}, one) }) {
-				names = append(names, revoked)
-			}
-		}
+		names := s.revokedFor(all)
 		if s.o.Store.IsRevoked(name) {
 			return withFirst(name, names)
 		}
@@ -42,11 +36,7 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 			return names
 		}
 	}
-	for _, one := range all {
-		if !s.covers(names, one) {
-			names = append(names, one)
-		}
-	}
+	names := s.withoutCovered(all)
 	// A removed client's name may also be a user name. It does not cover that person on a host that still has
 	// the client. For any other name without candidates, Service.order reports why it is invalid.
 	if s.remembered(name) || len(names) == 0 {
@@ -57,6 +47,26 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 
 func withFirst(name string, names []string) []string {
 	return append([]string{name}, slices.DeleteFunc(names, func(other string) bool { return other == name })...)
+}
+
+// revokedFor returns the revoked names that apply to any of the clients and people.
+func (s *Service) revokedFor(all []string) (names []string) {
+	for _, revoked := range slices.Sorted(maps.Keys(s.o.Access.Load().Revoked)) {
+		if slices.ContainsFunc(all, func(one string) bool { return s.covers([]string{revoked}, one) }) {
+			names = append(names, revoked)
+		}
+	}
+	return names
+}
+
+// withoutCovered omits each name to which the revocation of an earlier one would apply.
+func (s *Service) withoutCovered(all []string) (names []string) {
+	for _, one := range all {
+		if !s.covers(names, one) {
+			names = append(names, one)
+		}
+	}
+	return names
 }
 
 // covers reports whether any of the revoked names applies to a client or person.
@@ -73,8 +83,7 @@ func (s *nameResolver) candidatesFor(user string, asTyped bool) (names []string)
 	for i := range clients {
 		c := &clients[i]
 		if c.People == nil {
-			impersonatesUser := slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Impersonate.User == user })
-			if impersonatesUser || s.owns(user, c) {
+			if impersonates(c, user) || s.owns(user, c) {
 				names = append(names, c.Name)
 			}
 			continue

@@ -1,6 +1,8 @@
 package enforce
 
-import "time"
+import (
+	"time"
+)
 
 // These limit the wait for the uids of revoked Unix users. A slower lookup takes effect when it ends.
 const (
@@ -8,11 +10,13 @@ const (
 	lookupWaitOfReload   = 5 * time.Second
 )
 
-// resolveRevoked looks up the uids of the revoked Unix users. The caller must not hold the lock on
-// decisions, because the system's user database may be slow.
+// resolveRevoked looks up the uids of the revoked Unix users, and the members of revoked Unix groups. The
+// caller must not hold the lock on decisions, because the system's user database may be slow.
 func (e *Enforcer) resolveRevoked(wait time.Duration) {
 	if a := e.o.Access.Load(); a != nil {
+		deadline := time.Now().Add(wait)
 		a.RevokedPeople.ResolveUsers(wait, e.recheck)
+		e.endRevokedMembers(a, time.Until(deadline))
 	}
 }
 

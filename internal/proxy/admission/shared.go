@@ -93,6 +93,7 @@ func (s shared) Check() *flight.EndedError {
 	if current == s.Caller.Access {
 		return nil
 	}
+	current.awaitGroups(s.HTTP.Context(), &s.Caller.Identity, time.Now())
 	return current.review(s.Caller, time.Now())
 }
 

@@ -87,6 +87,7 @@ func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
 	}
 	identity = in.access.Directory.For(in.r.Context(), identity, in.purpose)
 	in.identity = &identity
+	in.access.awaitGroups(in.r.Context(), in.identity, in.start)
 	return true
 }
 

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/kuberelay/kuberelay/admin"
@@ -90,6 +91,29 @@ func (d *decisions) start() {
 	d.life.loop(grantReportGuard, d.grants.RunReports)
 	d.life.loop(webhookGuard, d.webhook.Run)
 	d.life.loop(webhookGuard, d.grants.RunNotices)
+}
+
+// keepStateFile is [decision.Store.Keep]. If a backup has replaced the file, it first puts the backup's
+// revocations into effect.
+func (d *decisions) keepStateFile(ctx context.Context) (restored bool, err error) {
+	if d.store.HasBackup() {
+		if err := d.applyBackup(ctx); err != nil {
+			return false, err
+		}
+	}
+	restored, err = d.store.Keep()
+	if restored { // any write may have adopted a backup, even one that changes no access
+		err = errors.Join(err, d.applyBackup(ctx))
+	}
+	return restored, err
+}
+
+func (d *decisions) applyBackup(ctx context.Context) error {
+	return d.enforcer.Decide(ctx, func() error {
+		d.store.AdoptBackup()
+		d.enforcer.Peers.LogUnsent(d.enforcer.Commit())
+		return nil
+	})
 }
 
 // revoke carries out kuberelay revoke, whose response names the exec sessions that were ended.

@@ -26,7 +26,7 @@ import (
 // Other programs may delete, replace or rotate them at any time.
 type files struct {
 	*base
-	store     *decision.Store
+	decisions *decisions
 	relay     *relay.Relay
 	operators *operators
 
@@ -34,8 +34,8 @@ type files struct {
 	kubeconfigs kubeconfigFiles
 }
 
-func newFiles(b *base, store *decision.Store, r *relay.Relay, o *operators) *files {
-	f := &files{base: b, store: store, relay: r, operators: o}
+func newFiles(b *base, d *decisions, r *relay.Relay, o *operators) *files {
+	f := &files{base: b, decisions: d, relay: r, operators: o}
 	f.keeper.Log = b.log
 	f.keeper.Event = func(text string) { b.event(admin.EventFile, text) }
 	return f
@@ -87,7 +87,9 @@ func (f *files) inUse(ctx context.Context) (all []filestate.Kept) {
 		}})
 	}
 	if path := f.initial.StateFile; path != "" {
-		all = append(all, filestate.Kept{What: "state file", Path: path, Keep: f.store.Keep})
+		all = append(all, filestate.Kept{What: "state file", Path: path, Keep: func() (bool, error) {
+			return f.decisions.keepStateFile(ctx)
+		}})
 		if err := decision.Loss(path); err != nil {
 			all = append(all, filestate.Kept{What: lostState, Path: path, Keep: func() (bool, error) { return false, err }})
 		}

@@ -94,6 +94,7 @@ func (d *Daemon) stopParts(ctx context.Context, g *generation) {
 	d.host.relay.Wait()
 	d.clients.issuers.Close() // a fetch may outlast the request that needed it
 	d.host.peers.Stop()
+	d.decisions.store.AdoptBackup()
 	if _, err := d.decisions.store.Keep(); err != nil {
 		d.log.Error("cannot save the decisions: the last ones may be lost on restart", zap.Error(err))
 	}

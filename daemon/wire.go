@@ -41,7 +41,7 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	}
 	d.reloader.adopt(first)
 	enforcer.Peers = d.host.peers // only now, because exchanging decisions needs a generation
-	d.files = newFiles(d.base, store, d.host.relay, &d.operators)
+	d.files = newFiles(d.base, d.decisions, d.host.relay, &d.operators)
 	d.status = &statusReporter{
 		base: d.base, faults: d.faults, clients: d.clients, decisions: d.decisions, host: d.host,
 		files: d.files, operators: &d.operators, reloads: d.reloader.state.Load,

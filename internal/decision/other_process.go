@@ -10,22 +10,30 @@ import (
 var errOtherProcess = errors.New("another kuberelay has written the file since: give each its own stateFile, " +
 	"or, if the other has stopped, restart this one and repeat its unsaved decisions")
 
-// newerFile returns the file's state if another process on this machine has written it after this one.
-// writing is held.
-func (s *Store) newerFile() (found State, newer bool) {
-	if !s.changed() {
-		return State{}, false
+// foreignFile returns the file's state if another program has changed the file. Otherwise, or if the file
+// cannot be read, it returns the zero value. writing is held.
+func (s *Store) foreignFile() State {
+	if s.path == "" || !s.changed() {
+		return State{}
 	}
 	found, err := ReadState(s.path)
-	return found, err == nil && found.Host == s.host && found.Recorded.After(s.file.state.Recorded)
+	if err != nil {
+		return State{}
+	}
+	return found
+}
+
+// isOfOtherProcess reports whether another process on this machine has written a state after this one.
+// writing is held.
+func (s *Store) isOfOtherProcess(found *State) bool {
+	return found.Host == s.host && found.Recorded.After(s.file.state.Recorded) && !s.backups.isBackup(found)
 }
 
 // undoesOtherProcess reports whether writing next would undo a decision that another process has saved. A newer
 // file alone must not prevent saving: the previous process may write once more while its last requests finish.
 // writing is held.
-func (s *Store) undoesOtherProcess(next *State) bool {
-	found, newer := s.newerFile()
-	if !newer {
+func (s *Store) undoesOtherProcess(found, next *State) bool {
+	if !s.isOfOtherProcess(found) {
 		return false
 	}
 	now := time.Now()

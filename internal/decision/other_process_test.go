@@ -78,11 +78,10 @@ func TestANewerFileWithoutNewDecisionsDoesNotPreventSaving(t *testing.T) {
 	}
 }
 
-// A backup is newer than the state of a process that started without a file.
 func TestTheAdviceToRestartWarnsOfUnsavedDecisions(t *testing.T) {
-	backup, _ := sharingAFile(t)
 	s := openStore(t, filepath.Join(t.TempDir(), "state.json"))
-	must(t, os.Rename(backup.path, s.path))
+	other, _ := sharingAFile(t)
+	must(t, os.Rename(other.path, s.path))
 	if err := s.Revoke("bob", time.Time{}, ""); !errors.Is(err, ErrNotSaved) {
 		t.Fatalf("Revoke() = %v, want %v", err, ErrNotSaved)
 	}

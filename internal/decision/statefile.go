@@ -28,6 +28,7 @@ func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
 	s := &Store{
 		path: path, limit: maxFileBytes, log: log, stale: make(chan struct{}, 1),
 		pulse: p, beat: p.Beat(""), state: State{Version: 1},
+		backups: backups{opened: time.Now(), decided: make(map[string]bool)},
 	}
 	s.host, _ = os.Hostname() // on error the name is "", which matches the files that this host writes
 	if path == "" {
@@ -42,6 +43,7 @@ func Open(path string, log *zap.Logger, p stall.Subject) (*Store, error) {
 		s.state.forgetGrants()
 	}
 	s.file.state = s.state
+	s.backups.initial = s.state.Recorded
 	return s, nil
 }
 
@@ -99,7 +101,7 @@ func (s *Store) Keep() (restored bool, err error) {
 	defer s.writing.Unlock()
 	if s.changed() {
 		// The next process may have started while this one lets its last requests finish.
-		if _, newer := s.newerFile(); newer {
+		if found := s.foreignFile(); s.isOfOtherProcess(&found) {
 			return false, errOtherProcess
 		}
 		state := s.Snapshot()
@@ -197,7 +199,11 @@ func (s *Store) write(state *State) error {
 	}
 	s.beat.Within(writeTimeout)
 	defer s.beat.Rest()
-	if s.undoesOtherProcess(state) {
+	found := s.foreignFile()
+	if s.backups.isNew(&found) {
+		return errNewBackup
+	}
+	if s.undoesOtherProcess(&found, state) {
 		return errOtherProcess
 	}
 	state.Recorded = time.Now().UTC()
@@ -218,5 +224,6 @@ func (s *Store) write(state *State) error {
 		return errors.New("the file was deleted as soon as it was written")
 	}
 	s.file = stateFile{seen, *state, restored}
+	s.logDropped(&found, state)
 	return nil
 }

@@ -31,6 +31,7 @@ type Store struct {
 
 	writing sync.Mutex // held while the file is written; taken before mu
 	file    stateFile  // guarded by writing
+	backups backups
 
 	mu      sync.Mutex
 	state   State // guarded by mu; its slices are never modified
@@ -78,16 +79,24 @@ func (s *Store) RevokeAll(all []Revocation) error {
 				Name: r.Client, On: true, Until: r.Until, Reason: r.Reason,
 			})
 			next.endGrants(r.Client)
+			s.backups.decided[r.Client] = true
 		}
 	})
 }
 
 // Unrevoke restores a client's permissions.
 func (s *Store) Unrevoke(client string) error {
-	return s.change(false, func(next *State) {
+	err := s.change(false, func(next *State) {
 		next.Revoked = slices.DeleteFunc(next.Revoked, func(r Revocation) bool { return r.Client == client })
 		next.queue(gossip.Intent{Kind: gossip.Revoke, Target: gossip.ClientID(client), Name: client})
 	})
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.backups.decided[client] = true
+	return nil
 }
 
 // QueueUnsent queues for the peers what was decided before gossip was
@@ -100,6 +109,7 @@ func (s *Store) QueueUnsent() error { return s.change(true, (*State).queueUnsent
 func (s *Store) change(restricts bool, edit func(*State)) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+	s.adoptBackup()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := s.state.clone()

@@ -107,6 +107,9 @@ func (d *decisions) Follow() {
 }
 
 func (d *decisions) settle(pending []gossip.Intent) {
+	if err := d.gossip.Import(d.store.TakeRestored()); err != nil {
+		d.log.Warn("cannot send some revocations of a backup to peers", zap.Error(err))
+	}
 	decided := d.gossip.Export()
 	k := &d.configured().Known
 	if named := d.store.Snapshot().NameRevocations(decided, k, time.Now()); len(named) > 0 {

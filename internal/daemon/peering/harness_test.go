@@ -48,6 +48,8 @@ type host struct {
 
 // network is where hosts find each other.
 type network struct {
+	stateFiles map[string]string // by host; the others have none
+
 	t       testing.TB
 	keyFile string
 	seed    string // the first host's address
@@ -77,7 +79,7 @@ func (n *network) host(name string, first ...func(*decision.Store) error) *host 
 	core, logs := observer.New(zap.InfoLevel)
 	h := &host{t: n.t, logs: logs}
 	var err error
-	if h.store, err = decision.Open("", zap.NewNop(), stall.Subject{}); err != nil {
+	if h.store, err = decision.Open(n.stateFiles[name], zap.NewNop(), stall.Subject{}); err != nil {
 		n.t.Fatal(err)
 	}
 	for _, decide := range first {

@@ -44,6 +44,8 @@ type Revoked struct {
 	// Namesakes lists, one on each line, the clients and people that a cluster knows by the name of the
 	// revoked client, and that are still served.
 	Namesakes string `json:"namesakes,omitempty"`
+	// Unshared is how many of the recorded credentials did not fit into the message to the other hosts.
+	Unshared int `json:"unshared,omitempty"`
 }
 
 // EndedShells are exec sessions whose connection was closed. Their processes in the pod may keep

@@ -44,6 +44,9 @@ type ClientStatus struct {
 	Revoked      bool      `json:"revoked,omitempty"`
 	RevokedUntil time.Time `json:"revokedUntil,omitzero"` // absent if the revocation lasts until it is lifted
 	LastSeen     time.Time `json:"lastSeen,omitzero"`
+	// Covers lists the credentials that the revocation of this name has recorded, separated by spaces. A token
+	// appears as its fingerprint in the audit log.
+	Covers string `json:"covers,omitempty"`
 }
 
 // CredentialStatus is one configured credential, or that of a kubeconfig, without its secret.

@@ -104,6 +104,7 @@ COMMAND alice --lift`,
 				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return describeEndedRequests(h.Ended) })
 				fmt.Fprint(s.out, describeEndedSessions(done))
 				fmt.Fprint(s.out, describeNamesakes(done))
+				fmt.Fprint(s.err, describeUnshared(done))
 				if other := message.OneLine(done.Similar); other != "" {
 					err = errors.Join(err,
 						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s",
@@ -238,6 +239,16 @@ func describeNamesakes(r admin.Revoked) string {
 		fmt.Fprintf(&b, "  kuberelay revoke %s\n", message.ShellWord(message.OneLine(name)))
 	}
 	return b.String()
+}
+
+// describeUnshared warns of a record that is too long for gossip.
+func describeUnshared(r admin.Revoked) string {
+	if r.Unshared == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Warning: the message to the other hosts had no room for %s of %s. "+
+		"Each host records them from its own configuration, so rename or delete nothing until kuberelay status lists them on all hosts.\n",
+		message.Count(r.Unshared, "credential"), displayName(r.Client))
 }
 
 // describeEndedRequests says what a revocation has ended on one host.

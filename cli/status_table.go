@@ -62,6 +62,7 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		writeTable(&b, "LISTENER\tHOST\tADVERTISE-URL", advertisedRows(s))
 	}
 	writeTable(&b, "CLIENT\tIN-FLIGHT\tWATCHES\tUPGRADES\tREQUESTS\tSEEN\tREVOKED", clientRows(s, now, wide))
+	writeTable(&b, "REVOKED\tCOVERS", summarized(coverRows(s), "credentials are recorded", wide))
 	writeTable(&b, "SHELL\tCLIENT\tCLUSTER\tPOD\tCONTAINER\tSINCE\tRECORDED", sessionRows(s, now, wide))
 	writeTable(&b, grantHeading, summarized(grantRows(s, now), "access requests", wide))
 	if wide {
@@ -206,6 +207,16 @@ func advertisedRows(s admin.Status) (rows [][]any) {
 			if url := p.Services[l.Name]; url != "" && !p.Self {
 				rows = append(rows, []any{l.Name, p.Name, url})
 			}
+		}
+	}
+	return rows
+}
+
+// coverRows lists the credentials that revocations have recorded.
+func coverRows(s admin.Status) (rows [][]any) {
+	for _, c := range s.Clients {
+		for credential := range strings.FieldsSeq(c.Covers) {
+			rows = append(rows, []any{c.Name, credential})
 		}
 	}
 	return rows

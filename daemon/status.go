@@ -247,6 +247,9 @@ func clientsOf(a *admission.Access) []admin.ClientStatus {
 		if name := a.RevocationOf(c.Name, now); name != "" {
 			s.Revoked = true
 			s.RevokedUntil = a.Revoked[name]
+			if name == c.Name {
+				s.Covers = a.Records[name].Text()
+			}
 		}
 		clients = append(clients, s)
 	}
@@ -260,7 +263,7 @@ func clientsOf(a *admission.Access) []admin.ClientStatus {
 	}
 	for name, until := range a.Revoked { // adds revoked client credentials, inactive people and removed clients
 		if !listed[name] && (until.IsZero() || now.Before(until)) {
-			clients = append(clients, admin.ClientStatus{Name: name, Revoked: true, RevokedUntil: until})
+			clients = append(clients, admin.ClientStatus{Name: name, Revoked: true, RevokedUntil: until, Covers: a.Records[name].Text()})
 		}
 	}
 	return clients

@@ -1,12 +1,14 @@
 package gossip
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip/wire"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // The names of the wire enums, indexed by their numbers.
@@ -105,7 +107,7 @@ func encodeIntent(i Intent) *wire.Decision {
 			Reason: wire.Cut(i.Reason, wire.MaxReason), AtMs: wire.Milliseconds(i.At), Name: i.Name,
 			Request: wire.Cut(i.Request, wire.MaxRequest), WantedMs: uint64(max(0, i.Wanted.Milliseconds())),
 			ApprovedBy: wire.Cut(i.ApprovedBy, wire.MaxApprovedBy),
-			Addresses:  wire.Cut(i.Addresses, wire.MaxAddresses),
+			Addresses:  wire.Cut(i.Addresses, wire.MaxAddresses), Covers: encodeRecord(i.Covers),
 		}).Fit()),
 	}
 }
@@ -116,8 +118,19 @@ func intentOf(d *wire.Decision) (Intent, error) {
 		Kind: enumName(kinds, d.GetKind()), Target: hex.EncodeToString(d.GetTarget()), Counter: d.GetCounter(), By: d.GetBy(),
 		On: v.GetOn(), Until: wire.Time(v.GetUntilMs()), Reason: v.GetReason(), At: wire.Time(v.GetAtMs()), Name: v.GetName(),
 		Request: v.GetRequest(), Wanted: time.Duration(v.GetWantedMs()) * time.Millisecond,
-		ApprovedBy: v.GetApprovedBy(), Addresses: v.GetAddresses(),
+		ApprovedBy: v.GetApprovedBy(), Addresses: v.GetAddresses(), Covers: recordOf(v.GetCovers()),
 	}, err
+}
+
+func encodeRecord(r revocable.Record) (words [][]byte) {
+	for _, word := range r.Words() {
+		words = append(words, []byte(word))
+	}
+	return words
+}
+
+func recordOf(words [][]byte) revocable.Record {
+	return revocable.Record(bytes.ToValidUTF8(bytes.Join(words, []byte(" ")), []byte("?")))
 }
 
 // rawID returns the bytes of an [UpstreamID], a [ClientID] or a [GrantID].

@@ -1,6 +1,10 @@
 package gossip
 
-import "time"
+import (
+	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+)
 
 // State is the state in which a node sees an upstream: one of the constants or,
 // from a newer peer, a word that this version does not know.
@@ -124,6 +128,9 @@ type Intent struct {
 	// Addresses are the gossip address and the URLs of a node that is removed, separated by
 	// spaces. At most 480 bytes.
 	Addresses string `json:"addresses,omitempty"`
+	// Covers lists the credentials that a revocation covers, as words without secrets. Words that do not
+	// fit into a message are left out, beginning with the last. Releases up to v0.11.0 have none.
+	Covers revocable.Record `json:"covers,omitempty"`
 	// Counter orders the decisions about a target. The highest counter wins, and among equal
 	// counters the greatest name in By. [Mesh.Intend] sets it. All steps of one request for a
 	// [Grant] have the same counter. Among those, an ended grant beats a granted one, which beats a

@@ -126,7 +126,8 @@ function clients(s, now) {
     { head: 'Requests', cls: right }, 'Seen', 'Access'],
   active.map(c => [c.name, { cls: 'id', text: c.name }, words.number(c.inFlight), words.number(c.watches), words.number(c.upgrades), words.number(c.requests),
     ago(c.lastSeen, now, ' ago'), !c.revoked ? 'allowed'
-      : [label('bad', '✗', 'revoked'), small(c.revokedUntil ? `for ${words.span((Date.parse(c.revokedUntil) - now) / 1000)} more` : 'until lifted')]]),
+      : [label('bad', '✗', 'revoked'), small(c.revokedUntil ? `for ${words.span((Date.parse(c.revokedUntil) - now) / 1000)} more` : 'until lifted'),
+        ...(c.covers ? [small(`covers ${c.covers.replaceAll(' ', ', ')}`)] : [])]]),
   rest > 0 ? others : '');
 }
 

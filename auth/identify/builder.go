@@ -90,6 +90,9 @@ func (b *builder) add(n int) {
 	}
 	for m := range c.Match {
 		b.match(owner{n, m}, c.Name, &c.Match[m])
+		if c.People == nil {
+			b.d.entries[c.Name] = append(b.d.entries[c.Name], entryOf(&c.Match[m], b.issuers))
+		}
 	}
 }
 

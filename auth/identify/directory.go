@@ -9,15 +9,19 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // Directory maps credentials to the clients of one configuration. It is immutable, and safe for
 // concurrent use; no request scans the clients.
 type Directory struct {
-	names         map[string]int      // each client's index in the configuration
-	people        map[string]*People  // by client, for clients with many people
-	namings       map[string][]naming // by client, for clients with many people
-	purposes      map[string][]string // by client, for clients that fall through
+	names         map[string]int               // each client's index in the configuration
+	people        map[string]*People           // by client, for clients with many people
+	namings       map[string][]naming          // by client, for clients with many people
+	allNamings    []naming                     // see [Directory.distinctNamings]
+	entries       map[string][]revocable.Entry // by client, for the others: see [Directory.entriesOf]
+	purposes      map[string][]string          // by client, for clients that fall through
 	uids          map[uint32]*uidEntry
 	numbers       map[uint32]string // the client's name for each uid that is configured by number
 	disputed      map[uint32]bool   // uids that match two clients because a user's uid has changed
@@ -126,6 +130,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 			names:         make(map[string]int, len(clients)),
 			people:        make(map[string]*People),
 			namings:       make(map[string][]naming),
+			entries:       make(map[string][]revocable.Entry),
 			purposes:      make(map[string][]string),
 			uids:          make(map[uint32]*uidEntry, len(clients)),
 			numbers:       make(map[uint32]string),
@@ -148,6 +153,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	if len(b.problems) > 0 {
 		return nil, errors.Join(b.problems...)
 	}
+	b.d.allNamings = b.d.distinctNamings()
 	b.d.unresolved = b.d.findUnresolved()
 	if !asksSystem {
 		b.d.unresolved.users = nil

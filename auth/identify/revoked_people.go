@@ -16,7 +16,7 @@ const (
 )
 
 // naming is one way in which a client names its people.
-type naming struct{ source, claim, prefix string }
+type naming struct{ source, claim, audience, prefix string }
 
 func (n naming) method() Method {
 	switch n.source {
@@ -26,6 +26,21 @@ func (n naming) method() Method {
 		return Certificate
 	}
 	return OIDC
+}
+
+// fitsIssuer reports whether a person of a client with the given issuer, or with none, may have this naming too.
+func (n naming) fitsIssuer(issuer string) bool {
+	return n.method() != OIDC || issuer == "" || n.source == issuer
+}
+
+// issuerOf returns the issuer of a client's people, or "".
+func (d *Directory) issuerOf(client string) string {
+	for _, n := range d.namings[client] {
+		if n.method() == OIDC {
+			return n.source
+		}
+	}
+	return ""
 }
 
 // personKey identifies a person by their credential, independently of the client that they match.
@@ -40,7 +55,9 @@ func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
 	for _, m := range c.Match {
 		n := naming{source: fromUsers, prefix: c.People.Prefix}
 		if m.OIDC != nil {
-			n.source = m.OIDC.Settings(issuers).URL
+			settings := m.OIDC.Settings(issuers)
+			n.source = settings.URL
+			n.audience = settings.Audience
 			n.claim = c.People.claim()
 		} else if m.Certificate != nil {
 			n.source = fromCertificates
@@ -52,7 +69,7 @@ func namingsOf(c *Client, issuers []IssuerConfig) (all []naming) {
 	return all
 }
 
-// RevokedPeople finds revocations that were made under a person's earlier name. A name changes when
+// RevokedPeople finds revocations that were made under a caller's earlier name. A name changes when
 // the person moves to another group, or when the client is renamed. RevokedPeople is immutable, and
 // a nil one has no revocations.
 type RevokedPeople struct {
@@ -61,6 +78,10 @@ type RevokedPeople struct {
 	byKey  map[personKey][]string
 	byUID  map[uint32][]string
 	byUser map[string][]string // see [RevokedPeople.ResolveUsers]
+
+	// From the records: see [Directory.Revoked].
+	byEntry        map[revocable.Entry][]string
+	recordedClaims []string // the claims that the keys of byEntry have
 }
 
 // RevokedPeople indexes revoked names.
@@ -72,17 +93,19 @@ type RevokedPeople struct {
 // The same holds for the revocation of a whole client that has been removed, because a client usually has
 // its user's name.
 func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
+	r := d.indexNames(revoked)
+	r.indexUIDs()
+	return r
+}
+
+func (d *Directory) indexNames(revoked iter.Seq[string]) *RevokedPeople {
 	r := &RevokedPeople{
 		d: d, claims: slices.Clone(usualClaims),
 		byKey: make(map[personKey][]string), byUID: make(map[uint32][]string), byUser: make(map[string][]string),
 	}
-	namings := make(map[naming]bool)
-	for _, all := range d.namings {
-		for _, n := range all {
-			namings[n] = true
-			if n.claim != "" && !slices.Contains(r.claims, n.claim) {
-				r.claims = append(r.claims, n.claim)
-			}
+	for _, n := range d.allNamings {
+		if n.claim != "" && !slices.Contains(r.claims, n.claim) {
+			r.claims = append(r.claims, n.claim)
 		}
 	}
 	for name := range revoked {
@@ -93,34 +116,41 @@ func (d *Directory) RevokedPeople(revoked iter.Seq[string]) *RevokedPeople {
 			continue
 		}
 		if isPerson {
-			r.addPerson(client, person, name, namings)
+			r.addPerson(client, person, name)
 			r.addUser(client, person, name)
 		} else {
 			r.addEverywhere(client, name)
 		}
 	}
-	for _, u := range d.users { // index these users by uid, because their requests cause no name lookup
-		if u.absent == nil {
-			for _, name := range slices.Compact([]string{u.name, d.system.users.get(u.name).name}) {
-				r.byUID[u.uid] = append(r.byUID[u.uid], r.byKey[personKey{source: fromUsers, name: name}]...)
-			}
-		}
-	}
 	return r
 }
 
-func (r *RevokedPeople) addPerson(client, person, revoked string, namings map[naming]bool) {
-	gone := r.d.CheckPerson(client, person) != nil
-	issuer := ""
-	for _, n := range r.d.namings[client] {
-		if n.claim != "" && !gone {
-			issuer = n.source
+// indexUIDs indexes the users of unixUser matches by uid, because their requests cause no name lookup.
+func (r *RevokedPeople) indexUIDs() {
+	for _, u := range r.d.users {
+		if u.absent == nil {
+			for _, name := range slices.Compact([]string{u.name, r.d.system.users.get(u.name).name}) {
+				r.byUID[u.uid] = append(r.byUID[u.uid], r.ofUser(name)...)
+			}
 		}
 	}
+}
+
+// ofUser returns the revoked names that apply to a Unix user.
+func (r *RevokedPeople) ofUser(name string) []string {
+	recorded := r.byEntry[revocable.Entry{Source: revocable.FromUnixUser, Name: name}]
+	return slices.Concat(r.byKey[personKey{source: fromUsers, name: name}], recorded)
+}
+
+func (r *RevokedPeople) addPerson(client, person, revoked string) {
+	gone := r.d.CheckPerson(client, person) != nil
+	issuer := ""
+	if !gone {
+		issuer = r.d.issuerOf(client)
+	}
 	prefixed := false
-	for n := range namings {
-		issuerFits := n.claim == "" || issuer == "" || n.source == issuer
-		if name, hasPrefix := strings.CutPrefix(person, n.prefix); hasPrefix && issuerFits {
+	for _, n := range r.d.allNamings {
+		if name, hasPrefix := strings.CutPrefix(person, n.prefix); hasPrefix && n.fitsIssuer(issuer) {
 			claims := []string{n.claim, "email"} // the client may have had that claim earlier
 			if gone && n.claim != "" {
 				claims = r.claims
@@ -177,10 +207,11 @@ func (r *RevokedPeople) add(k personKey, revoked string) {
 // Of returns the revoked names that concern an identity's person. An e-mail address counts even if it
 // is not verified: whoever claims a revoked one only locks themselves out.
 func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
-	if r == nil || len(r.byKey) == 0 {
+	if r == nil || len(r.byKey)+len(r.byEntry) == 0 {
 		return nil
 	}
 	for _, e := range i.credentials {
+		revoked = append(revoked, r.recordingCredential(e)...)
 		switch e := e.(type) {
 		case *idToken:
 			for _, claim := range r.claims {
@@ -191,7 +222,7 @@ func (r *RevokedPeople) Of(i *Identity) (revoked []string) {
 		}
 		if uid, is := uidIn(e); is {
 			m, _ := r.d.system.members.last(uid)
-			revoked = slices.Concat(revoked, r.byUID[uid], r.ofUID(uid), r.byKey[personKey{source: fromUsers, name: m.name}])
+			revoked = slices.Concat(revoked, r.byUID[uid], r.ofUID(uid), r.ofUser(m.name))
 		}
 	}
 	return revoked
@@ -211,7 +242,10 @@ func (r *RevokedPeople) OfMethod(name string, method Method) (revoked []string) 
 		if method != "" && method != n.method() {
 			continue
 		}
-		revoked = append(revoked, r.byKey[personKey{n.source, n.claim, strings.TrimPrefix(person, n.prefix)}]...)
+		name := strings.TrimPrefix(person, n.prefix)
+		entry := n.entry(name)
+		entry.Audience = n.audience
+		revoked = slices.Concat(revoked, r.byKey[personKey{n.source, n.claim, name}], r.recording(entry))
 	}
 	return revoked
 }

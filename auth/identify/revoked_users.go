@@ -74,7 +74,7 @@ func (u *revokedUsers) start(names []string, changed func()) (pending []*userLoo
 	return pending
 }
 
-// ResolveUsers looks up the uids of the revoked people whose client names Unix users, so that
+// ResolveUsers looks up the uids of the Unix users that a revoked name or its record covers, so that
 // [RevokedPeople.Of] finds them under a client that is matched by a numeric uid. Call it after a
 // revocation, and every 30 seconds. It waits only for a name's first lookup, until that has lasted for wait.
 // If a uid changes, another goroutine calls changed. A failed lookup refuses nobody.

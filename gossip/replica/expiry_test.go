@@ -118,3 +118,18 @@ func TestRetainedRevocationsFitIntoOneMessage(t *testing.T) {
 		t.Errorf("%d bytes", size)
 	}
 }
+
+func TestRecordsAreLeftOutOfAMessageBeforeDecisions(t *testing.T) {
+	r := New()
+	full := (&wire.Verdict{On: true, Name: "ci", Covers: slices.Repeat([][]byte{[]byte("token:3fa9c1d2")}, 100)}).Fit()
+	for i := range wire.MaxDecisions {
+		r.Decide(decision(fmt.Sprintf("%08d", i), 1, "a", full), time.Now())
+	}
+	m, complete := r.Message("a", func(string) bool { return true })
+	if complete || len(m.GetDecisions()) != wire.MaxDecisions || wire.Size(m) > wire.MaxState {
+		t.Errorf("complete: %t, with %d decisions in %d bytes", complete, len(m.GetDecisions()), wire.Size(m))
+	}
+	if got := r.Decide(m.GetDecisions()[0], time.Now()); got != Older {
+		t.Errorf("a decision without its record is %v beside the original", got)
+	}
+}

@@ -140,11 +140,33 @@ func (r *Replica) Len() (facts, decisions int) {
 
 // Message returns all decisions, and the facts of the nodes for which include is true. It leaves
 // out what does not fit into [wire.MaxState] bytes, and complete is then false. The facts of the
-// node named first are at the beginning, so they are never left out.
+// node named first are at the beginning, so they are never left out. The records of revocations
+// are left out before anything else.
 func (r *Replica) Message(first string, include func(node string) bool) (m *wire.Message, complete bool) {
-	m = &wire.Message{Decisions: r.Decisions()}
-	complete = true
+	decisions := r.Decisions()
+	m, complete = r.message(decisions, first, include)
+	if !complete {
+		m, _ = r.message(withoutRecords(decisions), first, include)
+	}
+	return m, complete
+}
+
+// withoutRecords returns copies of the decisions that lack their records. They never outrank the originals.
+func withoutRecords(decisions []*wire.Decision) []*wire.Decision {
+	bare := slices.Clone(decisions)
+	for i, d := range decisions {
+		if v, err := d.Verdict(); err == nil && len(v.GetCovers()) > 0 {
+			v.Covers = nil
+			bare[i] = &wire.Decision{Kind: d.GetKind(), Target: d.GetTarget(), Counter: d.GetCounter(), By: d.GetBy(), Body: wire.Body(v)}
+		}
+	}
+	return bare
+}
+
+func (r *Replica) message(decisions []*wire.Decision, first string, include func(node string) bool) (m *wire.Message, complete bool) {
+	m = &wire.Message{Decisions: decisions}
 	size := wire.Size(m)
+	complete = size <= wire.MaxState
 	names := slices.SortedFunc(maps.Keys(r.runs), func(a, b string) int {
 		if (a == first) != (b == first) {
 			return map[bool]int{true: -1, false: 1}[a == first]

@@ -47,8 +47,9 @@ const (
 	// MaxSections is the most sections that a configuration may have.
 	MaxSections = 32
 
-	maxBody = 640
-	maxKey  = 16 // bytes of a key's ID
+	maxBody   = 640
+	maxKey    = 16          // bytes of a key's ID
+	maxCovers = maxBody / 2 // as many as fit into a body, so that no verdict is refused for its record
 
 	// IDBytes is the length of an upstream's or a client's ID.
 	IDBytes = 8
@@ -63,6 +64,7 @@ var maxElements = map[protoreflect.FullName]int{
 	"kuberelay.gossip.Report.usages":          MaxUsages,
 	"kuberelay.gossip.Record.facts":           MaxFacts,
 	"kuberelay.gossip.Particulars.key_ids":    MaxKeys,
+	"kuberelay.gossip.Verdict.covers":         maxCovers,
 }
 
 // wireTypes are the wire types of the kinds of field in facts.proto.

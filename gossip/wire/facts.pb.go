@@ -993,7 +993,11 @@ type Verdict struct {
 	// approved_by are the names of operators, separated by commas.
 	ApprovedBy string `protobuf:"bytes,8,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"`
 	// addresses are the gossip address and the URLs of a removed node, separated by spaces.
-	Addresses     string `protobuf:"bytes,9,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	Addresses string `protobuf:"bytes,9,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	// covers are the words of a revocation's record. It comes last and is repeated, so that a body
+	// with further words outranks the one that it was made from. They are bytes, so that invalid text
+	// cannot make the verdict unreadable. Releases up to v0.11.0 forward them unread.
+	Covers        [][]byte `protobuf:"bytes,10,rep,name=covers,proto3" json:"covers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1089,6 +1093,13 @@ func (x *Verdict) GetAddresses() string {
 		return x.Addresses
 	}
 	return ""
+}
+
+func (x *Verdict) GetCovers() [][]byte {
+	if x != nil {
+		return x.Covers
+	}
+	return nil
 }
 
 // Receipt says what a decision has done on a node. It goes only to the node on which
@@ -1525,7 +1536,7 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\x06REVOKE\x10\x02\x12\t\n" +
 	"\x05GRANT\x10\x03\x12\n" +
 	"\n" +
-	"\x06REMOVE\x10\x04\"\xeb\x01\n" +
+	"\x06REMOVE\x10\x04\"\x83\x02\n" +
 	"\aVerdict\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x19\n" +
 	"\buntil_ms\x18\x02 \x01(\x04R\auntilMs\x12\x16\n" +
@@ -1536,7 +1547,9 @@ const file_gossip_wire_facts_proto_rawDesc = "" +
 	"\twanted_ms\x18\a \x01(\x04R\bwantedMs\x12\x1f\n" +
 	"\vapproved_by\x18\b \x01(\tR\n" +
 	"approvedBy\x12\x1c\n" +
-	"\taddresses\x18\t \x01(\tR\taddresses\"\xc1\x02\n" +
+	"\taddresses\x18\t \x01(\tR\taddresses\x12\x16\n" +
+	"\x06covers\x18\n" +
+	" \x03(\fR\x06covers\"\xc1\x02\n" +
 	"\aReceipt\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.kuberelay.gossip.Decision.KindR\x04kind\x12\x16\n" +

@@ -122,9 +122,13 @@ func (x *Decision) Verdict() (*Verdict, error) {
 // [time.Duration].
 const maxWantedMs = 365 * 24 * 60 * 60 * 1000
 
-// Fit shortens the reason until the verdict fits into a decision, and returns the verdict. The
-// other fields always fit.
+// Fit drops the last words of the record, and then shortens the reason, until the verdict fits into a
+// decision. It returns the verdict. The other fields always fit.
 func (x *Verdict) Fit() *Verdict {
+	x.Covers = x.Covers[:min(len(x.Covers), maxCovers)]
+	for len(x.Covers) > 0 && proto.Size(x) > maxBody {
+		x.Covers = x.Covers[:len(x.Covers)-1]
+	}
 	if over := proto.Size(x) - maxBody; over > 0 {
 		x.Reason = Cut(x.Reason, len(x.Reason)-over)
 	}

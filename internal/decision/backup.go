@@ -76,7 +76,13 @@ func (s *State) adopt(backup *State, decided map[string]bool, now time.Time) (se
 		about := subject{gossip.Revoke, gossip.ClientID(r.Client)}
 		atPeers, _ := s.atPeers(about)
 		replaced := decided[r.Client] || atPeers.Counter > theirs[about].Counter
-		if replaced || !r.extends(ours, now) {
+		if replaced || r.expired(now) {
+			continue
+		}
+		r.Covers = s.recordOf(r.Client, now).Merge(r.Covers)
+		if !r.extends(ours, now) {
+			at := slices.IndexFunc(s.Revoked, func(own Revocation) bool { return own.Client == r.Client })
+			s.Revoked[at].Covers = r.Covers
 			continue
 		}
 		same := func(i gossip.Intent) bool { return subjectOf(i) == about }

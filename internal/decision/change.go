@@ -19,7 +19,7 @@ type Change struct {
 }
 
 // Since lists the changes from an earlier state to s. An expired revocation is
-// not a change.
+// not a change, nor is a longer record: see [State.RecordedSince].
 func (s State) Since(before State, now time.Time) []Change {
 	var changes []Change
 	latest := s.latest()
@@ -44,7 +44,9 @@ func (s State) Since(before State, now time.Time) []Change {
 	was := byClient(before.Revoked)
 	is := byClient(s.Revoked)
 	for _, r := range s.Revoked {
-		if was[r.Client] != r {
+		earlier := was[r.Client]
+		earlier.Covers = r.Covers
+		if earlier != r {
 			add(Change{Client: r.Client, On: true, Reason: r.Reason}, subject{gossip.Revoke, gossip.ClientID(r.Client)})
 		}
 	}

@@ -44,10 +44,7 @@ func (s *State) atPeers(about subject) (i gossip.Intent, known bool) {
 func (s *State) queueUnsent() {
 	latest := s.latest()
 	for _, r := range s.Revoked {
-		i := gossip.Intent{
-			Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
-			Name: r.Client, On: true, Until: r.Until, Reason: r.Reason,
-		}
+		i := r.intent()
 		if _, known := latest[subjectOf(i)]; !known {
 			s.queue(i)
 		}

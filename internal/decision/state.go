@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // State is what the state file holds. [Store.Snapshot] returns the current one,
@@ -57,6 +58,16 @@ type Revocation struct {
 	Since  time.Time `json:"since"`
 	Until  time.Time `json:"until,omitzero"` // zero: until an operator lifts it
 	Reason string    `json:"reason,omitempty"`
+	// Covers only grows until the revocation ends. Releases up to v0.11.0 drop it when they save.
+	Covers revocable.Record `json:"covers,omitempty"`
+}
+
+// intent returns the revocation in gossip's form.
+func (r Revocation) intent() gossip.Intent {
+	return gossip.Intent{
+		Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
+		Name: r.Client, On: true, Until: r.Until, Reason: r.Reason, Covers: r.Covers,
+	}
 }
 
 // Known indexes the currently configured upstreams and clients by their gossip IDs, which are the same on
@@ -196,6 +207,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 			r.Until = i.Until
 			r.Reason = i.Reason
 		}
+		r.Covers = r.Covers.Merge(i.Covers)
 		revoked = append(revoked, r)
 		have[r.Client] = true
 	}
@@ -203,7 +215,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		client, configured := k.client(i)
 		if configured && !have[client] {
 			have[client] = true
-			revoked = append(revoked, Revocation{client, now.UTC(), i.Until, i.Reason})
+			revoked = append(revoked, Revocation{client, now.UTC(), i.Until, i.Reason, i.Covers})
 		}
 	}
 	s.Revoked = revoked

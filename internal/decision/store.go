@@ -67,17 +67,16 @@ func (s *Store) Revoke(client string, until time.Time, reason string) error {
 }
 
 // RevokeAll is [Store.Revoke] for several names, with one write of the state file. It ignores Since.
+// A name that is already revoked keeps the entries of its record.
 func (s *Store) RevokeAll(all []Revocation) error {
 	return s.change(true, func(next *State) {
 		for _, r := range all {
 			r.Since = time.Now().UTC()
 			r.Until = r.Until.Truncate(time.Millisecond).UTC() // the precision that peers have
+			r.Covers = next.recordOf(r.Client, r.Since).Reopened().Merge(r.Covers)
 			next.Revoked = slices.DeleteFunc(next.Revoked, func(old Revocation) bool { return old.Client == r.Client })
 			next.Revoked = append(next.Revoked, r)
-			next.queue(gossip.Intent{
-				Kind: gossip.Revoke, Target: gossip.ClientID(r.Client),
-				Name: r.Client, On: true, Until: r.Until, Reason: r.Reason,
-			})
+			next.queue(r.intent())
 			next.endGrants(r.Client)
 			s.backups.decided[r.Client] = true
 		}

@@ -1,5 +1,5 @@
 // Package revocable names what an operator can revoke: a client, one person of a client, or a client
-// credential. Grants, limits and the status use the same names for clients and people.
+// credential. A [Record] lists the credentials that such a revocation covers. Grants, limits and the status use the same names for clients and people.
 package revocable
 
 import (

@@ -44,7 +44,7 @@ type Grants interface {
 	Configure(*config.Configuration)
 	// Refresh recomputes the grants, and returns the active ones.
 	Refresh() map[admission.GrantName]admission.Granted
-	// EndRevoked ends the grants that a new revocation concerns.
+	// EndRevoked ends the grants that a new revocation, or its longer record, concerns.
 	EndRevoked(name string)
 }
 
@@ -123,6 +123,7 @@ func (e *Enforcer) Exchange() {
 
 // apply brings the clusters and the clients in line with the store, and notes the effects.
 func (e *Enforcer) apply() {
+	e.fillRecords(e.o.Access.Load().Directory)
 	before := e.applied
 	e.applied = e.o.Store.Snapshot()
 	var revoked []decision.Change
@@ -138,9 +139,13 @@ func (e *Enforcer) apply() {
 			e.Grants.EndRevoked(c.Client)
 		}
 	}
+	recorded := e.applied.RecordedSince(before)
+	for _, name := range recorded {
+		e.Grants.EndRevoked(name)
+	}
 	granted := e.Grants.Refresh()
 	next := *e.o.Access.Load()
-	if len(revoked) == 0 && maps.Equal(granted, next.Granted) {
+	if len(revoked)+len(recorded) == 0 && maps.Equal(granted, next.Granted) {
 		return
 	}
 	next.Granted = granted
@@ -154,7 +159,8 @@ func (e *Enforcer) apply() {
 // do not allow. It returns the number of requests ended.
 func (e *Enforcer) publish(a *admission.Access) (ended int) {
 	a.Revoked = e.o.Store.Revocations()
-	a.RevokedPeople = a.Directory.RevokedPeople(maps.Keys(a.Revoked))
+	a.Records = e.o.Store.Snapshot().Records()
+	a.RevokedPeople = a.Directory.Revoked(a.Records)
 	e.o.Access.Store(a)
 	now := time.Now()
 	return e.o.Registry.Revoke(func(c *admission.Caller) error { return a.Review(c, now) })

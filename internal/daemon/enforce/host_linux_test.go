@@ -25,6 +25,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -76,6 +77,11 @@ func startHost(t *testing.T, cfg config.Configuration) *host {
 
 func (h *host) restart(cfg config.Configuration) {
 	h.t.Helper()
+	if h.o.Store != nil {
+		if err := h.o.Store.Flush(); err != nil {
+			h.t.Fatal(err)
+		}
+	}
 	store, err := decision.Open(h.stateFile, zap.NewNop(), stall.Subject{})
 	if err != nil {
 		h.t.Fatal(err)
@@ -110,10 +116,21 @@ func (h *host) reload(cfg config.Configuration) {
 
 func (h *host) revoke(name string, until time.Time) {
 	h.t.Helper()
-	err := h.Decide(h.t.Context(), func() error { return errors.Join(h.o.Store.Revoke(name, until, "has left"), h.Commit()) })
+	err := h.Decide(h.t.Context(), func() error { return errors.Join(h.Revoke(name, until, "has left"), h.Commit()) })
 	if err != nil {
 		h.t.Fatal(err)
 	}
+}
+
+// upgrade starts the host with the revocations of a release that recorded nothing.
+func (h *host) upgrade(cfg config.Configuration, revoked ...string) {
+	h.t.Helper()
+	for _, name := range revoked {
+		if err := h.o.Store.Revoke(name, time.Time{}, ""); err != nil {
+			h.t.Fatal(err)
+		}
+	}
+	h.restart(cfg)
 }
 
 func (h *host) revoked() []string { return slices.Sorted(maps.Keys(h.o.Access.Load().Revoked)) }
@@ -171,6 +188,30 @@ func byGroup(group string) identify.Match { return identify.Match{UnixGroup: gro
 
 func byCommonName(user string) identify.Match {
 	return identify.Match{Certificate: &identify.CertificateMatch{CommonName: user}}
+}
+
+// withIssuers returns two issuers, and a func that returns a configuration in which they are corp and partner.
+func withIssuers(t *testing.T) (corp, partner *fakeissuer.Issuer, configure func(...config.Client) config.Configuration) {
+	t.Helper()
+	corp, partner = fakeissuer.Start(t), fakeissuer.Start(t)
+	var issuers []identify.IssuerConfig
+	for name, issuer := range map[string]*fakeissuer.Issuer{"corp": corp, "partner": partner} {
+		c := identify.IssuerConfig{Name: name, URL: issuer.URL, Audience: "kuberelay", CAFile: filepath.Join(t.TempDir(), "ca")}
+		if err := os.WriteFile(c.CAFile, issuer.Authority(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		issuers = append(issuers, c)
+	}
+	return corp, partner, func(all ...config.Client) config.Configuration {
+		return config.Configuration{Clients: all, Issuers: issuers}
+	}
+}
+
+// login returns an ID token of an issuer's user.
+func login(issuer *fakeissuer.Issuer, user, group string) credential {
+	return bearer(issuer.IDToken(map[string]any{
+		"sub": user, "email": user + "@example.org", "email_verified": true, "groups": []string{group},
+	}), "")
 }
 
 func byOrganization(group string) identify.Match {

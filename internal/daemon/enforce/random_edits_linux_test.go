@@ -5,16 +5,13 @@ package enforce_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
@@ -23,87 +20,105 @@ import (
 type matchKind struct {
 	name       string
 	match      func(name string) identify.Match
+	viaGroup   func(name string) identify.Match // finds the same credential by its group; nil for tokens
 	credential func(user, group string) credential
-	group      bool
+	group      bool // match is for a group
+	recorded   bool // a client's revocation records such a match
+}
+
+// recordedName returns the name under which a record has a user's credential.
+func (k matchKind) recordedName(user string) string {
+	if k.name == "token" {
+		return k.match(user).TokenSHA256[:8]
+	}
+	return user
 }
 
 // Rerun one history by its subtest's name. KUBERELAY_LONG=1 runs more seeds.
 func TestARevocationHoldsThroughRandomReloadsAndRestarts(t *testing.T) {
 	fakeAccounts(t)
-	issuer := fakeissuer.Start(t)
-	corp := identify.IssuerConfig{Name: "corp", URL: issuer.URL, Audience: "kuberelay", CAFile: filepath.Join(t.TempDir(), "ca")}
-	if err := os.WriteFile(corp.CAFile, issuer.Authority(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	idToken := func(user, group string) credential {
-		return bearer(issuer.IDToken(map[string]any{"sub": user, "groups": []string{group}}), "")
-	}
+	issuer, _, configure := withIssuers(t)
+	idToken := func(user, group string) credential { return login(issuer, user, group) }
+	bySubject := func(user string) identify.Match { return byClaim("corp", "sub", user) }
+	byGroups := func(group string) identify.Match { return byClaim("corp", "groups", group) }
 	for i, kind := range []matchKind{
-		{"token", testdaemon.TokenMatch, bearer, false},
-		{"uid", byUID, process, false},
-		{"unixUser", byUser, process, false},
-		{"unixGroup", byGroup, process, true},
-		{"commonName", byCommonName, certificate, false},
-		{"organization", byOrganization, certificate, true},
-		{"sub", func(user string) identify.Match { return byClaim("corp", "sub", user) }, idToken, false},
-		{"groups", func(group string) identify.Match { return byClaim("corp", "groups", group) }, idToken, true},
+		{"token", testdaemon.TokenMatch, nil, bearer, false, true},
+		{"uid", byUID, byGroup, process, false, false},
+		{"unixUser", byUser, byGroup, process, false, true},
+		{"unixGroup", byGroup, byGroup, process, true, false},
+		{"commonName", byCommonName, byOrganization, certificate, false, true},
+		{"organization", byOrganization, byOrganization, certificate, true, false},
+		{"sub", bySubject, byGroups, idToken, false, true},
+		{"groups", byGroups, byGroups, idToken, true, false},
 	} {
 		for j, target := range []string{"client", "group", "person"} {
 			if kind.name == "token" && target != "client" { // a static token names no person
 				continue
 			}
-			for seed := range testenv.Size(3, 60) {
+			for seed := range testenv.Size(4, 60) {
 				t.Run(fmt.Sprintf("%s/%s/%d", kind.name, target, seed), func(t *testing.T) {
-					s := scenario{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(3*i+j))), t: t, kind: kind, target: target}
-					s.cfg.Issuers = []identify.IssuerConfig{corp}
-					s.run(seed%2 == 0)
+					random := rand.New(rand.NewPCG(uint64(seed), uint64(3*i+j)))
+					s := scenario{Rand: random, t: t, kind: kind, target: target, configure: configure}
+					s.ownClient = seed%2 == 0 && kind.name == "unixGroup" && target == "person"
+					s.run()
 				})
 			}
 		}
 	}
 }
 
-// scenario revokes kr-ann, and edits the configuration within the limits that the manual names.
-type scenario struct {
-	*rand.Rand
-	t      *testing.T
-	kind   matchKind
-	target string
-	cfg    config.Configuration
+// clientModel is a client whose matches are for users, or for their groups.
+type clientModel struct {
+	name, prefix     string
+	users            []string
+	people, viaGroup bool
+	expires          time.Time
 }
 
-func (s *scenario) run(ownClient bool) {
-	name := s.configure(ownClient)
-	revoked := []credential{s.kind.credential("kr-ann", "kr-ann")}
-	bystanders := []credential{s.kind.credential("kr-ben", "kr-ben"), s.kind.credential("kr-cid", "kr-cid")}
-	if s.target == "person" && s.kind.group {
-		revoked = append(revoked, s.kind.credential("kr-ann", "kr-cid")) // her CA or issuer has moved her
-		bystanders = append(bystanders, s.kind.credential("kr-dan", "kr-ann"))
-	}
-	h := startHost(s.t, s.cfg)
-	refuses := func(c credential) bool { return !h.serves(c) }
-	if slices.ContainsFunc(revoked, refuses) {
-		s.t.Fatal("she is refused before the revocation")
-	}
+// scenario revokes kr-ann, and edits the configuration.
+type scenario struct {
+	*rand.Rand
+	t         *testing.T
+	kind      matchKind
+	target    string
+	ownClient bool // she also has a client for her numeric uid
+	configure func(...config.Client) config.Configuration
+
+	clients    []clientModel
+	onlyRecord bool            // an edit has left only the record to refuse her
+	hadRevoked map[string]bool // the users whose client has had a revoked name
+}
+
+func (s *scenario) run() {
+	name := s.addClients()
+	s.hadRevoked = make(map[string]bool)
+	h := startHost(s.t, s.configuration())
+	s.check(h)
 	until := time.Now().Add(time.Hour).Truncate(time.Second)
 	h.revoke(name, until)
-	testdaemon.Eventually(s.t, "the revocation", func() bool { return refuses(revoked[0]) })
-	for range 12 {
-		if s.IntN(4) == 0 {
-			s.t.Log("restart")
-			h.restart(s.cfg)
-		} else {
-			for range 1 + s.IntN(6) {
-				s.edit()
-			}
+	testdaemon.Eventually(s.t, "the revocation", func() bool { return !h.serves(s.kind.credential("kr-ann", "kr-ann")) })
+	for round := range 12 {
+		gentle := round < 6 // at first, only make the edits that every revocation survives
+		for range s.IntN(7) {
+			s.edit(gentle)
+		}
+		switch {
+		case s.IntN(3) > 0:
 			s.t.Log("reload")
-			h.reload(s.cfg)
+			h.reload(s.configuration())
+		case gentle:
+			s.t.Log("reload and restart")
+			h.reload(s.configuration())
+			h.restart(s.configuration())
+		default:
+			s.t.Log("restart")
+			s.onlyRecord = true
+			h.restart(s.configuration())
 		}
-		if slices.ContainsFunc(revoked, h.serves) {
-			s.t.Fatalf("%s is served; revoked are %q", name, h.revoked())
-		}
-		if slices.ContainsFunc(bystanders, refuses) {
-			s.t.Fatalf("a bystander is refused; revoked are %q", h.revoked())
+		s.check(h)
+		recorded := s.target == "person" || s.target == "client" && s.kind.recorded
+		if (recorded || !s.onlyRecord) && h.serves(s.kind.credential("kr-ann", "kr-ann")) {
+			s.t.Fatalf("%s is served; the records are %q", name, h.o.Access.Load().Records)
 		}
 	}
 	for _, r := range h.o.Store.Snapshot().Revoked {
@@ -113,53 +128,119 @@ func (s *scenario) run(ownClient bool) {
 	}
 }
 
-// configure adds the clients, and returns the name to revoke.
-func (s *scenario) configure(ownClient bool) string {
-	ann, ben, cid := s.kind.match("kr-ann"), s.kind.match("kr-ben"), s.kind.match("kr-cid")
-	prefix := s.prefix()
-	switch s.target {
-	case "client":
-		s.cfg.Clients = []config.Client{single("a0", ann), single("b0", ben, cid)}
-		return "a0"
-	case "group":
-		s.cfg.Clients = []config.Client{people("a0", prefix, ann), people("b0", s.prefix(), ben, cid)}
-		return "a0"
+// check requires that a caller is refused exactly if their client's name is revoked, or a record has their credential.
+func (s *scenario) check(h *host) {
+	s.t.Helper()
+	callers := [][2]string{{"kr-ann", "kr-ann"}, {"kr-ben", "kr-ben"}, {"kr-cid", "kr-cid"}}
+	if s.target == "person" && s.kind.group { // her CA or issuer has moved her, and another has her group
+		callers = append(callers, [2]string{"kr-ann", "kr-cid"}, [2]string{"kr-dan", "kr-ann"})
 	}
-	s.cfg.Clients = []config.Client{people("a0", prefix, ann, ben), people("b0", s.prefix(), cid)}
-	if ownClient && s.kind.name == "unixGroup" {
-		s.cfg.Clients = append(s.cfg.Clients, single("c0", byUID("kr-ann")))
+	records := h.o.Access.Load().Records
+	for _, caller := range callers {
+		user, group := caller[0], caller[1]
+		client := s.clients[slices.IndexFunc(s.clients, func(c clientModel) bool { return slices.Contains(c.users, group) })]
+		_, byName := records[client.name]
+		s.hadRevoked[user] = s.hadRevoked[user] || byName
+		byRecord := false
+		for _, record := range records {
+			isTheirs := func(e revocable.Entry) bool { return e.Name == s.kind.recordedName(user) }
+			byRecord = byRecord || slices.ContainsFunc(record.Entries(), isTheirs)
+		}
+		if served := h.serves(s.kind.credential(user, group)); served == (byName || byRecord) {
+			s.t.Fatalf("%s of client %s is served: %t; the records are %q", user, client.name, served, records)
+		}
+		if byRecord && user != "kr-ann" && !s.hadRevoked[user] {
+			s.t.Fatalf("the bystander %s is in the records %q", user, records)
+		}
 	}
-	return "a0/" + prefix + "kr-ann"
+}
+
+// addClients returns the name to revoke.
+func (s *scenario) addClients() string {
+	a := clientModel{name: "a0", prefix: s.prefix(), users: []string{"kr-ann"}, people: s.target != "client"}
+	b := clientModel{name: "b0", prefix: s.prefix(), users: []string{"kr-ben", "kr-cid"}, people: a.people}
+	name := a.name
+	if s.target == "person" {
+		a.users = []string{"kr-ann", "kr-ben"}
+		b.users = []string{"kr-cid"}
+		name = "a0/" + a.prefix + "kr-ann"
+	}
+	s.clients = []clientModel{a, b}
+	return name
+}
+
+func (s *scenario) configuration() config.Configuration {
+	var all []config.Client
+	for _, model := range s.clients {
+		c := single(model.name)
+		if model.people {
+			c = people(model.name, model.prefix)
+		}
+		for _, user := range model.users {
+			match := s.kind.match(user)
+			if model.viaGroup {
+				match = s.kind.viaGroup(user)
+			}
+			match.Expires = model.expires
+			c.Match = append(c.Match, match)
+		}
+		all = append(all, c)
+	}
+	if s.ownClient {
+		all = append(all, single("own", byUID("kr-ann")))
+	}
+	return s.configure(all...)
 }
 
 func (s *scenario) prefix() string {
 	return []string{"", "corp:", "sso:", "corp-", "corp-eu-"}[s.IntN(5)]
 }
 
-func (s *scenario) edit() {
-	all := s.cfg.Clients
-	c := &all[s.IntN(len(all))]
+func (s *scenario) edit(gentle bool) {
+	at := s.IntN(len(s.clients))
+	c, other := &s.clients[at], &s.clients[1-at]
+	if !gentle && s.IntN(3) == 0 {
+		s.onlyRecord = true
+		s.replace(c, other)
+		return
+	}
 	switch choice := s.IntN(4); {
 	case choice == 0:
-		name := fmt.Sprint(c.Name[:1], s.IntN(4)) // which may be one of its earlier names
-		s.t.Logf("rename %s to %s", c.Name, name)
-		c.Name = name
-	case choice == 1:
-		s.t.Logf("put %s first", c.Name)
-		all[0], *c = *c, all[0]
-	case s.kind.name == "token":
-		s.t.Logf("change expires of %s", c.Name)
-		c.Match[0].Expires = time.Now().AddDate(0, 0, 1+s.IntN(90))
-	case c.People == nil:
-	case choice == 2 && s.target == "person":
-		s.t.Logf("move her to %s", c.Name)
-		hers := s.kind.match("kr-ann")
-		for i := range all {
-			all[i].Match = slices.DeleteFunc(all[i].Match, func(m identify.Match) bool { return reflect.DeepEqual(m, hers) })
+		name := fmt.Sprint(c.name[:1], s.IntN(4)) // which may be one of its earlier names
+		if name != other.name {
+			s.t.Logf("rename %s to %s", c.name, name)
+			c.name = name
 		}
-		c.Match = append(c.Match, hers)
+	case choice == 1:
+		s.t.Log("reverse the order")
+		slices.Reverse(s.clients)
+	case s.kind.name == "token":
+		s.t.Logf("change expires of %s", c.name)
+		c.expires = time.Now().AddDate(0, 0, 1+s.IntN(90))
+	case choice == 2 && s.target == "person":
+		s.t.Logf("move her to %s", c.name)
+		for i := range s.clients {
+			s.clients[i].users = slices.DeleteFunc(s.clients[i].users, func(user string) bool { return user == "kr-ann" })
+		}
+		c.users = append(c.users, "kr-ann")
 	default:
-		c.People = &identify.People{Prefix: s.prefix()}
-		s.t.Logf("give %s the prefix %q", c.Name, c.People.Prefix)
+		c.prefix = s.prefix()
+		s.t.Logf("give %s the prefix %q", c.name, c.prefix)
+	}
+}
+
+// replace deletes a client, and leaves its users to a new one. The other client may take its name.
+func (s *scenario) replace(c, other *clientModel) {
+	deleted := c.name
+	c.name = fmt.Sprint("c", s.Uint32())
+	c.prefix = s.prefix()
+	if s.kind.viaGroup != nil {
+		c.people = true
+		c.viaGroup = true
+	}
+	s.t.Logf("delete %s, and add %s with the prefix %q", deleted, c.name, c.prefix)
+	if s.IntN(2) == 0 {
+		s.t.Logf("rename %s to %s", other.name, deleted)
+		other.name = deleted
 	}
 }

@@ -1,7 +1,6 @@
 package enforce
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -13,7 +12,7 @@ import (
 // UIDs may have changed during the build, so Adopt applies them again. It takes the access rules by value,
 // because other goroutines may be reading the original.
 func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters []*cluster.Cluster) {
-	a.Directory.RevokedPeople(maps.Keys(e.o.Store.Revocations())).ResolveUsers(lookupWaitOfReload, e.recheck)
+	a.Directory.Revoked(e.o.Store.Snapshot().Records()).ResolveUsers(lookupWaitOfReload, e.recheck)
 	defer e.resolveRevoked(lookupWaitOfDecision) // for the names that are revoked below
 	e.deciding.Lock()
 	defer e.deciding.Unlock()
@@ -21,13 +20,14 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters
 	e.Grants.Configure(cfg)
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
-	renamed := e.revokeRenamed(cfg, a.Directory)
+	renamed := e.revokeRenamed(cfg)
+	recorded := e.fillRecords(a.Directory)
 	e.config = cfg
 	for name := range a.Clients {
 		e.named.Store(name, nil)
 	}
 	e.publish(&a)
-	if renamed {
+	if renamed || recorded {
 		e.Apply()
 	}
 	for _, c := range clusters {

@@ -6,15 +6,14 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// revokeRenamed revokes the new name of each revoked client or person that a reload renames. Otherwise their
-// credentials would regain access under the new name. It reports whether it revoked any name. The caller
-// holds the lock on decisions.
-func (e *Enforcer) revokeRenamed(next *config.Configuration, directory *identify.Directory) bool {
+// revokeRenamed revokes the new name of each revoked client that a reload renames. Otherwise the matches that no
+// record has, such as groups, would regain access, and so would all matches at hosts of earlier releases. It
+// reports whether it revoked any name. The caller holds the lock on decisions.
+func (e *Enforcer) revokeRenamed(next *config.Configuration) bool {
 	active := slices.DeleteFunc(slices.Clone(e.o.Store.Snapshot().Revoked), func(r decision.Revocation) bool {
 		return !r.Until.IsZero() && !time.Now().Before(r.Until)
 	})
@@ -22,11 +21,10 @@ func (e *Enforcer) revokeRenamed(next *config.Configuration, directory *identify
 		return false
 	}
 	clients := compareClients(e.config, next)
-	people := comparePeople(clients, e.o.Access.Load().Directory, directory, active)
 	var added []decision.Revocation
 	ends := make(map[string]time.Time) // of the added revocations
 	for _, r := range active {
-		for _, name := range slices.Concat(clients.newNames(r.Client), people.newNames(r)) {
+		for _, name := range clients.newNames(r.Client) {
 			until, revoked := ends[name]
 			if !revoked {
 				until, revoked = e.o.Store.RevokedUntil(name)

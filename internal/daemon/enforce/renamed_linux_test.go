@@ -13,77 +13,141 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 )
 
-func TestWhichNamesAReloadRevokes(t *testing.T) {
+func TestWhomARevocationRefusesAfterAnEdit(t *testing.T) {
 	fakeAccounts(t)
-	token := testdaemon.TokenMatch("leaked")
+	corpIssuer, partnerIssuer, of := withIssuers(t)
+	token, other := testdaemon.TokenMatch("leaked"), testdaemon.TokenMatch("other")
 	expiring := token
 	expiring.Expires = time.Now().Add(time.Hour)
 	dev, ops := byOrganization("dev"), byOrganization("ops")
-	corp, partner := byClaim("https://corp.test", "groups", "dev"), byClaim("https://partner.test", "groups", "dev")
-	respelled := clients(single("job", identify.Match{OIDC: &identify.OIDCMatch{Issuer: "corp", Claims: &identify.ClaimValues{"groups": "dev"}}}))
-	respelled.Issuers = []identify.IssuerConfig{{Name: "corp", URL: "https://corp.test", Audience: "kuberelay"}}
+	corp, partner := byClaim("corp", "groups", "dev"), byClaim("partner", "groups", "dev")
+	respelled := identify.Match{OIDC: &identify.OIDCMatch{Issuer: "corp", Claims: &identify.ClaimValues{"groups": "dev"}}}
+	subject := byClaim("corp", "sub", "ann")
+	otherAudience := identify.Match{OIDC: &identify.OIDCMatch{Issuer: "corp", Audience: "reports", Value: "ann"}}
 	byEmail := people("dev", "b-", corp)
 	byEmail.People.Claim = "email"
+	callers := map[string]credential{
+		"token": bearer("leaked", ""), "other-token": bearer("other", ""),
+		"ann": certificate("ann", "dev"), "ben": certificate("ben", "dev"), "ann-ops": certificate("ann", "ops"), "ben-ops": certificate("ben", "ops"),
+		"ann-sso": login(corpIssuer, "ann", "dev"), "ben-sso": login(corpIssuer, "ben", "dev"), "namesake": login(partnerIssuer, "ann", "dev"),
+		"ann-unix": process("kr-ann", ""), "ben-unix": process("kr-ben", ""),
+	}
 	for name, c := range map[string]struct {
-		before, next   config.Configuration
-		revoked, added string
+		before, next             config.Configuration
+		revoked, refused, served string
+		needsReload              bool // no record has the credential
 	}{
-		"a new name and expiry":         {clients(single("ci", token)), clients(single("job", expiring)), "ci", "job"},
-		"another account with the uid":  {clients(single("ci", byUID("kr-ann"))), clients(single("job", byUser("kr-ann"))), "ci", ""},
-		"an issuer now given by name":   {clients(single("ci", corp)), respelled, "ci", "job"},
-		"the same claim elsewhere":      {clients(single("ci", corp)), clients(single("job", partner)), "ci", ""},
-		"the old name is used again":    {clients(single("ci", token)), clients(single("ci", dev), single("job", token)), "ci", "job"},
-		"one match is split off":        {clients(single("ci", token, dev)), clients(single("ci", token), single("job", dev)), "ci", ""},
-		"a prefix is removed":           {clients(people("dev", "a:", dev)), clients(people("dev", "", dev)), "dev/a:ann", "dev/ann"},
-		"a prefix and the match change": {clients(people("dev", "a-", dev)), clients(people("dev", "b-", ops)), "dev/a-ann", "dev/b-ann"},
-		"a prefix and the name change":  {clients(people("dev", "a-", dev)), clients(people("eng", "b-", dev)), "dev/a-ann", "eng/b-ann"},
-		"only her client's name":        {clients(people("dev", "a-", dev)), clients(people("eng", "a-", dev)), "dev/a-ann", ""},
-		"a prefix after a rename":       {clients(people("eng", "a-", dev)), clients(people("eng", "b-", dev)), "dev/a-ann", "eng/b-ann"},
-		"a peer has reloaded first":     {clients(people("dev", "", dev)), clients(people("dev", "a-", dev)), "dev/ann dev/a-ann", ""},
-		"her name begins like a prefix": {clients(people("dev", "", dev)), clients(people("dev", "a", dev)), "dev/ann", "dev/aann"},
-		"a prefix and the claim change": {clients(people("dev", "a-", corp)), clients(byEmail), "dev/a-ann", ""},
-		"her client loses its people":   {clients(people("dev", "a-", dev)), clients(single("eng", dev)), "dev/a-ann", ""},
-		"her client is deleted":         {clients(people("dev", "a-", dev), people("ops", "b-", ops)), clients(people("ops", "b-", ops)), "dev/a-ann", ""},
-		"the client stays, and its match joins a renamed one": {
-			clients(single("ci", token), single("ops", ops)), clients(single("ci", dev), single("sre", ops, token)), "ci", "",
+		"a new name and expiry":        {of(single("ci", token)), of(single("job", expiring)), "ci", "token", "", false},
+		"a token is split off":         {of(single("ci", token, other)), of(single("ci", token), single("job", other)), "ci", "token other-token", "", false},
+		"a group is split off":         {of(single("ci", token, dev)), of(single("ci", token), single("job", dev)), "ci", "token", "ann", false},
+		"the old name is used again":   {of(single("ci", token)), of(single("ci", dev), single("job", token)), "ci", "token ann", "", false},
+		"the same for a group":         {of(single("ci", dev)), of(single("ci", token), single("job", dev)), "ci", "token ann", "", true},
+		"a group's match is respelled": {of(single("ci", corp)), of(single("job", respelled)), "ci", "ann-sso", "", true},
+		"a renamed client with people": {of(people("dev", "", dev)), of(people("eng", "", dev)), "dev", "ann ben", "", true},
+		"the same claim elsewhere":     {of(single("ci", corp)), of(single("job", partner)), "ci", "", "namesake", false},
+		"another account with the uid": {of(single("ci", byUID("kr-ann"))), of(single("job", byUser("kr-ann"))), "ci", "", "ann-unix", false},
+		"her own client is deleted": {
+			of(single("own", byCommonName("ann"), byUser("kr-ann"), subject)), of(people("dev", "", dev, corp, byGroup("kr-ann"))),
+			"own", "ann ann-unix ann-sso", "ben ben-sso", false,
 		},
-		"the group stays, and its match joins a wider one": {
-			clients(people("dev", "", dev)), clients(people("dev", "", corp), people("all", "", dev, ops)), "dev", "",
+		"it had another audience": {of(single("own", otherAudience)), of(people("dev", "", corp)), "own", "", "ann-sso", false},
+		"the match joins a renamed client": {
+			of(single("ci", token), single("ops", ops)), of(single("ci", dev), single("sre", ops, token)), "ci", "token", "ben-ops", false,
 		},
-		"all groups get one new prefix": {
-			clients(people("ops", "a-", ops), people("dev", "a-", dev)), clients(people("ops", "b-", ops), people("dev", "b-", dev)), "dev/a-ann", "dev/b-ann",
+		"a group's match joins a wider one": {
+			of(people("dev", "", dev)), of(people("dev", "", corp), people("all", "", dev, ops)), "dev", "ann-sso", "ann ben-ops", false,
 		},
-		"another group's prefix": {
-			clients(people("dev", "a-", dev), people("ops", "a-", ops)), clients(people("dev", "a-", dev), people("ops", "b-", ops)), "dev/a-ann", "",
+
+		"a prefix is removed":           {of(people("dev", "a:", dev)), of(people("dev", "", dev)), "dev/a:ann", "ann", "ben", false},
+		"a prefix and the match change": {of(people("dev", "a-", dev)), of(people("dev", "b-", ops)), "dev/a-ann", "ann-ops", "ben-ops", false},
+		"a prefix and the name change":  {of(people("dev", "a-", dev)), of(people("eng", "b-", dev)), "dev/a-ann", "ann", "ben", false},
+		"a prefix after a rename":       {of(people("eng", "a-", dev)), of(people("eng", "b-", dev)), "dev/a-ann", "ann", "ben", false},
+		"her name begins like a prefix": {of(people("dev", "", dev)), of(people("dev", "a", dev)), "dev/ann", "ann", "ben", false},
+		"a prefix and the claim change": {of(people("dev", "a-", corp)), of(byEmail), "dev/a-ann", "ann-sso", "ben-sso", false},
+		"a prefix and a further source": {of(people("dev", "a-", dev)), of(people("dev", "b-", dev, corp)), "dev/a-ann", "ann ann-sso", "ben-sso", false},
+		"her client loses its people":   {of(people("dev", "a-", dev)), of(single("eng", dev)), "dev/a-ann", "ann", "ben", false},
+		"her client is deleted": {
+			of(people("dev", "a-", dev), people("ops", "b-", ops)), of(people("ops", "b-", ops)), "dev/a-ann", "ann-ops", "ben-ops", false,
 		},
 		"the prefix of her other credential": {
-			clients(people("dev", "a-", dev), people("sso", "a-", corp)), clients(people("dev", "a-", dev), people("sso", "b-", corp)), "dev/a-ann", "sso/b-ann",
+			of(people("dev", "a-", dev), people("sso", "a-", corp)), of(people("dev", "a-", dev), people("sso", "b-", corp)),
+			"dev/a-ann", "ann ann-sso", "ben-sso", false,
 		},
 		"the prefix of a namesake at another issuer": {
-			clients(people("dev", "", corp), people("guests", "", partner)), clients(people("dev", "", corp), people("guests", "b-", partner)), "dev/ann", "",
+			of(people("dev", "", corp), people("guests", "", partner)), of(people("dev", "", corp), people("guests", "b-", partner)),
+			"dev/ann", "ann-sso", "namesake", false,
 		},
-		"the last Unix user moves to another group": {
-			clients(people("dev", "a-", dev, byUser("kr-ann")), people("ops", "b-", ops)),
-			clients(people("dev", "a-", dev), people("ops", "b-", ops, byUser("kr-ann"))), "dev/a-kr-ann dev/a-kr-ben", "ops/b-kr-ann",
+		"a Unix user moves to another group": {
+			of(people("dev", "a-", dev, byUser("kr-ann"), byUser("kr-ben")), people("ops", "b-", ops)),
+			of(people("dev", "a-", dev), people("ops", "b-", ops, byUser("kr-ann"), byUser("kr-ben"))), "dev/a-kr-ann", "ann-unix", "ben-unix", false,
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			h := startHost(t, c.before)
-			for name := range strings.FieldsSeq(c.revoked) {
-				h.revoke(name, time.Time{})
+		for _, how := range []string{"reload", "restart", "reload after an upgrade"} {
+			if how == "restart" && c.needsReload {
+				continue
 			}
-			h.reload(c.next)
-			if want := slices.Sorted(strings.FieldsSeq(c.revoked + " " + c.added)); !slices.Equal(h.revoked(), want) {
-				t.Fatalf("revoked are %q, want %q", h.revoked(), want)
-			}
-			if err := h.o.Store.Unrevoke(c.added); err != nil {
-				t.Fatal(err)
-			}
-			h.reload(c.next)
-			if want := slices.Sorted(strings.FieldsSeq(c.revoked)); !slices.Equal(h.revoked(), want) {
-				t.Errorf("after a lift and another reload, revoked are %q, want %q", h.revoked(), want)
-			}
-		})
+			t.Run(name+"/"+how, func(t *testing.T) {
+				h := startHost(t, c.before)
+				if how == "reload after an upgrade" {
+					h.upgrade(c.before, c.revoked)
+				} else {
+					h.revoke(c.revoked, time.Time{})
+				}
+				if how == "restart" {
+					h.restart(c.next)
+				} else {
+					h.reload(c.next)
+				}
+				for caller := range strings.FieldsSeq(c.refused + " " + c.served) {
+					if want := slices.Contains(strings.Fields(c.served), caller); h.serves(callers[caller]) != want {
+						t.Errorf("%s is served: %t; the records are %q", caller, !want, h.o.Access.Load().Records)
+					}
+				}
+				for _, name := range h.revoked() {
+					if err := h.o.Store.Unrevoke(name); err != nil {
+						t.Fatal(err)
+					}
+				}
+				h.reload(c.next)
+				for caller := range strings.FieldsSeq(c.refused) {
+					if !h.serves(callers[caller]) {
+						t.Errorf("%s is refused after the lift", caller)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestAPersonsRecordGainsASourceThatALaterPrefixHides(t *testing.T) {
+	issuer, _, of := withIssuers(t)
+	dev := people("dev", "a-", byOrganization("dev"))
+	corp := byClaim("corp", "groups", "dev")
+	h := startHost(t, of(dev))
+	h.revoke("dev/a-ann", time.Time{})
+	h.restart(of(dev, people("sso", "a-", corp)))
+	h.restart(of(dev, people("sso", "b-", corp)))
+	if h.serves(login(issuer, "ann", "dev")) || !h.serves(login(issuer, "ben", "dev")) {
+		t.Errorf("the records are %q", h.o.Access.Load().Records)
+	}
+}
+
+func TestOnlyARepeatedRevocationAddsToTheRecordOfAClient(t *testing.T) {
+	first, second := testdaemon.TokenMatch("first"), testdaemon.TokenMatch("second")
+	for _, repeated := range []bool{false, true} {
+		h := startHost(t, clients(single("ci", first)))
+		h.revoke("ci", time.Time{})
+		h.restart(clients(single("ci", second)))
+		if repeated {
+			h.revoke("ci", time.Time{})
+		}
+		h.restart(clients(single("one", first), single("two", second)))
+		if h.serves(bearer("first", "")) || h.serves(bearer("second", "")) == repeated {
+			t.Errorf("repeated: %t; the records are %q", repeated, h.o.Access.Load().Records)
+		}
+		if got := h.o.Access.Load().RevocationOf("one", time.Now()); got != "ci" {
+			t.Errorf("the status has %q as the revocation of the renamed client", got)
+		}
 	}
 }
 

@@ -13,7 +13,7 @@ func TestWhichRevocationsRefuseAClientThatIsMatchedByUID(t *testing.T) {
 	fakeAccounts(t)
 	cfg := clients(single("own", byUID("kr-ann")), people("dev", "", byGroup("kr-ann")), people("web", "", byOrganization("web")))
 	for revoked, served := range map[string]bool{
-		"dev/kr-ann": false, "dev/42001": true, "web/kr-ann": true, "deleted/kr-ann": true, "kr-ann": true,
+		"dev/kr-ann": false, "dev/42001": true, "web/kr-ann": false, "deleted/kr-ann": false, "kr-ann": true,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := startHost(t, cfg)

@@ -81,6 +81,22 @@ func (all Aliases) concerns(revoked, name string) bool {
 	return user && slices.Contains(all.access.Directory.NamesOfUser(uid), name)
 }
 
+// revocationsOf returns the revoked names that apply to a person, or whose record has any credential of a client.
+func revocationsOf(revoked *identify.RevokedPeople, name string) []string {
+	return append(revoked.OfName(name), slices.Concat(revoked.OfMatches(name)...)...)
+}
+
+// recordNames reports whether the record of a revoked name has an approver's name. For a person, any credential
+// counts, as the revoked name itself does. A client's certificate or ID token may be a program's.
+func recordNames(revoked revocable.Name, record revocable.Record, approver string) bool {
+	return slices.ContainsFunc(record.Entries(), func(e revocable.Entry) bool {
+		if revoked.IsPerson() {
+			return identify.SamePerson(e.Name, approver)
+		}
+		return e.Source == revocable.FromUnixUser && e.Name == approver
+	})
+}
+
 // RevocationOf returns the name under which an approver or operator is revoked; "" if there is none. Any
 // name that may belong to the approver counts: see [identify.Directory.MayBe]. A revoked token or
 // certificate does not count, since its owner may still use other credentials.
@@ -94,7 +110,7 @@ func (all Aliases) RevocationOf(a Approver) string {
 	for _, name := range people {
 		client := revocable.Name(name).Client()
 		names = append(append(names, client), all.of(name)...)
-		names = append(names, all.access.RevokedPeople.OfName(name)...)
+		names = append(names, revocationsOf(all.access.RevokedPeople, name)...)
 	}
 	if a.uid != nil {
 		names = append(names, revocable.OfUID(*a.uid).String())
@@ -106,7 +122,8 @@ func (all Aliases) RevocationOf(a Approver) string {
 		case expired, name.Kind() == revocable.Token, name.Kind() == revocable.Certificate:
 			continue
 		case slices.Contains(names, revoked),
-			!name.IsCredential() && all.access.Directory.MayBe(a.Operator, revoked):
+			!name.IsCredential() && all.access.Directory.MayBe(a.Operator, revoked),
+			recordNames(name, all.access.Records[revoked], a.Name):
 			return revoked
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
@@ -129,10 +130,10 @@ func (s *Service) Refresh() map[admission.GrantName]admission.Granted {
 // as their certificate's name. The store itself ends the grants held under the revoked name.
 func (s *Service) EndRevoked(revoked string) {
 	aliases := s.Aliases()
-	person := s.directory().RevokedPeople(slices.Values([]string{revoked}))
+	covered := s.directory().Revoked(map[string]revocable.Record{revoked: s.o.Store.RecordOf(revoked)})
 	var over []decision.GrantKey
 	for _, g := range s.withSuspended() {
-		if revoked != g.Client && (aliases.concerns(revoked, g.Client) || len(person.OfName(g.Client)) > 0) {
+		if revoked != g.Client && (aliases.concerns(revoked, g.Client) || len(revocationsOf(covered, g.Client)) > 0) {
 			over = append(over, g.stored)
 		}
 	}

@@ -30,7 +30,9 @@ func TestTheRevocationsOfABackupReachPeersAndUndoNoLaterLift(t *testing.T) {
 	if err := os.WriteFile(path, raw, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	a.deciding.Lock() // as in a daemon: a concurrent exchange would lose the pending revocation
 	a.store.AdoptBackup()
+	a.deciding.Unlock()
 	a.exchange()
 
 	b := n.host("b", saved([]gossip.Intent{unnamed("carol", false, 3)}))

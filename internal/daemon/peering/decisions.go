@@ -118,6 +118,12 @@ func (d *decisions) settle(pending []gossip.Intent) {
 		}
 		decided = d.gossip.Export()
 	}
+	if longer := d.store.Snapshot().ShareRecords(decided, time.Now()); len(longer) > 0 {
+		if err := d.gossip.Import(longer); err != nil {
+			d.log.Warn("cannot send the records of some revocations to peers", zap.Error(err))
+		}
+		decided = d.gossip.Export()
+	}
 	d.settled(decided)
 	d.store.Settle(decided, pending, k)
 	if len(d.store.Snapshot().Pending) > len(pending) { // a peer's revocation has ended grants

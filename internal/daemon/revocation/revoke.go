@@ -78,6 +78,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 // addEffect merges into done the result for a further name of the same user.
 func addEffect(done *admin.Revoked, further admin.Revoked) {
 	done.Cut += further.Cut
+	done.Unshared += further.Unshared
 	done.Unseen = done.Unseen && further.Unseen
 	done.Similar = cmp.Or(done.Similar, further.Similar)
 	if done.Hosts == nil || further.Hosts == nil {
@@ -128,6 +129,7 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 		return done, err
 	}
 	done.Cut = here.Ended
+	done.Unshared = s.o.Store.Snapshot().Unshared(done.Client)
 	done.Hosts = s.enforcer.Peers.Hosts(ctx, gossip.Revoke, gossip.ClientID(done.Client), here)
 	called := here.Used
 	done.Similar = here.Similar
@@ -157,7 +159,7 @@ func (s *Service) revoke(
 				return err
 			}
 		}
-		err := s.o.Store.Revoke(client, until, reason)
+		err := s.enforcer.Revoke(client, until, reason)
 		s.enforcer.Apply()
 		effect = s.enforcer.Effect(decision.Target{Client: client})
 		return errors.Join(err, s.enforcer.Commit())

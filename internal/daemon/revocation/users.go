@@ -51,8 +51,10 @@ func withFirst(name string, names []string) []string {
 
 // revokedFor returns the revoked names that apply to any of the clients and people.
 func (s *Service) revokedFor(all []string) (names []string) {
-	for _, revoked := range slices.Sorted(maps.Keys(s.o.Access.Load().Revoked)) {
-		if slices.ContainsFunc(all, func(one string) bool { return s.covers([]string{revoked}, one) }) {
+	a := s.o.Access.Load()
+	for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
+		applies := func(one string) bool { return one == revoked || slices.Contains(a.RevokedPeople.OfName(one), revoked) }
+		if slices.ContainsFunc(all, applies) {
 			names = append(names, revoked)
 		}
 	}

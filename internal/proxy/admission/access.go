@@ -28,8 +28,10 @@ type Access struct {
 	// Revoked says, by name, until when a client is refused. The zero time means until an operator
 	// lifts the revocation.
 	Revoked map[string]time.Time
-	// RevokedPeople finds the entries of Revoked that refer to a person by an earlier name. It may be
-	// nil.
+	// Records has the credentials that each entry of Revoked covers.
+	Records map[string]revocable.Record
+	// RevokedPeople finds the entries of Revoked that refer to a caller by an earlier name, or by their
+	// record. It may be nil.
 	RevokedPeople *identify.RevokedPeople
 	// Granted has the approved access requests that are in effect.
 	Granted map[GrantName]Granted
@@ -163,8 +165,8 @@ func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
 }
 
 // RevocationOf returns the revoked name that causes a client or CLIENT/PERSON to be refused: the name
-// itself, its client's name, or the same person's name under another client. It returns "" if there is
-// none.
+// itself, its client's name, the same person's name under another client, or a name whose record covers the
+// client. It returns "" if there is none.
 func (a *Access) RevocationOf(name string, now time.Time) string {
 	client := revocable.Name(name).Client()
 	for _, revoked := range append([]string{name, client}, a.RevokedPeople.OfName(name)...) {
@@ -172,7 +174,20 @@ func (a *Access) RevocationOf(name string, now time.Time) string {
 			return revoked
 		}
 	}
-	return ""
+	return a.recordCovering(name, now)
+}
+
+// recordCovering returns one of the revoked names whose records cover all of a client's matches, or "" if the
+// client has a match that is still served.
+func (a *Access) recordCovering(client string, now time.Time) (name string) {
+	for _, names := range a.RevokedPeople.OfMatches(client) {
+		i := slices.IndexFunc(names, func(name string) bool { return a.revokedName(name, now) })
+		if i < 0 {
+			return ""
+		}
+		name = names[i]
+	}
+	return name
 }
 
 func (a *Access) revokedName(name string, now time.Time) bool {

@@ -1,0 +1,72 @@
+package identify
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+)
+
+// Revoked is like [Directory.RevokedPeople], but a revocation also applies to the credentials in its record. The
+// keys of records are the revoked names.
+func (d *Directory) Revoked(records map[string]revocable.Record) *RevokedPeople {
+	r := d.indexNames(maps.Keys(records))
+	r.byEntry = make(map[revocable.Entry][]string)
+	for _, name := range slices.Sorted(maps.Keys(records)) {
+		for _, e := range records[name].Entries() {
+			r.addEntry(e, name)
+		}
+	}
+	r.indexUIDs()
+	return r
+}
+
+func (r *RevokedPeople) addEntry(e revocable.Entry, revoked string) {
+	r.byEntry[e] = append(r.byEntry[e], revoked)
+	if e.Source == revocable.FromUnixUser {
+		r.byUser[e.Name] = append(r.byUser[e.Name], revoked)
+	}
+	if e.Source == revocable.FromIDToken && !slices.Contains(r.recordedClaims, e.Claim) {
+		r.recordedClaims = append(r.recordedClaims, e.Claim)
+	}
+}
+
+// recording returns the revoked names whose record has an entry. An ID token may be recorded for all audiences.
+func (r *RevokedPeople) recording(e revocable.Entry) []string {
+	revoked := r.byEntry[e]
+	if e.Audience == "" {
+		return revoked
+	}
+	e.Audience = ""
+	return slices.Concat(revoked, r.byEntry[e])
+}
+
+// recordingCredential returns the revoked names whose record has a token, a certificate or an ID token.
+func (r *RevokedPeople) recordingCredential(c credential) (revoked []string) {
+	switch c := c.(type) {
+	case *tokenEntry:
+		return r.byEntry[revocable.Entry{Source: revocable.FromToken, Name: c.sum.fingerprint()}]
+	case *certificate:
+		return r.byEntry[revocable.Entry{Source: revocable.FromCertificate, Name: c.leaf.Subject.CommonName}]
+	case *idToken:
+		for _, claim := range r.recordedClaims {
+			e := revocable.Entry{Source: revocable.FromIDToken, Name: c.claims[claim].text(), Issuer: c.issuer.url, Claim: claim}
+			for _, e.Audience = range c.claims["aud"].values {
+				revoked = append(revoked, r.recording(e)...)
+			}
+		}
+	}
+	return revoked
+}
+
+// OfMatches returns, for each match of a client without people, the revoked names whose record has that match's
+// credential.
+func (r *RevokedPeople) OfMatches(client string) (revoked [][]string) {
+	if r == nil || len(r.byEntry) == 0 {
+		return nil
+	}
+	for _, e := range r.d.entriesOf(client) {
+		revoked = append(revoked, r.recording(e))
+	}
+	return revoked
+}

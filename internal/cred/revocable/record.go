@@ -1,0 +1,165 @@
+package revocable
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Record lists the credentials that a revocation covers, whichever client they belong to later. It has no
+// secret. State files and gossip hold this text, which consists of words:
+//
+//	token:FINGERPRINT
+//	commonName:NAME
+//	unixUser:NAME
+//	idToken:ISSUER#CLAIM=VALUE
+//	idToken:ISSUER#CLAIM=VALUE#AUDIENCE
+//	complete
+//
+// The parts in capitals are percent-encoded where necessary. Any other word is kept and has no effect, because a
+// later release may have written it.
+type Record string
+
+// complete follows the entries of a client. It is the first word that a record loses if it is too long for gossip.
+const complete = "complete"
+
+// Source is the kind of credential that an [Entry] describes.
+type Source string
+
+// The sources.
+const (
+	FromToken       Source = "token"
+	FromCertificate Source = "commonName"
+	FromUnixUser    Source = "unixUser"
+	FromIDToken     Source = "idToken"
+)
+
+// Entry is one individual's credential in a [Record].
+type Entry struct {
+	Source Source
+	// Name is a token's fingerprint, a common name, a Unix user's name, or the value of Claim.
+	Name string
+	// These are only for ID tokens. An empty Audience stands for all.
+	Issuer, Claim, Audience string
+}
+
+// String returns the entry's word.
+func (e Entry) String() string {
+	if e.Source != FromIDToken {
+		return string(e.Source) + ":" + escape(e.Name)
+	}
+	word := fmt.Sprintf("%s:%s#%s=%s", e.Source, escape(e.Issuer), escape(e.Claim), escape(e.Name))
+	if e.Audience != "" {
+		word += "#" + escape(e.Audience)
+	}
+	return word
+}
+
+// escape percent-encodes the separators, and whatever a terminal might not show as text.
+func escape(text string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		c, size := utf8.DecodeRuneInString(text)
+		if unicode.IsPrint(c) && c != utf8.RuneError && !strings.ContainsRune(" %#=", c) {
+			b.WriteRune(c)
+		} else {
+			for _, octet := range []byte(text[:size]) {
+				fmt.Fprintf(&b, "%%%02X", octet)
+			}
+		}
+		text = text[size:]
+	}
+	return b.String()
+}
+
+func parseEntry(word string) (e Entry, ok bool) {
+	source, rest, _ := strings.Cut(word, ":")
+	e = Entry{Source: Source(source), Name: rest}
+	switch e.Source {
+	case FromToken, FromCertificate, FromUnixUser:
+	case FromIDToken:
+		e.Issuer, rest, _ = strings.Cut(rest, "#")
+		rest, e.Audience, _ = strings.Cut(rest, "#")
+		e.Claim, e.Name, _ = strings.Cut(rest, "=")
+	default:
+		return Entry{}, false
+	}
+	for _, part := range []*string{&e.Name, &e.Issuer, &e.Claim, &e.Audience} {
+		var err error
+		if *part, err = url.PathUnescape(*part); err != nil {
+			return Entry{}, false
+		}
+	}
+	return e, e.Name != ""
+}
+
+// RecordOf returns the record that consists of the given words.
+func RecordOf(words ...string) Record { return Record(strings.Join(words, " ")) }
+
+// Words returns all words, also those that are not entries.
+func (r Record) Words() []string { return strings.Fields(string(r)) }
+
+// Entries returns the entries that this release understands, in the order in which they were added.
+func (r Record) Entries() (entries []Entry) {
+	for _, word := range r.Words() {
+		if e, ok := parseEntry(word); ok {
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// Text returns the entries for display, separated by spaces.
+func (r Record) Text() string { return string(Record("").With(r.Entries()...)) }
+
+// Merge appends the words of other that r lacks. It never reorders, so the result begins with r.
+func (r Record) Merge(other Record) Record {
+	if other == "" || other == r {
+		return r
+	}
+	words := r.Words()
+	have := make(map[string]bool, len(words))
+	for _, word := range words {
+		have[word] = true
+	}
+	for _, word := range other.Words() {
+		if !have[word] {
+			have[word] = true
+			words = append(words, word)
+		}
+	}
+	return RecordOf(words...)
+}
+
+// With appends the entries that r lacks.
+func (r Record) With(entries ...Entry) Record {
+	words := make([]string, len(entries))
+	for i, e := range entries {
+		words[i] = e.String()
+	}
+	return r.Merge(RecordOf(words...))
+}
+
+// IsComplete reports whether a host has recorded all of a client's credentials, even if there were none.
+func (r Record) IsComplete() bool { return slices.Contains(r.Words(), complete) }
+
+// Completed returns r, marked as complete.
+func (r Record) Completed() Record { return r.Merge(complete) }
+
+// Reopened returns r without that mark.
+func (r Record) Reopened() Record {
+	return RecordOf(slices.DeleteFunc(r.Words(), func(word string) bool { return word == complete })...)
+}
+
+// UnmarshalJSON reads any value but a string as an empty record, so that a damaged record does not make its
+// revocation unreadable.
+func (r *Record) UnmarshalJSON(raw []byte) error {
+	var text string
+	_ = json.Unmarshal(raw, &text)
+	*r = Record(text)
+	return nil
+}

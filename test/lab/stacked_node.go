@@ -6,10 +6,15 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 // StackedNode is a control plane node of a [Stacked] lab. [Stacked.Recover] ends its faults.
 type StackedNode struct {
+	// ExtraAPIServerArgs are appended to the API server's arguments from its next start on.
+	ExtraAPIServerArgs []string
+
 	stacked         *Stacked
 	name, ip        string // name is also that of its network namespace, and of its port on the bridge
 	clusterState    string // etcd's --initial-cluster-state
@@ -61,8 +66,8 @@ func (n *StackedNode) etcdArgs() []string {
 }
 
 func (n *StackedNode) apiArgs() []string {
-	return append(n.stacked.lab.commonServerArgs(n.apiServer.name),
-		"--etcd-servers=http://127.0.0.1:2379", "--advertise-address="+n.ip)
+	own := []string{"--etcd-servers=http://127.0.0.1:2379", "--advertise-address=" + n.ip}
+	return slices.Concat(n.stacked.lab.commonServerArgs(n.apiServer.name), own, n.ExtraAPIServerArgs)
 }
 
 // Address is the API server's host:port.
@@ -73,6 +78,21 @@ func (n *StackedNode) URL() string { return "https://" + n.Address() }
 
 // Kubeconfig is the path of an administrator's kubeconfig that names this node.
 func (n *StackedNode) Kubeconfig() string { return n.stacked.lab.path("kubeconfig", n.name+".yaml") }
+
+// KubeconfigUntil writes an administrator's kubeconfig that names this node, and whose client certificate
+// expires at the given time. It returns the path, which the next call overwrites.
+func (n *StackedNode) KubeconfigUntil(expiry time.Time) (string, error) {
+	l := n.stacked.lab
+	name := "expiring-" + n.name
+	certFile, keyFile, err := l.pki.Issue(adminUser, pki.Client(adminGroup), pki.Until(expiry)).Write(l.pki.dir, name)
+	if err != nil {
+		return "", err
+	}
+	certificate := fmt.Sprintf("client-certificate: %q\n    client-key: %q", certFile, keyFile)
+	kubeconfig := fmt.Appendf(nil, kubeconfigFormat, n.URL(), l.CAFile(), adminUser, adminUser, certificate)
+	path := l.path("kubeconfig", name+".yaml")
+	return path, os.WriteFile(path, kubeconfig, 0o600)
+}
 
 func (n *StackedNode) etcdURL() string { return "http://" + n.ip + ":2379" }
 func (n *StackedNode) peerURL() string { return "http://" + n.ip + ":2380" }
@@ -118,6 +138,9 @@ func (n *StackedNode) PowerOff() error {
 	return err
 }
 
+// FreezeAPIServer stops the API server with SIGSTOP. The kernel still accepts its connections.
+func (n *StackedNode) FreezeAPIServer(ctx context.Context) error { return n.apiServer.freeze(ctx) }
+
 // StopAPIServer sends SIGTERM, and SIGKILL after a grace period, as a kubelet does.
 func (n *StackedNode) StopAPIServer(ctx context.Context, grace time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, grace)
@@ -132,13 +155,17 @@ func (n *StackedNode) Reconnect() error {
 	return ipAll("link set "+n.name+" master switch up", "-n "+n.name+" route flush type blackhole")
 }
 
-// startAPIServer starts the API server unless it runs. It would exit without etcd, so that is awaited first.
+// startAPIServer continues a frozen API server, or starts a dead one. It would exit without etcd, so that
+// is awaited first.
 func (n *StackedNode) startAPIServer(ctx context.Context) error {
 	err := n.etcd.until(ctx, n.etcd.name+" to be healthy", func(ctx context.Context) error {
 		return probe(ctx, n.stacked.lab.prober, n.etcdURL()+"/health")
 	})
-	if err != nil || n.apiServer.pid() != 0 {
+	if err != nil {
 		return err
+	}
+	if n.apiServer.pid() != 0 {
+		return n.apiServer.thaw()
 	}
 	return n.apiServer.start()
 }

@@ -21,7 +21,7 @@ type front struct {
 var fronts = []front{
 	{"HAProxy", startHAProxy},
 	{"proxy", func(t *testing.T) string { return startProxy(t) }},
-	{"passthrough", startPassthrough},
+	{"passthrough", func(t *testing.T) string { return startPassthrough(t, cluster.Nodes[0].Kubeconfig()) }},
 }
 
 const (
@@ -57,18 +57,35 @@ func startProxy(t *testing.T, flags ...string) string {
 	return "http://" + frontAddress
 }
 
-func startPassthrough(t *testing.T) string {
+func startPassthrough(t *testing.T, kubeconfig string) string {
+	startServe(t, kubeconfig, fmt.Sprintf("listeners: [{name: api, address: %q, mode: passthrough, cluster: lab}]", frontAddress))
+	return "https://" + frontAddress
+}
+
+// startShared serves the user who runs the tests, with a credential of that user's own.
+func startShared(t *testing.T, kubeconfig string) string {
+	startServe(t, kubeconfig, fmt.Sprintf(`listeners: [{name: api, address: %q, mode: shared, cluster: lab, identify: [uid]}]
+credentials: [{name: own, kubeconfig: {path: %q}}]
+policies: [{name: all, rules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"]}, {verbs: ["*"], nonResourceURLs: ["*"]}]}]
+defaultLimits: {requestsPerSecond: 0, maxInFlight: 0}
+clients: [{name: user, match: [{uid: %d}], grants: [{cluster: lab, credential: own, policy: all}]}]`,
+		frontAddress, cluster.Nodes[0].Kubeconfig(), os.Getuid()))
+	return "http://" + frontAddress
+}
+
+// startServe runs kuberelay serve with a kubeconfig for its health checks, and further sections of its
+// configuration.
+func startServe(t *testing.T, kubeconfig, sections string) {
 	// As in docs/passthrough.md, the servers are verified for a name that all of them have.
-	kubeconfig, err := os.ReadFile(cluster.Nodes[0].Kubeconfig())
+	text, err := os.ReadFile(kubeconfig)
 	check(t, err)
-	named := strings.Replace(string(kubeconfig), "    server:", "    tls-server-name: "+lab.StackedEndpoint+"\n    server:", 1)
+	named := strings.Replace(string(text), "    server:", "    tls-server-name: "+lab.StackedEndpoint+"\n    server:", 1)
 	startKuberelay(t, "serve", "--config="+write(t, fmt.Sprintf(`apiVersion: kuberelay/v1alpha1
 kind: Configuration
 clusters: [{name: lab, kubeconfig: {path: %q}}]
-listeners: [{name: api, address: %q, mode: passthrough, cluster: lab}]
 admin: {address: %q}
-`, write(t, named), frontAddress, adminAddress)))
-	return "https://" + frontAddress
+%s
+`, write(t, named), adminAddress, sections)))
 }
 
 // startKuberelay returns when kuberelay has discovered all nodes.

@@ -42,17 +42,23 @@ var incidents = []incident{
 		check(t, used.Reconnect())
 	}},
 	{"node powered off", true, func(t *testing.T, used *lab.StackedNode) { check(t, used.PowerOff()) }},
-	{"rolling restart", false, func(t *testing.T, n *lab.StackedNode) {
-		for range cluster.Nodes {
-			n.StopAPIServer(step(t), shutdownGrace)
-			check(t, cluster.Recover(step(t)))
-			n = cluster.Other(n)
-		}
-	}},
+	{"rolling restart", false, restartAll},
 	{"node replaced", true, func(t *testing.T, used *lab.StackedNode) {
 		check(t, cluster.Join(step(t)))
 		check(t, cluster.Remove(step(t), used, shutdownGrace))
 	}},
+}
+
+// restartAll restarts the API servers in turn, beginning with that of n.
+func restartAll(t *testing.T, n *lab.StackedNode) {
+	for range cluster.Nodes {
+		n.StopAPIServer(step(t), shutdownGrace)
+		if n.Ready(step(t)) == nil {
+			t.Error("the API server still runs, so there was no restart")
+		}
+		check(t, cluster.Recover(step(t)))
+		n = cluster.Other(n)
+	}
 }
 
 func stall(t *testing.T, d time.Duration, nodes ...*lab.StackedNode) {
@@ -90,12 +96,7 @@ func TestIncidents(t *testing.T) {
 
 func measure(t *testing.T, f front, i incident) string {
 	awaitHealthyCluster(t)
-	front := newClient(t, f.start(t))
-	used := nodeBehind(t, front)
-	leader := cluster.Other(used)
-	check(t, cluster.MoveLeader(step(t), leader))
-	w := startWorkload(t, front, newClient(t, leader.URL()), newClient(t, cluster.Other(leader).URL()))
-	w.awaitCurrent(t)
+	w, used := startWorkloadBehind(t, f.start(t))
 	time.Sleep(retryPeriod)
 
 	i.strike(t, used)

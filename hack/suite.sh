@@ -59,7 +59,7 @@ root) ## The tests of make test that check more as root.
 modules) ## The lab, followed logs, ID tokens, the manual's commands (root).
 	hack/test.sh "$@" hack/package test/lab test/logs test/lab/docs test/oidc
 	;;
-stacked) ## kuberelay beside HAProxy on stacked etcd (root, 15 min; CI gives -short).
+stacked) ## kuberelay beside HAProxy on stacked etcd (root, 20 min; CI gives -short).
 	[ "$(id -u)" = 0 ] || missing "the nodes are network namespaces, which need root"
 	provide ip:iproute2 haproxy
 	go -C test/lab/parity test -count=1 -timeout=1h -v ./stacked "$@"

@@ -145,8 +145,9 @@ func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 // recordForbidden tells a starting server from an address that always forbids the probe. A starting server
 // responds 403 until it has loaded its RBAC rules, but allowed the probe before its restart.
 func (w *worker) recordForbidden(r Result, now time.Time) {
+	stillFetching := errors.Is(r.CredentialErr, context.DeadlineExceeded)
 	switch {
-	case r.CredentialErr != nil && r.Kind == Pass && r.Code == http.StatusForbidden:
+	case r.CredentialErr != nil && !stillFetching && r.Kind == Pass && r.Code == http.StatusForbidden:
 		w.showedReadiness = false // it always forbids probes without a credential, and further ones may follow
 		w.forbiddenSince = time.Time{}
 	case r.Code == 0, r.CredentialErr != nil:

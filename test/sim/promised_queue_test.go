@@ -48,12 +48,26 @@ func TestPromisedAQueueEndsNothing(t *testing.T) {
 	}
 }
 
-func TestPromisedConnectionsLeaveAServerThatRespondsOnlyToProbes(t *testing.T) {
-	onStage(t, withPassthrough(2), func(s *stage) {
-		server, over := s.watchThroughPassthrough()
-		s.inject(&incident.Fault{Extent: incident.API, Wrap: incident.Delay(time.Hour)}, server)
-		s.within("the reset", s.await(over), 30*time.Second)
+// abortAtTimeout is a handler that hangs after it has begun its response, as when the audit log blocks only then.
+func abortAtTimeout(http.Handler) http.Handler {
+	return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		<-r.Context().Done()
+		panic(http.ErrAbortHandler)
 	})
+}
+
+func TestPromisedConnectionsLeaveAServerThatRespondsOnlyToProbes(t *testing.T) {
+	for name, hang := range map[string]func(http.Handler) http.Handler{
+		"requests get 504": incident.Delay(time.Hour), "responses are aborted": abortAtTimeout,
+	} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, withPassthrough(2), func(s *stage) {
+				server, over := s.watchThroughPassthrough()
+				s.inject(&incident.Fault{Extent: incident.API, Wrap: hang}, server)
+				s.within("the reset", s.await(over), 30*time.Second)
+			})
+		})
+	}
 }
 
 func TestPromisedOverdueReadsMoveWatchesUnlessTheServerQueues(t *testing.T) {

@@ -34,9 +34,10 @@ const maxCacheBytes = 32 << 10
 
 // The name prefixes of the cache files.
 const (
-	serversFile = "servers" // one IP:port on each line
-	hostsFile   = "hosts"   // see hosts.Service.Memory
-	uidFile     = "cluster"
+	serversFile  = "servers" // one IP:port on each line
+	hostsFile    = "hosts"   // see hosts.Service.Memory
+	uidFile      = "cluster"
+	excludedFile = "excluded" // one host:port on each line: see verify.Tracker.Excluded
 )
 
 // loadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
@@ -50,6 +51,14 @@ func (m discoveryCache) loadUID(origin string) string {
 }
 
 func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
+
+func (m discoveryCache) loadExcluded(origin string) []string {
+	return strings.Fields(string(m.read(excludedFile, origin)))
+}
+
+func (m discoveryCache) saveExcluded(origin string, hostPorts []string) {
+	m.write(excludedFile, origin, []byte(strings.Join(hostPorts, "\n")+"\n"))
+}
 
 // primaryListedLine encodes [serverList.primaryListed]. Earlier releases skip lines that are not addresses.
 const primaryListedLine = "kubeconfig-server-listed\n"

@@ -114,17 +114,15 @@ func (r *credentialRetry) begin() bool {
 	return true
 }
 
-// end backs off if the retry has sent a request in vain, and otherwise makes the next one due.
-func (r *credentialRetry) end(refused bool) {
+// end backs off if the retry has sent a request.
+func (r *credentialRetry) end(sent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.running = false
-	if !refused {
-		r.delay = 0
-		return
+	if sent {
+		r.delay = backoff.Next(r.delay, firstCredentialRetry, maxCredentialRetry)
+		r.due = time.Now().Add(r.delay)
 	}
-	r.delay = backoff.Next(r.delay, firstCredentialRetry, maxCredentialRetry)
-	r.due = time.Now().Add(r.delay)
 }
 
 // reset makes the next retry due.
@@ -135,32 +133,29 @@ func (r *credentialRetry) reset() {
 	r.due = time.Time{}
 }
 
-// retryCredential follows a probe that has omitted the credential. The retry runs in the background, because an exec
-// plugin would make the probe overdue.
-func (c *Cluster) retryCredential(m *member, probe health.Result, failure verify.CredentialResult) {
-	if probe.Code == 0 { // the server may return with other flags
-		m.credentialRetry.reset()
-		return
-	}
+// retryCredential follows a probe that has omitted the credential, even a failed one: a gateway may demand a client
+// certificate. The retry runs in the background, because an exec plugin would make the probe overdue.
+func (c *Cluster) retryCredential(m *member, failure verify.CredentialResult) {
 	if !m.credentialRetry.begin() {
 		return
 	}
 	c.tasks.run(func(ctx context.Context) {
-		refused := false
-		defer func() { m.credentialRetry.end(refused) }()
+		sent := false
+		defer func() { m.credentialRetry.end(sent) }()
 		ctx, cancel := context.WithTimeout(ctx, credentialRetryTimeout)
 		defer cancel()
 		if _, err := c.kubeconfig.Lease(auth.Unattended(ctx)); err != nil {
 			return
 		}
 		if failure == verify.CredentialRefused {
+			sent = true
 			r := c.prober.storage.Probe(withProbeRequests(ctx, m), m.target(), c.config.Load().HealthCheck.Path, false)
-			refused = !acceptsCredential(r)
+			if !acceptsCredential(r) {
+				return
+			}
 		}
-		if !refused {
-			m.record.RetryCredential(time.Now())
-			c.group.ProbeNow(m.upstream.ID)
-		}
+		m.record.ResumeCredential(time.Now())
+		c.group.ProbeNow(m.upstream.ID)
 	})
 }
 
@@ -176,6 +171,7 @@ func (c *Cluster) onCredentialChange(e verify.Effects) {
 		c.log.Info("the credential for health checks works again", zap.String("credential", c.credential))
 		for _, m := range c.members.all() {
 			c.tests.endPauses(m)
+			m.credentialRetry.reset()
 		}
 	}
 }

@@ -83,10 +83,7 @@ func TestAUsersProxyNeverOmitsItsCredential(t *testing.T) {
 	t.Parallel()
 	all, user := refusingCertificates(t)
 	c := run(t, all, user, func(o *Options) { o.Personal = true })
-	c.await("three refusals", func() bool {
-		c.ProbeNow("")
-		return c.member(all[0].Addr).probes.Load() >= 3
-	})
+	c.awaitProbes(all[0].Addr)
 	if c.identity.Load().CredentialFails() || c.group.State(all[0].Addr) != health.Misconfigured {
 		t.Errorf("the server is %v", c.group.State(all[0].Addr))
 	}
@@ -105,13 +102,8 @@ func TestTheCAVerifiesNoAddressIfItProvesNothing(t *testing.T) {
 			all, user := refusingCertificates(t)
 			c := run(t, all, user, edit)
 			c.await("the credential is omitted", func() bool { return c.group.State(all[0].Addr) == health.Ready })
-			other := c.member(all[1].Addr)
-			probes := other.probes.Load()
-			c.await("further probes", func() bool {
-				c.ProbeNow("")
-				return other.probes.Load() >= probes+3
-			})
-			if other.verified() {
+			c.awaitProbes(all[1].Addr)
+			if c.member(all[1].Addr).verified() {
 				t.Error("the other address is verified")
 			}
 		})
@@ -171,4 +163,44 @@ func TestServersAreUsedWhileNoCredentialCanBeObtained(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await("the UID is read", func() bool { return c.Report().UID == "fakeapi" && !c.identity.Load().CredentialFails() })
+}
+
+func TestAnAddressOfAnotherClusterStaysExcludedAfterARestart(t *testing.T) {
+	t.Parallel()
+	own := servers(t, 1)[0]
+	other := fakeapi.New(t, fakeapi.Options{CA: own.CA, UID: "other"})
+	all := []*fakeapi.Server{own, other}
+	dir := t.TempDir()
+	options := []func(*Options){func(o *Options) { o.Directory = dir }, withUser(func(k *rest.Config) { k.BearerToken = "token" })}
+	first := run(t, all, options...)
+	first.awaitState(other.Addr, "MISCONFIGURED")
+	first.Close()
+
+	for _, s := range all {
+		s.Handle("/*", fakeapi.Unauthorized())
+	}
+	next := run(t, all, options...)
+	next.awaitUsable(own.Addr)
+	next.awaitProbes(other.Addr)
+	if next.member(other.Addr).verified() {
+		t.Error("the CA has verified the other cluster's address")
+	}
+}
+
+func TestTheCredentialIsRetriedAtAServerThatRefusesAnonymousConnections(t *testing.T) {
+	t.Parallel()
+	s := servers(t, 1)[0]
+	var repaired atomic.Bool
+	s.Handle("/readyz", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Header.Get("Authorization") == "":
+			fakeapi.RST().ServeHTTP(w, r)
+		case !repaired.Load():
+			fakeapi.Unauthorized().ServeHTTP(w, r)
+		}
+	}))
+	c := run(t, []*fakeapi.Server{s}, withUser(func(k *rest.Config) { k.BearerToken = "token" }))
+	c.await("the credential is omitted", c.identity.Load().CredentialFails)
+	repaired.Store(true)
+	c.awaitState(s.Addr, "READY")
 }

@@ -96,7 +96,7 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 		c.setRefusesCredential(m, anonymous && failure == verify.CredentialRefused, r.Reason(path))
 	}
 	if anonymous {
-		c.retryCredential(m, r, failure)
+		c.retryCredential(m, failure)
 	}
 	return r
 }

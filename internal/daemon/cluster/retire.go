@@ -42,14 +42,14 @@ func (r *memberSet) retireDropped(previous []location) {
 }
 
 // retireAfterDiscovery is retireDropped for a changed kubeconfig. A new URL of the same cluster drops the
-// discovered servers only until they are found again.
+// discovered servers, and the addresses of a DNS name, only until they are found again.
 func (r *memberSet) retireAfterDiscovery(ctx context.Context, previous []location) {
 	c := r.cluster
 	waiting, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	for {
 		changed := c.progress.next()
-		if c.discovery.result.load() != endpoints.Pending || !sleep(waiting, changed, nil) {
+		if c.discovery.result.load() == endpoints.Listed || !sleep(waiting, changed, nil) {
 			break
 		}
 	}

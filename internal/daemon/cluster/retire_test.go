@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -35,6 +36,7 @@ func TestAKubeconfigOfAnotherClusterEndsTheWorkAtTheOldServers(t *testing.T) {
 func TestAnotherPathOfAGatewayEndsTheWorkUnderTheOldOne(t *testing.T) {
 	c := newEditable(t, false)
 	c.edit(func(k *rest.Config) { k.Host += "/other" })
+	c.discovery.setResult(endpoints.Listed)
 	c.awaitCall("removed " + c.servers[0].Addr)
 }
 

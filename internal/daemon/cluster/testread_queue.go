@@ -20,7 +20,8 @@ import (
 
 const (
 	// queueCheckTarget has a timeout, so that a server responds however long its queue is.
-	queueCheckTarget = clusteruid.Target + "&timeout=8s"
+	queueCheckTarget        = clusteruid.Target + "&timeout=8s"
+	queueCheckTargetTimeout = 8 * time.Second
 	// queueCheckTimeout counts from the start of the test. It also exceeds the 15 s after which a queue rejects a
 	// request without a timeout.
 	//
@@ -72,6 +73,8 @@ func (q *queueCheck) readCache(ctx context.Context) (mayQueue bool) {
 	case !sent:
 		return true
 	case r.Kind == health.Timeout:
+		return false
+	case r.Code == 0 && waited >= queueCheckTargetTimeout: // the server aborts a response that its handler had begun
 		return false
 	case r.Code == http.StatusGatewayTimeout && rejectsBeforeTimeout(q.tests.cluster.versionOf(q.server)):
 		return false

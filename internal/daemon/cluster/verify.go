@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +32,8 @@ type identity struct {
 	// server confirms it, and not before: a new CA may also mean that the cluster was rebuilt.
 	inheritedUID string
 	confirmed    atomic.Bool
+
+	saving sync.Mutex // see [Cluster.saveExcluded]
 }
 
 // identityOf returns the identity for a kubeconfig, which is a new one if the origin has changed.
@@ -42,6 +45,7 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 	}
 	id := &identity{origin: e.Origin, url: e.URL.String()}
 	savedUID := c.cache.loadUID(e.Origin)
+	excluded := c.cache.loadExcluded(e.Origin)
 	if before != nil {
 		id.urlChanged = before.urlChanged || before.url != id.url
 		if before.url == id.url && savedUID == "" { // only the CA or the egress proxy has changed
@@ -49,8 +53,12 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 			known, _ := before.UID()
 			savedUID = cmp.Or(known, id.inheritedUID)
 		}
+		if before.url == id.url {
+			excluded = append(excluded, before.Excluded()...)
+		}
 	}
 	id.Tracker = verify.NewTracker(savedUID, id.urlChanged)
+	id.Exclude(excluded)
 	c.identity.Store(id)
 	return id
 }
@@ -81,7 +89,7 @@ func (id *identity) confirm(uid string) bool {
 // describe returns what package verify needs to know about the member.
 func (m *member) describe(probed bool) verify.Address {
 	return verify.Address{
-		Server: m.key, Primary: m.primary(), ByName: m.byName(), Configured: m.configured(), Relayed: m.relayed(),
+		Server: m.key, HostPort: cmp.Or(m.address, m.name), Primary: m.primary(), ByName: m.byName(), Configured: m.configured(), Relayed: m.relayed(),
 		Discovered: m.source == admin.SourceDiscovered && !m.advertised, Unlisted: m.unlisted, Unprobed: !probed,
 		Retained: m.retained, NamedAgain: m.namedAgain,
 	}
@@ -111,14 +119,27 @@ func (c *Cluster) readUID(ctx context.Context, m *member) (uid string, failure h
 	return uid, failure, probeRequestsOf(ctx).credential()
 }
 
+// saveExcluded holds a lock, so that an older list cannot overwrite a newer one.
+func (c *Cluster) saveExcluded(id *identity) {
+	id.saving.Lock()
+	defer id.saving.Unlock()
+	c.cache.saveExcluded(id.origin, id.Excluded())
+}
+
 // finishCheck finishes a check and applies its effects. An error says why the member must not get requests.
 func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	effects, err := check.Finish(time.Now())
 	if effects.CloseIdle {
 		m.upstream.CloseIdle()
 	}
-	if effects.CloseAll {
+	if effects.CloseAll || effects.Abort {
 		c.closeForeign(m)
+	}
+	if effects.Abort {
+		c.abortRequests(m)
+	}
+	if effects.SaveExcluded && !c.personal {
+		c.saveExcluded(m.identity)
 	}
 	if effects.PreviousUID != "" {
 		c.log.Warn("the kubeconfig's server leads to another cluster than before; requests go there from now on",

@@ -90,7 +90,7 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	switch {
 	case p.Host != nil:
 		c.response = r.readReport(p.Host, now)
-	case p.Credential == CredentialOmitted:
+	case p.Credential == CredentialOmitted && !r.needsUIDDespiteOmission(p, c.before, now):
 		c.response = response{noCredential: p.Code != 0, err: errNoCredential}
 	case p.Kind == health.Credential && !r.needsUIDDespiteRefusal(p, c.before, now), p.Code != 0 && p.CredentialErr != nil:
 		c.response = response{noCredential: true, err: errNoCredential}
@@ -121,8 +121,18 @@ func (r *Record) needsUID(p Probe, a snapshot, now time.Time) bool {
 // readable, and the address not a host's, so that no other response can verify it. If the UID request was
 // refused too, the credential has probably expired, and the next one waits.
 func (r *Record) needsUIDDespiteRefusal(p Probe, a snapshot, now time.Time) bool {
+	return !a.exempt() && r.mayTryRefusedCredential(p, now) && r.needsUID(p, a, now)
+}
+
+// needsUIDDespiteOmission is the same for a probe without the credential. The CA verifies an address only if its UID
+// cannot be read.
+func (r *Record) needsUIDDespiteOmission(p Probe, a snapshot, now time.Time) bool {
+	return a.state != Verified && p.Code != 0 && r.mayTryRefusedCredential(p, now) && r.needsUID(p, a, now)
+}
+
+func (r *Record) mayTryRefusedCredential(p Probe, now time.Time) bool {
 	onlyUIDVerifies := r.tracker.uid != "" && !r.tracker.hidden && !p.ListedHost
-	return !a.exempt() && onlyUIDVerifies && now.Sub(r.readRefused) >= time.Minute && r.needsUID(p, a, now)
+	return onlyUIDVerifies && now.Sub(r.readRefused) >= time.Minute
 }
 
 // readReport converts the report with which a host responds to a probe.
@@ -197,6 +207,8 @@ type Effects struct {
 
 	CredentialFails CredentialResult // unless it is zero, warn that probes omit the credential from now on
 	CredentialWorks bool             // that has ended
+	SaveExcluded    bool             // save [Tracker.Excluded] for the next process
+	Abort           bool             // abort all work at the address, which only the CA had verified, and which is excluded now
 }
 
 // Finish applies the check to the address and the cluster. An error says why the address must not get
@@ -244,13 +256,20 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 
 	e := Effects{UID: t.uid, CloseIdle: a.state == Verified && err != nil}
 	e.CloseAll = hadNoGrant && !r.noGrant && err != nil
-	credentialFailed := t.credentialFails
-	c.noteCredential(a, err, now, &e)
+	e.Abort = c.noteExclusion(now)
+	if c.noteCredential(a, err, now) {
+		e.CredentialWorks = t.onCredentialWorked(now)
+	} else {
+		e.CredentialFails = t.checkCredential()
+	}
+	e.SaveExcluded = t.excludedChanged
+	t.excludedChanged = false
+	credentialChanged := e.CredentialWorks || e.CredentialFails != CredentialUntested
 	beganFailing := a.Primary && r.cannotIdentify() && !wasFailing
 	noLongerPrimary := wasPrimary && !a.Primary
 	othersMustIdentify := (beganFailing || noLongerPrimary) && t.undecided()
 	exemptionsChanged := t.allowsTestServers() != allowedTestServers || t.noGrantAnywhere() != noneHadGrant
-	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged || t.credentialFails != credentialFailed
+	e.ProbeOthers = t.epoch != oldEpoch || othersMustIdentify || exemptionsChanged || credentialChanged
 	if a.namedTestServer && !t.testServers.inUse {
 		e.TestServers = true
 		t.testServers.inUse = true

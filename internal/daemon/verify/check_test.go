@@ -153,7 +153,7 @@ func TestEffects(t *testing.T) {
 		"it turns out to be hidden":  {failing().after(1, passes, prodUID), 0, passes, status403, Effects{ProbeOthers: true}},
 		"a sole address is rebuilt":  {track(server).verifyAll(), 0, reconnects, otherOne, Effects{UID: "other", PreviousUID: "prod", ProbeOthers: true}},
 		"it had a saved UID":         {saved(track(server), "other"), 0, passes, prodUID, Effects{UID: "prod", SaveUID: true, ProbeOthers: true}},
-		"a verified address changes": {pair().verifyAll(), 1, reconnects, otherOne, Effects{UID: "prod", CloseIdle: true}},
+		"a verified address changes": {pair().verifyAll(), 1, reconnects, otherOne, Effects{UID: "prod", CloseIdle: true, SaveExcluded: true}},
 		"it becomes a loop":          {pair().verifyAll(), 1, Probe{Mismatch: errMismatch}, noReply, Effects{UID: "prod", CloseIdle: true}},
 		"the primary fails at first": {pair(), 0, refused, noReply, Effects{ProbeOthers: true}},
 		"it fails again":             {failing(), 0, refused, noReply, Effects{}},

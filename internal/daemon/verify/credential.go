@@ -31,13 +31,12 @@ const (
 
 // credentialState is what a [Record] knows about the credential at its address.
 type credentialState struct {
-	accepted bool             // its latest result was an acceptance, and the address could be used
+	works    bool             // the address has accepted it and could be used, and it has not failed repeatedly since
 	failure  CredentialResult // refused or unavailable; untested while failures is zero
 	failures int              // in a row
 	// conclusive is true if one of these failures cannot be explained by another cluster at the address.
 	conclusive bool
 	denied     bool // the address was not verified, and has refused the credential or withheld the UID
-	excluded   bool // after that, another address has accepted the credential; the CA does not verify this one
 	byCA       bool // only the CA has verified the process that its open connections may lead to
 }
 
@@ -52,14 +51,14 @@ func (r *Record) omitsCredential() bool {
 	return r.tracker.credentialFails && r.credential.failures > 0
 }
 
-// RetryCredential has the address probed with the credential again, which may work now.
-func (r *Record) RetryCredential(now time.Time) {
+// ResumeCredential has the address probed with the credential again, which may work now.
+func (r *Record) ResumeCredential(now time.Time) {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	r.retryCredential(now)
+	r.resumeCredential(now)
 }
 
-func (r *Record) retryCredential(now time.Time) {
+func (r *Record) resumeCredential(now time.Time) {
 	r.credential.forgetFailures()
 	r.credential.denied = false
 	if r.credential.byCA {
@@ -85,56 +84,59 @@ func (t *Tracker) CredentialFails() bool {
 func (c *Check) verifiesByCA(a snapshot) bool {
 	r := c.record
 	unverifiable := r.tracker.credentialFails && c.response.noCredential
-	inDoubt := a.state == Foreign || a.Unlisted || a.Retained || r.credential.excluded || r.removed()
+	inDoubt := a.state == Foreign || a.Unlisted || a.Retained || r.excluded() || r.removed()
 	return unverifiable && c.probe.CAIdentifies && a.state != Verified && !inDoubt
 }
 
-// noteCredential records what the check has shown of the credential, and applies the consequences. a is the
-// address before the check, and err says why it must not get requests.
-func (c *Check) noteCredential(a snapshot, err error, now time.Time, e *Effects) {
+// noteCredential records what the check has shown of the credential. a is the address before the check, and err says
+// why it must not get requests. It reports whether the credential has worked in this check.
+func (c *Check) noteCredential(a snapshot, err error, now time.Time) (worked bool) {
 	r := c.record
-	t := r.tracker
 	s := &r.credential
-	verified := r.state(now) == Verified
+	state := r.state(now)
 	switch result := c.probe.Credential; {
 	case r.removed() || !c.probe.Regular:
-		return
 	case c.probe.Kind == health.Certificate: // another server may have the address
 		s.forgetFailures()
-		s.accepted = false
+		s.works = false
 	case result == CredentialRefused, result == CredentialUnavailable:
-		s.accepted = false
 		s.failure = result
 		s.failures++
-		s.conclusive = s.conclusive || result == CredentialUnavailable || t.speaksForCluster(a)
-		s.denied = result == CredentialRefused && !verified
+		s.works = s.works && s.failures < failuresInARow
+		s.conclusive = s.conclusive || result == CredentialUnavailable || r.tracker.speaksForCluster(a)
+		s.denied = result == CredentialRefused && state != Verified
 	case result == CredentialAccepted:
 		s.forgetFailures()
-		s.accepted = err == nil && !c.response.noCredential
-		s.denied = !verified && c.response.withholdsUID()
+		s.denied = state != Verified && c.response.withholdsUID()
+		worked = err == nil && !c.response.noCredential
+		// A server that cannot be verified just now, as without etcd, still accepts the credential.
+		s.works = worked || s.works && state != Foreign && !c.response.noCredential
 	}
-	if verified && c.response.kind != noResponse {
-		s.byCA = false
-		s.excluded = false
+	return worked
+}
+
+// onCredentialWorked is called when the credential has worked at an address. It reports whether it had failed
+// everywhere until now.
+func (t *Tracker) onCredentialWorked(now time.Time) (recovered bool) {
+	if !t.credentialFails {
+		t.excludeDenied(now)
+		return false
 	}
-	if s.excluded && s.byCA {
-		s.byCA = false
-		e.CloseAll = true
+	t.credentialFails = false
+	for _, r := range t.records {
+		r.resumeCredential(now)
 	}
-	accepted := s.accepted && c.probe.Credential == CredentialAccepted
-	switch {
-	case accepted && t.credentialFails:
-		t.credentialFails = false
-		e.CredentialWorks = true
-		for _, other := range t.records {
-			other.retryCredential(now)
-		}
-	case accepted:
-		t.excludeDenied(r, now)
-	case !t.credentialFails:
-		e.CredentialFails = t.failureEverywhere()
-		t.credentialFails = e.CredentialFails != CredentialUntested
+	return true
+}
+
+// checkCredential returns how the credential fails if it has just turned out to work nowhere.
+func (t *Tracker) checkCredential() CredentialResult {
+	if t.credentialFails {
+		return CredentialUntested
 	}
+	failure := t.failureEverywhere()
+	t.credentialFails = failure != CredentialUntested
+	return failure
 }
 
 // speaksForCluster reports whether an address's refusal is the cluster's. Once the UID is known, an unverified
@@ -149,23 +151,14 @@ func (resp response) withholdsUID() bool {
 	return resp.ready && (resp.noCredential || resp.kind == forbidden || resp.kind == notKubernetes)
 }
 
-// excludeDenied is called when an address has accepted the credential.
-func (t *Tracker) excludeDenied(accepting *Record, now time.Time) {
-	for _, r := range t.records {
-		if r != accepting && r.credential.denied && r.state(now) != Verified {
-			r.credential.excluded = true
-		}
-	}
-}
-
 // failureEverywhere returns how the credential fails, or CredentialUntested if it may work at some address.
 func (t *Tracker) failureEverywhere() (failure CredentialResult) {
 	for _, r := range t.records {
 		s := r.credential
-		if s.accepted && !r.down {
+		if s.works && !r.down {
 			return CredentialUntested
 		}
-		if s.failures >= failuresInARow && s.conclusive && !s.excluded {
+		if s.failures >= failuresInARow && s.conclusive && !r.excluded() {
 			failure = s.failure
 		}
 	}

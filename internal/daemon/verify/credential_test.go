@@ -56,18 +56,21 @@ func TestWhenTheCredentialIsOmitted(t *testing.T) {
 		*fixture
 		want bool
 	}{
-		"all verified servers refuse it":      {accepted().twice(refuses, 0, 1), true},
-		"each has refused it once":            {accepted().after(0, refuses, status401).after(1, refuses, status401), false},
-		"a certificate error came in between": {track(server).after(0, refuses, status401).after(0, badCertificate, noReply).after(0, refuses, status401), false},
-		"one still accepts it":                {accepted().twice(refuses, 1), false},
-		"that one is slow":                    {accepted().twice(timesOut, 0).twice(refuses, 1), false},
-		"that one is DOWN":                    {accepted().down(0).twice(refuses, 1), true},
-		"only new processes refuse it":        {accepted().restart(0, 1).twice(refuses, 0, 1), false},
-		"none can be obtained":                {accepted().restart(0, 1).twice(unavailable, 0, 1), true},
-		"the primary refuses it at the start": {track(server, configured).twice(refuses, 0), true},
-		"the same, with a saved UID":          {withSavedUID().twice(refuses, 0), true},
-		"only another server has responded":   {track(server, configured).twice(refuses, 1), false},
-		"the primary fails at the start":      {track(server, configured).after(0, refused, noReply).twice(refuses, 1), true},
+		"all verified servers refuse it":            {accepted().twice(refuses, 0, 1), true},
+		"each has refused it once":                  {accepted().after(0, refuses, status401).after(1, refuses, status401), false},
+		"a certificate error came in between":       {track(server).after(0, refuses, status401).after(0, badCertificate, noReply).after(0, refuses, status401), false},
+		"one still accepts it":                      {accepted().twice(refuses, 1), false},
+		"that one is slow":                          {accepted().twice(timesOut, 0).twice(refuses, 1), false},
+		"that one has refused it once":              {accepted().twice(refuses, 1).after(0, refuses, status401), false},
+		"that one cannot be verified just now":      {accepted().twice(refuses, 1).restart(0).after(0, accepts, status500).twice(refuses, 1), false},
+		"only a server that has stopped refused it": {accepted().twice(refuses, 1).down(1).down(0).after(0, refused, noReply), false},
+		"that one is DOWN":                          {accepted().down(0).twice(refuses, 1), true},
+		"only new processes refuse it":              {accepted().restart(0, 1).twice(refuses, 0, 1), false},
+		"none can be obtained":                      {accepted().restart(0, 1).twice(unavailable, 0, 1), true},
+		"the primary refuses it at the start":       {track(server, configured).twice(refuses, 0), true},
+		"the same, with a saved UID":                {withSavedUID().twice(refuses, 0), true},
+		"only another server has responded":         {track(server, configured).twice(refuses, 1), false},
+		"the primary fails at the start":            {track(server, configured).after(0, refused, noReply).twice(refuses, 1), true},
 		"a server has always refused it": {
 			track(server, configured).twice(refuses, 1).after(0, accepts, prodUID).down(0).twice(refuses, 1), false,
 		},
@@ -82,6 +85,8 @@ func TestWhichAddressesTheCAVerifiesWithoutACredential(t *testing.T) {
 	beside := func(p Probe, r reply) *fixture {
 		return track(server, configured).after(0, accepts, prodUID).after(1, p, r).after(0, accepts, prodUID)
 	}
+	nextProcess := withSavedUID()
+	nextProcess.Exclude(beside(accepts, otherOne).Excluded())
 	for name, c := range map[string]struct {
 		*fixture
 		probe Probe
@@ -91,6 +96,7 @@ func TestWhichAddressesTheCAVerifiesWithoutACredential(t *testing.T) {
 		"one that was never verified":            {withSavedUID(), anonymous, Verified},
 		"one whose CA proves nothing":            {accepted(), noCA, Unverified},
 		"one that has shown another UID":         {beside(accepts, otherOne), anonymous, Foreign},
+		"one that showed it to the last process": {nextProcess, anonymous, Unverified},
 		"one that alone refused the credential":  {beside(refuses, status401), anonymous, Unverified},
 		"one that alone withheld the UID":        {beside(accepts, status403), anonymous, Unverified},
 		"one that has returned the UID since":    {beside(refuses, status401).advance(time.Minute).after(1, accepts, prodUID), anonymous, Verified},
@@ -98,7 +104,7 @@ func TestWhichAddressesTheCAVerifiesWithoutACredential(t *testing.T) {
 		"one that its DNS name no longer has":    {track(server, Address{Configured: true, Unlisted: true}), anonymous, Unverified},
 		"one that does not respond to the probe": {accepted(), withCredential(health.Result{Kind: health.Timeout}, CredentialOmitted), Unverified},
 	} {
-		c.twice(refuses, 0, 1, 0).restart(1).after(1, c.probe, noReply)
+		c.twice(refuses, 0, 1, 0).restart(1).after(1, c.probe, status401)
 		want(t, name+": the credential fails", c.CredentialFails(), true)
 		want(t, name, c.state(1), c.want)
 	}
@@ -113,26 +119,36 @@ func TestAServerThatHasAcceptedTheCredentialGetsItAfterItsReturn(t *testing.T) {
 }
 
 func TestServersAreVerifiedAgainOnceTheCredentialWorks(t *testing.T) {
-	f := accepted().twice(refuses, 0, 1).restart(1).after(1, anonymous, noReply)
+	f := accepted().twice(refuses, 0, 1).restart(1).after(1, anonymous, status401)
 	opened := f.now
 	want(t, "a write without the credential", f.at[1].Covers(opened), true)
 
-	f.advance(time.Second).at[0].RetryCredential(f.now)
+	f.advance(time.Second).at[0].ResumeCredential(f.now)
 	effects, _ := f.probe(0, accepts, prodUID)
 	want(t, "the effects", effects, Effects{UID: "prod", ProbeOthers: true, CredentialWorks: true})
 	want(t, "the address that only the CA has verified", f.state(1), Unverified)
 	want(t, "a write over its open connection", f.at[1].Covers(opened), false)
 
 	effects, _ = f.probe(1, refuses, status401)
-	want(t, "closed at its first refusal", effects.CloseAll, false)
+	want(t, "closed at its first refusal", effects.Abort, false)
 	effects, _ = f.after(0, accepts, prodUID).probe(1, refuses, status401)
-	want(t, "closed once it refuses alone", effects.CloseAll, true)
+	want(t, "closed once it refuses alone", effects.Abort, true)
 }
 
 func TestAnotherClusterThatAcceptsTheCredentialChangesNothing(t *testing.T) {
-	f := accepted().twice(refuses, 0, 1).restart(1).after(1, anonymous, noReply)
-	f.at[1].RetryCredential(f.now)
+	f := accepted().twice(refuses, 0, 1).restart(1).after(1, anonymous, status401)
+	f.at[1].ResumeCredential(f.now)
 	f.after(1, accepts, otherOne)
 	want(t, "its state", f.state(1), Foreign)
 	want(t, "the credential fails", f.CredentialFails(), true)
+}
+
+func TestTheUIDIsStillReadIfOnlyProbesAreRefused(t *testing.T) {
+	f := accepted()
+	for _, i := range []int{0, 0, 1, 1} {
+		f.after(i, refuses, prodUID)
+	}
+	f.restart(1).after(1, anonymous, otherOne)
+	want(t, "the credential fails", f.CredentialFails(), true)
+	want(t, "another cluster's server", f.state(1), Foreign)
 }

@@ -67,6 +67,7 @@ func (f *fixture) set(addresses ...Address) {
 		} else {
 			a.Server = "server-0"
 		}
+		a.HostPort = a.Server
 		r := f.Record(strconv.Itoa(i))
 		r.SetDown(false)
 		f.at, all[r] = append(f.at, r), a

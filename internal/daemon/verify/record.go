@@ -104,6 +104,9 @@ func (r *Record) SetDown(down bool) {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
 	r.down = down
+	if down { // another process may return there
+		r.credential.forgetFailures()
+	}
 	r.tracker.notify()
 }
 

@@ -30,18 +30,21 @@ type Tracker struct {
 	readWith     source.Identity // the credential that last read uid; zero if a host reported it
 
 	testServers     testServers
-	credentialFails bool // see credential.go
+	credentialFails bool            // see credential.go
+	excluded        map[string]bool // by [Address.HostPort]; see excluded.go
+	excludedChanged bool            // the caller has yet to save them
 }
 
 // NewTracker returns a tracker without addresses. savedUID may be empty. urlChanged is true if this
 // process has used a kubeconfig with another server URL before.
 func NewTracker(savedUID string, urlChanged bool) *Tracker {
-	return &Tracker{savedUID: savedUID, urlChanged: urlChanged, changed: make(chan struct{})}
+	return &Tracker{savedUID: savedUID, urlChanged: urlChanged, changed: make(chan struct{}), excluded: make(map[string]bool)}
 }
 
 // Address says where an address comes from.
 type Address struct {
 	Server     string // identifies the API server; all routes to one server have the same value
+	HostPort   string // is like Server, but does not change with the CA
 	Primary    bool   // see the package comment
 	ByName     bool   // it is the kubeconfig's server, dialled by its name as kubectl would
 	Configured bool   // the user has listed it in addition to the kubeconfig's server

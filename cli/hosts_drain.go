@@ -20,7 +20,8 @@ func newHostsDrain(s streams) *cobra.Command {
 		Short: "Take this host out of load balancing for maintenance",
 		Long: `Take this host out of load balancing for maintenance. Every "kuberelay proxy"
 sends new requests to other hosts, and /readyz returns 503 so that load
-balancers do the same.
+balancers do the same. The command gives their health checks 3 s to notice. If
+your load balancer takes longer, wait before you stop the host.
 
 Draining does not close connections or reject requests. Open exec sessions and
 port forwards continue, and the command reports how many remain. Proxies move
@@ -70,9 +71,11 @@ COMMAND --wait=1h && systemctl restart kuberelay`,
 func newHostsUndrain(s streams) *cobra.Command {
 	var c control
 	cmd := &cobra.Command{
-		Use:                   "undrain",
-		Short:                 "Return this host to load balancing",
-		Long:                  `Return this host to load balancing after "kuberelay hosts drain".`,
+		Use:   "undrain",
+		Short: "Return this host to load balancing",
+		Long: `Return this host to load balancing after "kuberelay hosts drain". The command
+gives health checks 3 s to notice. If your load balancer takes longer, wait
+before you drain the next host.`,
 		Example:               "COMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

@@ -34,7 +34,7 @@ type host struct {
 	peers   *peering.Mesh
 	relay   *relay.Relay              // nil if it is off
 	moves   quota.Moves               // streams that clients have reopened
-	notice  hosts.Notice              // lets clients' probes notice a drain or a stop
+	notice  hosts.Notice              // lets clients' probes notice a stop
 	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
 
 	reconnects readiness.Reconnects                        // see [host.exchangeReadiness]

@@ -7,12 +7,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 var errHostDrained = errors.New("an operator has drained this host: kuberelay hosts undrain ends that")
 
 // drain takes this host out of use, or puts it back. It neither ends nor refuses requests: clients that
-// know another host switch by themselves. It returns once their probes have had time to notice.
+// know another host switch by themselves. It returns once their health checks have had time to notice, even
+// if no proxy probes: a load balancer may check /readyz, directly or through a script.
 func (h *host) drain(ctx context.Context, on bool) (admin.HostDrain, error) {
 	changed := false
 	err := h.enforcer.Decide(ctx, func() (err error) {
@@ -31,7 +33,7 @@ func (h *host) drain(ctx context.Context, on bool) (admin.HostDrain, error) {
 		return err
 	})
 	if err == nil && changed {
-		h.notice.Wait(ctx)
+		hosts.AwaitHealthChecks(ctx)
 	}
 	return admin.HostDrain{Unchanged: !changed, Unsaved: on && h.initial.StateFile == ""}, err
 }

@@ -8,6 +8,7 @@ import (
 
 const (
 	// noticeTime is longer than the longest default interval between two probes, 2.4 s.
+	// docs/hosts.md tells operators to have load balancers notice within that time too.
 	noticeTime = 3 * time.Second
 	// probedWithin is how old the last probe may be for its client to count as present.
 	probedWithin = 2 * noticeTime
@@ -24,12 +25,17 @@ func (n *Notice) Probed() {
 	n.probed.Store(&now)
 }
 
-// Wait returns when every client has had time to probe again, or immediately if no client probes. It leaves
-// half of the time until ctx's deadline to the requests in flight.
+// Wait returns when every client has had time to probe again, or immediately if no client probes.
 func (n *Notice) Wait(ctx context.Context) {
 	if last := n.probed.Load(); last == nil || time.Since(*last) > probedWithin {
 		return
 	}
+	AwaitHealthChecks(ctx)
+}
+
+// AwaitHealthChecks returns when proxies and load balancers have had time to check this host again. It leaves
+// half of the time until ctx's deadline to the caller's remaining work.
+func AwaitHealthChecks(ctx context.Context) {
 	wait := noticeTime
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)

@@ -13,6 +13,7 @@
 // caches lag by different amounts, so a client that alternated could see older state after newer state.
 // A new client goes to the member with the fewest, and clients that do not write move to even them out.
 // They do not move to a member that has recently failed their requests: see [Pool.Avoid].
+// If the pool's owner calls [Pool.ObserveLatency], clients also prefer a member that is clearly faster.
 //
 // During a control plane upgrade, a pool uses one [Version] at a time. A request goes to an older
 // version in only two cases:

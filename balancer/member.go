@@ -26,6 +26,8 @@ type MemberStatus struct {
 	Streams  int64
 	Clients  int     // bound to it by the sticky policy; 0 under other policies
 	Weight   float64 // 1, or less during slow start
+
+	Latency time.Duration // the median of its samples from [Pool.ObserveLatency]; 0 if there are none
 }
 
 // member holds an upstream's mutable state, which all snapshots of the pool share.
@@ -37,6 +39,8 @@ type member struct {
 	readySince atomic.Int64 // when it entered the best tier by the pool's clock, or notReady
 	avoidance  avoidance
 	lastPlaced atomic.Uint64 // the latest identity that was bound to it as a preferred member
+
+	latencies atomic.Pointer[latencies] // written under Pool.mu
 
 	pauseMu      sync.Mutex               // guards the deadlines below, which use the pool's clock
 	pausedUntil  time.Duration            // see [Pool.Pause]

@@ -19,6 +19,9 @@ type Options struct {
 	// OnRebalance is called by [Pool.Pick] when the sticky policy has moved a client to even out the
 	// load. It must not block. May be nil.
 	OnRebalance func(key, from, to string)
+	// OnFaster is called by [Pool.Pick] and [Pool.MoveToFaster] when the sticky policy has moved a client
+	// to a faster member. It gets both members' median latencies, and must not block. May be nil.
+	OnFaster func(from, to string, fromLatency, toLatency time.Duration)
 	// StillWaiting is called four times a second by each [Pool.Wait] that is
 	// still waiting. It must not block. May be nil.
 	StillWaiting func()
@@ -301,7 +304,7 @@ func (p *Pool[T]) Status() []MemberStatus {
 		s := MemberStatus{
 			ID: e.id, Draining: e.draining, Breaker: e.breaker.state(),
 			InFlight: e.inFlight.Load(), Streams: e.streams.Load(),
-			Weight: e.weight(now),
+			Weight: e.weight(now), Latency: e.medianLatency(),
 		}
 		if p.config.Load().Policy == PolicySticky {
 			s.Clients, _ = p.bindings.clientsOf(e.tag)

@@ -30,38 +30,56 @@ const (
 // bindings is full, it falls back to hashing.
 func (p *Pool[T]) sticky(c []*entry[T], r *Request, now time.Duration) *entry[T] {
 	identity := p.bindings.hash(r.Key)
-	from, to := p.follow(c, r, identity, now)
+	m := p.follow(c, r, identity, now)
 	switch {
-	case to == nil:
+	case m.to == nil:
 		return p.place(c, r, identity, now)
-	case to != from && p.options.OnRebalance != nil:
-		p.options.OnRebalance(r.Key, from.id, to.id)
+	case m.faster:
+		p.reportFaster(m.from, m.to)
+	case m.to != m.from && p.options.OnRebalance != nil:
+		p.options.OnRebalance(r.Key, m.from.id, m.to.id)
 	}
-	return to
+	return m.to
 }
 
-// follow uses an identity's binding, and returns its member before and after a move that evens out the
-// load. Both are nil unless the identity is bound to a candidate.
-func (p *Pool[T]) follow(c []*entry[T], r *Request, identity uint64, now time.Duration) (from, to *entry[T]) {
+// move has a client's member before and after a request. They are equal if the client stays.
+type move[T any] struct {
+	from, to *entry[T]
+	faster   bool // the client has moved for a lower latency, not to even out the load
+}
+
+// follow uses an identity's binding, and moves it if another candidate is faster or has fewer clients.
+// It returns the zero value unless the identity is bound to a candidate.
+func (p *Pool[T]) follow(c []*entry[T], r *Request, identity uint64, now time.Duration) move[T] {
 	b := &p.bindings
 	b.lock(now)
 	defer b.mu.Unlock()
 	old := b.get(identity)
-	if from = findByTag(c, old.member); from == nil {
-		return nil, nil
+	from := findByTag(c, old.member)
+	if from == nil {
+		return move[T]{}
 	}
 	used := b.usedBy(old, r)
 	b.put(identity, old, used)
 	// Only a client's first request of each second compares the members.
-	if old.lastRequest == b.now || !r.mayRebalance() || b.now < old.staysUntil || b.writes[identity] > 0 {
-		return from, from
+	if old.lastRequest == b.now || !r.mayRebalance() || b.mustStay(identity, old) {
+		return move[T]{from: from, to: from}
 	}
-	if to = moveTarget(b, c, from, now); to != from {
+	if to := moveIfSlower(b, c, from, identity, now); to != from {
+		return move[T]{from: from, to: to, faster: true}
+	}
+	to := moveTarget(b, c, from, now)
+	if to != from {
 		moved := b.staying(used, stayAfterMove)
 		moved.member = to.tag
 		b.put(identity, used, moved)
 	}
-	return from, to
+	return move[T]{from: from, to: to}
+}
+
+// acceptsMoves reports whether clients may move to the member while their own still works.
+func (m *member) acceptsMoves(now time.Duration) bool {
+	return now-readyBeforeMoves >= time.Duration(m.readySince.Load()) && !m.avoided(now)
 }
 
 // moveTarget returns the candidate to which a client of from should move, or from. The caller holds b's lock.
@@ -75,7 +93,7 @@ func moveTarget[T any](b *bindings, c []*entry[T], from *entry[T], now time.Dura
 	// they would all move to make up for many short-lived ones.
 	targets := slices.DeleteFunc(uncongested(buf[:0], c, now), func(e *entry[T]) bool {
 		allThere, lastingThere := b.clientsOf(e.tag)
-		return now-readyBeforeMoves < time.Duration(e.readySince.Load()) || e.avoided(now) ||
+		return !e.acceptsMoves(now) || e.slower(c, now) ||
 			!exceeds(all, allThere, e.weight(now)) || !exceeds(lasting, lastingThere, e.weight(now))
 	})
 	return cmp.Or(fewestClients(b, targets, 0, now), from)
@@ -90,8 +108,9 @@ func exceeds(clients, others int, weight float64) bool {
 
 // place chooses a member for an identity that is not bound to a candidate.
 func (p *Pool[T]) place(c []*entry[T], r *Request, identity uint64, now time.Duration) *entry[T] {
-	var buf [8]*entry[T]
+	var buf, fastestBuf [8]*entry[T]
 	open := preferred(p.withoutDelayedFailBack(c, r, identity, now))
+	open = fastest(fastestBuf[:0], open, now)
 	if !r.Passthrough {
 		open = uncongested(buf[:0], open, now)
 	}

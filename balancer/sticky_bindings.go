@@ -41,7 +41,8 @@ type binding struct {
 	used   uint32
 	// The times of the client's own requests, without kuberelay's and without passthrough connections.
 	firstRequest, lastRequest uint32
-	staysUntil                uint32 // until then, it does not move to even out the load
+	staysUntil                uint32 // until then, it moves only after a failure
+	nextFasterMove            uint32 // until then, it does not move to a faster member
 }
 
 // clientGroup is a member's lasting clients, or its other ones.
@@ -145,7 +146,12 @@ func (b *bindings) put(identity uint64, old, next binding) bool {
 	return true
 }
 
-// staying returns a binding that does not move to even out the load for at least d. The caller holds the lock.
+// mustStay reports whether a client writes, or has recently written or moved. The caller holds the lock.
+func (b *bindings) mustStay(identity uint64, bound binding) bool {
+	return b.now < bound.staysUntil || b.writes[identity] > 0
+}
+
+// staying returns a binding that moves only after a failure for at least d. The caller holds the lock.
 func (b *bindings) staying(bound binding, d time.Duration) binding {
 	bound.staysUntil = max(bound.staysUntil, b.now+1+seconds(d))
 	return bound

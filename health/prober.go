@@ -94,6 +94,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	}
 	r.CredentialErr = res.credentialErr
 	r.RetryAfter = res.retryDelay()
+	r.Latency = res.latency
 	r.Reconnected = res.reconnected
 	r.connectTime = res.connectTime
 	r.Host = hosts.ParseReport(res.body)
@@ -122,6 +123,7 @@ type httpResult struct {
 	retryAfter    string // the Retry-After header
 	phase         phase
 	connectTime   time.Duration
+	latency       time.Duration
 	err           error
 }
 

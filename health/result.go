@@ -80,6 +80,9 @@ type Result struct {
 	Code int
 	// RetryAfter is the response's Retry-After delay, capped at one minute.
 	RetryAfter time.Duration
+	// Latency is the time from sending the request to the end of the response, or 0 if there was no response.
+	// It excludes the time to connect and to obtain a credential.
+	Latency time.Duration
 	// Err is the reason why there was no usable response. It contains no secrets.
 	Err error
 	// FailedChecks are the names after "[-]" in the response's body, in its order.

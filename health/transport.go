@@ -234,6 +234,7 @@ func roundTrip(ctx context.Context, rt *http.Transport, r *http.Request, limit i
 	}
 	return httpResult{
 		code: resp.StatusCode, body: body, reconnected: ph.conn != nil, retryAfter: resp.Header.Get("Retry-After"),
+		latency: max(1, time.Since(ph.sent)), // a coarse clock may not have advanced
 	}
 }
 
@@ -297,6 +298,7 @@ type phaseTracker struct {
 	atomic.Int32
 	probeCtx context.Context // ends with the probe, unlike the context of a dial
 	conn     net.Conn        // set if the request got a new connection; only the probe's goroutine uses it
+	sent     time.Time       // when the request got its connection; only the probe's goroutine uses it
 }
 
 func (m *phaseTracker) enter(p phase) { m.Store(int32(p)) }
@@ -307,6 +309,7 @@ func (m *phaseTracker) trace() *httptrace.ClientTrace {
 	return &httptrace.ClientTrace{
 		TLSHandshakeStart: func() { m.enter(phaseHandshake) }, // in a tunnel
 		GotConn: func(c httptrace.GotConnInfo) {
+			m.sent = time.Now()
 			if !c.Reused {
 				m.enter(phaseResponse)
 				m.conn = c.Conn

@@ -145,6 +145,10 @@ type UpstreamStatus struct {
 	Version    string `json:"version,omitempty"`    // as last read from /version, such as v1.34.3
 	APIVersion string `json:"apiVersion,omitempty"` // the version whose API it serves, such as 1.34; older if it emulates one
 
+	// HostLatency is a proxy's round-trip time to the cluster through this kuberelay host, in
+	// milliseconds: the median of up to ten health checks. It is absent if unknown, and for an API server.
+	HostLatency float64 `json:"hostLatency,omitempty"`
+
 	// Through is the peer through which this host reaches the API server at URL. Such a route is
 	// listed while it is in use, with the ID "HOST:PORT through PEER".
 	Through string `json:"through,omitempty"`

@@ -31,9 +31,10 @@ func newStatus(s streams) *cobra.Command {
 clients, exec sessions, credentials, peers, configuration and recent events.
 
 LATENCY is the 90th percentile of an API server's time to first byte, over the
-last five-second interval that had requests. With -o wide, the output also
-includes clients that have made no requests, each peer's address, key IDs and
-load, and each peer's view of the API servers.
+last five-second interval that had requests. A proxy in front of kuberelay hosts
+also shows HOST-LATENCY, the round-trip time to the cluster through each host.
+With -o wide, the output also includes clients that have made no requests, each
+peer's address, key IDs and load, and each peer's view of the API servers.
 
 Problems come first, each as an ERROR, a WARNING or a NOTICE, with its remedy.
 The exit code is 4 if kuberelay does not respond, 3 if there is an ERROR, and

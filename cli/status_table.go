@@ -41,13 +41,14 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 	writeProblems(&b, diagnosis.Problems(s, now), wide)
 	summary := b.String()
 	b.Reset()
-	writeTable(&b, "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tCLIENTS\tREQUESTS\tLATENCY\tVERSION\tREASON",
-		upstreamRows(s, now))
+	writeTable(&b, upstreamHeading(s), upstreamRows(s, now))
 	for _, c := range s.Clusters {
 		if c.Failover != "" {
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
 		}
-		if c.Policy == sticky && len(c.Upstreams) > 1 {
+		if c.Policy == sticky && len(c.Upstreams) > 1 && hasHostLatency(c) {
+			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky keeps this proxy on one host, and prefers one with a clearly lower HOST-LATENCY.\n", message.OneLine(c.Name))
+		} else if c.Policy == sticky && len(c.Upstreams) > 1 {
 			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky keeps each client on one server; least-request would spread its requests.\n", message.OneLine(c.Name))
 		} else if c.Policy != "" && len(c.Upstreams) > 1 {
 			fmt.Fprintf(&b, "Load balancing in %s: the policy %s spreads requests.\n", message.OneLine(c.Name), message.OneLine(c.Policy))
@@ -131,10 +132,27 @@ func summarized(rows [][]any, what string, all bool) [][]any {
 		[]any{fmt.Sprintf("(%d %s; -o wide lists the other %d)", len(rows), what, len(rows)-summaryRows)})
 }
 
+func hasHostLatency(c admin.ClusterStatus) bool {
+	return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.HostLatency > 0 })
+}
+
+func upstreamHeading(s admin.Status) string {
+	heading := "CLUSTER\tUPSTREAM\tSTATE\tSINCE\tBREAKER\tIN-FLIGHT\tSTREAMS\tCLIENTS\tREQUESTS\tLATENCY"
+	if slices.ContainsFunc(s.Clusters, hasHostLatency) {
+		heading += "\tHOST-LATENCY"
+	}
+	return heading + "\tVERSION\tREASON"
+}
+
 func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
+	withHostLatency := slices.ContainsFunc(s.Clusters, hasHostLatency)
 	for _, c := range s.Clusters {
 		if len(c.Upstreams) == 0 {
-			rows = append(rows, []any{c.Name, "", "", "", "", "", "", "", "", "", "", c.Reason})
+			row := []any{c.Name, "", "", "", "", "", "", "", "", ""}
+			if withHostLatency {
+				row = append(row, "")
+			}
+			rows = append(rows, append(row, "", c.Reason))
 		}
 		for _, u := range c.Upstreams {
 			state := u.State
@@ -158,10 +176,14 @@ func upstreamRows(s admin.Status, now time.Time) (rows [][]any) {
 			if c.Policy == sticky {
 				clients = u.Clients
 			}
-			rows = append(rows, []any{
+			row := []any{
 				c.Name, u.ID, state, age(u.Since, now), u.Breaker,
-				u.InFlight, u.Streams, clients, u.Requests, latency(u.Latency), u.Runs(), reason,
-			})
+				u.InFlight, u.Streams, clients, u.Requests, latency(u.Latency),
+			}
+			if withHostLatency {
+				row = append(row, latency([]float64{u.HostLatency}))
+			}
+			rows = append(rows, append(row, u.Runs(), reason))
 		}
 	}
 	return rows

@@ -104,7 +104,9 @@ function reached(routes) {
 function server(u) {
   const emulated = u.apiVersion && !`${u.version}.`.replace(/^v/, '').startsWith(`${u.apiVersion}.`) ? ` (as ${u.apiVersion})` : '';
   const [id, through] = u.through ? u.id.split(/ (?=through )/) : [u.id];
-  return [{ cls: 'id', text: id }, through ? { tag: 'div', text: through } : '', small([u.source === 'flag' ? 'configured' : u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · '))];
+  return [{ cls: 'id', text: id }, through ? { tag: 'div', text: through } : '',
+    small([u.source === 'flag' ? 'configured' : u.source, u.name, u.version && u.version + emulated].filter(Boolean).join(' · ')),
+    small(u.hostLatency > 0 && `${words.milliseconds(u.hostLatency)} to the cluster`)];
 }
 
 function health(u, now) {

@@ -119,7 +119,7 @@ type upstream struct {
 	ID, State, Source, Reason string
 	Version, Through          string
 	Since                     time.Time
-	Weight                    float64
+	Weight, HostLatency       float64
 	Streams, InFlight         int
 }
 

@@ -127,6 +127,18 @@ func TestThePageShowsEachHostsRoutes(t *testing.T) {
 	p.quiet(r.base)
 }
 
+func TestThePageShowsEachHostsLatency(t *testing.T) {
+	s := calm()
+	s.Clusters[0].ViaHosts = true
+	s.Clusters[0].Upstreams[0].HostLatency = 302.4
+	p := chromium.open(t, startRelay(t, s).base, desk)
+	p.await(shown)
+	p.shows(map[string]string{
+		"#clusters tbody tr:nth-child(1) th": "10.0.0.11:6443 kubeconfig 302 ms to the cluster",
+		"#clusters tbody tr:nth-child(2) th": "10.0.0.12:6443 discovered",
+	})
+}
+
 func TestThePageShowsAFailingServerAndAPeersBreaker(t *testing.T) {
 	s := service()
 	s.Clusters[0].Upstreams[0].Failing = &admin.FailingStatus{Kind: "get secrets in namespace <b>web</b>", Code: 500}

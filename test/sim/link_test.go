@@ -68,7 +68,11 @@ func (l *link) packet(from int, p []byte) (sent packet, delay time.Duration) {
 	if l.net.plant != nil {
 		l.net.plant(l, &sent)
 	}
-	return sent, l.net.delayAt(l.from, about) + l.passOn(&sent, about)
+	delay = l.net.delayAt(l.from, about) + l.passOn(&sent, about)
+	if l.net.distance != nil {
+		delay += l.net.distance(l)
+	}
+	return sent, delay
 }
 
 // passOn applies the faults of a relaying peer to a packet, and returns the delay. The peer garbles only the

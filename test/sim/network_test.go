@@ -18,6 +18,8 @@ type network struct {
 	*world
 	rough    atomic.Bool // connections may break
 	punctual bool        // no packet has to be sent again
+	// distance returns the time that is added to each packet of a link. It may be nil.
+	distance func(l *link) time.Duration
 
 	mu        sync.Mutex
 	hosts     map[string]*host     // guarded by mu; by address

@@ -189,7 +189,7 @@ func New(o Options) (*Cluster, error) {
 		followsKubeconfig: o.followsKubeconfig(),
 	}
 	c.pool = balancer.NewPool[*upstream.Upstream](o.Config.Balancer, balancer.Options{
-		OnBreaker: c.onBreaker, OnRebalance: c.onRebalance,
+		OnBreaker: c.onBreaker, OnRebalance: c.onRebalance, OnFaster: c.onFaster,
 		// A waiting request should not have to wait for the probe backoff of a DOWN server.
 		StillWaiting: func() { c.ProbeNow("") },
 		Random:       o.Random,

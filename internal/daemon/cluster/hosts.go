@@ -319,6 +319,7 @@ func (c *Cluster) Report() hosts.Report {
 	r := hosts.Report{Cluster: c.name}
 	servers := c.activeServers()
 	r.UID, r.UIDHidden = c.identity.Load().UID()
+	r.Latency = c.lowestLatency(servers)
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.member(s.ID).reportedState(s.State) == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {

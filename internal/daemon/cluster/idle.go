@@ -53,6 +53,7 @@ func (u *usage) run(ctx context.Context) {
 			continue
 		}
 		u.cluster.pool.ReturnToPreferred()
+		u.cluster.pool.MoveToFaster()
 		u.keepAlive(ctx)
 		u.gate.Wait(ctx)
 	}

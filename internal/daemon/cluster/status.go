@@ -38,6 +38,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,
 			Latency: metrics.Latency(), Clients: m.Clients, Requests: metrics.Requests(),
+			HostLatency: milliseconds(m.Latency),
 		}
 		if m.Breaker != balancer.BreakerClosed {
 			u.BreakerCause = c.pool.BreakerCause(m.ID)

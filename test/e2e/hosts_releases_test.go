@@ -7,20 +7,25 @@ import (
 	"time"
 )
 
-// A proxy of each release uses hosts of both, while these restart in turn.
+// A proxy of each release uses hosts of either or both, while these restart in turn.
 func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 	if !longRun {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	t.Parallel()
 	earlier := release(t, "v0.11.0")
-	for name, programs := range map[string]struct{ proxy, firstHosts string }{
-		"an earlier proxy": {earlier, kuberelay},
-		"earlier hosts":    {kuberelay, earlier},
+	for name, programs := range map[string]struct {
+		proxy string
+		hosts []string
+	}{
+		"an earlier proxy":                 {earlier, []string{kuberelay, kuberelay, kuberelay}},
+		"an earlier proxy and mixed hosts": {earlier, []string{kuberelay, kuberelay, earlier}},
+		"earlier hosts":                    {kuberelay, []string{earlier, earlier, earlier}},
+		"mixed hosts":                      {kuberelay, []string{earlier, earlier, kuberelay}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startService(t, newMeshNetwork(t, meshNodes))
-			for i, program := range []string{programs.firstHosts, programs.firstHosts, programs.proxy} {
+			for i, program := range programs.hosts {
 				n := s.nodes[i]
 				n.end(syscall.SIGTERM)
 				n.setup.program = program
@@ -33,6 +38,15 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 			kubeconfig := "--kubeconfig=" + filepath.Join(user.home, "token.kubeconfig")
 			r := startProxyCommand(t, []string{programs.proxy}, kubeconfig, "--policy=round-robin")
 			r.awaitAllReady(addresses(s.nodes...), learning)
+			r.await("only hosts that report their latency have one", time.Minute, func(all map[string]upstream) bool {
+				for i, n := range s.nodes {
+					want := programs.proxy == kuberelay && programs.hosts[i] == kuberelay
+					if known := all[n.address].HostLatency > 0; known != want {
+						return false
+					}
+				}
+				return true
+			})
 			f := startTraffic(t, r)
 			for _, n := range s.nodes {
 				f.watchesAt(t, n)

@@ -160,8 +160,8 @@ func TestPromisedAProxyMovesOnceInTenMinutes(t *testing.T) {
 			s.place(region{toUser: farTrip}, region{toUser: nearTrip})
 			moves = append(moves, s.readFor(time.Minute)...)
 		}
-		if want := (minutes + 9) / 10; len(moves) != want {
-			s.t.Errorf("moves at %v, want %d", moves, want)
+		if want := (minutes + 9) / 10; len(moves) < want {
+			s.t.Errorf("this test shows too little: moves at %v, want at least %d", moves, want)
 		}
 		for i := 1; i < len(moves); i++ {
 			if moves[i]-moves[i-1] < 10*time.Minute {

@@ -46,12 +46,8 @@ func statusTable(s admin.Status, now time.Time, wide bool) string {
 		if c.Failover != "" {
 			fmt.Fprintf(&b, "Cluster %s has %s.\n", message.OneLine(c.Name), message.OneLine(c.Failover))
 		}
-		if c.Policy == sticky && len(c.Upstreams) > 1 && hasHostLatency(c) {
-			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky keeps this proxy on one host, and prefers one with a clearly lower HOST-LATENCY.\n", message.OneLine(c.Name))
-		} else if c.Policy == sticky && len(c.Upstreams) > 1 {
-			fmt.Fprintf(&b, "Load balancing in %s: the policy sticky keeps each client on one server; least-request would spread its requests.\n", message.OneLine(c.Name))
-		} else if c.Policy != "" && len(c.Upstreams) > 1 {
-			fmt.Fprintf(&b, "Load balancing in %s: the policy %s spreads requests.\n", message.OneLine(c.Name), message.OneLine(c.Policy))
+		if c.Policy != "" && len(c.Upstreams) > 1 {
+			fmt.Fprintf(&b, "Load balancing in %s: %s.\n", message.OneLine(c.Name), describePolicy(c))
 		}
 		if c.MixedVersions() {
 			fmt.Fprintf(&b, "The API servers of %s differ in version: requests go to those of %s, and to older ones only while none of these is usable.\n",
@@ -130,6 +126,16 @@ func summarized(rows [][]any, what string, all bool) [][]any {
 	}
 	return append(rows[:summaryRows],
 		[]any{fmt.Sprintf("(%d %s; -o wide lists the other %d)", len(rows), what, len(rows)-summaryRows)})
+}
+
+func describePolicy(c admin.ClusterStatus) string {
+	switch {
+	case c.Policy != sticky:
+		return "the policy " + message.OneLine(c.Policy) + " spreads requests"
+	case hasHostLatency(c):
+		return "the policy sticky keeps this proxy on one host, and prefers one with a clearly lower HOST-LATENCY"
+	}
+	return "the policy sticky keeps each client on one server; least-request would spread its requests"
 }
 
 func hasHostLatency(c admin.ClusterStatus) bool {

@@ -23,7 +23,7 @@ func (f *initFlags) checkOwnCredentials(fs *pflag.FlagSet) error {
 func aboutHealthCredential(r setup.Result) string {
 	return fmt.Sprintf(`Nothing was created in the cluster.
 Health checks and discovery use %s.
-No client's request is sent with it, but failover depends on it. To replace it:
+No client's request is sent with it. To replace it before it expires:
   kuberelay renew --kubeconfig=FILE%s
 `, r.HealthCredential, configFlag(r.Config))
 }

@@ -130,6 +130,7 @@ func TestPromisedARefusedCredentialIsReportedAndRetried(t *testing.T) {
 		reads := s.servers[0].storageReads.Load() + s.servers[1].storageReads.Load()
 		repaired := func() bool { return s.metricsShowHealthy(s.servers[0]) && s.metricsShowHealthy(s.servers[1]) }
 		s.within("the recovery", s.await(repaired), 33*time.Second)
+		s.within("the age of READY", time.Since(s.statusAt(s.front, s.servers[0]).Since), 3*time.Second)
 		time.Sleep(15 * time.Second)
 		if s.servers[0].storageReads.Load()+s.servers[1].storageReads.Load() == reads {
 			s.t.Error("no test read has followed")

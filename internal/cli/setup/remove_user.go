@@ -86,7 +86,7 @@ func (r *RemovedUser) warnOfRemainingAccess() {
 		}
 		health := healthCredential(&cfg.Clusters[slices.Index(ClusterNames(cfg), u.Cluster)])
 		if health != nil && health.SameUser(u.Stored) {
-			warn("health checks and discovery of the cluster %s still use a credential of %s, and failover depends on it: "+
+			warn("health checks and discovery of the cluster %s still use a credential of %s: "+
 				"replace it with kuberelay renew --kubeconfig=FILE before you revoke it", u.Cluster, u.Name)
 		}
 		if credentialOf(cfg, u.Credential) != nil {

@@ -71,9 +71,7 @@ func newRoute(c *Cluster) *forward.Cluster {
 func (c *Cluster) readyServers() (ready []forward.ReadyServer) {
 	for _, s := range c.activeServers() {
 		if m := c.member(s.ID); m != nil && s.State == health.Ready {
-			ready = append(ready, forward.ReadyServer{
-				Upstream: m.upstream, Restarts: int(m.restarts.Load()), RefusesOwn: m.refusesCredential.Load(),
-			})
+			ready = append(ready, forward.ReadyServer{Upstream: m.upstream, Restarts: int(m.restarts.Load())})
 		}
 	}
 	return ready

@@ -52,6 +52,9 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 	f := endpoints.Failover{
 		Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().all(), Flags: c.personal,
 	}
+	if f.Discovery == endpoints.Pending && c.identity.Load().CredentialFails() {
+		f.Discovery = endpoints.Failed
+	}
 	if f.Discovery == endpoints.Pending {
 		return "", false
 	}

@@ -320,7 +320,7 @@ func (c *Cluster) Report() hosts.Report {
 	servers := c.activeServers()
 	r.UID, r.UIDHidden = c.identity.Load().UID()
 	r.Latency = c.lowestLatency(servers)
-	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.member(s.ID).reportedState(s.State) == health.Ready })
+	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.reported(s).State == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {
 	case c.pool.Eligible() == 0:

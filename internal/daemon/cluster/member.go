@@ -63,8 +63,9 @@ type memberState struct {
 	dial     relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect  relay.Connect // does the same for requests, if package verify allows it
 
-	anonymousTLS      *tls.Config // see [Cluster.anonymousTLS]
-	refusesCredential atomic.Bool // see [Cluster.setRefusesCredential]
+	anonymousTLS      *tls.Config            // see [Cluster.anonymousTLS]
+	refusesCredential atomic.Bool            // see [Cluster.setRefusesCredential]
+	reportedSince     atomicValue[time.Time] // when that last changed the reported state
 	credentialRetry   credentialRetry
 
 	initial   bool         // the member was added before any server was READY

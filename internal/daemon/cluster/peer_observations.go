@@ -35,8 +35,8 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 		via = peer
 		s = relayed
 	}
-	state := c.member(s.ID).reportedState(s.State)
-	o = gossip.Observation{State: gossip.State(state.String()), Reason: s.Reason, Since: s.Since, Via: via}
+	s = c.reported(s)
+	o = gossip.Observation{State: gossip.State(s.State.String()), Reason: s.Reason, Since: s.Since, Via: via}
 	if b, ok := c.pool.Breaker(s.ID); ok {
 		o.Breaker = b.String()
 	}

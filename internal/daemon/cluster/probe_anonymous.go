@@ -184,6 +184,19 @@ func (m *member) reportedState(s health.State) health.State {
 	return s
 }
 
+// reported returns a member's health as operators and peers see it.
+func (c *Cluster) reported(s health.Status) health.Status {
+	m := c.member(s.ID)
+	if m == nil {
+		return s
+	}
+	s.State = m.reportedState(s.State)
+	if since := m.reportedSince.load(); since.After(s.Since) {
+		s.Since = since
+	}
+	return s
+}
+
 // setRefusesCredential records whether a passed probe has omitted a refused credential. If the server stays READY,
 // no transition of the health checks reports that change.
 func (c *Cluster) setRefusesCredential(m *member, refuses bool, reason string) {
@@ -191,5 +204,6 @@ func (c *Cluster) setRefusesCredential(m *member, refuses bool, reason string) {
 	if m.refusesCredential.Swap(refuses) == refuses || c.group.State(m.upstream.ID) != health.Ready {
 		return
 	}
+	m.reportedSince.store(time.Now())
 	c.reportTransition(m, health.Transition{ID: m.upstream.ID, From: from, To: m.reportedState(health.Ready), Reason: reason}, false)
 }

@@ -62,7 +62,10 @@ func (c *cluster) awaitUsable(id string) {
 func TestProbesOmitARefusedCertificateAndKeepReportingIt(t *testing.T) {
 	t.Parallel()
 	all, user := refusingCertificates(t)
-	c := run(t, all, user)
+	for _, s := range all {
+		s.Handle("/apis/*", fakeapi.Unauthorized())
+	}
+	c := run(t, all, user, discovers)
 	for _, s := range all {
 		c.awaitUsable(s.Addr)
 		if o, _ := c.Observation(s.Addr); o.State != gossip.StateMisconfigured {
@@ -73,6 +76,9 @@ func TestProbesOmitARefusedCertificateAndKeepReportingIt(t *testing.T) {
 		if u.State != "MISCONFIGURED" || u.Reason != refusedNote || u.Version != "v1.34.1" {
 			t.Errorf("the status has %+v", u)
 		}
+	}
+	if line := c.readStatus().Failover; line != "failover between 2 addresses" {
+		t.Errorf("the status says %q", line)
 	}
 	if problem := c.Report().Problem; problem != hosts.Degraded || c.Ready() != nil {
 		t.Errorf("proxies are told %q, and the readiness is %v", problem, c.Ready())

@@ -31,9 +31,10 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		if !known { // it is being removed
 			continue
 		}
+		st = c.reported(st)
 		metrics := c.metrics.Upstream(c.name, m.ID)
 		u := admin.UpstreamStatus{
-			ID: m.ID, URL: st.URL, State: c.member(m.ID).reportedState(st.State).String(), Since: st.Since,
+			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
 			Reason: st.Reason, Breaker: m.Breaker.String(), Failing: c.failing(m.ID),
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,

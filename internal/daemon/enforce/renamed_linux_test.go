@@ -151,6 +151,16 @@ func TestOnlyARepeatedRevocationAddsToTheRecordOfAClient(t *testing.T) {
 	}
 }
 
+func TestAClientThatIsRevokedAfterItsRemovalHasItsRecord(t *testing.T) {
+	group := people("dev", "", byOrganization("dev"))
+	h := startHost(t, clients(single("bob", byCommonName("bob@example.org")), group))
+	h.reload(clients(group))
+	h.revoke("bob", time.Time{})
+	if h.serves(certificate("bob@example.org", "dev")) {
+		t.Errorf("he is served through the group; the records are %q", h.o.Access.Load().Records)
+	}
+}
+
 func TestMergedClientsStayRevokedUntilTheLatestEnd(t *testing.T) {
 	soon := time.Now().Add(time.Hour)
 	for _, ends := range [][2]time.Time{{soon, {}}, {{}, soon}} {

@@ -82,3 +82,16 @@ func TestTheNameOfAClientNeverWeakensASeparateRevocationOfItsUser(t *testing.T) 
 		})
 	}
 }
+
+func TestLiftingARemovedClientLeavesASeparateRevocationOfItsUser(t *testing.T) {
+	for reason, want := range map[string]string{"on leave": "", "stolen": "laptop"} {
+		s := newService(t, atIssuer("laptop", "corp", "ann", nil))
+		wantError(t, s.o.Store.Revoke("ann", time.Time{}, "on leave"), "")
+		_, err := s.Revoke("laptop", time.Time{}, reason)
+		wantError(t, err, "")
+		_, err = s.Order(t.Context(), admin.RevokeOrder{Client: "ann", Lift: true, Record: permitted})
+		if err != nil || s.revokedNames() != want {
+			t.Errorf("%s: %v, and revoked are %q", reason, err, s.revokedNames())
+		}
+	}
+}

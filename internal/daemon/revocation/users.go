@@ -29,8 +29,8 @@ func (s *nameResolver) resolve(name string, lift bool) []string {
 	all := s.candidatesFor(name, lift)
 	if lift {
 		names := s.revokedFor(all)
-		if s.o.Store.IsRevoked(name) {
-			return withFirst(name, names)
+		if own := s.active(name); own != nil { // a removed client; a separate revocation of its user stays
+			return withFirst(name, slices.DeleteFunc(names, func(other string) bool { return !joint(s.active(other), own) }))
 		}
 		if len(names) > 0 {
 			return names

@@ -92,6 +92,7 @@ type Cluster struct {
 	steering      steering.Table
 	steeringHooks SteeringHooks
 	keepsStreams  func(upstream string) bool
+	refusesOwn    func(upstream string) bool // see [SetRefusesOwn]
 }
 
 // SetKeepsStreams gives c a function that reports whether a draining upstream keeps its streams. Without

@@ -63,9 +63,16 @@ func (c *Cluster) Get(ctx context.Context, path, accept string) (body []byte, st
 	return got.Body, got.Status, err
 }
 
+// SetRefusesOwn tells the cluster how to find out that a READY server refuses the cluster's own credential, and is
+// probed without it. Call it before the first request.
+func SetRefusesOwn(c *Cluster, refuses func(upstream string) bool) { c.refusesOwn = refuses }
+
 // mayAcceptOwn reports whether some READY server may accept the cluster's own credential.
 func (c *Cluster) mayAcceptOwn() bool {
-	return c.ReadyServers == nil || slices.ContainsFunc(c.ReadyServers(), func(s ReadyServer) bool { return !s.RefusesOwn })
+	if c.ReadyServers == nil {
+		return true
+	}
+	return slices.ContainsFunc(c.ReadyServers(), func(s ReadyServer) bool { return c.refusesOwn == nil || !c.refusesOwn(s.ID) })
 }
 
 // Post sends a JSON body to a path of the cluster with a configured credential. The request goes to

@@ -42,8 +42,6 @@ type ReadyServer struct {
 	*upstream.Upstream
 	// Restarts changes whenever the server may have restarted.
 	Restarts int
-	// RefusesOwn is true if the server is probed without the cluster's own credential, because it refuses that.
-	RefusesOwn bool
 }
 
 // watchCaches keeps the watch caches of watched custom resources running at a cluster's servers.

@@ -24,11 +24,8 @@ func TestListsThatStartWatchCachesAreBounded(t *testing.T) {
 		ready := func() []ReadyServer {
 			mu.Lock()
 			defer mu.Unlock()
-			return []ReadyServer{
-				{Upstream: &upstream.Upstream{ID: "a"}},
-				{Upstream: &upstream.Upstream{ID: "b"}, Restarts: restarts},
-				{Upstream: &upstream.Upstream{ID: "c"}},
-			}
+			return []ReadyServer{{&upstream.Upstream{ID: "a"}, 0}, {&upstream.Upstream{ID: "b"}, restarts},
+				{&upstream.Upstream{ID: "c"}, 0}}
 		}
 		watch := func() (end func()) {
 			return caches.add(&cacheUser{groupResource{"example.org", "things"}, "a",

@@ -111,6 +111,8 @@ func (c *Check) noteCredential(a snapshot, err error, now time.Time) (worked boo
 		worked = err == nil && !c.response.noCredential
 		// A server that cannot be verified just now, as without etcd, still accepts the credential.
 		s.works = worked || s.works && state != Foreign && !c.response.noCredential
+	case s.failures > 0 && c.probe.Code == 0: // its last response was no acceptance, and it may never send another
+		s.works = false
 	}
 	return worked
 }

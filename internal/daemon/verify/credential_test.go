@@ -64,6 +64,7 @@ func TestWhenTheCredentialIsOmitted(t *testing.T) {
 		"that one has refused it once":              {accepted().twice(refuses, 1).after(0, refuses, status401), false},
 		"that one cannot be verified just now":      {accepted().twice(refuses, 1).restart(0).after(0, accepts, status500).twice(refuses, 1), false},
 		"only a server that has stopped refused it": {accepted().twice(refuses, 1).down(1).down(0).after(0, refused, noReply), false},
+		"it has then frozen":                        {accepted().after(0, refuses, status401).after(0, timesOut, noReply).twice(refuses, 1), true},
 		"that one is DOWN":                          {accepted().down(0).twice(refuses, 1), true},
 		"only new processes refuse it":              {accepted().restart(0, 1).twice(refuses, 0, 1), false},
 		"none can be obtained":                      {accepted().restart(0, 1).twice(unavailable, 0, 1), true},

@@ -30,15 +30,18 @@ func (n *Notice) Wait(ctx context.Context) {
 	if last := n.probed.Load(); last == nil || time.Since(*last) > probedWithin {
 		return
 	}
-	AwaitHealthChecks(ctx)
+	AwaitHealthChecks(ctx, time.Now())
 }
 
-// AwaitHealthChecks returns when proxies and load balancers have had time to check this host again. It leaves
-// half of the time until ctx's deadline to the caller's remaining work.
-func AwaitHealthChecks(ctx context.Context) {
-	wait := noticeTime
+// AwaitHealthChecks returns when proxies and load balancers have had time to check this host after a change. It
+// leaves half of the time until ctx's deadline to the caller's remaining work.
+func AwaitHealthChecks(ctx context.Context, changed time.Time) {
+	wait := time.Until(changed.Add(noticeTime))
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
+	}
+	if wait <= 0 {
+		return
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()

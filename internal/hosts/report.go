@@ -24,7 +24,7 @@ type Report struct {
 	// UIDHidden says that the cluster does not let the host read the UID. Earlier releases do not set it.
 	UIDHidden bool    `json:"uidHidden,omitempty"`
 	Problem   Problem `json:"problem,omitempty"`
-	// Latency is that of the host's fastest READY API server. Releases up to v0.11.0 do not set it.
+	// Latency is the mean of the API servers that get the host's clients. Releases up to v0.11.0 do not set it.
 	Latency Latency `json:"latencySeconds,omitempty"`
 	// Removed are the URLs of the hosts that operators have removed. It is nil, and not just empty,
 	// if the host cannot know of removals: it has no gossip, or runs v0.2.0.

@@ -319,7 +319,7 @@ func (c *Cluster) Report() hosts.Report {
 	r := hosts.Report{Cluster: c.name}
 	servers := c.activeServers()
 	r.UID, r.UIDHidden = c.identity.Load().UID()
-	r.Latency = c.lowestLatency(servers)
+	r.Latency = c.meanLatency()
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.reported(s).State == health.Ready })
 	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
 	switch {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -13,6 +14,10 @@ import (
 
 // A host responds to probes from memory, so its report includes its own latency to the cluster. A proxy adds
 // its probe's time, and the balancer compares the sums.
+
+// ownSamples is of how many probes a server's latency is the lowest. A proxy reads one report many times, so a single
+// slow probe would look like a lasting change.
+const ownSamples = 3
 
 // latencyOf returns the round-trip time to the cluster that a probe has shown, or zero if that is unknown.
 func latencyOf(r health.Result) time.Duration {
@@ -27,33 +32,41 @@ func latencyOf(r health.Result) time.Duration {
 	return r.Latency + time.Duration(r.Host.Latency)
 }
 
-// observeLatency gives the balancer the latency through a host. API servers have none there, so that the choice
-// among them does not depend on speed.
-func (c *Cluster) observeLatency(id string, r health.Result) {
-	if !c.personal {
-		return
+// observeLatency records a probe's latency. A proxy's balancer gets only those of hosts, so that the choice among
+// API servers does not depend on speed.
+func (c *Cluster) observeLatency(m *member, r health.Result) {
+	latency := latencyOf(r)
+	switch {
+	case !c.personal:
+		m.latencies.store(lastN(append(slices.Clone(m.latencies.load()), latency), ownSamples))
+	case r.Host != nil:
+		c.pool.ObserveLatency(m.upstream.ID, latency)
+	default:
+		c.pool.ObserveLatency(m.upstream.ID, 0)
 	}
-	var latency time.Duration
-	if r.Host != nil {
-		latency = latencyOf(r)
-	}
-	c.pool.ObserveLatency(id, latency)
 }
 
-// lowestLatency returns the latency of the fastest READY server, for this host's report.
-func (c *Cluster) lowestLatency(servers []health.Status) hosts.Latency {
-	var lowest time.Duration
-	for _, s := range servers {
-		m := c.member(s.ID)
-		if m == nil || m.reportedState(s.State) != health.Ready {
-			continue
-		}
-		latency := latencyOf(m.lastProbe.load())
+// latency returns the lowest of the member's latest latencies, or zero if none is known.
+func (m *member) latency() (lowest time.Duration) {
+	for _, latency := range m.latencies.load() {
 		if latency > 0 && (lowest == 0 || latency < lowest) {
 			lowest = latency
 		}
 	}
-	return hosts.Latency(lowest)
+	return lowest
+}
+
+// meanLatency returns what this host reports: the mean over the servers that get its clients. The fastest one's would
+// attract clients who are then bound to another.
+func (c *Cluster) meanLatency() hosts.Latency {
+	var sum, count time.Duration
+	for _, m := range c.othersThat(candidate.isReference, "") {
+		if latency := m.latency(); latency > 0 && !m.refusesCredential.Load() {
+			sum += latency
+			count++
+		}
+	}
+	return hosts.Latency(sum / max(count, 1))
 }
 
 // onFaster implements [balancer.Options.OnFaster].

@@ -29,34 +29,34 @@ func TestOnlyAProxyInFrontOfHostsComparesLatencies(t *testing.T) {
 	} {
 		load := func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil }
 		cluster := build(t, load, func(o *Options) { o.Personal = c.personal })
-		cluster.observeLatency("127.0.0.1:1", passed)
-		cluster.observeLatency("127.0.0.1:1", c.result)
+		cluster.observeLatency(cluster.member("127.0.0.1:1"), passed)
+		cluster.observeLatency(cluster.member("127.0.0.1:1"), c.result)
 		if got := cluster.pool.Status()[0].Latency; got != c.want {
 			t.Errorf("%s: latency %v, want %v", name, got, c.want)
 		}
 	}
 }
 
-func TestAHostReportsItsFastestReadyServer(t *testing.T) {
-	c := buildWithServers(t, servers(t, 4))
-	var statuses []health.Status
-	for i, s := range []struct {
-		state health.State
-		probe health.Result
-	}{
-		{health.Ready, health.Result{Kind: health.Pass, Latency: 30 * time.Millisecond}},
-		{health.Ready, health.Result{Kind: health.Pass, Latency: 20 * time.Millisecond}},
-		{health.Ready, health.Result{Kind: health.Timeout}},
-		{health.Degraded, health.Result{Kind: health.NotReady, Latency: time.Millisecond}},
-	} {
-		id := c.IDs()[i]
-		c.member(id).lastProbe.store(s.probe)
-		statuses = append(statuses, health.Status{ID: id, State: s.state})
+func TestAHostReportsTheMeanLatencyOfTheServersThatGetItsClients(t *testing.T) {
+	all := servers(t, 4)
+	all[3].FailReadyz("shutdown")
+	c := run(t, all)
+	for _, s := range all[:3] {
+		c.awaitState(s.Addr, "READY")
 	}
-	if got := time.Duration(c.lowestLatency(statuses)); got != 20*time.Millisecond {
+	c.awaitState(all[3].Addr, "DEGRADED")
+	c.tasks.stop() // so that no further probe is measured
+	c.SetDrained([]string{all[2].Addr})
+	for i, samples := range [][]int{{1, 30, 30, 900}, {20, 10, 20}, {1, 1, 1}, {1, 1, 1}} {
+		for _, ms := range samples {
+			c.observeLatency(c.member(all[i].Addr), health.Result{Kind: health.Pass, Latency: time.Duration(ms) * time.Millisecond})
+		}
+	}
+	if got := time.Duration(c.Report().Latency); got != 20*time.Millisecond {
 		t.Errorf("latency %v, want 20ms", got)
 	}
-	if got := c.lowestLatency(statuses[2:]); got != 0 {
-		t.Errorf("without a READY server that responds: latency %v, want none", got)
+	c.SetDrained(c.IDs())
+	if got := c.Report().Latency; got != 0 {
+		t.Errorf("without a server for its clients: latency %v, want none", got)
 	}
 }

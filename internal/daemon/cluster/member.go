@@ -74,17 +74,18 @@ type memberState struct {
 	restarts  atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
 
 	lastProbe    atomicValue[health.Result]
-	probeSent    atomicValue[time.Time] // zero unless a probe waits for its response
-	lastPassed   atomicValue[time.Time] // when a probe last got a 2xx
-	probes       atomic.Int64           // how many probes have ended
-	worked       atomic.Bool            // some probe has passed, or found the server running but not ready
-	nodeVerified atomic.Bool            // its certificate lacks the server name, and was accepted as a node's
-	markedUntil  atomicValue[time.Time] // the end of its mark, at the last call of [Cluster.reportFailing]
-	movingWork   atomic.Bool            // a task of [openWork.run] is running
-	testingQueue atomic.Bool            // a task of [openWork.moveWatchesUnlessQueuing] is running
-	resetting    atomic.Bool            // a task of [openWork.resetPassthrough] is running
-	dialTimedOut atomicValue[time.Time] // when a request's dial timed out; zero if one has succeeded since
-	reportedBy   atomicValue[string]    // the first peer to report it DOWN before this host did; reset by a probe's response
+	latencies    atomicValue[[]time.Duration] // of the latest probes: see [member.latency]
+	probeSent    atomicValue[time.Time]       // zero unless a probe waits for its response
+	lastPassed   atomicValue[time.Time]       // when a probe last got a 2xx
+	probes       atomic.Int64                 // how many probes have ended
+	worked       atomic.Bool                  // some probe has passed, or found the server running but not ready
+	nodeVerified atomic.Bool                  // its certificate lacks the server name, and was accepted as a node's
+	markedUntil  atomicValue[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
+	movingWork   atomic.Bool                  // a task of [openWork.run] is running
+	testingQueue atomic.Bool                  // a task of [openWork.moveWatchesUnlessQueuing] is running
+	resetting    atomic.Bool                  // a task of [openWork.resetPassthrough] is running
+	dialTimedOut atomicValue[time.Time]       // when a request's dial timed out; zero if one has succeeded since
+	reportedBy   atomicValue[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
 
 	kmsFailingSince atomicValue[time.Time] // zero unless its KMS check fails
 

@@ -223,7 +223,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		c.adoptPassthrough(m)
 	}
 	c.recordForFailover(m, r)
-	c.observeLatency(id, r)
+	c.observeLatency(m, r)
 	c.progress.send()
 	c.reportFailing(id)
 	if r.Kind != health.Pass && r.Kind != health.Timeout {

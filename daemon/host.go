@@ -37,6 +37,8 @@ type host struct {
 	notice  hosts.Notice              // lets clients' probes notice a stop
 	drained atomic.Pointer[time.Time] // when an operator has drained this host; never nil
 
+	drainChanged atomic.Pointer[time.Time] // when a drain last began or ended; nil if none has in this process
+
 	reconnects readiness.Reconnects                        // see [host.exchangeReadiness]
 	lateUIDs   atomic.Pointer[map[*cluster.Cluster]string] // see [host.readHiddenUIDs]
 }

@@ -24,6 +24,7 @@ func (h *host) drain(ctx context.Context, on bool) (admin.HostDrain, error) {
 			return err
 		}
 		h.noteDrain()
+		h.drainChanged.Store(new(time.Now()))
 		h.peers.Describe()
 		text := "this host is used again"
 		if on {
@@ -32,8 +33,8 @@ func (h *host) drain(ctx context.Context, on bool) (admin.HostDrain, error) {
 		h.event(admin.EventProcess, text)
 		return err
 	})
-	if err == nil && changed {
-		hosts.AwaitHealthChecks(ctx)
+	if since := h.drainChanged.Load(); err == nil && since != nil { // an interrupted command may have changed it
+		hosts.AwaitHealthChecks(ctx, *since)
 	}
 	return admin.HostDrain{Unchanged: !changed, Unsaved: on && h.initial.StateFile == ""}, err
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,6 +28,18 @@ func TestADrainWaitsForALoadBalancer(t *testing.T) {
 			if took := time.Since(began); took != step.want {
 				t.Errorf("%s took %v, want %v", step.name, took, step.want)
 			}
+		}
+
+		interrupted, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, cancel)
+		began := time.Now()
+		for _, ctx := range []context.Context{interrupted, t.Context()} {
+			if _, err := d.host.drain(ctx, true); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took != 3*time.Second {
+			t.Errorf("an interrupted drain and its repetition took %v, want 3s", took)
 		}
 	})
 }

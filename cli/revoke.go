@@ -246,9 +246,9 @@ func describeUnshared(r admin.Revoked) string {
 	if r.Unshared == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Warning: the message to the other hosts had no room for %s of %s. "+
-		"Each host records them from its own configuration, so rename or delete nothing until kuberelay status lists them on all hosts.\n",
-		message.Count(r.Unshared, "credential"), displayName(r.Client))
+	return fmt.Sprintf("Warning: the message to the other hosts had no room for %s. "+
+		"If kuberelay status -o wide on another host does not list all that this one does, repeat the command there.\n",
+		message.Count(r.Unshared, "recorded credential"))
 }
 
 // describeEndedRequests says what a revocation has ended on one host.

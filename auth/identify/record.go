@@ -47,34 +47,51 @@ func (d *Directory) entriesOf(client string) []revocable.Entry {
 	return entries
 }
 
-// Record adds the credentials for which a revoked name stands to that revocation's record.
-//
-// A client's are added once. A client with people has none, because its revocation does not refuse them under other
-// clients. A person's record follows their client: it gains the person's name in each new source of that client.
+// Record adds the credentials for which a revoked name stands to that revocation's record, unless that is complete.
+// A client with people has none, because its revocation does not refuse them under other clients.
 func (d *Directory) Record(name string, record revocable.Record) revocable.Record {
 	client, person, isPerson := revocable.Name(name).Split()
-	if isPerson {
-		return record.With(d.personEntries(client, person, record.Entries())...)
-	}
-	if _, configured := d.names[client]; !configured || record.IsComplete() {
+	_, configured := d.names[client]
+	switch {
+	case record.IsComplete():
+		return record
+	case isPerson:
+		return d.recordPerson(client, person, record)
+	case !configured:
 		return record
 	}
 	entries := slices.DeleteFunc(d.entriesOf(client), func(e revocable.Entry) bool { return e.Source == "" })
 	return record.With(entries...).Completed()
 }
 
-// personEntries returns the entries for CLIENT/PERSON, whose first has the name without its prefix.
-func (d *Directory) personEntries(client, person string, recorded []revocable.Entry) []revocable.Entry {
-	people := d.people[client]
+func (d *Directory) recordPerson(client, person string, record revocable.Record) revocable.Record {
+	entries := d.underCurrentName(client, record)
 	switch {
-	case people != nil && len(recorded) > 0: // the prefix may have changed since
-		return d.namedAs(client, people.Prefix+recorded[0].Name)
+	case entries != nil:
+		return record.With(entries...).Completed()
 	case d.CheckPerson(client, person) == nil:
-		return d.namedAs(client, person)
-	case len(recorded) == 0: // an earlier release has stored the name, and it has outlived its client or its prefix
-		return d.namedAs("", person)
+		return record.With(d.namedAs(client, person)...).Completed()
+	case record == "":
+		// The name has outlived its client or its prefix. A host that still has them may know more.
+		return record.With(d.namedAs("", person)...)
 	}
-	return nil
+	return record
+}
+
+// underCurrentName returns the credentials that a recorded person's name stands for in their client now. Its name,
+// its prefix and its sources may have changed.
+func (d *Directory) underCurrentName(client string, record revocable.Record) (current []revocable.Entry) {
+	entries := record.Entries()
+	if len(entries) == 0 {
+		return nil
+	}
+	// Any shorter name comes from another client with a longer prefix.
+	own := slices.MaxFunc(entries, func(a, b revocable.Entry) int { return cmp.Compare(len(a.Name), len(b.Name)) })
+	hasPeople := func(name string) bool { return d.people[name] != nil }
+	for _, name := range record.Clients(client, hasPeople) {
+		current = append(current, d.namedAs(name, d.people[name].Prefix+own.Name)...)
+	}
+	return current
 }
 
 // namedAs returns the credentials that any client would name as a person of the given client, which may be "".

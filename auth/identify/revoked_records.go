@@ -8,12 +8,17 @@ import (
 )
 
 // Revoked is like [Directory.RevokedPeople], but a revocation also applies to the credentials in its record. The
-// keys of records are the revoked names.
+// keys of records are the revoked names. A recorded person is also refused under their current name in their client.
+// That is not recorded, so that undoing an edit lets a namesake back in.
 func (d *Directory) Revoked(records map[string]revocable.Record) *RevokedPeople {
 	r := d.indexNames(maps.Keys(records))
 	r.byEntry = make(map[revocable.Entry][]string)
 	for _, name := range slices.Sorted(maps.Keys(records)) {
-		for _, e := range records[name].Entries() {
+		record := records[name]
+		if client, _, isPerson := revocable.Name(name).Split(); isPerson {
+			record = record.With(d.underCurrentName(client, record)...)
+		}
+		for _, e := range record.Entries() {
 			r.addEntry(e, name)
 		}
 	}

@@ -55,12 +55,16 @@ func (s State) RecordedSince(before State) (names []string) {
 // appended. As with [State.NameRevocations], which has to come first, the result outranks only the decision that
 // it was made from. If two hosts append at once, the one that loses appends again.
 func (s State) ShareRecords(peers []gossip.Intent, now time.Time) (longer []gossip.Intent) {
-	records := s.Records()
+	revoked := byClient(s.Revoked)
 	for _, i := range peers {
 		if i.Kind != gossip.Revoke || !holds(i, now) {
 			continue
 		}
-		if merged := i.Covers.Merge(records[i.Name]); merged != i.Covers {
+		own := revoked[i.Name]
+		if own.expired(now) { // the name has been revoked anew
+			continue
+		}
+		if merged := i.Covers.Merge(own.Covers); merged != i.Covers {
 			i.Covers = merged
 			longer = append(longer, i)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 )
@@ -41,7 +42,7 @@ func TestARecordGrowsUntilItsRevocationIsLifted(t *testing.T) {
 		}
 	}
 	revoke("token:a complete", "token:a complete")
-	revoke("token:b complete", "token:a token:b complete")
+	revoke("token:b complete", "token:b complete token:a")
 	if err := s.Unrevoke("ci"); err != nil {
 		t.Fatal(err)
 	}
@@ -58,6 +59,21 @@ func TestABackupAddsToTheRecordOfARevokedName(t *testing.T) {
 	s := State{Revoked: []Revocation{{Client: "ci", Covers: "token:a"}}}
 	s.adopt(&State{Revoked: []Revocation{{Client: "ci", Covers: "token:b"}}}, nil, time.Now())
 	if got := s.Records()["ci"]; got != "token:a token:b" {
+		t.Errorf("the record is %q", got)
+	}
+}
+
+func TestTheRecordOfAnExpiredRevocationDoesNotJoinTheNext(t *testing.T) {
+	now := time.Now()
+	s := State{
+		Revoked: []Revocation{{Client: "ci", Until: now, Covers: "token:a complete"}},
+		Mesh:    []gossip.Intent{Revocation{Client: "ci", Covers: "token:b complete"}.intent()},
+	}
+	if shared := s.ShareRecords(s.Mesh, now); len(shared) > 0 {
+		t.Errorf("the peers get %+v", shared)
+	}
+	s.follow(new(Known), now)
+	if got := s.Records()["ci"]; got != "token:b complete" {
 		t.Errorf("the record is %q", got)
 	}
 }

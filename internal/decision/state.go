@@ -58,7 +58,7 @@ type Revocation struct {
 	Since  time.Time `json:"since"`
 	Until  time.Time `json:"until,omitzero"` // zero: until an operator lifts it
 	Reason string    `json:"reason,omitempty"`
-	// Covers only grows until the revocation ends. Releases up to v0.11.0 drop it when they save.
+	// Covers loses no entry until the revocation ends. Releases up to v0.11.0 drop it when they save.
 	Covers revocable.Record `json:"covers,omitempty"`
 }
 
@@ -200,6 +200,9 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 	have := make(map[string]bool)
 	for _, r := range s.Revoked {
 		i, found := latest[subject{gossip.Revoke, gossip.ClientID(r.Client)}]
+		if r.expired(now) { // the name may have been revoked anew
+			r.Covers = ""
+		}
 		switch {
 		case found && !holds(i, now):
 			continue

@@ -73,7 +73,7 @@ func (s *Store) RevokeAll(all []Revocation) error {
 		for _, r := range all {
 			r.Since = time.Now().UTC()
 			r.Until = r.Until.Truncate(time.Millisecond).UTC() // the precision that peers have
-			r.Covers = next.recordOf(r.Client, r.Since).Reopened().Merge(r.Covers)
+			r.Covers = r.Covers.Merge(next.recordOf(r.Client, r.Since))
 			next.Revoked = slices.DeleteFunc(next.Revoked, func(old Revocation) bool { return old.Client == r.Client })
 			next.Revoked = append(next.Revoked, r)
 			next.queue(r.intent())

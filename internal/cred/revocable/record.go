@@ -18,13 +18,14 @@ import (
 //	unixUser:NAME
 //	idToken:ISSUER#CLAIM=VALUE
 //	idToken:ISSUER#CLAIM=VALUE#AUDIENCE
+//	client:NAME
 //	complete
 //
 // The parts in capitals are percent-encoded where necessary. Any other word is kept and has no effect, because a
 // later release may have written it.
 type Record string
 
-// complete follows the entries of a client. It is the first word that a record loses if it is too long for gossip.
+// complete follows the entries. It is the first word that a record loses if it is too long for gossip.
 const complete = "complete"
 
 // Source is the kind of credential that an [Entry] describes.
@@ -144,13 +145,34 @@ func (r Record) With(entries ...Entry) Record {
 	return r.Merge(RecordOf(words...))
 }
 
-// IsComplete reports whether a host has recorded all of a client's credentials, even if there were none.
+// clientWord begins a word with a later name of a revoked person's client.
+const clientWord = "client:"
+
+// WithClient records that the client of a revoked person has been renamed.
+func (r Record) WithClient(name string) Record { return r.Merge(Record(clientWord + escape(name))) }
+
+// Clients returns the names that a revoked person's client has in a configuration: those that were passed to
+// [Record.WithClient], or else the original one. After a rename, the original name may be another client's.
+func (r Record) Clients(original string, configured func(client string) bool) (names []string) {
+	for _, word := range r.Words() {
+		escaped, is := strings.CutPrefix(word, clientWord)
+		if name, err := url.PathUnescape(escaped); is && err == nil && configured(name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 && configured(original) {
+		return []string{original}
+	}
+	return names
+}
+
+// IsComplete reports whether a host has recorded all credentials of the revoked name, even if there were none.
 func (r Record) IsComplete() bool { return slices.Contains(r.Words(), complete) }
 
 // Completed returns r, marked as complete.
 func (r Record) Completed() Record { return r.Merge(complete) }
 
-// Reopened returns r without that mark.
+// Reopened returns r without that mark, so that a repeated revocation can add entries before it.
 func (r Record) Reopened() Record {
 	return RecordOf(slices.DeleteFunc(r.Words(), func(word string) bool { return word == complete })...)
 }

@@ -58,6 +58,9 @@ func (changes *clientChanges) previousClient(m identify.Match) *config.Client {
 	return changes.byMatch[keyOf(m, changes.next.Issuers)]
 }
 
+// existed reports whether the previous configuration has a client.
+func (changes *clientChanges) existed(client string) bool { return changes.byName[client] != nil }
+
 // newNames returns the names under which a revoked client has to be revoked too.
 func (changes *clientChanges) newNames(client string) (names []string) {
 	for _, c := range changes.renamed[client] {

@@ -13,7 +13,8 @@ import (
 // Revoke stores a revocation together with the credentials for which its name stands now. The caller holds the lock
 // on decisions, and then calls [Enforcer.Commit].
 func (e *Enforcer) Revoke(name string, until time.Time, reason string) error {
-	covers := e.o.Access.Load().Directory.Record(name, e.removed[name])
+	known := e.o.Store.RecordOf(name).Reopened().Merge(e.removed[name])
+	covers := e.o.Access.Load().Directory.Record(name, known)
 	return e.o.Store.RevokeAll([]decision.Revocation{{Client: name, Until: until, Reason: reason, Covers: covers}})
 }
 
@@ -31,7 +32,7 @@ func (e *Enforcer) rememberRemoved(next *admission.Access) {
 }
 
 // fillRecords adds what the records lack under a configuration. That concerns the revocations of earlier releases,
-// those that were too long for gossip, and people whose client has got another source. It reports whether any
+// those that were too long for gossip, and the new names of renamed clients. It reports whether any
 // record has changed. The caller holds the lock on decisions.
 func (e *Enforcer) fillRecords(d *identify.Directory) bool {
 	filled := make(map[string]revocable.Record)

@@ -20,7 +20,7 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters
 	e.Grants.Configure(cfg)
 	a.Directory, _ = a.Directory.Renewed(e.o.Users)
 	a.Granted = e.Grants.Refresh()
-	renamed := e.revokeRenamed(cfg)
+	renamed := e.followRenames(cfg)
 	recorded := e.fillRecords(a.Directory)
 	e.rememberRemoved(&a)
 	e.config = cfg

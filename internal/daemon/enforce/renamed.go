@@ -7,13 +7,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
 )
 
-// revokeRenamed revokes the new name of each revoked client that a reload renames. Otherwise the matches that no
-// record has, such as groups, would regain access, and so would all matches at hosts of earlier releases. It
-// reports whether it revoked any name. The caller holds the lock on decisions.
-func (e *Enforcer) revokeRenamed(next *config.Configuration) bool {
+// followRenames keeps the revocations in effect for the clients that a reload renames. It reports whether it has changed
+// the store. The caller holds the lock on decisions.
+func (e *Enforcer) followRenames(next *config.Configuration) bool {
 	active := slices.DeleteFunc(slices.Clone(e.o.Store.Snapshot().Revoked), func(r decision.Revocation) bool {
 		return !r.Until.IsZero() && !time.Now().Before(r.Until)
 	})
@@ -21,6 +21,34 @@ func (e *Enforcer) revokeRenamed(next *config.Configuration) bool {
 		return false
 	}
 	clients := compareClients(e.config, next)
+	recorded := e.recordRenamed(active, clients)
+	revoked := e.revokeRenamed(active, clients)
+	return recorded || revoked
+}
+
+// recordRenamed adds the new name of each revoked person's client to that person's record. It reports whether there
+// was any.
+func (e *Enforcer) recordRenamed(active []decision.Revocation, clients *clientChanges) bool {
+	words := make(map[string]revocable.Record)
+	for _, r := range active {
+		client, _, isPerson := revocable.Name(r.Client).Split()
+		if !isPerson || r.Covers == "" {
+			continue
+		}
+		for _, old := range r.Covers.Clients(client, clients.existed) {
+			for _, name := range clients.newNames(old) {
+				words[r.Client] = words[r.Client].WithClient(name)
+			}
+		}
+	}
+	e.o.Store.AddToRecords(words)
+	return len(words) > 0
+}
+
+// revokeRenamed revokes the new name of each revoked client that a reload renames. Otherwise the matches that no
+// record has, such as groups, would regain access, and so would all matches at hosts of earlier releases. It
+// reports whether it revoked any name.
+func (e *Enforcer) revokeRenamed(active []decision.Revocation, clients *clientChanges) bool {
 	var added []decision.Revocation
 	ends := make(map[string]time.Time) // of the added revocations
 	for _, r := range active {

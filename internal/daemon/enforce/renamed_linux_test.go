@@ -119,13 +119,50 @@ func TestWhomARevocationRefusesAfterAnEdit(t *testing.T) {
 	}
 }
 
-func TestAPersonsRecordGainsASourceThatALaterPrefixHides(t *testing.T) {
+func TestUndoingAnEditLetsANamesakeBackIn(t *testing.T) {
+	corpIssuer, partnerIssuer, of := withIssuers(t)
+	corp, partner := byClaim("corp", "groups", "dev"), byClaim("partner", "groups", "dev")
+	guests := people("guests", "g-", byClaim("partner", "groups", "guests"))
+	h := startHost(t, of(people("dev", "a-", corp), guests))
+	h.revoke("dev/a-ann", time.Time{})
+	h.reload(of(people("dev", "b-", partner), guests))
+	if h.serves(login(partnerIssuer, "ann", "dev")) {
+		t.Error("she is served at her client's new issuer")
+	}
+	h.reload(of(people("dev", "a-", corp), guests))
+	if h.serves(login(corpIssuer, "ann", "dev")) || !h.serves(login(partnerIssuer, "ann", "guests")) {
+		t.Errorf("the records are %q", h.o.Access.Load().Records)
+	}
+}
+
+func TestARevokedPersonIsRefusedAtTheNewIssuerOfTheirRenamedClient(t *testing.T) {
+	corpIssuer, partnerIssuer, of := withIssuers(t)
+	corp, partner := byClaim("corp", "groups", "dev"), byClaim("partner", "groups", "dev")
+	h := startHost(t, of(people("dev", "a-", corp)))
+	h.revoke("dev/a-ann", time.Time{})
+	h.reload(of(people("eng", "a-", corp), people("dev", "p-", partner)))
+	if h.serves(login(corpIssuer, "ann", "dev")) || !h.serves(login(partnerIssuer, "ann", "dev")) {
+		t.Errorf("after another client has taken the old name, the records are %q", h.o.Access.Load().Records)
+	}
+	h.reload(of(people("eng", "a-", corp), people("guests", "p-", partner)))
+	if !h.serves(login(partnerIssuer, "ann", "dev")) {
+		t.Errorf("after that client has been renamed too, the records are %q", h.o.Access.Load().Records)
+	}
+	h.reload(of(people("staff", "b-", corp)))
+	h.restart(of(people("staff", "c-", partner)))
+	if h.serves(login(partnerIssuer, "ann", "dev")) || !h.serves(login(partnerIssuer, "ben", "dev")) {
+		t.Errorf("after the change of the issuer, the records are %q", h.o.Access.Load().Records)
+	}
+}
+
+func TestARepeatedRevocationRecordsAPersonInANewSource(t *testing.T) {
 	issuer, _, of := withIssuers(t)
 	dev := people("dev", "a-", byOrganization("dev"))
 	corp := byClaim("corp", "groups", "dev")
 	h := startHost(t, of(dev))
 	h.revoke("dev/a-ann", time.Time{})
 	h.restart(of(dev, people("sso", "a-", corp)))
+	h.revoke("dev/a-ann", time.Time{})
 	h.restart(of(dev, people("sso", "b-", corp)))
 	if h.serves(login(issuer, "ann", "dev")) || !h.serves(login(issuer, "ben", "dev")) {
 		t.Errorf("the records are %q", h.o.Access.Load().Records)

@@ -31,7 +31,7 @@ func joint(a, b *decision.Revocation) bool {
 
 // peopleWith returns the CLIENT/PERSON names to which an order for a client applies too. A client that
 // impersonates its own name is that user, who may also log in as one of a group's people. before is the
-// client's revocation before the order, or nil. A separate revocation is never shortened or lifted.
+// client's revocation before the order, or nil. A separate revocation is only ever extended.
 func (s *nameResolver) peopleWith(c *config.Client, o admin.RevokeOrder, before *decision.Revocation) (names []string) {
 	if c.People != nil || !impersonates(c, c.Name) {
 		return nil
@@ -50,7 +50,8 @@ func (s *nameResolver) peopleWith(c *config.Client, o admin.RevokeOrder, before 
 // revoked. They may be somebody else, so only the operator can decide.
 func (s *nameResolver) namesakes(c *config.Client) []string {
 	// With its own credential, the client is an unknown user, who may well have the client's name.
-	mayBeUser := c.People == nil && impersonates(c, "")
+	hasOwnCredential := slices.ContainsFunc(c.Grants, func(g config.Grant) bool { return g.Impersonate.User == "" })
+	mayBeUser := c.People == nil && hasOwnCredential
 	access := s.o.Access.Load()
 	return s.withoutCovered(slices.DeleteFunc(s.candidatesFor(c.Name, false), func(name string) bool {
 		if access.RevocationOf(name, time.Now()) != "" {

@@ -66,6 +66,7 @@ func TestTheNameOfAClientNeverWeakensASeparateRevocationOfItsUser(t *testing.T) 
 		"the client was never revoked":     {orders{{Client: "data/ann"}, lift}, true, time.Time{}},
 		"a later end is not shortened":     {orders{{Client: "data/ann", Until: later}, {Client: "ann", Until: soon}}, true, later},
 		"an earlier end is extended":       {orders{{Client: "data/ann", Until: soon}, {Client: "ann", Until: later}}, true, later},
+		"an extended one is not lifted":    {orders{{Client: "data/ann", Until: soon, Reason: "leave"}, {Client: "ann"}, lift}, true, time.Time{}},
 		"a joint one is shortened":         {orders{{Client: "ann"}, {Client: "ann", Until: soon}}, true, soon},
 		"a joint one follows a new reason": {orders{{Client: "ann"}, {Client: "ann", Reason: "has left"}, lift}, false, time.Time{}},
 	} {
@@ -93,5 +94,20 @@ func TestLiftingARemovedClientLeavesASeparateRevocationOfItsUser(t *testing.T) {
 		if err != nil || s.revokedNames() != want {
 			t.Errorf("%s: %v, and revoked are %q", reason, err, s.revokedNames())
 		}
+	}
+}
+
+func TestLiftingAUserLeavesAClientThatHasRecordedTheirCredential(t *testing.T) {
+	shared := config.Client{Name: "shared", Match: []identify.Match{{Certificate: &identify.CertificateMatch{CommonName: "bob"}}}}
+	web := group("web", "corp")
+	web.Match = []identify.Match{{Certificate: &identify.CertificateMatch{Organization: "web"}}}
+	s := newService(t, shared, web)
+	for _, o := range []admin.RevokeOrder{{Client: "shared"}, {Client: "bob"}, {Client: "bob", Lift: true}} {
+		o.Record = permitted
+		_, err := s.Order(t.Context(), o)
+		wantError(t, err, "")
+	}
+	if got := s.revokedNames(); got != "shared" {
+		t.Errorf("revoked are %q", got)
 	}
 }

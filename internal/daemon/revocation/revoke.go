@@ -58,7 +58,11 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 		names = append(names, resolver.peopleWith(client, o, before)...)
 	}
 	for _, name := range names[1:] { // continue after an error, which may just be a full disk
-		further, failed := s.order(ctx, o, name)
+		next := o
+		if own := s.active(name); client != nil && own != nil && !joint(own, before) {
+			next.Reason = own.Reason // so that lifting the client leaves this revocation
+		}
+		further, failed := s.order(ctx, next, name)
 		addEffect(&done, further)
 		err = errors.Join(err, failed)
 	}

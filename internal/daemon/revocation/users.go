@@ -49,11 +49,15 @@ func withFirst(name string, names []string) []string {
 	return append([]string{name}, slices.DeleteFunc(names, func(other string) bool { return other == name })...)
 }
 
-// revokedFor returns the revoked names that apply to any of the clients and people.
+// revokedFor returns the revoked names that apply to any of the clients and people. It omits a client whose record
+// merely has such a person's credential, because it may have others too.
 func (s *Service) revokedFor(all []string) (names []string) {
 	a := s.o.Access.Load()
 	for _, revoked := range slices.Sorted(maps.Keys(a.Revoked)) {
-		applies := func(one string) bool { return one == revoked || slices.Contains(a.RevokedPeople.OfName(one), revoked) }
+		applies := func(one string) bool {
+			byRecord := revocable.Name(revoked).IsPerson() && slices.Contains(a.RevokedPeople.OfName(one), revoked)
+			return byRecord || s.covers([]string{revoked}, one)
+		}
 		if slices.ContainsFunc(all, applies) {
 			names = append(names, revoked)
 		}

@@ -21,10 +21,10 @@ type operated struct {
 	done   chan string
 }
 
-func newOperated(t *testing.T, status admin.Status, err error) *operated {
+func newOperated(t *testing.T, status admin.Status, err error, edits ...func(*admin.Operations)) *operated {
 	t.Helper()
 	o := &operated{socket: filepath.Join(t.TempDir(), "admin.sock"), done: make(chan string, 10)}
-	control, newErr := admin.NewControl(admin.ControlOptions{
+	options := admin.ControlOptions{
 		Options: admin.Options{
 			Status: func() admin.Status { return status }, Ready: func() error { return nil },
 			Registry: admin.NewMetrics(admin.Build{}).Registry(),
@@ -54,7 +54,11 @@ func newOperated(t *testing.T, status admin.Status, err error) *operated {
 			},
 			Unrevoke: func(client string) (bool, error) { o.done <- "unrevoke " + client; return client == "alice", err },
 		},
-	})
+	}
+	for _, edit := range edits {
+		edit(&options.Operations)
+	}
+	control, newErr := admin.NewControl(options)
 	if newErr != nil {
 		t.Fatal(newErr)
 	}

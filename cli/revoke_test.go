@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -89,5 +91,26 @@ func TestRevokeNamesTheNamesakesOfAClient(t *testing.T) {
 	}
 	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err != nil {
 		t.Errorf("a namesake is refused: %v", err)
+	}
+}
+
+func TestRevokeWarnsOfCredentialsThatPeersDidNotGet(t *testing.T) {
+	for unshared, want := range map[int]string{
+		0: `^$`,
+		1: `^Warning: .* no room for 1 recorded credential\. .* repeat the command there\.\n$`,
+		7: `^Warning: .* no room for 7 recorded credentials\. `,
+	} {
+		process := newOperated(t, admin.Status{}, nil, func(ops *admin.Operations) {
+			ops.Order = func(_ context.Context, o admin.RevokeOrder) (admin.Revoked, error) {
+				return admin.Revoked{Client: o.Client, Unshared: unshared}, nil
+			}
+		})
+		got := process.execute(t, "revoke", "ci")
+		if got.code != 0 || !strings.Contains(got.stdout, "ci is refused") {
+			t.Errorf("%d unshared: %+v, want a revocation", unshared, got)
+		}
+		if !regexp.MustCompile(want).MatchString(got.stderr) {
+			t.Errorf("%d unshared: standard error has %q, want %q", unshared, got.stderr, want)
+		}
 	}
 }

@@ -27,6 +27,40 @@ func TestStatusSummarizesRevocationsAndWarnsOfTheirLimit(t *testing.T) {
 	}
 }
 
+func TestStatusListsWhatRevocationsCover(t *testing.T) {
+	s := admin.Status{Clients: []admin.ClientStatus{{Name: "staff", Revoked: true}}}
+	if got := newOperated(t, s, nil).execute(t, "status"); !strings.Contains(got.stdout, "until lifted") || strings.Contains(got.stdout, "COVERS") {
+		t.Errorf("%+v, want a revocation, and no table of records", got)
+	}
+	s.Clients = append(s.Clients,
+		admin.ClientStatus{Name: "ci", Revoked: true, Covers: "token:3fa9c1d2 commonName:build%20agent"},
+		admin.ClientStatus{Name: "dev/ann", Revoked: true, Covers: "unixUser:ann"})
+	const want = `
+REVOKED   COVERS
+ci        token:3fa9c1d2
+ci        commonName:build%20agent
+dev/ann   unixUser:ann
+`
+	if got := newOperated(t, s, nil).execute(t, "status"); !strings.HasSuffix(got.stdout, want) {
+		t.Errorf("%+v, want it to end with%s", got, want)
+	}
+}
+
+func TestStatusSummarizesALongRecord(t *testing.T) {
+	ci := admin.ClientStatus{Name: "ci", Revoked: true}
+	for i := range 30 {
+		ci.Covers += fmt.Sprintf("token:%08x ", i)
+	}
+	s := admin.Status{Clients: []admin.ClientStatus{ci}}
+	got := statusTable(s, time.Now(), false)
+	if strings.Count(got, "token:") != 20 || !strings.Contains(got, "(30 credentials are recorded; -o wide lists the other 10)") {
+		t.Errorf("want 20 credentials and a count:\n%s", got)
+	}
+	if n := strings.Count(statusTable(s, time.Now(), true), "token:"); n != 30 {
+		t.Errorf("-o wide lists %d credentials, want 30", n)
+	}
+}
+
 func TestStatusCountsExecSessionsThatItDoesNotList(t *testing.T) {
 	s := admin.Status{Shells: make([]admin.ShellStatus, 1000), ShellsTotal: 1500}
 	for wide, want := range map[bool]string{false: "(1500 exec sessions; -o wide lists 980 more)", true: "(500 more)"} {

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/internal/testing/testenv"
@@ -84,6 +85,13 @@ func TestARevocationShowsUnderThePersonsOtherName(t *testing.T) {
 		t.Errorf("lifting her other name: %v", err)
 	}
 
+	r.Servers[0].Handle(testdaemon.Pods, fakeapi.Text(http.StatusOK, "pods"))
+	if err := r.Get(testdaemon.Pods, testdaemon.BobToken); err != nil {
+		t.Fatal(err)
+	}
+	r.Revoke("bob")
+	wantOnlyTheFingerprint(t, r, "bob", testdaemon.BobToken)
+
 	r.Revoke("alice")
 	r.Reload(func(cfg *config.Configuration) { testdaemon.ClientOf(cfg, "alice").Name = "alice-smith" })
 	if code := get(r, r.Certificate("alice"), "renamed"); code != 401 || !revoked("alice", true)(r.Daemon.Status()) {
@@ -91,6 +99,20 @@ func TestARevocationShowsUnderThePersonsOtherName(t *testing.T) {
 	}
 	if err := r.Get(testdaemon.Pods, testdaemon.AliceToken); err == nil || !revoked("alice-smith", true)(r.Daemon.Status()) {
 		t.Errorf("a renamed client's token: %v, want a refusal, and her new name revoked", err)
+	}
+}
+
+// wantOnlyTheFingerprint checks that the status shows a revoked client's token as the audit log does.
+func wantOnlyTheFingerprint(t *testing.T, r *testdaemon.Shared, client, token string) {
+	t.Helper()
+	e := r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.User.Username == client })
+	fingerprint := e.Annotations["kuberelay/auth-id"]
+	clients := r.Daemon.Status().Clients
+	if !slices.ContainsFunc(clients, func(c admin.ClientStatus) bool { return c.Name == client && c.Covers != "" && c.Covers == fingerprint }) {
+		t.Errorf("the clients are %+v, want the revocation of %s to cover exactly %q", clients, client, fingerprint)
+	}
+	if shown := fmt.Sprintf("%+v", clients); strings.Contains(shown, token) || strings.Contains(shown, testdaemon.TokenMatch(token).TokenSHA256) {
+		t.Errorf("the status has the token or its whole hash: %s", shown)
 	}
 }
 

@@ -35,7 +35,12 @@ func releasedProgram(t *testing.T) string {
 	}
 	releases, err := os.ReadFile("../../../hack/releases.txt")
 	must(t, err)
-	version := regexp.MustCompile(`(?m)^v\S+`).FindString(string(releases))
+	return buildRelease(t, regexp.MustCompile(`(?m)^v\S+`).FindString(string(releases)))
+}
+
+// buildRelease returns the path of the kuberelay of a version in hack/releases.txt.
+func buildRelease(t *testing.T, version string) string {
+	t.Helper()
 	t.Log("building", version)
 	source := t.TempDir()
 	must(t, lab.ExtractRelease(t.Context(), version, source))

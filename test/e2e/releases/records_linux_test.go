@@ -1,0 +1,219 @@
+package releases
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
+)
+
+const pods = "/api/v1/pods"
+
+func TestRevocationsWithAReleaseThatHasNoRecords(t *testing.T) {
+	old := buildRelease(t, "v0.11.0")
+	current := currentProgram(t)
+	t.Run("either host revokes and either lifts", func(t *testing.T) { revokeAndLift(t, old, current) })
+	t.Run("each opens the other's state file", func(t *testing.T) { exchangeStateFiles(t, old, current) })
+	t.Run("an upgrade adds the record", func(t *testing.T) { recordAfterUpgrade(t, old, current) })
+	t.Run("the release forwards a record", func(t *testing.T) { forwardRecord(t, old, current) })
+}
+
+func revokeAndLift(t *testing.T, old, current string) {
+	clients := []string{"old-old", "old-new", "new-old", "new-new"} // who revokes, and who lifts
+	hosts := make(map[string]*host)
+	hosts["old"], hosts["new"] = startPair(t, servePods(t), old, current, clients...)
+	for _, client := range clients {
+		revoker, lifter, _ := strings.Cut(client, "-")
+		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
+		hosts[revoker].run("revoke", client)
+		awaitPods(client, http.StatusUnauthorized, hosts["old"], hosts["new"])
+		hosts["new"].awaitRecord(client, fingerprint(client))
+		hosts["old"].awaitRecord(client, "")
+
+		hosts[lifter].run("revoke", "--lift", client)
+		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
+	}
+	for _, client := range clients { // no later exchange has undone a lift
+		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
+	}
+}
+
+func exchangeStateFiles(t *testing.T, old, current string) {
+	upgraded, rolledBack := startPair(t, servePods(t), old, current, "by-old", "by-new", "served")
+	upgraded.run("revoke", "by-old")
+	rolledBack.run("revoke", "by-new")
+	revoked := []string{"by-old", "by-new"}
+	for _, client := range revoked {
+		upgraded.awaitRecord(client, "")
+		rolledBack.awaitRecord(client, fingerprint(client))
+	}
+	upgraded.stop()
+	rolledBack.stop()
+	for _, client := range revoked {
+		upgraded.wantStoredRecord(client, false)
+		rolledBack.wantStoredRecord(client, true)
+	}
+
+	// Each host runs alone with the other's program, so the revocations can come only from its state file.
+	upgraded.program = current
+	rolledBack.program = old
+	for _, h := range []*host{upgraded, rolledBack} {
+		h.start()
+		awaitPods("served", http.StatusOK, h)
+		for _, client := range revoked {
+			awaitPods(client, http.StatusUnauthorized, h)
+		}
+		h.stop()
+	}
+}
+
+func recordAfterUpgrade(t *testing.T, old, current string) {
+	h, peer := startPair(t, servePods(t), old, old, "ann", "ben")
+	h.run("revoke", "ann")
+	awaitPods("ann", http.StatusUnauthorized, h, peer)
+	h.stop()
+	h.wantStoredRecord("ann", false)
+
+	// Without a record, a rename and a restart let the token in.
+	peer.stop()
+	peer.rename("ann", "anna")
+	peer.start()
+	awaitPods("ann", http.StatusOK, peer)
+
+	h.program = current
+	h.start()
+	h.awaitRecord("ann", fingerprint("ann"))
+	h.stop()
+	h.wantStoredRecord("ann", true)
+	peer.stop()
+
+	h.rename("ann", "anna")
+	h.start()
+	awaitPods("ben", http.StatusOK, h)
+	awaitPods("ann", http.StatusUnauthorized, h)
+	h.run("revoke", "--lift", "ann")
+	awaitPods("ann", http.StatusOK, h)
+}
+
+func forwardRecord(t *testing.T, old, current string) {
+	api := servePods(t)
+	// The last host has ann's token under another name, so it cannot make the record itself.
+	last := newHost(t, "last", current)
+	between, first := startPair(t, api, old, current, "ann")
+	last.configureWithTokens(api, between, []string{"ann"})
+	last.rename("ann", "anna")
+
+	first.run("revoke", "ann")
+	between.awaitRecord("ann", "")
+	first.stop() // before the last host starts
+
+	last.start()
+	last.awaitRecord("ann", fingerprint("ann"))
+	awaitPods("ann", http.StatusUnauthorized, last)
+	between.run("revoke", "--lift", "ann")
+	awaitPods("ann", http.StatusOK, between, last)
+}
+
+func servePods(t *testing.T) *fakeapi.Server {
+	t.Helper()
+	api := fakeapi.New(t, fakeapi.Options{UID: "prod"})
+	api.Handle(pods, fakeapi.Text(http.StatusOK, "pods"))
+	return api
+}
+
+// startPair starts two peers with the same clients.
+func startPair(t *testing.T, api *fakeapi.Server, programOfA, programOfB string, clients ...string) (a, b *host) {
+	t.Helper()
+	a = newHost(t, "a", programOfA)
+	b = newHost(t, "b", programOfB)
+	a.configureWithTokens(api, b, clients)
+	b.configureWithTokens(api, a, clients)
+	a.start()
+	b.start()
+	return a, b
+}
+
+// tokenOf returns the token of the client that first had a name. It differs from that name, which revoke would
+// otherwise read as a token after a rename.
+func tokenOf(client string) string { return "token-of-" + client }
+
+// configureWithTokens is like configure, but gives each client the token from tokenOf.
+func (h *host) configureWithTokens(api *fakeapi.Server, peer *host, clients []string) {
+	h.t.Helper()
+	var tokens []string
+	for _, client := range clients {
+		tokens = append(tokens, tokenOf(client))
+	}
+	h.configure(api, peer, tokens)
+	for _, client := range clients {
+		h.rename(tokenOf(client), client)
+	}
+}
+
+// fingerprint returns a client's token as a record has it.
+func fingerprint(client string) string {
+	sum := sha256.Sum256([]byte(tokenOf(client)))
+	return fmt.Sprintf("token:%x", sum[:4])
+}
+
+// awaitPods waits until a list of pods with a client's token gets the status code from each host.
+func awaitPods(client string, code int, hosts ...*host) {
+	for _, h := range hosts {
+		h.t.Helper()
+		h.await(code, tokenOf(client), http.MethodGet, pods, "")
+	}
+}
+
+// rename changes a client's name in the configuration file. Its token stays.
+func (h *host) rename(from, to string) {
+	h.t.Helper()
+	path := filepath.Join(h.dir, "config.yaml")
+	text, err := os.ReadFile(path)
+	must(h.t, err)
+	before, after, found := strings.Cut(string(text), "- name: "+from+"\n")
+	if !found {
+		h.t.Fatalf("%s has no client %s", h.name, from)
+	}
+	must(h.t, os.WriteFile(path, []byte(before+"- name: "+to+"\n"+after), 0o600))
+}
+
+// clientStatus is a part of admin.ClientStatus, whose package would add dependencies to this module.
+type clientStatus struct {
+	Name    string
+	Revoked bool
+	Covers  string
+}
+
+// awaitRecord waits until the status lists a name as revoked, with exactly the given record.
+func (h *host) awaitRecord(name, covers string) {
+	h.t.Helper()
+	patiently.UntilNil(h.t, fmt.Sprintf("%s to list %s as revoked, covering %q", h.name, name, covers), func() error {
+		out, err := h.command("status", "-o", "json").Output()
+		if err != nil {
+			return fmt.Errorf("status: %w: %s", err, out)
+		}
+		var status struct{ Clients []clientStatus }
+		must(h.t, json.Unmarshal(out, &status))
+		if !slices.Contains(status.Clients, clientStatus{Name: name, Revoked: true, Covers: covers}) {
+			return fmt.Errorf("the clients are %+v", status.Clients)
+		}
+		return nil
+	})
+}
+
+// wantStoredRecord checks whether the state file has the fingerprint of a client's token.
+func (h *host) wantStoredRecord(client string, want bool) {
+	h.t.Helper()
+	state, err := os.ReadFile(filepath.Join(h.dir, "state.json"))
+	must(h.t, err)
+	if got := strings.Contains(string(state), fingerprint(client)); got != want {
+		h.t.Fatalf("the state file of %s has a record of %s: %v, want %v\n%s", h.name, client, got, want, state)
+	}
+}

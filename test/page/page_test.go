@@ -79,7 +79,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 		"#totals":       {"4 requests, 47 watches, 2 log follows, 1 upgrade"},
 		"#clusters":     {"Cluster prod ✓ served", "Cluster staging ✓ served", "‖ drained", "↗ slow start, 40 %", "○ DOWN", "connect: connection refused, 3 of 3 probes failed", "◒ DEGRADED 9 min", "half-open", "dial tcp 10.0.0.12:6443: connect: connection refused", "max 240 ms"},
 		"#peers":        {"bastion-1 this instance ● alive", "≠ differs", "✗ blocked", "○ dead heard 10 min ago"},
-		"#clients":      {"alice 2 30 0 48 211", "✗ revoked for 22 h more", "45 other configured clients not seen since startup."},
+		"#clients":      {"alice 2 30 0 48 211", "✗ revoked for 22 h more covers token:3fa9c1d2, idToken:https://login.example.org#email=", "45 other configured clients not seen since startup."},
 		"#grants":       {"corp:ann prod everything ? waits for 1h, 0 of 2 approvals – ticket 4711 3fa9c1d2e0", "ben prod everything ✓ granted 42 min left root prod is down"},
 		"#credentials":  {"prod-broker in 340 d ✓ ok", "✗ failing", "prod-cert never or unknown"},
 		"#listeners":    {"team 127.0.0.1:8443 shared prod yes bearer, certificate, oidc"},

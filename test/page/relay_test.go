@@ -97,7 +97,8 @@ func busy() admin.Status {
 		Clients: []admin.ClientStatus{
 			{Name: "alice", InFlight: 2, Watches: 30, Requests: 48211, LastSeen: ago(time.Second)},
 			{Name: "ci-deploy", InFlight: 2, Watches: 17, Upgrades: 1, Requests: 1204533, LastSeen: now},
-			{Name: "mallory", Requests: 12, Revoked: true, RevokedUntil: now.Add(22*time.Hour + 30*time.Minute), LastSeen: ago(3 * time.Hour)},
+			{Name: "mallory", Requests: 12, Revoked: true, RevokedUntil: now.Add(22*time.Hour + 30*time.Minute), LastSeen: ago(3 * time.Hour),
+				Covers: "token:3fa9c1d2 idToken:https://login.example.org#email=mallory@example.org#kuberelay"},
 			{Name: "dave"},
 		},
 		ClientsTotal: 48,

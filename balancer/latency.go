@@ -146,6 +146,7 @@ func (p *Pool[T]) MoveToFaster() {
 	}
 }
 
+// moveAllIfSlower also moves the bindings of kuberelay's own requests, but returns only the moves of clients.
 func (p *Pool[T]) moveAllIfSlower() (moves []move[T]) {
 	now := p.clock.now()
 	c := p.current.Load().best(nil, &Request{})
@@ -155,11 +156,13 @@ func (p *Pool[T]) moveAllIfSlower() (moves []move[T]) {
 	identities := slices.Collect(maps.Keys(b.recent))
 	identities = slices.AppendSeq(identities, maps.Keys(b.older))
 	for _, identity := range identities {
-		from := findByTag(c, b.get(identity).member)
+		bound := b.get(identity)
+		from := findByTag(c, bound.member)
 		if from == nil {
 			continue
 		}
-		if to := moveIfSlower(b, c, from, identity, now); to != from {
+		to := moveIfSlower(b, c, from, identity, now)
+		if to != from && !b.idle(bound.lastRequest) {
 			moves = append(moves, move[T]{from: from, to: to, faster: true})
 		}
 	}

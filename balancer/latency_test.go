@@ -173,6 +173,20 @@ func TestOldSamplesMoveNoClient(t *testing.T) {
 	})
 }
 
+func TestOnlyTheMovesOfClientsAreReported(t *testing.T) {
+	withRegions(t, func(r *regions) {
+		own := Request{Key: "kuberelay", Auxiliary: true}
+		r.Drain("b", true)
+		r.Drain("c", true)
+		equal(t, "before", ask(r.Pool, own), "a")
+		r.Drain("b", false)
+		r.probe(time.Minute)
+		r.MoveToFaster()
+		equal(t, "after", ask(r.Pool, own), "b")
+		equal(t, "reports", r.reports, []string{"a 300ms to b 10ms"})
+	})
+}
+
 func TestAFirstChoiceSkipsSlowerMembers(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(r *regions)

@@ -113,30 +113,22 @@ func GoAwayThenHangup() http.Handler {
 	})
 }
 
-// Never reads the request and answers nothing until the client goes away, or its ?timeout= has passed.
+// Never reads the request and answers nothing until the client goes away. After the request's ?timeout=, it
+// responds with 504, as a real server does.
 func Never() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		drain(r)
-		await[struct{}](w, r, nil)
+		var expired <-chan time.Time
+		if timeout, ok := incident.RequestTimeout(r); ok {
+			expired = time.After(timeout)
+		}
+		select {
+		case <-expired:
+			incident.TimedOut.ServeHTTP(w, r)
+		case <-r.Context().Done():
+			unanswered(r)
+		}
 	})
-}
-
-// await reports whether done has received while the request was still waiting. Otherwise it ends the
-// request, which gets 504 after its ?timeout=, as from a real server.
-func await[T any](w http.ResponseWriter, r *http.Request, done <-chan T) bool {
-	var expired <-chan time.Time
-	if timeout, ok := incident.RequestTimeout(r); ok {
-		expired = time.After(timeout)
-	}
-	select {
-	case <-done:
-		return true
-	case <-expired:
-		incident.TimedOut.ServeHTTP(w, r)
-	case <-r.Context().Done():
-		unanswered(r)
-	}
-	return false
 }
 
 // unanswered ends the handler of a client that has gone. net/http would answer 200, which a client
@@ -152,8 +144,11 @@ func unanswered(r *http.Request) {
 func Until(release <-chan struct{}, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hold(r)
-		if await(w, r, release) {
+		select {
+		case <-release:
 			next.ServeHTTP(w, r)
+		case <-r.Context().Done():
+			unanswered(r)
 		}
 	})
 }
@@ -162,8 +157,13 @@ func Until(release <-chan struct{}, next http.Handler) http.Handler {
 func Delay(d time.Duration, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hold(r)
-		if await(w, r, time.After(d)) {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
 			next.ServeHTTP(w, r)
+		case <-r.Context().Done():
+			unanswered(r)
 		}
 	})
 }

@@ -1,6 +1,9 @@
 package balancer
 
-import "testing"
+import (
+	"sync"
+	"testing"
+)
 
 func TestForceUsesAnIneligibleUpstream(t *testing.T) {
 	p := NewPool[string](DefaultConfig(), Options{})
@@ -17,4 +20,14 @@ func TestForceUsesAnIneligibleUpstream(t *testing.T) {
 		a.Report(Success)
 		a.Done()
 	}
+}
+
+func TestConcurrentAttemptsOutsideThePoolLeaveNothingInIt(t *testing.T) {
+	p := NewPool[string](DefaultConfig(), Options{})
+	var attempts sync.WaitGroup
+	for range 8 {
+		attempts.Go(func() { p.Force("other", "outsider", Write).Done() })
+	}
+	attempts.Wait()
+	equal(t, "counts", len(p.counts), 0)
 }

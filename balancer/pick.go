@@ -83,7 +83,7 @@ func (p *Pool[T]) PickMember(id string, r Request) (Attempt[T], bool) {
 func (p *Pool[T]) Force(id string, value T, k Kind) Attempt[T] {
 	e := find(p.current.Load().entries, id)
 	if e == nil {
-		e = &entry[T]{member: p.newMember(id), value: value}
+		e = &entry[T]{member: p.newMember(id, new(counts)), value: value}
 	}
 	return e.attempt(k)
 }

@@ -131,7 +131,7 @@ func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 		if old := find(before, m.ID); old != nil {
 			*e = *old
 		} else {
-			e.member = p.newMember(m.ID)
+			e.member = p.newMember(m.ID, p.countsOf(m.ID))
 			e.tag = p.bindings.tag(m.ID)
 		}
 		e.value = m.Value
@@ -152,11 +152,16 @@ func (p *Pool[T]) set(members []Member[T]) (recovered []*member) {
 	return recovered
 }
 
-func (p *Pool[T]) newMember(id string) *member {
+// countsOf returns the counts for a member that joins the pool. The caller holds mu.
+func (p *Pool[T]) countsOf(id string) *counts {
 	if p.counts[id] == nil {
 		p.counts[id] = new(counts)
 	}
-	m := &member{id: id, counts: p.counts[id]}
+	return p.counts[id]
+}
+
+func (p *Pool[T]) newMember(id string, c *counts) *member {
+	m := &member{id: id, counts: c}
 	m.readySince.Store(notReady)
 	m.breaker = newBreaker(p.config.Load().Breaker, p.clock, p.options.Random, func(from, to BreakerState) {
 		if p.rerank(m) && p.options.OnBreaker != nil {

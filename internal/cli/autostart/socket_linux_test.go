@@ -53,7 +53,10 @@ func TestTheOwnerIsServedAndTrySaysWhatIsWrong(t *testing.T) {
 	for _, tc := range []struct {
 		code       int
 		body, want string
-	}{{200, "{}", ""}, {403, "{}", ""}, {503, `{"message":"log in"}`, "log in"}, {502, "<html>", "502 Bad Gateway"}} {
+	}{
+		{200, "{}", ""}, {403, `{"kind":"Status"}`, ""}, {403, `{"Message":"unknown token"}`, "unknown token"},
+		{503, `{"message":"log in"}`, "log in"}, {502, "<html>", "502 Bad Gateway"},
+	} {
 		err := serve(t, os.Geteuid(), zap.NewNop(), func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(tc.code)
 			_, _ = io.WriteString(w, tc.body)

@@ -393,3 +393,17 @@ func TestAnUnusableCredentialFileIsReportedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestACredentialThatAGatewayRefusesFails(t *testing.T) {
+	refusal := fakeapi.Text(403, `{"Message":"unknown token"}`)
+	for _, everywhere := range []bool{true, false} {
+		s, f := brokered(t, &reviews{})
+		s.Handle(whoamiPath, refusal)
+		if everywhere {
+			s.Handle("GET /api", refusal)
+		}
+		if got := short(f.examine()); strings.Contains(got, "failed identity of credential broker") != everywhere {
+			t.Errorf("the gateway also refuses /api: %t, and doctor finds:\n%s", everywhere, got)
+		}
+	}
+}

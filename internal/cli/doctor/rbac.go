@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -42,6 +43,11 @@ func (o *credentialSet) checkPermissions(
 		f.fail("identity", do, "on cluster %s: %v", where, err)
 		return
 	}
+	if name == "" && r.isRefusedByGateway(ctx) {
+		f.fail("identity", "if the gateway has its own login, as Rancher does, use one of its tokens, or a kubeconfig that names an API server",
+			"on cluster %s: a gateway refuses the credential (403)", u.Cluster)
+		return
+	}
 	if name != "" {
 		f.ok("identity", "cluster %s identifies it as %s", u.Cluster, name)
 		o.users.set(u.Credential, u.Cluster, name)
@@ -53,6 +59,12 @@ func (o *credentialSet) checkPermissions(
 	constrained := r.checkImpersonation(ctx, f, u, rbac.ActingVerbs(cfg, u, "default"))
 	printed, _ := rbac.WithoutUnsafeGrants(cfg, u.Cluster, map[string]string{u.Credential: name})
 	r.checkNamespaces(ctx, f, rbac.NamespaceSamples(printed, u.Cluster, u.Credential, constrained))
+}
+
+// isRefusedByGateway reports whether a gateway refuses the credential even for API discovery, which every client needs.
+func (r reviewer) isRefusedByGateway(ctx context.Context) bool {
+	a, err := r.request(ctx, r.lease, http.MethodGet, "/api", nil)
+	return err == nil && whoami.IsGatewayRefusal(a.code, a.body)
 }
 
 // checkOwnImpersonation tries the field "as" of the credential's kubeconfig. A failure is only a warning, because

@@ -126,10 +126,10 @@ func (r *renewal) verifiesServers(ctx context.Context, server *api.Cluster) bool
 		other := *server
 		other.Server = "https://" + address
 		other.TLSServerName = cmp.Or(server.TLSServerName, u.Hostname())
-		_, err := statusWith(ctx, &other, "")
+		_, _, err := getWith(ctx, &other, "")
 		if _, wrongName := errors.AsType[x509.HostnameError](err); wrongName {
 			other.TLSServerName = ""
-			_, err = statusWith(ctx, &other, "")
+			_, _, err = getWith(ctx, &other, "")
 		}
 		_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 		return unknown

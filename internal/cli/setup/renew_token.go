@@ -276,7 +276,12 @@ func (r *renewal) renewToken(
 	if err != nil {
 		return err
 	}
-	if err := checkToken(ctx, server, token); err != nil {
+	err = checkToken(ctx, server, token)
+	if errors.Is(err, errGatewayRefusal) && revoked { // the gateway may forbid that path for all tokens
+		if warning := gatewayWarning(server); !slices.Contains(issued.Warnings, warning) {
+			issued.Warnings = append(issued.Warnings, warning)
+		}
+	} else if err != nil {
 		return fmt.Errorf("nothing was renewed, because the result does not work at the stored address %s: %w. "+
 			"If the cluster has moved, run kuberelay clusters add NAME --replace",
 			kubecred.BaseURL(server.Server), withUntried(err, server, r.cfg))

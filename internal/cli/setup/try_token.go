@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/kube/whoami"
 	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
@@ -24,10 +26,12 @@ const (
 	tryTimeout = 5 * time.Second
 	// propagationDelay is how long a new token may take to become known to all API servers.
 	propagationDelay = 500 * time.Millisecond
+	// maxRefusalBytes is far more than an API server's 403 has.
+	maxRefusalBytes = 1 << 16
 )
 
-// tryToken sends a request with a token that is about to be written. A 401 is an error that ends
-// with the advice, and a cluster that does not respond is a warning.
+// tryToken sends a request with a token that is about to be written. A 401 is an error that ends with the advice.
+// A gateway's 403 is only a warning, because it may apply to one path. So is a cluster that does not respond.
 func tryToken(
 	ctx context.Context, server *api.Cluster, cfg *config.Configuration, token, advice string,
 ) (warnings []string, err error) {
@@ -35,6 +39,8 @@ func tryToken(
 	switch {
 	case errors.Is(err, errTokenRefused):
 		return nil, fmt.Errorf("%s refuses the new token (401): %s", server.Server, advice)
+	case errors.Is(err, errGatewayRefusal):
+		return []string{gatewayWarning(server)}, nil
 	case err == nil:
 		return nil, nil
 	}
@@ -43,36 +49,46 @@ func tryToken(
 		server.Server, err)}, ctx.Err()
 }
 
-var errTokenRefused = errors.New("the token is refused (401)")
+var (
+	errTokenRefused   = errors.New("the token is refused (401)")
+	errGatewayRefusal = errors.New("a gateway refuses the token (403)")
+)
+
+func gatewayWarning(server *api.Cluster) string {
+	return fmt.Sprintf("a gateway at %s refuses the new token (403), so users' requests will probably fail: check with kuberelay doctor. "+
+		"If the gateway has its own login, as Rancher does, use a kubeconfig that names an API server", server.Server)
+}
 
 // checkToken returns an error unless a server accepts a token.
 func checkToken(ctx context.Context, server *api.Cluster, token string) error {
-	code, err := statusWith(ctx, server, token)
+	code, body, err := getWith(ctx, server, token)
 	if code == http.StatusUnauthorized {
 		time.Sleep(propagationDelay)
-		code, err = statusWith(ctx, server, token)
+		code, body, err = getWith(ctx, server, token)
 	}
 	switch {
 	case code == http.StatusUnauthorized:
 		return errTokenRefused
+	case whoami.IsGatewayRefusal(code, body):
+		return errGatewayRefusal
 	case code == http.StatusTooManyRequests, code >= http.StatusInternalServerError:
 		return fmt.Errorf("HTTP %d", code)
 	}
 	return err
 }
 
-// refuses reports whether a server responds with 401 to the token in a file's text.
+// refuses reports whether a server or its gateway refuses the token in a file's text.
 func refuses(ctx context.Context, server *api.Cluster, text []byte) bool {
-	code, _ := statusWith(ctx, server, textfile.Value(text)) // without a response, the token may be good
-	return code == http.StatusUnauthorized
+	code, body, _ := getWith(ctx, server, textfile.Value(text)) // without a response, the token may be good
+	return code == http.StatusUnauthorized || whoami.IsGatewayRefusal(code, body)
 }
 
-// statusWith sends GET /api with the token as its only credential, and returns the status code.
-func statusWith(ctx context.Context, server *api.Cluster, token string) (code int, err error) {
+// getWith sends GET /api with the token as its only credential. It returns the body only of a 403.
+func getWith(ctx context.Context, server *api.Cluster, token string) (code int, body []byte, err error) {
 	overrides := &clientcmd.ConfigOverrides{ClusterInfo: *server, AuthInfo: api.AuthInfo{Token: token}}
 	settings, err := clientcmd.NewDefaultClientConfig(api.Config{}, overrides).ClientConfig()
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	if e := endpointOf(func() (*rest.Config, error) { return rest.AnonymousClientConfig(settings), nil }); e != nil {
 		settings.Proxy = http.ProxyURL(nil) // client-go would verify an https proxy as if it were the server
@@ -80,22 +96,28 @@ func statusWith(ctx context.Context, server *api.Cluster, token string) (code in
 	}
 	transport, err := rest.TransportFor(settings)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet,
 		kubecred.BaseURL(server.Server).String()+"/api", http.NoBody)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	request.Close = true
 	response, err := transport.RoundTrip(request) // follows no redirect, which would get the token
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	defer response.Body.Close()
-	return response.StatusCode, nil
+	if response.StatusCode != http.StatusForbidden {
+		return response.StatusCode, nil, nil
+	}
+	if body, err = io.ReadAll(io.LimitReader(response.Body, maxRefusalBytes)); err != nil {
+		return 0, nil, err
+	}
+	return response.StatusCode, body, nil
 }
 
 // tryBundled calls tryToken for each cluster whose token file is among files.

@@ -23,7 +23,7 @@ func TestABundlesTokenIsTried(t *testing.T) {
 		token          string
 		code, warnings int
 	}{{"good", 200, 0}, {"good", 403, 0}, {"good", 503, 1}, {"revoked", 200, 0}} {
-		h.api.Handle("GET /api", fakeapi.Token("good", fakeapi.Text(c.code, "")))
+		h.api.Handle("GET /api", fakeapi.Token("good", fakeapi.Text(c.code, `{"kind":"Status"}`)))
 		warnings, err := tryBundled(t.Context(), cfg, []replacement{{r.Token, []byte(c.token + "\n")}})
 		if len(warnings) != c.warnings || (err == nil) != (c.token == "good") {
 			t.Errorf("%+v: got %q, %v", c, warnings, err)

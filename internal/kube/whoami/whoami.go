@@ -27,6 +27,14 @@ var (
 	ErrIgnored   = errors.New("impersonation has no effect")
 )
 
+// IsGatewayRefusal reports whether a response is a 403 that no API server sends, because it is no Kubernetes Status.
+// Unlike an API server's 403, it does not show that the credential was accepted: Rancher refuses unknown tokens so.
+func IsGatewayRefusal(code int, body []byte) bool {
+	var status struct{ Kind string }
+	_ = json.Unmarshal(body, &status) // a body that is not JSON has no kind
+	return code == http.StatusForbidden && status.Kind != "Status"
+}
+
 // Remedy says what to do about [ErrIgnored].
 const Remedy = "connect to the API servers directly, or through a gateway that passes the Impersonate-* headers on"
 

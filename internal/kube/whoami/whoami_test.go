@@ -64,3 +64,11 @@ func TestPeopleAreTriedUnderAFixedName(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestOnlyA403WithoutAStatusIsAGatewaysRefusal(t *testing.T) {
+	for body, want := range map[string]bool{"": true, "<html>": true, `{"Message":"no"}`: true, `{"kind":"Status"}`: false} {
+		if IsGatewayRefusal(403, []byte(body)) != want || IsGatewayRefusal(404, []byte(body)) {
+			t.Errorf("%q: want %t for a 403, and false for a 404", body, want)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
 
@@ -110,9 +111,19 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 func readHostConfiguration(path string) ([]byte, *config.Configuration, error) {
 	text, cfg, err := readConfiguration(path)
 	if err == nil && cfg.Host == nil {
-		err = fmt.Errorf("%s is for a single machine: prepare it for further hosts with kuberelay init --host=NAME, where NAME is this machine's", path)
+		err = fmt.Errorf("%s is for a single machine: prepare it for further hosts with kuberelay init --host=NAME%s, where NAME is this machine's",
+			path, dirFlag(path))
 	}
 	return text, cfg, err
+}
+
+// dirFlag returns the flag that kuberelay init needs to find a configuration file, with a space before it.
+func dirFlag(file string) string {
+	dir := filepath.Dir(file)
+	if dir == packagedDirectory {
+		return ""
+	}
+	return " --dir=" + message.ShellWord(dir)
 }
 
 // loadCA loads the CA from the configuration file's directory. It fails if this host cannot add hosts.
@@ -278,6 +289,10 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}
 		if pemcert.HasKey(content) && isOnlyCAFile(cfg, path) {
+			if containsFile(clusterCAFiles(cfg), path) {
+				return fmt.Errorf("%s is a cluster's CA file, and also contains a private key, which the new host must not get: "+
+					"remove the key from that file, here and on all other hosts", path)
+			}
 			content = pemcert.Extract(content)
 		}
 		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
@@ -293,6 +308,9 @@ func (b *bundle) warnings() (all []string) {
 		all = append(all, fmt.Sprintf("%s is not in the bundle: put the new host's own file at that path before you run kuberelay join", path))
 	}
 	for _, f := range b.Files {
+		if embedsCAKey(f.Content) {
+			all = append(all, fmt.Sprintf("%s has a private key in certificate-authority-data, and the bundle contains it: remove the key on all hosts", f.Name))
+		}
 		if !isLoopback(b.Address) && loopbackServer.Match(f.Content) {
 			all = append(all, fmt.Sprintf("%s names an API server at a loopback address: unless the new host has one there too, change the address on all hosts", f.Name))
 		}

@@ -90,3 +90,45 @@ func TestHostsAgreeOnAServersIDAfterANewCredentialForHealthChecks(t *testing.T) 
 		t.Errorf("the server is %s on the first host, and %s on the second", a, b)
 	}
 }
+
+func TestABundleNeverCarriesTheKeyInAKubeconfigsCAFile(t *testing.T) {
+	ca := pki.NewAuthority("cluster")
+	withKey := string(ca.PEM) + string(ca.KeyPEM)
+	const kubeconfig = `{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: %s}],
+clusters: [{name: c, cluster: {server: "https://api.invalid", certificate-authority: ca.pem}}]}`
+	for name, c := range map[string]struct{ file, user, want string }{
+		"a cluster's is refused":         {"prod.kubeconfig", "{}", "ca.pem is a cluster's CA file"},
+		"it is also the client's key":    {"prod.kubeconfig", "{client-certificate: ca.pem, client-key: ca.pem}", withKey},
+		"a credential's loses the key":   {"other.kubeconfig", "{token: t}", string(ca.PEM)},
+		"a credential's is also its key": {"other.kubeconfig", "{client-certificate: ca.pem, client-key: ca.pem}", withKey},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, first := firstHost(t)
+			write(t, beside(first.Config, "ca.pem"), withKey)
+			write(t, beside(first.Config, c.file), fmt.Sprintf(kubeconfig, c.user))
+			edit(t, first.Config, "\npolicies:", fmt.Sprintf("- {name: other, kubeconfig: {path: %q}}\n\npolicies:", beside(first.Config, c.file)))
+			bundle, _, err := add(t, AddOptions{Config: first.Config, Name: "bastion-2"})
+			if err != nil {
+				wantText(t, err, c.want)
+				return
+			}
+			second := t.TempDir()
+			for _, f := range must(readBundle(bytes.NewReader(bundle))).Files {
+				write(t, filepath.Join(second, f.Name), string(f.Content))
+			}
+			if got := string(contentOf(filepath.Join(second, "ca.pem"))); got != c.want {
+				t.Errorf("the bundle has %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestABundleWarnsOfAKeyInAnEmbeddedCA(t *testing.T) {
+	_, first := firstHost(t)
+	k := must(clientcmd.LoadFromFile(first.Kubeconfig))
+	server := k.Clusters["prod"]
+	server.CertificateAuthorityData = append(server.CertificateAuthorityData, pki.NewAuthority("ca").KeyPEM...)
+	write(t, first.Kubeconfig, string(must(clientcmd.Write(*k))))
+	_, r, err := add(t, AddOptions{Config: first.Config, Name: "bastion-2"})
+	wantText(t, fmt.Sprint(r.Warnings, err), "prod.kubeconfig has a private key in certificate-authority-data")
+}

@@ -60,7 +60,7 @@ func (r *Result) usesToken(cfg *config.Configuration, credential string) bool {
 	c := credentialOf(cfg, credential)
 	files := []string{c.TokenFile}
 	if c.Kubeconfig != nil {
-		files = kubeconfigFiles(c.Kubeconfig.Path)
+		_, files = kubeconfigFiles(c.Kubeconfig.Path)
 	}
 	return slices.Contains(files, r.Token) || containsFile(files, r.Token) // the token may not exist yet
 }

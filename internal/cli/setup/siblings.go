@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,8 +15,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 )
 
-// mainConfig is the name of the configuration file that kuberelay init writes.
-const mainConfig = "config.yaml"
+// kuberelay init writes the configuration file mainConfig, by default into packagedDirectory.
+const (
+	mainConfig        = "config.yaml"
+	packagedDirectory = "/etc/kuberelay"
+)
 
 // sibling is another YAML file in a configuration's directory, such as that of kuberelay@NAME.service.
 type sibling struct {
@@ -44,10 +48,20 @@ func siblingsOf(file string) (all []sibling) {
 // isCopyOf reports whether s configures the same instance as cfg, as a backup or a draft does. Two instances
 // cannot share a control socket. The file that kuberelay init writes is the original, and never the copy.
 func (s sibling) isCopyOf(cfg *config.Configuration) bool {
-	if filepath.Base(s.path) == mainConfig {
+	if filepath.Base(s.path) == mainConfig || cfg.Admin.ControlSocket == "" {
 		return false
 	}
-	return s.cfg != nil && cfg.Admin.ControlSocket != "" && s.cfg.Admin.ControlSocket == cfg.Admin.ControlSocket
+	if s.cfg != nil {
+		return s.cfg.Admin.ControlSocket == cfg.Admin.ControlSocket
+	}
+	// The file may be in the middle of an edit.
+	text := s.text
+	if cfg.Host != nil {
+		text = cfg.Host.Expand(text)
+	}
+	field := `(?m)^[^#\n]*\bcontrolSocket["']?\s*:\s*["']?` + regexp.QuoteMeta(cfg.Admin.ControlSocket) + `(["'\s,}]|$)`
+	matched, _ := regexp.Match(field, text) // the pattern is invalid only for a path that is not UTF-8
+	return matched
 }
 
 // uses reports whether s refers to a file in its directory.

@@ -35,7 +35,7 @@ func editConfig(ctx context.Context, path string) (_ *configEdit, err error) {
 		e.unlock()
 		return nil, err
 	}
-	e.disk = &disk{owner: secretsOwner(e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
+	e.disk = &disk{owner: secretsOwner(path, e.old), before: newSnapshot(path, e.oldText, replaceableFiles(e.dir, e.old)...)}
 	return e, nil
 }
 

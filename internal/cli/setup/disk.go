@@ -10,7 +10,9 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // fileExists reports whether a path exists, without following a final symlink.
@@ -122,9 +124,12 @@ func (d *disk) failure() error {
 	return fmt.Errorf("%w: run this as root, and check the directory", cmp.Or(errors.Unwrap(d.err), d.err))
 }
 
-// secretsOwner returns the owner of the installation's secret files, who must also own new ones. It
-// returns nil if there are no such files.
-func secretsOwner(cfg *config.Configuration) *Owner {
+// secretsOwner returns the user who must own the new secrets of the configuration in file: the daemon's user, or
+// else the owner of the existing secrets. It returns nil if that is root, or if there are no such files.
+func secretsOwner(file string, cfg *config.Configuration) *Owner {
+	if u := daemonuser.Of(file); u != nil {
+		return &Owner{UID: u.UID, GID: u.GID}
+	}
 	paths := tokenFiles(cfg)
 	for _, c := range hostCertificates(cfg) {
 		paths = append(paths, c.keyFile)
@@ -133,8 +138,9 @@ func secretsOwner(cfg *config.Configuration) *Owner {
 		paths = append(paths, cfg.Clusters[i].Kubeconfig.Path)
 	}
 	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil {
-			return ownerOf(info)
+		// Root may own a secret of any daemon, such as one that systemd passes with LoadCredential=.
+		if uid, gid, ok := fileperm.Owner(path); ok && uid != 0 {
+			return &Owner{UID: uid, GID: gid}
 		}
 	}
 	return nil

@@ -50,8 +50,8 @@ func Grow(ctx context.Context, o Options) (r Grown, err error) {
 	}
 	defer e.unlock()
 	g.disk = e.disk
-	if o.Layout.Owner != nil || os.Geteuid() != 0 { // only root can give a file away
-		g.disk.owner = o.Layout.Owner
+	if os.Geteuid() != 0 { // only root can give a file away
+		g.disk.owner = nil
 	}
 	g.old = e.old
 	g.file = e.document
@@ -202,8 +202,8 @@ address: "{address}:%d"
 advertiseURL: "https://{host}:%[2]d"
 identify: [bearer, certificate]
 tls: {certFile: %q, keyFile: %q, clientCAFile: %q}`, g.old.Listeners[0].Cluster, port, c.certFile, c.keyFile, g.paths.Authority))
-	g.Changes = append(g.Changes, fmt.Sprintf("the listener remote at %s, for clients with a token or a certificate",
-		net.JoinHostPort(g.Host.Address, strconv.Itoa(port))))
+	g.Changes = append(g.Changes, fmt.Sprintf("the listener remote at %s, for clients with a token or a certificate; it presents %s",
+		net.JoinHostPort(g.Host.Address, strconv.Itoa(port)), filepath.Base(c.certFile)))
 }
 
 // editGossip adds the gossip and relay settings that are missing.

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -84,3 +85,48 @@ func TestARemovalFromADraftKeepsTheFilesOfTheMainConfiguration(t *testing.T) {
 }
 
 func mentions(v any, text string) bool { return strings.Contains(fmt.Sprint(v), text) }
+
+func TestAnInvalidFileIsACopyIfItHasTheSameControlSocket(t *testing.T) {
+	for name, c := range map[string]struct {
+		old, replacement string
+		isCopy           bool
+	}{
+		"a misspelt field":        {"stateFile:", "statFile:", true},
+		"invalid YAML":            {"\nclusters:", "\nclusters: [", true},
+		"a longer path":           {`admin.sock"}`, `admin.sock2", x: 1}`, false},
+		"the socket in a comment": {"\nadmin:", "\nx: 1\n# admin:", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, added := twoClusters(t)
+			draft := beside(added.Config, "next.yaml")
+			write(t, draft, string(contentOf(added.Config)))
+			edit(t, draft, c.old, c.replacement)
+			r := must(RemoveCluster(t.Context(), f.ClusterOptions))
+			if fileExists(added.Token) == c.isCopy || mentions(r.Warnings, "do not revoke") == c.isCopy {
+				t.Errorf("deleted %q; %q", r.Deleted, r.Warnings)
+			}
+		})
+	}
+}
+
+// systemd leaves a file that it passes with LoadCredential= to root.
+func TestNewSecretsGoToTheDaemonsUserEvenIfRootOwnsSome(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a file away")
+	}
+	for _, owned := range [][]string{{"etc/k/prod.kubeconfig", "lib"}, {"etc/k/tls.key"}} {
+		useNames(t)
+		h := newHost(t)
+		r := must(h.run(t))
+		for _, name := range owned {
+			if err := os.Chown(filepath.Join(h.root, name), 1, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.Host = "bastion-1"
+		must(Grow(t.Context(), h.Options))
+		if got := ownerOf(must(os.Stat(r.GossipKey))); got.UID != 1 {
+			t.Errorf("user 1 owns %q, but user %d gets the new secret", owned, got.UID)
+		}
+	}
+}

@@ -39,7 +39,8 @@ users or groups, since that includes administrators.
 The command queries the cluster for its version and for each credential's user
 name. To run it offline, pass --impersonation and --subject. It changes nothing
 and prints no credentials, but it does run credential plugins. When run as root,
-it runs them as the user that kuberelay runs as.`
+it runs them as the user that kuberelay runs as. It runs none if other users can
+change the configuration.`
 
 // rbacFlags holds the command line's flags.
 type rbacFlags struct {
@@ -206,7 +207,7 @@ func (f *rbacFlags) render(
 	needsProbeUser := f.credential == "" && subjects[1] == nil
 	if f.impersonation == "auto" || len(unknown) > 0 || needsProbeUser {
 		b.who, lookupErr = doctor.Ask(ctx,
-			doctor.Options{Config: cfg, Version: version(), Timeout: f.timeout}, cluster, unknown)
+			doctor.Options{File: f.file, Config: cfg, Version: version(), Timeout: f.timeout}, cluster, unknown)
 	}
 	if lookupErr != nil && f.impersonation == "auto" {
 		return nil, nil, fmt.Errorf("cannot detect whether cluster %s supports constrained impersonation (set --impersonation): %w",

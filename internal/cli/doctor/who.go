@@ -24,10 +24,13 @@ type Who struct {
 }
 
 // Ask looks up the users that credentials authenticate as at a cluster. The error says why the
-// cluster cannot be asked.
+// cluster cannot be asked. o.Config was read from o.File, which may be empty.
 func Ask(ctx context.Context, o Options, cluster config.Cluster, credentials []string) (Who, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
+	}
+	if err := checkMayRunPlugins(o.File, o.Config); err != nil {
+		return Who{}, err
 	}
 	d := &doctor{options: o, now: time.Now}
 	d.useCacheOf(o.Config)

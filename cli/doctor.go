@@ -32,7 +32,7 @@ With a configuration file, the command checks:
   - each API server's DNS name, TCP and TLS connection, clock and readiness
   - whom each credential authenticates as, and that it has the roles it needs
   - each OIDC issuer's DNS name, signing keys (JWKS) and clock
-  - the listeners and their certificates
+  - the listeners, their certificates, and the local users' kubeconfig
   - the running process and its peers
 
 Run these checks with sudo. The command switches to kuberelay's own user.

@@ -66,7 +66,7 @@ func (w *kubeconfigOptions) verification(
 		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and new bundles (docs/one-name.md), "+
 			"or, if an ingress terminates TLS, name its CA with --certificate-authority", l.Name, host)
 	}
-	for _, name := range slices.Concat(common, chain[0].DNSNames) {
+	for _, name := range slices.Concat(common, advertisedHost(l), chain[0].DNSNames) {
 		if chain[0].VerifyHostname(name) == nil {
 			v.serverName = name
 			if anyHost && !slices.Contains(common, name) {
@@ -79,6 +79,22 @@ func (w *kubeconfigOptions) verification(
 	}
 	return v, append(notes, fmt.Sprintf("the certificate of listener %s is not for %s: kubectl will not trust it",
 		l.Name, host)), nil
+}
+
+// defaultTrust returns the CA and the tls-server-name that kuberelay kubeconfig writes without flags.
+func defaultTrust(c *config.Configuration, l *config.Listener, host string) (ca []byte, serverName string, err error) {
+	v, _, err := new(kubeconfigOptions).verification(c, l, host)
+	return v.authority, v.serverName, err
+}
+
+// advertisedHost returns the host of a listener's advertiseURL, if it has one. Unlike a certificate's own DNS
+// names, it is never a wildcard, and it may be an IP address.
+func advertisedHost(l *config.Listener) []string {
+	u, err := hosts.ParseURL(l.AdvertiseURL)
+	if err != nil {
+		return nil
+	}
+	return []string{u.Hostname()}
 }
 
 // trustsChain reports whether the PEM bundle contains a certificate of chain, or a CA that issued one.

@@ -39,6 +39,9 @@ host, then on each other host with a new bundle. Every user then needs a new
 kubeconfig, so the command lists the issued certificates. In a terminal, it asks
 for confirmation before it creates a CA. If it is interrupted, run it again.
 
+The command also repairs the entries of the local users' kubeconfig that can no
+longer work, as after you replace a listener's certificate or change its port.
+
 Certificates issued by other CAs, and tokens of service accounts that are not
 kuberelay's, are not renewed. If a step fails, no file is replaced.`
 
@@ -116,6 +119,7 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	o.ForClients = localKubeconfig(ctx)
+	o.TrustFor = defaultTrust
 	r, err := setup.Renew(ctx, o)
 	if err != nil {
 		return err

@@ -144,7 +144,8 @@ func (d *doctor) file() ([]Finding, *config.Configuration) {
 // host examines this machine and the process on it.
 func (d *doctor) host(ctx context.Context, cfg *config.Configuration) (all, ofProcess []Finding) {
 	running, ofProcess := d.process(ctx, cfg)
-	all = slices.Concat(d.expiries(cfg), d.userCertificates(ctx, cfg), d.files(cfg), d.listeners(ctx, cfg, running))
+	all = slices.Concat(d.expiries(cfg), d.userCertificates(ctx, cfg), d.localKubeconfig(ctx, cfg), d.files(cfg),
+		d.listeners(ctx, cfg, running))
 	if !running {
 		all = append(all, d.gossip(ctx, cfg.Gossip.BindAddress, cfg.Gossip.Peers)...)
 		all = append(all, d.relayPort(ctx, cfg.Gossip.Relay.BindAddress)...)

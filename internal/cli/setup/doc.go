@@ -9,6 +9,8 @@
 //
 // With [Options.OwnCredentials], [Run] instead keeps the kubeconfig's credential for health checks.
 //
+// [CheckLocalKubeconfig] compares the kubeconfig of a host's own users with its listeners, and [Renew] repairs it.
+//
 // If several hosts are tried on one machine, each with its own --dir, config.yaml names the first
 // host's directory on all of them. Each host's host.yaml maps that directory to its own.
 //

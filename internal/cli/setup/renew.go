@@ -29,8 +29,11 @@ type RenewOptions struct {
 	Bundle io.Reader
 	// WithConfig also takes the configuration from Bundle, and all files that it names.
 	WithConfig bool
-	// ForClients is as in [Options]. WithConfig needs it.
+	// ForClients is as in [Options]. WithConfig needs it, and so does a repair of the local users' kubeconfig.
 	ForClients func(*config.Configuration) ([]byte, error)
+	// TrustFor returns the CA and the tls-server-name that a kubeconfig needs to reach a listener at a host. A nil
+	// CA selects the system's.
+	TrustFor func(_ *config.Configuration, _ *config.Listener, host string) (ca []byte, serverName string, _ error)
 	// Admin is an administrator's kubeconfig, with which tokens are requested; nil: none are.
 	// Context is its context; "": the current one.
 	Admin   clientcmd.ClientConfig
@@ -71,9 +74,9 @@ type renewal struct {
 	needsBundle bool                    // this host lacks the CA's key
 }
 
-// Renew replaces the certificates and tokens that init or join has written. A running kuberelay
-// reads the new files by itself. After an error, the files and the cluster are as they were, or the
-// error says what is left.
+// Renew replaces the certificates and tokens that init or join has written, and then repairs the local users'
+// kubeconfig. A running kuberelay reads the new files by itself. After an error, the files and the cluster are as
+// they were, or the error says what is left.
 func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	e, err := editConfig(ctx, o.Config)
 	if err != nil {
@@ -112,7 +115,23 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		r.warnOfTokens()
 		err = r.commit()
 	}
-	return r.Renewed, err
+	if err != nil {
+		return r.Renewed, err
+	}
+	r.repairLocalKubeconfig(ctx)
+	if len(r.Changes) == 0 {
+		return r.Renewed, r.nothingRenewed()
+	}
+	return r.Renewed, nil
+}
+
+// nothingRenewed returns the error of a renewal without changes. The warnings are its reasons.
+func (r *renewal) nothingRenewed() error {
+	var reasons []error
+	for _, warning := range r.Warnings {
+		reasons = append(reasons, errors.New(warning))
+	}
+	return errors.Join(append(reasons, errors.New("nothing was renewed"))...)
 }
 
 func (r *renewal) warn(format string, args ...any) {
@@ -122,11 +141,7 @@ func (r *renewal) warn(format string, args ...any) {
 // commit puts the new files into place.
 func (r *renewal) commit() error {
 	if len(r.Changes) == 0 {
-		var reasons []error
-		for _, warning := range r.Warnings {
-			reasons = append(reasons, errors.New(warning))
-		}
-		return errors.Join(append(reasons, errors.New("nothing was renewed"))...)
+		return nil
 	}
 	if err := r.disk.replace(r.files); err != nil || r.Bundle == nil {
 		return err

@@ -174,7 +174,8 @@ func (f *initFlags) complete(fs *pflag.FlagSet) (err error) {
 		return errors.New("--users is missing: name users of this machine, such as --users=alice,bob, or people who log in with --issuer, --client-id and --groups; " +
 			"without a cluster administrator, use --own-credentials")
 	case reserved >= 0:
-		return fmt.Errorf("--users: %q is not a person: name the users that people log in as", f.Users[reserved])
+		return fmt.Errorf("--users: %q is not a person: name the users that people log in as%s",
+			f.Users[reserved], aboutRoot(f.Users[reserved]))
 	case f.Policy != "read-only" && f.Policy != "everything":
 		return fmt.Errorf("--policy %q: want read-only or everything", f.Policy)
 	}
@@ -187,6 +188,14 @@ func isReservedUser(name string) bool {
 	}
 	u, err := user.Lookup(name) // a client cannot match root's and nobody's IDs by a name
 	return err == nil && (u.Uid == "0" || u.Uid == "65534")
+}
+
+// aboutRoot says how root gets access, if name is root's.
+func aboutRoot(name string) string {
+	if name != "root" {
+		return ""
+	}
+	return ". To give root access, add a client with match: [{uid: 0}] to the configuration"
 }
 
 // splitAccount splits the value of --service-account.
@@ -348,17 +357,13 @@ func (f *initFlags) grow(cmd *cobra.Command, s streams) error {
 	if err != nil {
 		return err
 	}
-	restart := "stop kuberelay, and start it again"
-	if packaged(r.Config) {
-		restart = "systemctl restart kuberelay"
-	}
 	writeOutcome(s, r.Warnings, fmt.Sprintf(`Added to %s, whose previous content is in %s:
   - %s
 Other hosts reach this one at %s. Next:
   1. Restart: %s
   2. For each further host: kuberelay hosts add NAME%s > NAME.bundle
 %s`, r.Config, filepath.Base(r.Backup), strings.Join(append(r.Changes, "hostFile, with this host's name and address"), "\n  - "),
-		r.Host.Address, restart, configFlag(r.Config), aboutBackup(r.Config, "the state file")))
+		r.Host.Address, restartCommand(r.Config), configFlag(r.Config), aboutBackup(r.Config, "the state file")))
 	return nil
 }
 
@@ -401,4 +406,11 @@ func startCommand(file string) string {
 		return "systemctl enable --now kuberelay"
 	}
 	return "kuberelay serve" + configFlag(file)
+}
+
+func restartCommand(file string) string {
+	if packaged(file) {
+		return "systemctl restart kuberelay"
+	}
+	return "stop kuberelay, and start it again"
 }

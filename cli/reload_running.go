@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
 // reloadIfRunning reloads the process that uses a configuration file, and waits for the result. The
@@ -21,10 +24,17 @@ func reloadIfRunning(ctx context.Context, s streams, file string) error {
 	switch _, err := client.Reload(ctx, false); {
 	case errors.Is(err, admin.ErrNotRunning):
 		return nil
+	case err != nil && configdiff.NeedsRestart(err.Error()):
+		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w", err)
 	case err != nil:
 		return fmt.Errorf("the files are written, but the running kuberelay does not use them yet: %w\nCorrect that, and run kuberelay reload%s",
 			err, configFlag(file))
 	}
 	fmt.Fprintln(s.err, "The running kuberelay has reloaded the configuration.")
+	status, _ := client.Status(ctx) // the reload has succeeded in any case
+	if status.Config != nil && len(status.Config.NeedRestart) > 0 {
+		fmt.Fprintf(s.err, "These changes wait for a restart: %s. To apply them: %s\n",
+			message.OneLine(strings.Join(status.Config.NeedRestart, ", ")), restartCommand(file))
+	}
 	return nil
 }

@@ -56,7 +56,7 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			switch o.Name = args[0]; {
 			case o.Name == "" || isReservedUser(o.Name):
-				err = fmt.Errorf("%q is not a person: name the Unix user that a person logs in as", o.Name)
+				err = fmt.Errorf("%q is not a person: name the Unix user that a person logs in as%s", o.Name, aboutRoot(o.Name))
 			case o.CredentialFrom == "" && cmd.Flags().Changed("credential-from"):
 				err = errors.New("--credential-from is empty: name the user's kubeconfig")
 			case o.CredentialFrom == "" && (o.Replace || o.Context != ""):
@@ -160,8 +160,11 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, others otherHosts) strin
 	}
 	steps = append(steps, others.steps...)
 	if r.ClientKubeconfig != "" && !o.Replace {
-		steps = append(steps,
-			fmt.Sprintf("As %s: kubectl --kubeconfig=%s --context=%s get pods", r.Name, r.ClientKubeconfig, r.Cluster))
+		flags := fmt.Sprintf("--kubeconfig=%s --context=%s", r.ClientKubeconfig, r.Cluster)
+		if r.Namespace != "" {
+			flags += " --namespace=" + r.Namespace
+		}
+		steps = append(steps, fmt.Sprintf("As %s: kubectl %s get pods", r.Name, flags))
 	}
 	return text + nextSteps(steps)
 }

@@ -347,3 +347,11 @@ func TestNothingSecretIsPrinted(t *testing.T) {
 		t.Errorf("the identity prints as %q", got)
 	}
 }
+
+func TestRootIsToldWhichMatchItNeeds(t *testing.T) {
+	d := newDirectory(t, team(time.Time{})[:2], Options{})
+	_, err := d.Identify(t.Context(), request(t), local(0), everything())
+	if text := fmt.Sprint(err); !strings.Contains(text, "match: [{uid: 0}]") || strings.Contains(text, "users add") {
+		t.Errorf("got %q, want the advice to match by uid, because kuberelay users add refuses root", text)
+	}
+}

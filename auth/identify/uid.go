@@ -41,9 +41,12 @@ func (u *uidEntry) clients(d *Directory) (all []string, name func(*People) strin
 }
 
 func unknownUID(uid uint32) *Refusal {
-	return refuse(ReasonUnknownClient, "no client is configured for the user ID "+strconv.FormatUint(uint64(uid), 10)+
-		", which this connection comes from; ask an administrator to add you with kuberelay users add, "+
-		"or to a group that has access")
+	id := strconv.FormatUint(uint64(uid), 10)
+	advice := "ask an administrator to add you with kuberelay users add, or to a group that has access"
+	if uid == 0 { // no name or group matches root
+		advice = "connect as a person's own Unix user, or add a client with match: [{uid: 0}] to the configuration"
+	}
+	return refuse(ReasonUnknownClient, "no client is configured for the user ID "+id+", which this connection comes from; "+advice)
 }
 
 // uidUnknown returns the refusal for a peer whose user ID is required but unknown.

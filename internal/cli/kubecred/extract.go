@@ -23,6 +23,8 @@ import (
 type Source struct {
 	// Server is the context's cluster, with its CA embedded.
 	Server *api.Cluster
+	// Namespace is the context's namespace, as the kubeconfig has it; "": none.
+	Namespace string
 
 	user *api.AuthInfo
 	read readFunc // for the files that user refers to
@@ -147,7 +149,7 @@ func newSource(k *api.Config, name string, readerFor func(kubeconfig string) rea
 	server.CertificateAuthorityData = ca
 	server.CertificateAuthority = ""
 	server.Extensions = nil
-	return &Source{Server: server, user: user, read: readerFor(user.LocationOfOrigin)}, err
+	return &Source{Server: server, Namespace: chosen.Namespace, user: user, read: readerFor(user.LocationOfOrigin)}, err
 }
 
 // Credential returns the context's credential, or why it cannot be copied. It sends nothing.

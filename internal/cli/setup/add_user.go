@@ -45,7 +45,9 @@ type AddedUser struct {
 	Configuration *config.Configuration
 	// ClientKubeconfig is the path of the users' kubeconfig; "" if there is none.
 	ClientKubeconfig string
-	Warnings         []string
+	// Namespace is that of the user's own kubeconfig, where the credential is likely to have permissions; "": none.
+	Namespace string
+	Warnings  []string
 }
 
 // addition is the state of [AddUser].

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
@@ -62,6 +63,9 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 	}
 	if a.Stored, err = source.Credential(); err != nil {
 		return nil, err
+	}
+	if len(content.IsDNS1123Label(source.Namespace)) == 0 { // it is shown in a command
+		a.Namespace = source.Namespace
 	}
 	server, err := matchServer(a.old, a.cluster, source.Server)
 	if err != nil {

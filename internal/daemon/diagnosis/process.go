@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -29,7 +30,11 @@ func (r *report) process(s admin.Status) {
 		return
 	}
 	if reload := s.Config.LastReload; reload != nil && !reload.OK {
-		r.fail(Error, "in-force", "correct it, then run kuberelay reload",
+		remedy := "correct it, then run kuberelay reload"
+		if configdiff.NeedsRestart(reload.Error) {
+			remedy = "to apply it, " + Restart
+		}
+		r.fail(Error, "in-force", remedy,
 			"the last reload was refused %s ago, so the previous configuration stays in effect", r.distance(reload.At))
 		for line := range strings.Lines(reload.Error) {
 			r.found[len(r.found)-1].Cause += "\n" + message.OneLine(line)

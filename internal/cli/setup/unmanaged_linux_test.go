@@ -111,22 +111,23 @@ func TestAnInvalidFileIsACopyIfItHasTheSameControlSocket(t *testing.T) {
 
 // systemd leaves a file that it passes with LoadCredential= to root.
 func TestNewSecretsGoToTheDaemonsUserEvenIfRootOwnsSome(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give a file away")
+	daemon := os.Geteuid()
+	if os.Geteuid() == 0 { // only root can give a file away
+		daemon = 1
 	}
 	for _, owned := range [][]string{{"etc/k/prod.kubeconfig", "lib"}, {"etc/k/tls.key"}} {
 		useNames(t)
 		h := newHost(t)
 		r := must(h.run(t))
 		for _, name := range owned {
-			if err := os.Chown(filepath.Join(h.root, name), 1, 1); err != nil {
+			if err := os.Chown(filepath.Join(h.root, name), daemon, -1); err != nil {
 				t.Fatal(err)
 			}
 		}
 		h.Host = "bastion-1"
 		must(Grow(t.Context(), h.Options))
-		if got := ownerOf(must(os.Stat(r.GossipKey))); got.UID != 1 {
-			t.Errorf("user 1 owns %q, but user %d gets the new secret", owned, got.UID)
+		if got := ownerOf(must(os.Stat(r.GossipKey))); got.UID != daemon {
+			t.Errorf("user %d owns %q, but user %d gets the new secret", daemon, owned, got.UID)
 		}
 	}
 }

@@ -153,3 +153,13 @@ func TestRootIsToldHowToGetAccess(t *testing.T) {
 	expectRun(t, 2, "match: [{uid: 0}]", "users", "add", "root")
 	expectRun(t, 2, "match: [{uid: 0}]", "init", "--users=root", "--dir="+t.TempDir())
 }
+
+func TestRBACRunsThePluginsOfAPipedConfiguration(t *testing.T) {
+	file := granted(t, emptyCluster(t, "prod")[len("--kubeconfig="):])
+	text := strings.Replace(read(t, file), "credentials:\n", "credentials:\n- {name: plugin, exec: {command: /bin/false}}\n", 1)
+	cmd := command(t, "kuberelay", "rbac", "--config=/dev/stdin", "--subject=User:a")
+	cmd.Stdin = strings.NewReader(text)
+	if r := execute(t, cmd); r.code != 0 {
+		t.Errorf("%+v", r)
+	}
+}

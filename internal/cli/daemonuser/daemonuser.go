@@ -81,6 +81,11 @@ func filesOf(file string) (written, secrets []string) {
 		Credentials []struct {
 			TokenFile string `yaml:"tokenFile"`
 		}
+		Listeners []struct {
+			TLS struct {
+				KeyFile string `yaml:"keyFile"`
+			}
+		}
 		Gossip struct {
 			SecretKeyFiles []string `yaml:"secretKeyFiles"`
 		}
@@ -96,6 +101,9 @@ func filesOf(file string) (written, secrets []string) {
 	}
 	for _, credential := range c.Credentials {
 		secrets = append(secrets, credential.TokenFile)
+	}
+	for _, listener := range c.Listeners {
+		secrets = append(secrets, listener.TLS.KeyFile)
 	}
 	written = []string{c.Admin.ControlSocket, c.StateFile, c.Audit.File}
 	return slices.DeleteFunc(written, func(path string) bool { return !filepath.IsAbs(path) }), secrets

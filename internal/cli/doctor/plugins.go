@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 
 	"k8s.io/client-go/rest"
@@ -23,7 +24,11 @@ func checkMayRunPlugins(file string, cfg *config.Configuration) error {
 		paths = append(paths, cfg.Host.Path)
 	}
 	for _, path := range paths {
-		if err := cmp.Or(fileperm.Public(path), fileperm.Kept(path)); err != nil {
+		info, err := os.Stat(path)
+		if err == nil {
+			err = cmp.Or(fileperm.Opened(path, info), fileperm.Kept(path)) // the file may be a pipe
+		}
+		if err != nil {
 			return fmt.Errorf("the configuration's credential plugins are not run: %w", err)
 		}
 	}

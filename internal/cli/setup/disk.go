@@ -12,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 )
 
 // fileExists reports whether a path exists, without following a final symlink.
@@ -125,9 +124,9 @@ func (d *disk) failure() error {
 }
 
 // secretsOwner returns the user who must own the new secrets of the configuration in file: the daemon's user, or
-// else the owner of the existing secrets. It returns nil if that is root, or if there are no such files.
+// else the owner of the existing secrets. It returns nil if there are no such files.
 func secretsOwner(file string, cfg *config.Configuration) *Owner {
-	if u := daemonuser.Of(file); u != nil {
+	if u := daemonuser.Of(file); u != nil { // systemd leaves the secrets of LoadCredential= to root
 		return &Owner{UID: u.UID, GID: u.GID}
 	}
 	paths := tokenFiles(cfg)
@@ -138,9 +137,8 @@ func secretsOwner(file string, cfg *config.Configuration) *Owner {
 		paths = append(paths, cfg.Clusters[i].Kubeconfig.Path)
 	}
 	for _, path := range paths {
-		// Root may own a secret of any daemon, such as one that systemd passes with LoadCredential=.
-		if uid, gid, ok := fileperm.Owner(path); ok && uid != 0 {
-			return &Owner{UID: uid, GID: gid}
+		if info, err := os.Stat(path); err == nil {
+			return ownerOf(info)
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -45,13 +46,13 @@ func CheckLocalKubeconfig(ctx context.Context, file string, cfg *config.Configur
 // localKubeconfig is the local users' kubeconfig, with the configuration of the listeners that it names.
 type localKubeconfig struct {
 	*api.Config
-	path     string
-	cfg      *config.Configuration   // with the real addresses of systemd's sockets
-	former   *config.Configuration   // what the running process may still use; nil: the same as cfg
-	siblings []*config.Configuration // of the other instances in the directory
+	path   string
+	cfg    *config.Configuration // with the real addresses of systemd's sockets
+	former *config.Configuration // what the running process may still use
 }
 
-// openLocalKubeconfig returns nil if the file cannot be loaded.
+// openLocalKubeconfig returns nil if the kubeconfig cannot be loaded, or if file is a draft or a backup, which says
+// nothing about the listeners in use.
 func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) *localKubeconfig {
 	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
 	loaded, err := clientcmd.LoadFromFile(path)
@@ -59,9 +60,11 @@ func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configura
 		return nil
 	}
 	k := &localKubeconfig{Config: loaded, path: path, cfg: socketunit.Resolve(ctx, cfg)}
+	k.former = k.cfg
+	self := sibling{path: file, cfg: cfg}
 	for _, s := range siblingsOf(file) {
-		if s.cfg != nil && !s.isCopyOf(cfg) {
-			k.siblings = append(k.siblings, socketunit.Resolve(ctx, s.cfg))
+		if s.cfg != nil && self.isCopyOf(s.cfg) {
+			return nil
 		}
 	}
 	return k
@@ -120,11 +123,14 @@ func (k *localKubeconfig) problemOf(ctx context.Context, name string) *entryProb
 	if err := k.verifyCertificate(entry, server, l); err != nil {
 		return problem(untrusted, "it does not trust %s, the certificate of the listener %s (%v)", l.TLS.CertFile, l.Name, err)
 	}
+	if l.TLS == nil {
+		return nil // kubectl sends no token without TLS
+	}
 	for _, socket := range k.tokenSockets(name) {
 		if !slices.Contains(l.Identify, identify.Bearer) {
 			return problem(tokensRefused, "its user sends a token, and the listener %s lacks bearer in identify", l.Name)
 		}
-		if !issuesTokensAt(k.cfg, *socket) {
+		if k.hasMoved(ctx, *socket) {
 			return problem(socketMoved, "no listener issues its user's tokens at %s", *socket)
 		}
 	}
@@ -134,21 +140,35 @@ func (k *localKubeconfig) problemOf(ctx context.Context, name string) *entryProb
 // hasLostItsListener reports whether an entry that names no listener was for one of this instance. It is not if
 // it leads to another instance or program, or through a tunnel or a load balancer on this machine.
 func (k *localKubeconfig) hasLostItsListener(ctx context.Context, name string, server *url.URL) bool {
-	if len(k.tokenSockets(name)) == 0 || slices.ContainsFunc(k.cfg.Listeners, socketunit.IsNamed) {
+	isOwn := func(socket *string) bool { return issuesTokensAt(k.cfg, *socket) || issuesTokensAt(k.former, *socket) }
+	switch {
+	case !slices.ContainsFunc(k.tokenSockets(name), isOwn):
 		return false
-	}
-	if isAdvertised(k.cfg, server) { // a router or an ingress translates the port
+	case slices.ContainsFunc(k.cfg.Listeners, socketunit.IsNamed): // its address is unknown
 		return false
-	}
-	for _, other := range k.siblings {
-		if listenerAt(other, server) != nil {
-			return false
-		}
-	}
-	if k.former != nil && listenerAt(k.former, server) != nil {
+	case isAdvertised(k.cfg, server): // a router or an ingress translates the port
+		return false
+	case listenerAt(k.former, server) != nil:
 		return true
 	}
 	return !k.completesHandshake(ctx, k.Clusters[name], server)
+}
+
+// hasMoved reports whether a socket no longer issues tokens. One that the configuration lacks may still be
+// in use until a reload.
+func (k *localKubeconfig) hasMoved(ctx context.Context, socket string) bool {
+	if issuesTokensAt(k.cfg, socket) {
+		return false
+	}
+	if issuesTokensAt(k.former, socket) {
+		return true
+	}
+	c, err := (&net.Dialer{Timeout: tryTimeout}).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return true
+	}
+	c.Close()
+	return false
 }
 
 // tokenSockets returns the --socket arguments of the users who run kuberelay credential for a cluster entry.
@@ -185,7 +205,14 @@ func issuesTokensAt(cfg *config.Configuration, socket string) bool {
 		if !isUnix {
 			return socketunit.IsNamed(l) // its address is unknown
 		}
-		path = strings.TrimPrefix(path, "//")
-		return path == socket || filestate.SameFile(path, socket)
+		return isSamePath(strings.TrimPrefix(path, "//"), socket)
 	})
+}
+
+// isSamePath reports whether two paths lead to one file, which need not exist.
+func isSamePath(a, b string) bool {
+	if a == b || filestate.SameFile(a, b) {
+		return true
+	}
+	return filepath.Base(a) == filepath.Base(b) && isSamePath(filepath.Dir(a), filepath.Dir(b))
 }

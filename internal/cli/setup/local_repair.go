@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -22,7 +23,7 @@ func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
 	if k == nil {
 		return
 	}
-	k.former = r.old
+	k.former = socketunit.Resolve(ctx, r.old)
 	entries := len(k.Clusters)
 	var changes []string
 	for _, name := range k.entryNames() {
@@ -98,6 +99,9 @@ func (r *renewal) fix(k *localKubeconfig, name string, p *entryProblem) (change,
 	case serverMoved:
 		return r.fixServer(k, name, p), printAgain
 	case untrusted:
+		if err := checkKeyPair(r.Config, p.listener.TLS); err != nil {
+			return "", fmt.Sprintf("kuberelay cannot load that certificate and its key (%v). Correct that, and run kuberelay renew again", err)
+		}
 		return r.fixTrust(k, name, p), fmt.Sprintf("put a certificate for %s into %s, followed by its chain up to the root CA, and run kuberelay renew again",
 			p.server.Hostname(), p.listener.TLS.CertFile)
 	case socketMoved:
@@ -124,12 +128,12 @@ func (r *renewal) generated(k *localKubeconfig) *localKubeconfig {
 	return fresh
 }
 
-// fixServer gives an entry the URL at which its cluster is served now. The entry must name that cluster, by its
-// path or else by its own name.
+// fixServer gives an entry the URL at which its cluster is served now. With several clusters, only the entry's
+// path shows which one that is.
 func (r *renewal) fixServer(k *localKubeconfig, name string, p *entryProblem) (change string) {
 	cluster := clusterInPath(p.server)
-	if cluster == "" {
-		cluster = name
+	if cluster == "" && len(k.cfg.Clusters) == 1 {
+		cluster = k.cfg.Clusters[0].Name
 	}
 	fresh := r.generated(k).Clusters[cluster]
 	if fresh == nil {

@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -186,12 +188,56 @@ func TestRenewRepairsOnlyWhatNoLongerWorksForLocalUsers(t *testing.T) {
 				u.k.Clusters["prod"].CertificateAuthorityData = company.PEM
 			}, "", unchanged, "",
 		},
-		"another instance has the port": {
+		"a stopped instance with a cluster of the same name": {
 			func(u *localUsers) {
-				other := strings.ReplaceAll(string(contentOf(u.Config)), "admin.sock", "other.sock")
-				u.write(beside(u.Config, "other.yaml"), []byte(other))
+				u.k.Clusters["lab"] = &api.Cluster{Server: "https://" + port.Reserve(u) + "/clusters/prod"}
+				u.k.AuthInfos["lab"] = &api.AuthInfo{Exec: &api.ExecConfig{Args: []string{"credential", "--socket", "/run/lab/api.sock"}}}
+				u.k.Contexts["lab"] = &api.Context{Cluster: "lab", AuthInfo: "lab"}
+			}, "", unchanged, "",
+		},
+		"a draft has another port": {
+			func(u *localUsers) {
+				text := contentOf(u.Config)
+				u.Config = beside(u.Config, "next.yaml")
+				u.write(u.Config, text)
 				u.edit(u.address, "127.0.0.1:9443")
 			}, "", unchanged, "",
+		},
+		"the new certificate lacks its key": {
+			func(u *localUsers) { u.write(u.Certificate, forLoopback.PEM, company.PEM) }, "does not trust", unchanged, "cannot load",
+		},
+		"others can read the new key": {
+			func(u *localUsers) {
+				u.install(forLoopback, company.PEM)
+				_ = os.Chmod(u.Key, 0o644)
+			}, "does not trust", unchanged, "chmod",
+		},
+		"a listener without TLS needs no token": {
+			func(u *localUsers) {
+				u.k.Clusters["curl"] = &api.Cluster{Server: "http://127.0.0.1:8001"}
+				u.k.Contexts["curl"] = &api.Context{Cluster: "curl", AuthInfo: "tokens"}
+			}, "", unchanged, "",
+		},
+		"the socket's directory is a symlink": {
+			func(u *localUsers) {
+				link := filepath.Join(u.TempDir(), "run")
+				_ = os.Symlink(filepath.Dir(u.Socket), link)
+				u.k.AuthInfos["tokens"].Exec.Args[2] = filepath.Join(link, "api.sock")
+			}, "", unchanged, "",
+		},
+		"the old socket is in use until a reload": {
+			func(u *localUsers) {
+				u.edit("api.sock", "tokens.sock")
+				l := must(net.Listen("unix", "@"+u.address))
+				u.Cleanup(func() { l.Close() })
+				u.k.AuthInfos["tokens"].Exec.Args[2] = "@" + u.address
+			}, "", unchanged, "",
+		},
+		"only its name says which of two clusters an entry is for": {
+			func(u *localUsers) {
+				u.edit("\nclusters:\n", "\nclusters:\n- {name: lab, kubeconfig: {path: /lab}}\n")
+				u.k.Clusters["prod"].Server = "https://" + port.Reserve(u)
+			}, "no listener is at", unchanged, "kuberelay kubeconfig --listener=NAME",
 		},
 		"the port has changed, and the listener's name": {
 			func(u *localUsers) {

@@ -1,9 +1,12 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"io/fs"
 	"net"
 	"net/url"
 	"os"
@@ -13,7 +16,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/os/fileperm"
+	"github.com/kuberelay/kuberelay/internal/text/textfile"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -51,6 +57,9 @@ func (k *localKubeconfig) verifyCertificate(entry *api.Cluster, server *url.URL,
 		return nil
 	}
 	trust, err := k.trustOf(entry, server)
+	if errors.Is(err, fs.ErrPermission) { // the users may be able to read their CA file
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -85,4 +94,16 @@ func (k *localKubeconfig) completesHandshake(ctx context.Context, entry *api.Clu
 	}
 	c.Close()
 	return true
+}
+
+// checkKeyPair returns an error unless the daemon of a configuration file can load a listener's certificate.
+// Until it can, it keeps presenting the previous one.
+func checkKeyPair(file string, t *config.ListenerTLS) error {
+	return daemonuser.Of(file).Do(func() error {
+		if err := cmp.Or(fileperm.ReadablePublic(t.CertFile), fileperm.ReadableSecret(t.KeyFile)); err != nil {
+			return err
+		}
+		_, err := textfile.KeyPair(t.CertFile, t.KeyFile)
+		return err
+	})
 }

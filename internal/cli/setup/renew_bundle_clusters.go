@@ -40,7 +40,7 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 		}
 	}
 	if oldToken != nil && token != nil && !bytes.Equal(oldToken, token) {
-		r.addToken(tokenFile, string(token), sameAccount && refuses(ctx, server, oldToken))
+		r.addToken(tokenFile, string(token), sameAccount && isRevoked(ctx, server, oldToken, token))
 		delete(bundled, tokenFile)
 	}
 	return nil

@@ -122,7 +122,7 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 		if err != nil {
 			return err
 		}
-		if err := r.renewToken(ctx, c, server, path, old, revoked || refuses(ctx, server, current)); err != nil {
+		if err := r.renewToken(ctx, c, server, path, current, revoked); err != nil {
 			return err
 		}
 	}
@@ -255,12 +255,15 @@ func (r *renewal) warnOfOtherCredentials(cluster string) {
 // the old token works and never expires, because only a new token shows whether the signing key has
 // changed. It only warns if the service account is not kuberelay's.
 func (r *renewal) renewToken(
-	ctx context.Context, c *cluster, server *api.Cluster, path string, old claims, revoked bool,
+	ctx context.Context, c *cluster, server *api.Cluster, path string, current []byte, revoked bool,
 ) error {
+	old := claimsOf(string(current))
+	refusal := refusalOf(ctx, server, current)
+	revoked = revoked || errors.Is(refusal, errTokenRefused)
 	if c.foreign {
 		state := describeExpiry(old.expires())
 		flags := "--kubeconfig=ADMIN"
-		if revoked {
+		if revoked || refusal != nil {
 			state = "is refused by the cluster"
 		}
 		if r.Context != "" {
@@ -276,12 +279,14 @@ func (r *renewal) renewToken(
 	if err != nil {
 		return err
 	}
-	err = checkToken(ctx, server, token)
-	if errors.Is(err, errGatewayRefusal) && revoked { // the gateway may forbid that path for all tokens
+	switch err := checkToken(ctx, server, token); {
+	case err == nil:
+		revoked = revoked || refusal != nil
+	case errors.Is(err, errGatewayRefusal) && refusal != nil: // the gateway may forbid that path for all tokens
 		if warning := gatewayWarning(server); !slices.Contains(issued.Warnings, warning) {
 			issued.Warnings = append(issued.Warnings, warning)
 		}
-	} else if err != nil {
+	default:
 		return fmt.Errorf("nothing was renewed, because the result does not work at the stored address %s: %w. "+
 			"If the cluster has moved, run kuberelay clusters add NAME --replace",
 			kubecred.BaseURL(server.Server), withUntried(err, server, r.cfg))

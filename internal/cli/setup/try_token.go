@@ -77,10 +77,26 @@ func checkToken(ctx context.Context, server *api.Cluster, token string) error {
 	return err
 }
 
-// refuses reports whether a server or its gateway refuses the token in a file's text.
-func refuses(ctx context.Context, server *api.Cluster, text []byte) bool {
+// refusalOf returns errTokenRefused or errGatewayRefusal if the token in a file's text is refused; otherwise nil.
+func refusalOf(ctx context.Context, server *api.Cluster, text []byte) error {
 	code, body, _ := getWith(ctx, server, textfile.Value(text)) // without a response, the token may be good
-	return code == http.StatusUnauthorized || whoami.IsGatewayRefusal(code, body)
+	if code == http.StatusUnauthorized {
+		return errTokenRefused
+	}
+	if whoami.IsGatewayRefusal(code, body) {
+		return errGatewayRefusal
+	}
+	return nil
+}
+
+// isRevoked reports whether the token in old is refused. A gateway's refusal counts only if next does not get
+// it too, because the gateway may forbid that path for all tokens.
+func isRevoked(ctx context.Context, server *api.Cluster, old, next []byte) bool {
+	refusal := refusalOf(ctx, server, old)
+	if errors.Is(refusal, errGatewayRefusal) {
+		return refusalOf(ctx, server, next) == nil
+	}
+	return refusal != nil
 }
 
 // getWith sends GET /api with the token as its only credential. It returns the body only of a 403.

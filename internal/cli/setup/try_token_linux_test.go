@@ -30,7 +30,7 @@ func TestInitWarnsIfAGatewayForbidsTheNewToken(t *testing.T) {
 	}
 }
 
-func TestRenewKeepsATokenThatAGatewayAcceptsInPlaceOfOneThatItRefuses(t *testing.T) {
+func TestRenewKeepsTheOnlyTokenThatAGatewayAccepts(t *testing.T) {
 	for _, acceptsOld := range []bool{true, false} {
 		h := newHost(t)
 		old := h.issues(Lifetime)
@@ -52,5 +52,17 @@ func TestRenewKeepsATokenThatAGatewayAcceptsInPlaceOfOneThatItRefuses(t *testing
 		if string(contentOf(r.Token)) != want {
 			t.Errorf("the gateway accepts the old token: %t, but the file has the wrong one; %v", acceptsOld, err)
 		}
+	}
+}
+
+func TestAGatewayThatRefusesBothTokensIsNoReasonForAShorterOne(t *testing.T) {
+	h := newHost(t)
+	old := h.issues(3 * Lifetime)
+	r := must(h.run(t))
+	h.issues(Lifetime)
+	h.api.Handle("GET /api", gatewayRefusal)
+	must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: clientcmd.NewDefaultClientConfig(*h.admin, nil)}))
+	if string(contentOf(r.Token)) != old {
+		t.Error("the longer token is replaced")
 	}
 }

@@ -115,7 +115,7 @@ func TestNewSecretsGoToTheDaemonsUserEvenIfRootOwnsSome(t *testing.T) {
 	if os.Geteuid() == 0 { // only root can give a file away
 		daemon = 1
 	}
-	for _, owned := range [][]string{{"etc/k/prod.kubeconfig", "lib"}, {"etc/k/tls.key"}} {
+	for _, owned := range [][]string{{"etc/k/prod.kubeconfig", "lib"}, {"etc/k/tls.key", "lib"}} {
 		useNames(t)
 		h := newHost(t)
 		r := must(h.run(t))

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -20,15 +21,19 @@ type Right struct {
 // A permission counts as lacking if only several rules of other together allow it. Each list of
 // resources, names or namespaces is cut after "most" entries, and the rest are counted.
 func (c Config) Beyond(other Config, most int) (all []Right) {
+	others := newRuleIndex(other.Rules)
+	exceptions := distinctExceptions(other.Rules)
+	listed := map[Right]bool{}
 	for i := range c.Rules {
 		r := &c.Rules[i]
-		rights := r.beyond(withoutExcept(other.Rules), most)
-		for _, part := range r.exceptedBy(other.Rules) {
-			rights = append(rights, part.beyond(other.Rules, most)...)
+		rights := r.beyond(others.withoutExcept(), most)
+		for _, e := range exceptions {
+			rights = append(rights, r.exceptedBy(e).beyond(others, most)...)
 		}
 		for _, right := range rights {
 			right.Rule = i
-			if !slices.Contains(all, right) {
+			if !listed[right] {
+				listed[right] = true
 				all = append(all, right)
 			}
 		}
@@ -37,35 +42,35 @@ func (c Config) Beyond(other Config, most int) (all []Right) {
 	return all
 }
 
-// withoutExcept returns the rules as if they had no exceptions.
-func withoutExcept(rules []Rule) []Rule {
-	rules = slices.Clone(rules)
+// distinctExceptions returns the exceptions of the rules, each once.
+func distinctExceptions(rules []Rule) (all []Exception) {
+	listed := map[string]bool{}
 	for i := range rules {
-		rules[i].Except = nil
-	}
-	return rules
-}
-
-// exceptedBy returns the parts of the rule that are exceptions in other rules.
-func (r *Rule) exceptedBy(others []Rule) (parts []Rule) {
-	for _, o := range others {
-		for _, e := range o.Except {
-			part := *r
-			part.Verbs = intersectWords(r.Verbs, orDefault(e.Verbs, every))
-			part.APIGroups = intersectWords(r.APIGroups, orDefault(e.APIGroups, every))
-			part.Resources = intersectAll(r.Resources, orDefault(e.Resources, every), func(mine, excepted string) string {
-				switch some, all := overlap(excepted, mine); {
-				case all:
-					return mine
-				case some:
-					return excepted
-				}
-				return ""
-			})
-			parts = append(parts, part)
+		for _, e := range rules[i].Except {
+			if key := fmt.Sprintf("%q", e); !listed[key] {
+				listed[key] = true
+				all = append(all, e)
+			}
 		}
 	}
-	return parts
+	return all
+}
+
+// exceptedBy returns the part of the rule that another rule's exception matches.
+func (r *Rule) exceptedBy(e Exception) *Rule {
+	part := *r
+	part.Verbs = intersectWords(r.Verbs, orDefault(e.Verbs, every))
+	part.APIGroups = intersectWords(r.APIGroups, orDefault(e.APIGroups, every))
+	part.Resources = intersectAll(r.Resources, orDefault(e.Resources, every), func(mine, excepted string) string {
+		switch some, all := overlap(excepted, mine); {
+		case all:
+			return mine
+		case some:
+			return excepted
+		}
+		return ""
+	})
+	return &part
 }
 
 // trueFirst is a comparison that sorts true before false.
@@ -81,7 +86,7 @@ func trueFirst(a, b bool) int {
 
 // beyond returns the permissions of r that none of the other rules has. Resources that lack the same
 // verbs are listed together.
-func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
+func (r *Rule) beyond(others ruleIndex, most int) (parts []Right) {
 	type part struct {
 		verbs, targets, where []string
 		sensitive             int // how many targets, from the front, are sensitive
@@ -115,7 +120,7 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 	}
 	for _, url := range r.NonResourceURLs {
 		add(url, strings.HasSuffix(url, every), expandVerbs(r.Verbs, urlVerbs), func(verb string) ([]string, bool) {
-			return nil, !slices.ContainsFunc(others, func(o Rule) bool { return o.hasVerb(verb) && o.hasURL(url) })
+			return nil, !others.allowsURL(verb, url)
 		})
 	}
 	for _, group := range r.APIGroups {
@@ -131,14 +136,7 @@ func (r *Rule) beyond(others []Rule, most int) (parts []Right) {
 				if _, all := excepted(r.Except, verb, group, resource); all {
 					return nil, false
 				}
-				var allowing []Rule
-				for _, o := range others {
-					some, _ := excepted(o.Except, verb, group, resource)
-					if !some && o.hasVerb(verb) && o.hasResource(group, resource) {
-						allowing = append(allowing, o)
-					}
-				}
-				return r.lacking(allowing)
+				return r.lacking(others, permission{verb: verb, group: group, resource: resource})
 			})
 		}
 	}
@@ -202,25 +200,19 @@ func (r *Rule) allVerbs() []string {
 	return resourceVerbs
 }
 
-// lacking returns the rule's namespaces in which the other rules do not allow all of its resource
+// lacking returns the rule's namespaces in which the other rules do not give p for all of its resource
 // names. some reports whether anything is lacking. It can be true with an empty list, because a
 // rule without namespaces is for the whole cluster.
-func (r *Rule) lacking(others []Rule) (where []string, some bool) {
-	allowed := func(namespace, name string) bool {
-		return slices.ContainsFunc(others, func(o Rule) bool {
-			listsNamespace := namespace != "" && covers(o.Namespaces, namespace)
-			if len(o.Namespaces) > 0 && !listsNamespace {
-				return false
-			}
-			listsName := name != "" && slices.Contains(o.ResourceNames, name)
-			return len(o.ResourceNames) == 0 || listsName
-		})
+func (r *Rule) lacking(others ruleIndex, p permission) (where []string, some bool) {
+	lacks := func(name string) bool {
+		p.name = name
+		return !others.allows(p)
 	}
-	for _, namespace := range orDefault(r.Namespaces, "") {
-		if slices.ContainsFunc(orDefault(r.ResourceNames, ""), func(name string) bool { return !allowed(namespace, name) }) {
+	for _, p.namespace = range orDefault(r.Namespaces, "") {
+		if slices.ContainsFunc(orDefault(r.ResourceNames, ""), lacks) {
 			some = true
-			if namespace != "" {
-				where = append(where, namespace)
+			if p.namespace != "" {
+				where = append(where, p.namespace)
 			}
 		}
 	}
@@ -269,9 +261,15 @@ func displayName(resource, group string) string {
 	return name + "." + group
 }
 
+// union appends the words of b that a lacks.
 func union(a, b []string) []string {
+	has := make(map[string]bool, len(a))
+	for _, word := range a {
+		has[word] = true
+	}
 	for _, word := range b {
-		if !slices.Contains(a, word) {
+		if !has[word] {
+			has[word] = true
 			a = append(a, word)
 		}
 	}

@@ -40,7 +40,7 @@ func TestBeyondSaysWhatAnotherPolicyDoesNotAllow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var got []string
 			for i := range c.rules {
-				for _, right := range c.rules[i].beyond(c.others, 5) {
+				for _, right := range c.rules[i].beyond(newRuleIndex(c.others), 5) {
 					got = append(got, right.What)
 				}
 			}

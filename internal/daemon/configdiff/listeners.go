@@ -43,14 +43,24 @@ func (o anonymousAccess) covers(other anonymousAccess) bool {
 	return o.what == other.what && (o.who == other.who || widerNetwork)
 }
 
+// byWhat groups entries by the access that they give. Only those of one group can cover each other.
+func byWhat(all []anonymousAccess) map[string][]anonymousAccess {
+	groups := make(map[string][]anonymousAccess)
+	for _, o := range all {
+		groups[o.what] = append(groups[o.what], o)
+	}
+	return groups
+}
+
 // describeUncovered returns a sentence for each entry of all that no entry of others covers.
 func describeUncovered(all, others []anonymousAccess, may string) (sentences []string) {
+	groups := byWhat(others)
 	for _, o := range all {
-		if slices.ContainsFunc(others, func(other anonymousAccess) bool { return other.covers(o) }) {
+		if slices.ContainsFunc(groups[o.what], func(other anonymousAccess) bool { return other.covers(o) }) {
 			continue
 		}
 		who := []string{o.who}
-		for _, other := range others {
+		for _, other := range groups[o.what] {
 			if o.covers(other) {
 				who = append(who, "outside "+other.who)
 			}
@@ -65,9 +75,11 @@ func listenerPermissions(old, next *config.Configuration) (more, less []string) 
 	before := anonymousAccessOf(old)
 	after := anonymousAccessOf(next)
 	more = describeUncovered(after, before, mayNow)
+	groups := byWhat(before)
 	for _, o := range after {
-		i := slices.IndexFunc(before, o.covers)
-		if i >= 0 && o.listener.Mode == config.Single && !reflect.DeepEqual(before[i].listener.Filter, o.listener.Filter) {
+		earlier := groups[o.what]
+		i := slices.IndexFunc(earlier, o.covers)
+		if i >= 0 && o.listener.Mode == config.Single && !reflect.DeepEqual(earlier[i].listener.Filter, o.listener.Filter) {
 			more = append(more, o.who+": may "+o.what+", with another filter")
 		}
 	}

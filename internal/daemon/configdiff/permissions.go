@@ -65,6 +65,7 @@ const (
 type comparison struct {
 	before, after map[string]*policy.Config
 	known         map[[2]string][]difference // by the names of the policy before and after
+	listings      map[[2]string]string       // results of listing, by the same names; "" for a grant that lists nothing
 }
 
 func newComparison(old, next *config.Configuration) *comparison {
@@ -72,6 +73,8 @@ func newComparison(old, next *config.Configuration) *comparison {
 		before: byName(old.Policies, func(p *policy.Config) string { return p.Name }),
 		after:  byName(next.Policies, func(p *policy.Config) string { return p.Name }),
 		known:  make(map[[2]string][]difference),
+
+		listings: make(map[[2]string]string),
 	}
 }
 
@@ -143,16 +146,8 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	for _, d := range of.policies(before.Policy, after.Policy) {
 		changes = append(changes, fmt.Sprintf("%s %s %s", d.what, at, d.source))
 	}
-	had := listedNamespaces(before, of.before)
-	has := listedNamespaces(after, of.after)
-	if !slices.Equal(had, has) {
-		if len(has) > 0 {
-			changes = append(changes,
-				fmt.Sprintf(mayNow+"list the namespaces %s %s (listNamespaces)", strings.Join(has, ", "), at))
-		} else {
-			changes = append(changes,
-				fmt.Sprintf(mayNoLonger+"list the namespaces %s %s (listNamespaces)", message.ListFirst(maxListed, had), at))
-		}
+	if change := of.listing(listingPolicy(before), listingPolicy(after)); change != "" {
+		changes = append(changes, change+" "+at+" (listNamespaces)")
 	}
 	credentialUserChanged := after.Impersonate.User == "" && before.Credential != after.Credential
 	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || credentialUserChanged {
@@ -167,12 +162,37 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 	return changes
 }
 
-// listedNamespaces returns the names and patterns that a grant's listNamespaces lets its client list.
-func listedNamespaces(g *config.Grant, policies map[string]*policy.Config) []string {
+// listingPolicy returns the policy whose namespaces a grant's listNamespaces lets its client list, or "".
+func listingPolicy(g *config.Grant) string {
 	if g.ListNamespaces != config.ListNamespacesAllowed {
-		return nil
+		return ""
 	}
-	return policies[g.Policy].Namespaces()
+	return g.Policy
+}
+
+// listing says how the namespaces that a client may list have changed, or returns "" if they have not. before
+// and after are results of [listingPolicy].
+func (of *comparison) listing(before, after string) (change string) {
+	key := [2]string{before, after}
+	if known, found := of.listings[key]; found {
+		return known
+	}
+	var had, has []string
+	if before != "" {
+		had = of.before[before].Namespaces()
+	}
+	if after != "" {
+		has = of.after[after].Namespaces()
+	}
+	switch {
+	case slices.Equal(had, has):
+	case len(has) > 0:
+		change = mayNow + "list the namespaces " + strings.Join(has, ", ")
+	default:
+		change = mayNoLonger + "list the namespaces " + message.ListFirst(maxListed, had)
+	}
+	of.listings[key] = change
+	return change
 }
 
 func recordedText(g *config.Grant) string {

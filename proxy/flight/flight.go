@@ -22,15 +22,15 @@ const (
 type Flight[C any] struct {
 	Request[C]
 
-	shard      *shard[C]
-	prev, next *Flight[C]
+	prev, next *Flight[C] // guarded by the shard's lock
 
 	mu       sync.Mutex
+	shard    *shard[C] // nil outside a registry
 	phase    phase
 	upstream *upstream.Upstream
-	since    time.Time // when the phase began
-	resend   bool      // the attempt may be abandoned and sent elsewhere
-	stream   bool      // a watch, a followed log or a tunnel
+	wait     wait // the latest attempt; in the shard's list while the phase is waiting
+	resend   bool // the attempt may be abandoned and sent elsewhere
+	stream   bool // a watch, a followed log or a tunnel
 	cancel   context.CancelCauseFunc
 	frames   *Stream // controls a stream that has frame boundaries; nil for other requests
 }
@@ -68,9 +68,11 @@ func (f *Flight[C]) Move(cluster any, caller C) {
 func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.CancelCauseFunc) {
 	now := time.Now()
 	f.mu.Lock()
+	f.leaveWaitList()
 	f.phase = waiting
 	f.upstream = u
-	f.since = now
+	f.wait = wait{upstream: u, since: now}
+	f.joinWaitList()
 	f.resend = resend
 	f.cancel = cancel
 	f.mu.Unlock()
@@ -80,6 +82,7 @@ func (f *Flight[C]) Attempt(u *upstream.Upstream, resend bool, cancel context.Ca
 // ended between two frames.
 func (f *Flight[C]) Streaming(stream bool, frames *Stream) {
 	f.mu.Lock()
+	f.leaveWaitList()
 	f.phase = streaming
 	f.stream = stream
 	f.frames = frames
@@ -89,6 +92,7 @@ func (f *Flight[C]) Streaming(stream bool, frames *Stream) {
 // Idle notes that the attempt is over.
 func (f *Flight[C]) Idle() {
 	f.mu.Lock()
+	f.leaveWaitList()
 	f.phase = idle
 	f.upstream = nil
 	f.cancel = nil
@@ -98,7 +102,12 @@ func (f *Flight[C]) Idle() {
 
 // Done takes the flight out of its registry.
 func (f *Flight[C]) Done() {
+	f.mu.Lock()
 	s := f.shard
+	f.leaveWaitList()
+	f.shard = nil
+	f.mu.Unlock()
+
 	s.mu.Lock()
 	if f.prev != nil {
 		f.prev.next = f.next

@@ -2,12 +2,9 @@ package flight
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // Registry knows every request in flight. The zero value is ready to use.
@@ -23,13 +20,19 @@ type shard[C any] struct {
 	mu    sync.Mutex
 	first *Flight[C]
 	count int
-	_     [40]byte // pads each shard to one cache line
+
+	waiting waitList
+	_       [16]byte // pads each shard to one cache line
 }
 
 // Add registers a flight; [Flight.Done] takes it out again.
 func (r *Registry[C]) Add(f *Flight[C]) {
 	s := &r.shards[r.next.Add(1)%uint32(len(r.shards))]
+	f.mu.Lock()
 	f.shard = s
+	f.joinWaitList()
+	f.mu.Unlock()
+
 	s.mu.Lock()
 	f.next = s.first
 	if s.first != nil {
@@ -63,19 +66,6 @@ func (r *Registry[C]) Counts() map[string]int {
 func (r *Registry[C]) Uses(cluster any) (uses bool) {
 	r.each(func(f *Flight[C]) { uses = uses || f.Cluster == cluster })
 	return uses
-}
-
-// Stalled returns the upstreams from which a request has been waiting for
-// response headers for longer than the given time.
-func (r *Registry[C]) Stalled(longer time.Duration) []*upstream.Upstream {
-	var stalled []*upstream.Upstream
-	before := time.Now().Add(-longer)
-	r.each(func(f *Flight[C]) {
-		if f.phase == waiting && !f.since.After(before) && !slices.Contains(stalled, f.upstream) {
-			stalled = append(stalled, f.upstream)
-		}
-	})
-	return stalled
 }
 
 // each calls do for every flight, with the flight locked.

@@ -14,7 +14,11 @@ func (c *Configuration) checkMetricsAddress() error {
 	if err := (admin.Config{Address: address}).Validate(); err != nil {
 		return err
 	}
-	return checkNotTaken(address, c.boundAddresses())
+	taken := takenPorts{}
+	for _, field := range c.boundAddresses() {
+		taken.add(field)
+	}
+	return taken.check(address)
 }
 
 // addressField is a field with an address that kuberelay binds.
@@ -34,29 +38,39 @@ func (c *Configuration) boundAddresses() []addressField {
 
 // checkCollisions reports each address that an earlier field has taken.
 func (c *Configuration) checkCollisions(p *problems) {
-	all := c.boundAddresses()
-	for i, field := range all {
+	taken := takenPorts{}
+	for _, field := range c.boundAddresses() {
 		if !p.has(field.name) {
-			p.add(field.name, checkNotTaken(field.address, all[:i]))
+			p.add(field.name, taken.check(field.address))
 		}
+		taken.add(field)
 	}
 }
 
-func checkNotTaken(address string, others []addressField) error {
-	for _, other := range others {
-		if addressesCollide(address, other.address) {
+// takenPorts holds the fields with a TCP address, by port.
+type takenPorts map[string][]takenHost
+
+type takenHost struct {
+	host  string // a result of canonicalAddress
+	field addressField
+}
+
+func (t takenPorts) add(field addressField) {
+	if host, port := canonicalAddress(field.address); port != "" {
+		t[port] = append(t[port], takenHost{host, field})
+	}
+}
+
+// check returns an error if an address cannot be bound beside those that are taken.
+func (t takenPorts) check(address string) error {
+	host, port := canonicalAddress(address)
+	for _, other := range t[port] {
+		if host == other.host || host == "" || other.host == "" {
 			return fmt.Errorf("%q is already taken by %s, which is %q: choose another port",
-				address, other.name, other.address)
+				address, other.field.name, other.field.address)
 		}
 	}
 	return nil
-}
-
-// addressesCollide reports whether two TCP addresses cannot both be bound.
-func addressesCollide(a, b string) bool {
-	hostA, portA := canonicalAddress(a)
-	hostB, portB := canonicalAddress(b)
-	return portA != "" && portA == portB && (hostA == hostB || hostA == "" || hostB == "")
 }
 
 // canonicalAddress returns no host for a wildcard, and no port for port 0 or anything but a TCP address.

@@ -17,7 +17,7 @@ const approversTimeout = 10 * time.Second
 
 // countDistinct returns the number of distinct people among the approvers, up to limit. Approvers who
 // may be the same person count once.
-func (o *OnRequest) countDistinct(cfg *Configuration, limit int) int {
+func (o *OnRequest) countDistinct(cfg *indexed, limit int) int {
 	bareName := make(map[string]string, len(o.Approvers)) // each approver's name without client and prefix
 	for listed := range o.Approvers {
 		bareName[listed] = listed
@@ -52,7 +52,7 @@ func (o *OnRequest) countDistinct(cfg *Configuration, limit int) int {
 
 // approverWarnings returns a warning for each approver whom this system does not know, or who is the
 // client whose requests they should approve.
-func (c *Configuration) approverWarnings(users *identify.Users, d *identify.Directory) (all []string) {
+func (c *indexed) approverWarnings(users *identify.Users, d *identify.Directory) (all []string) {
 	var names []string
 	for i := range c.Clients {
 		names = append(names, c.Clients[i].approvers()...)
@@ -99,7 +99,7 @@ func (c *Client) approvers() (names []string) {
 
 // whyCannotApprove returns the end of a sentence that says why the Unix user of that name cannot
 // approve the requests of a client. It returns "" if the user can approve them.
-func (c *Configuration) whyCannotApprove(
+func (c *indexed) whyCannotApprove(
 	ctx context.Context, name string, client *Client, users *identify.Users, d *identify.Directory,
 ) string {
 	uid, err := users.Lookup(name)

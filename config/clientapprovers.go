@@ -12,18 +12,10 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// clientNamed returns the client with the given name, or nil.
-func (c *Configuration) clientNamed(name string) *Client {
-	if i := slices.IndexFunc(c.Clients, func(client Client) bool { return client.Name == name }); i >= 0 {
-		return &c.Clients[i]
-	}
-	return nil
-}
-
 // checkClientApprover returns an error if the approver CLIENT or CLIENT/PERSON could never approve
 // requester's access requests, or could approve their own. aliases are the approver's names among
 // requester's people.
-func (c *Configuration) checkClientApprover(name string, aliases []string, requester *Client) error {
+func (c *indexed) checkClientApprover(name string, aliases []string, requester *Client) error {
 	client, person, hasPerson := revocable.Name(name).Split()
 	approver := c.clientNamed(client)
 	switch {
@@ -75,7 +67,7 @@ func (c *Client) checkAllApprove(aliases []string, requester *Client, issuers []
 // could approve twice under different names. It returns nil unless the grant needs several approvals
 // and some entry covers all people of a client. It also returns nil if requester has people, because
 // each approver's aliases are then listed.
-func (c *Configuration) approverNameSources(requester *Client, o *OnRequest) (sources []string) {
+func (c *indexed) approverNameSources(requester *Client, o *OnRequest) (sources []string) {
 	if o == nil || o.Approvals < 2 || requester.People != nil {
 		return nil
 	}
@@ -117,19 +109,20 @@ func (c *Client) nameSources(issuers []identify.IssuerConfig) (all []string) {
 	return all
 }
 
-// approves reports whether a client, or one of its people, is an approver of any grant.
-func (c *Configuration) approves(client string) bool {
+// approvingClients returns the names of the clients that approve any grant, or of whose people one does.
+func (c *Configuration) approvingClients() map[string]bool {
+	approving := map[string]bool{}
 	for i := range c.Clients {
 		for _, g := range c.Clients[i].Grants {
 			if g.OnRequest == nil {
 				continue
 			}
 			for listed := range g.OnRequest.Approvers {
-				if name, isClient := strings.CutPrefix(listed, ClientApprover); isClient && revocable.Name(name).Client() == client {
-					return true
+				if name, isClient := strings.CutPrefix(listed, ClientApprover); isClient {
+					approving[revocable.Name(name).Client()] = true
 				}
 			}
 		}
 	}
-	return false
+	return approving
 }

@@ -63,7 +63,7 @@ func TestClientsAsApprovers(t *testing.T) {
 			if c.want == "" && got != "" || !strings.Contains(got, c.want) || c.want != "" && !strings.Contains(got, "].grants[0].onRequest.approvers: ") {
 				t.Errorf("%s\nwant %s", got, c.want)
 			}
-			if _, listed := c.approvers["client:leads"]; cfg.approves("leads") != listed {
+			if _, listed := c.approvers["client:leads"]; cfg.approvingClients()["leads"] != listed {
 				t.Errorf("leads counts as an approver: %v", !listed)
 			}
 		})

@@ -114,6 +114,7 @@ func (g *Grant) validate(field string, people bool, known known, p *problems) {
 // Identities returns the clients as [identify.NewDirectory] takes them.
 func (c *Configuration) Identities() []identify.Client {
 	all := make([]identify.Client, len(c.Clients))
+	approving := c.approvingClients()
 	for i := range c.Clients {
 		client := &c.Clients[i]
 		all[i] = identify.Client{
@@ -128,7 +129,7 @@ func (c *Configuration) Identities() []identify.Client {
 		for j := range client.Grants {
 			all[i].Purposes = append(all[i].Purposes, client.Grants[j].Cluster)
 		}
-		if c.approves(client.Name) {
+		if approving[client.Name] {
 			all[i].Purposes = append(all[i].Purposes, identify.Approving)
 		}
 	}
@@ -174,7 +175,7 @@ func (c *Configuration) AbsentUsers() []string {
 	if err != nil {
 		return nil // Validate reports it
 	}
-	return append(d.Absent(), c.approverWarnings(users, d)...)
+	return append(d.Absent(), c.index().approverWarnings(users, d)...)
 }
 
 // placeholders returns a lookup that finds every user, with IDs that no real

@@ -25,12 +25,10 @@ func (c *Configuration) discoveryWarnings() (w []string) {
 		lacking[spec.Name] = slices.DeleteFunc(needed, compiled.AllowsPath)
 	}
 	for i := range c.Clients {
-		grants := c.Clients[i].Grants
-		for _, g := range grants {
+		at := c.Clients[i].grantsByCluster()
+		for _, g := range c.Clients[i].Grants {
 			// An onRequest grant is used together with the client's permanent grant.
-			covered := g.OnRequest != nil && slices.ContainsFunc(grants, func(other Grant) bool {
-				return other.OnRequest == nil && other.Cluster == g.Cluster
-			})
+			covered := g.OnRequest != nil && at[g.Cluster].permanent
 			if paths := lacking[g.Policy]; len(paths) > 0 && !covered {
 				w = append(w,
 					fmt.Sprintf("policy %q does not allow discovery (%s), which kubectl and Helm need: add the rule %s",

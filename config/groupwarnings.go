@@ -12,6 +12,7 @@ import (
 // overlapping client does not pass on. A person who matches both is treated as only one of the
 // clients, and could lose the group.
 func (c *Configuration) groupWarnings() (w []string) {
+	lists := c.allowLists()
 	for i := range c.Clients {
 		own := &c.Clients[i]
 		for _, g := range own.Grants {
@@ -19,7 +20,10 @@ func (c *Configuration) groupWarnings() (w []string) {
 				continue
 			}
 			for _, group := range own.matchedGroups(g.Impersonate.GroupClaim()) {
-				if lacking := c.lackingGroup(own, g.Cluster, group); len(lacking) > 0 && g.passesOn(group) {
+				if !g.passesOn(group) {
+					continue
+				}
+				if lacking := c.lackingGroup(own, lists[g.Cluster], group); len(lacking) > 0 {
 					w = append(w, fmt.Sprintf("at cluster %s, groupsFrom.allow of client %s lacks the group %q of client %s, so a person who matches both can lose that group's roles: unless that is meant, add it",
 						g.Cluster, message.List(lacking), group, own.Name))
 				}
@@ -52,15 +56,46 @@ func (c *Client) matchedGroups(claim string) (groups []string) {
 	return groups
 }
 
-// lackingGroup returns the clients that overlap with own, and whose groupsFrom for the cluster does
-// not allow group.
-func (c *Configuration) lackingGroup(own *Client, cluster, group string) (names []string) {
-	lacks := func(g Grant) bool {
-		return g.Cluster == cluster && g.OnRequest == nil && g.Impersonate.GroupsFrom != nil && !g.passesOn(group)
-	}
+// allowList is a value of groupsFrom.allow at one cluster.
+type allowList struct {
+	grant   *Grant // one of the grants that have it
+	clients []int  // the indexes of all clients that have it
+}
+
+// allowLists returns the different lists of the permanent grants, by cluster.
+func (c *Configuration) allowLists() map[string][]*allowList {
+	byCluster := map[string][]*allowList{}
+	known := map[[2]string]*allowList{}
 	for i := range c.Clients {
-		other := &c.Clients[i]
-		if other != own && slices.ContainsFunc(other.Grants, lacks) && own.mayOverlap(other, c.Issuers) {
+		for j := range c.Clients[i].Grants {
+			g := &c.Clients[i].Grants[j]
+			if g.Impersonate.GroupsFrom == nil || g.OnRequest != nil {
+				continue
+			}
+			key := [2]string{g.Cluster, fmt.Sprintf("%q", g.Impersonate.GroupsFrom.Allow)}
+			list := known[key]
+			if list == nil {
+				list = &allowList{grant: g}
+				known[key] = list
+				byCluster[g.Cluster] = append(byCluster[g.Cluster], list)
+			}
+			list.clients = append(list.clients, i)
+		}
+	}
+	return byCluster
+}
+
+// lackingGroup returns the clients that overlap with own, and whose list does not allow group.
+func (c *Configuration) lackingGroup(own *Client, lists []*allowList, group string) (names []string) {
+	var lacking []int
+	for _, list := range lists {
+		if !list.grant.passesOn(group) {
+			lacking = append(lacking, list.clients...)
+		}
+	}
+	slices.Sort(lacking)
+	for _, i := range slices.Compact(lacking) {
+		if other := &c.Clients[i]; other != own && own.mayOverlap(other, c.Issuers) {
 			names = append(names, other.Name)
 		}
 	}

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/kuberelay/kuberelay/auth/policy"
 )
@@ -31,12 +30,16 @@ func (l NamespaceListing) Apply(p *policy.Policy) *policy.Policy {
 	return p
 }
 
-// listsNamespaces reports whether one of the clients has a grant with the policy and with
+// listingPolicies returns the names of the policies that the clients have in a grant with
 // listNamespaces: allowed.
-func listsNamespaces(clients []Client, policyName string) bool {
-	return slices.ContainsFunc(clients, func(c Client) bool {
-		return slices.ContainsFunc(c.Grants, func(g Grant) bool {
-			return g.Policy == policyName && g.ListNamespaces == ListNamespacesAllowed
-		})
-	})
+func listingPolicies(clients []Client) map[string]bool {
+	policies := map[string]bool{}
+	for i := range clients {
+		for _, g := range clients[i].Grants {
+			if g.ListNamespaces == ListNamespacesAllowed {
+				policies[g.Policy] = true
+			}
+		}
+	}
+	return policies
 }

@@ -18,7 +18,7 @@ func TestListNamespacesIsChecked(t *testing.T) {
 	}
 	for listing, want := range map[NamespaceListing]bool{"": false, ListNamespacesByRules: false, ListNamespacesAllowed: true} {
 		c := Configuration{Policies: []policy.Config{pods}, Clients: []Client{{Grants: []Grant{{Policy: "pods", ListNamespaces: listing}}}}}
-		warned := strings.Contains(strings.Join(c.policyWarnings(), "\n"), `policy "pods" names no namespace`)
+		warned := strings.Contains(strings.Join(c.index().policyWarnings(), "\n"), `policy "pods" names no namespace`)
 		if listing.validate() != nil || listing.Apply(compiled).HasNamespaceList() != want || warned != want {
 			t.Errorf("%q: want it valid, and both the list and the warning to be %t", listing, want)
 		}

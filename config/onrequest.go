@@ -64,7 +64,7 @@ func (o *OnRequest) validate(field string, p *problems) {
 
 // validateApprovers checks that there are enough approvers and that, as far as the configuration
 // shows, none of them could approve their own request undetected.
-func (o *OnRequest) validateApprovers(field string, requester *Client, cfg *Configuration, p *problems) {
+func (o *OnRequest) validateApprovers(field string, requester *Client, cfg *indexed, p *problems) {
 	if o.Approvals > 0 && len(o.Approvers) == 0 {
 		p.add(field, errors.New("is missing: want the Unix users who may approve requests, each with their names among the people of the client, such as {bob: []}; or a client, such as {\"client:security\": []}"))
 		return
@@ -137,7 +137,8 @@ func (c *Client) checkApprover(user string, names []string) error {
 }
 
 // validateOnRequest checks what onRequest grants need from the rest of the configuration.
-func (c *Configuration) validateOnRequest(p *problems) {
+func (c *indexed) validateOnRequest(p *problems) {
+	hasSharedListener := c.hasSharedListener()
 	for i := range c.Clients {
 		for j := range c.Clients[i].Grants {
 			onRequest := c.Clients[i].Grants[j].OnRequest
@@ -146,7 +147,7 @@ func (c *Configuration) validateOnRequest(p *problems) {
 			}
 			field := fmt.Sprintf("clients[%d].grants[%d].onRequest", i, j)
 			switch {
-			case !c.hasSharedListener():
+			case !hasSharedListener:
 				p.add(field, errors.New("cannot be requested: no listener has mode: shared, and others do not authenticate clients"))
 			case onRequest.Approvals > 0 && c.Admin.ControlSocket == "" &&
 				(len(onRequest.Approvers) == 0 || len(onRequest.users()) > 0):

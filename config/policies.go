@@ -30,42 +30,46 @@ func (c *Configuration) validatePolicies(p *problems) {
 }
 
 // policyWarnings returns warnings about rules that allow more or less than they seem to.
-func (c *Configuration) policyWarnings() (w []string) {
+func (c *indexed) policyWarnings() (w []string) {
+	listing := listingPolicies(c.Clients)
+	credentials := c.credentialsWithoutImpersonation()
 	for _, spec := range c.Policies {
 		compiled, err := policy.Compile(spec)
 		if err != nil {
 			continue // reported by validatePolicies
 		}
-		if len(spec.Namespaces()) == 0 && listsNamespaces(c.Clients, spec.Name) {
+		if listing[spec.Name] && len(spec.Namespaces()) == 0 {
 			w = append(w, fmt.Sprintf("policy %q names no namespace for a grant's listNamespaces to list: add namespaces to its rules, or remove listNamespaces",
 				spec.Name))
 		}
-		for _, text := range c.ruleWarnings(spec, compiled) {
+		for _, text := range ruleWarnings(spec, compiled, credentials[spec.Name]) {
 			w = append(w, fmt.Sprintf("policy %q, %s", spec.Name, text))
 		}
 	}
 	return w
 }
 
-// ruleWarnings returns the warnings about one policy's rules. They do not name the policy.
-func (c *Configuration) ruleWarnings(spec policy.Config, compiled *policy.Policy) (w []string) {
+// ruleWarnings returns the warnings about one policy's rules. They do not name the policy. credential
+// is one that a grant with the policy uses without impersonation, or "".
+func ruleWarnings(spec policy.Config, compiled *policy.Policy, credential string) (w []string) {
 	warn := func(rule int, text string) {
 		w = append(w, fmt.Sprintf("rules[%d]: %s", rule, text))
 	}
 	everything := policy.Rule{Verbs: []string{"*"}, APIGroups: []string{"*"}, Resources: []string{"*"}}
-	credential := c.credentialWithoutImpersonation(spec.Name)
 	if i := slices.IndexFunc(spec.Rules, storesObjects); i >= 0 && credential != "" && !compiled.Holds("", everything) {
 		warn(i, fmt.Sprintf("allows writes as the user of credential %q, whose permissions, not the policy, decide what a cluster's admission checks ask for, "+
 			"such as use of a security context constraint: set impersonate in the grant, or give that user no more than kuberelay rbac prints", credential))
 	}
+	allowsApprove := slices.ContainsFunc(spec.Rules, approves)
+	gets := resourcesWithGet(spec.Rules)
 	for i, r := range spec.Rules {
 		writesApproval := slices.Contains(r.Resources, "certificatesigningrequests/approval") && writes(r)
-		if writesApproval && !slices.ContainsFunc(spec.Rules, approves) {
+		if writesApproval && !allowsApprove {
 			warn(i, "approves no certificate unless a rule allows the verb approve on signers of the group certificates.k8s.io")
 		}
 		for _, resource := range r.Resources {
 			postsToProxy := strings.HasSuffix(resource, "/proxy") && has(r.Verbs, "create")
-			if postsToProxy && !slices.ContainsFunc(spec.Rules, allowsGet(resource)) {
+			if postsToProxy && !coversSubresource(gets, resource) {
 				warn(i, "create on "+resource+" allows only POST: add get for GET, and likewise for other methods")
 			}
 		}
@@ -98,17 +102,19 @@ func singularWarnings(ruleGroups []string, e policy.Exception) (w []string) {
 	return w
 }
 
-// credentialWithoutImpersonation returns a credential that a grant with the policy uses directly,
-// or "" if there is none.
-func (c *Configuration) credentialWithoutImpersonation(policyName string) string {
+// credentialsWithoutImpersonation returns, by policy, the first credential that a grant with the policy uses
+// directly.
+func (c *indexed) credentialsWithoutImpersonation() map[string]string {
+	credentials := map[string]string{}
 	for i := range c.Clients {
 		for _, g := range c.Clients[i].Grants {
-			if g.Policy == policyName && g.Impersonate.User == "" && !c.isCallerCredential(g.Credential) {
-				return g.Credential
+			_, found := credentials[g.Policy]
+			if !found && g.Impersonate.User == "" && !c.isCallerCredential(g.Credential) {
+				credentials[g.Policy] = g.Credential
 			}
 		}
 	}
-	return ""
+	return credentials
 }
 
 func has(words []string, word string) bool {
@@ -128,12 +134,24 @@ func storesObjects(r policy.Rule) bool {
 
 func approves(r policy.Rule) bool { return has(r.Verbs, "approve") && has(r.Resources, "signers") }
 
-// allowsGet returns a function that reports whether a rule allows get on a subresource.
-func allowsGet(resource string) func(policy.Rule) bool {
-	name, sub, _ := strings.Cut(resource, "/")
-	return func(r policy.Rule) bool {
-		return has(r.Verbs, "get") && (has(r.Resources, resource) || has(r.Resources, name+"/*") || has(r.Resources, "*/"+sub))
+// resourcesWithGet returns the resources, as written, of the rules that allow get.
+func resourcesWithGet(rules []policy.Rule) map[string]bool {
+	resources := map[string]bool{}
+	for _, r := range rules {
+		if !has(r.Verbs, "get") {
+			continue
+		}
+		for _, resource := range r.Resources {
+			resources[resource] = true
+		}
 	}
+	return resources
+}
+
+// coversSubresource reports whether the resources of rules include a subresource, such as pods/proxy.
+func coversSubresource(resources map[string]bool, resource string) bool {
+	name, sub, _ := strings.Cut(resource, "/")
+	return resources["*"] || resources[resource] || resources[name+"/*"] || resources["*/"+sub]
 }
 
 // sameEffect finds an ineffective exception. It returns the excepted verb, and a verb with the same

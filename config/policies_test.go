@@ -36,7 +36,7 @@ func TestWarningsOfRulesThatAreNotWhatTheySeem(t *testing.T) {
 			Policies: []policy.Config{{Name: "p", Rules: c.rules}},
 			Clients:  []Client{{Grants: []Grant{{Policy: "p", Credential: "c", Impersonate: auth.Impersonation{User: c.user}}}}},
 		}
-		if got := strings.Join(cfg.policyWarnings(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := strings.Join(cfg.index().policyWarnings(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -63,7 +63,7 @@ func TestASingularExceptionBesideACustomGroupGetsAWarning(t *testing.T) {
 			t.Errorf("%s is rejected: %v", name, err)
 		}
 		cfg := Configuration{Policies: []policy.Config{spec}}
-		if got := strings.Join(cfg.policyWarnings(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		if got := strings.Join(cfg.index().policyWarnings(), "\n"); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

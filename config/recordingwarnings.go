@@ -19,7 +19,7 @@ const packagedLogs = "/var/log/kuberelay"
 
 // recordingWarnings reports settings that let an exec session bypass or weaken recording. Bypasses
 // that nearly every policy leaves open, such as creating a pod, are left to docs/recordings.md.
-func (c *Configuration) recordingWarnings() (w []string) {
+func (c *indexed) recordingWarnings() (w []string) {
 	clusters := map[string]bool{} // with a recorded grant
 	for i := range c.Clients {
 		for _, g := range c.Clients[i].Grants {
@@ -64,7 +64,7 @@ func (c *Configuration) recordingWarnings() (w []string) {
 }
 
 // bypassWarnings returns one warning for each way to bypass recording, with the clients that can use it.
-func (c *Configuration) bypassWarnings() (w []string) {
+func (c *indexed) bypassWarnings() (w []string) {
 	allowed := make(map[string]execPermissions, len(c.Policies))
 	for _, p := range c.Policies {
 		allowed[p.Name] = execPermissionsOf(p)
@@ -72,8 +72,10 @@ func (c *Configuration) bypassWarnings() (w []string) {
 	clients := map[string][]string{} // by way
 	for i := range c.Clients {
 		client := &c.Clients[i]
+		at := client.grantsByCluster()
 		for j := range client.Grants {
-			for _, way := range c.recordingBypasses(client, &client.Grants[j], allowed[client.Grants[j].Policy]) {
+			g := &client.Grants[j]
+			for _, way := range c.recordingBypasses(g, at[g.Cluster], allowed[g.Policy]) {
 				names := clients[way]
 				if names == nil {
 					w = append(w, way)
@@ -93,11 +95,8 @@ func (c *Configuration) bypassWarnings() (w []string) {
 // recordingBypasses returns the ways to avoid recording under a grant. It returns none for a permanent
 // grant without record, even if the client can request a recorded grant: its sessions were never meant
 // to be recorded.
-func (c *Configuration) recordingBypasses(client *Client, g *Grant, permissions execPermissions) (ways []string) {
-	isRecordedPermanent := func(other Grant) bool {
-		return other.Record && other.OnRequest == nil && other.Cluster == g.Cluster
-	}
-	if !g.Record && !slices.ContainsFunc(client.Grants, isRecordedPermanent) {
+func (c *indexed) recordingBypasses(g *Grant, atCluster clusterGrants, permissions execPermissions) (ways []string) {
+	if !g.Record && !atCluster.recorded {
 		return nil
 	}
 	if !g.Record && permissions.exec {
@@ -135,21 +134,28 @@ type execPermissions struct {
 }
 
 func execPermissionsOf(config policy.Config) (permissions execPermissions) {
-	compiled, err := policy.Compile(config)
-	if err != nil {
-		return permissions // reported by validatePolicies
+	alone := make([]*policy.Policy, len(config.Rules)) // a policy for each rule
+	for i := range config.Rules {
+		var err error
+		if alone[i], err = policy.Compile(policy.Config{Name: config.Name, Rules: config.Rules[i : i+1]}); err != nil {
+			return permissions // reported by validatePolicies
+		}
 	}
 	creates := func(resource string, namespaced bool) bool {
-		return slices.ContainsFunc(config.Rules, func(r policy.Rule) bool {
+		for i, r := range config.Rules {
 			namespace := ""
 			if namespaced && len(r.Namespaces) > 0 {
 				namespace = r.Namespaces[0]
 			}
-			return compiled.Holds(namespace, policy.Rule{
+			needed := policy.Rule{
 				Verbs: []string{"create"}, APIGroups: []string{""}, Resources: []string{resource},
 				ResourceNames: r.ResourceNames[:min(1, len(r.ResourceNames))],
-			})
-		})
+			}
+			if alone[i].Holds(namespace, needed) {
+				return true
+			}
+		}
+		return false
 	}
 	permissions.exec = creates("pods/exec", true) || creates("pods/attach", true)
 	if creates("nodes/proxy", false) {

@@ -113,7 +113,7 @@ func TestWaysAroundARecordAreNamed(t *testing.T) {
 			if tc.want != "" {
 				want = []string{tc.want}
 			}
-			if d := cmp.Diff(want, c.recordingWarnings()); d != "" {
+			if d := cmp.Diff(want, c.index().recordingWarnings()); d != "" {
 				t.Errorf("(-want +got):\n%s", d)
 			}
 			if tc.want != "" && !slices.Contains(c.Warnings(time.Now()), tc.want) {

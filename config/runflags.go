@@ -145,8 +145,7 @@ func (f RunFlags) Warnings(c *Configuration) (warnings []string) {
 		file := policy.Config{Name: RunName, Rules: spec.Rules}
 		texts := strictyaml.Pasted(&file)
 		if compiled, err := policy.Compile(file); err == nil {
-			var withoutGrants Configuration
-			texts = append(texts, withoutGrants.ruleWarnings(file, compiled)...)
+			texts = append(texts, ruleWarnings(file, compiled, "")...)
 		}
 		for _, text := range texts {
 			warnings = append(warnings, spec.Flag+": "+text)

@@ -9,111 +9,19 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// DroppedPathWarning returns the warning for clusters that the clients of a listener reach only
-// under /clusters/NAME, although the listener has a cluster of its own.
-func DroppedPathWarning(l *Listener, clusters []string) string {
-	return fmt.Sprintf("listener %q serves %s only under /clusters/NAME; kubectl proxy, and kubectl --raw up to 1.33, drop that path, and then act on cluster %s: "+
-		"add a listener like it on another port with cluster: %s, or remove its own cluster", l.Name, message.List(clusters), l.Cluster, clusters[0])
-}
-
-// droppedPathWarnings returns a warning for each listener at which a request that is meant for one
-// cluster can be carried out in another.
-func (c *Configuration) droppedPathWarnings() (w []string) {
-	for i := range c.Listeners {
-		l := &c.Listeners[i]
-		if l.Mode != Shared || l.Cluster == "" || l.reach() == reachUnix { // no kubeconfig leads to a Unix socket
-			continue
-		}
-		exposed := slices.DeleteFunc(c.otherGrantedClusters(l), func(cluster string) bool {
-			return c.ListenerFor(l, cluster) != l
-		})
-		if len(exposed) > 0 {
-			w = append(w, DroppedPathWarning(l, exposed))
-		}
-	}
-	return w
-}
-
-// otherGrantedClusters returns the other clusters that are granted to callers who can use l's default
-// cluster through l.
-func (c *Configuration) otherGrantedClusters(l *Listener) (clusters []string) {
-	var callers []*Client
-	combined := false // with fallThrough, one caller may have the grants of several clients
-	for i := range c.Clients {
-		client := &c.Clients[i]
-		canAuthenticate := slices.ContainsFunc(client.Match, func(m identify.Match) bool {
-			method := methodOf(&m)
-			if l.accepts(method) {
-				return true
-			}
-			// A Unix user can get a bearer token from any listener that accepts uid.
-			return method == identify.UID && l.accepts(identify.Bearer) && c.accepts(identify.UID)
-		})
-		if canAuthenticate {
-			callers = append(callers, client)
-			combined = combined || client.FallThrough
-		}
-	}
-	combined = combined && slices.ContainsFunc(callers, func(client *Client) bool { return client.hasGrant(l.Cluster) })
-	for _, client := range callers {
-		if !combined && !client.hasGrant(l.Cluster) {
-			continue
-		}
-		for _, g := range client.Grants {
-			if g.Cluster != l.Cluster && !slices.Contains(clusters, g.Cluster) {
-				clusters = append(clusters, g.Cluster)
-			}
-		}
-	}
-	return clusters
-}
-
-func (c *Client) hasGrant(cluster string) bool {
-	return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Cluster == cluster })
-}
-
-func (c *Client) hasPermanentGrant(cluster string) bool {
-	return slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Cluster == cluster && g.OnRequest == nil })
-}
-
 // hidingWarnings warns about each client that shadows another client, so that callers who match both
 // lose access to a cluster.
 func (c *Configuration) hidingWarnings() (w []string) {
-	var groups []int // only a client with people can be shadowed
-	for i := range c.Clients {
-		if c.Clients[i].People != nil {
-			groups = append(groups, i)
-		}
-	}
+	people := c.peopleByCluster()
 	var more []string
 	for i := range c.Clients {
-		first := &c.Clients[i]
-		var hidden []string
-		advice := "set fallThrough: true on " + first.Name
-		for _, j := range groups {
-			if j == i {
-				continue
-			}
-			later := &c.Clients[j]
-			lost := first.hides(later)
-			preferred := first.People == nil || i < j
-			if len(lost) == 0 || !first.mayWinOver(later, preferred, c.Issuers) {
-				continue
-			}
-			hidden = append(hidden, strings.Join(lost, " and ")+" of client "+later.Name)
-			if slices.ContainsFunc(lost, first.hasGrant) {
-				advice = "give " + first.Name + " a grant without onRequest there"
-			}
+		switch {
+		case !c.hidesAny(i, people):
+		case len(w) < message.MaxListed:
+			w = append(w, c.hidingWarning(i))
+		default:
+			more = append(more, c.Clients[i].Name)
 		}
-		if len(hidden) == 0 {
-			continue
-		}
-		if len(w) == message.MaxListed {
-			more = append(more, first.Name)
-			continue
-		}
-		w = append(w, fmt.Sprintf("client %s hides clusters from whoever matches another client as well (%s): unless that is meant, %s",
-			first.Name, message.List(hidden), advice))
 	}
 	if len(more) > 0 {
 		w = append(w, "further clients that hide others' clusters: "+message.List(more))
@@ -121,19 +29,112 @@ func (c *Configuration) hidingWarnings() (w []string) {
 	return w
 }
 
-// hides returns the clusters of later that a caller loses by matching c first.
-func (c *Client) hides(later *Client) (lost []string) {
-	for _, g := range later.Grants {
-		if slices.Contains(lost, g.Cluster) {
+// hidingWarning returns the warning about a client for which hidesAny is true.
+func (c *Configuration) hidingWarning(i int) string {
+	first := &c.Clients[i]
+	own := first.grantsByCluster()
+	var hidden []string
+	advice := "set fallThrough: true on " + first.Name
+	for j := range c.Clients {
+		later := &c.Clients[j]
+		if later.People == nil || !c.mayShadow(i, j) {
 			continue
 		}
-		losesAccess := !c.hasGrant(g.Cluster) && !c.FallThrough
-		losesPermanentAccess := c.hasGrant(g.Cluster) && !c.hasPermanentGrant(g.Cluster) && g.OnRequest == nil
-		if losesAccess || losesPermanentAccess {
-			lost = append(lost, g.Cluster)
+		var lost []string
+		for _, g := range later.Grants {
+			if first.hides(own[g.Cluster], g.OnRequest == nil) {
+				lost = append(lost, g.Cluster)
+			}
+		}
+		if len(lost) == 0 {
+			continue
+		}
+		hidden = append(hidden, strings.Join(distinct(lost), " and ")+" of client "+later.Name)
+		if slices.ContainsFunc(lost, func(cluster string) bool { return own[cluster].granted }) {
+			advice = "give " + first.Name + " a grant without onRequest there"
 		}
 	}
-	return lost
+	return fmt.Sprintf("client %s hides clusters from whoever matches another client as well (%s): unless that is meant, %s",
+		first.Name, message.List(hidden), advice)
+}
+
+// hides reports whether a caller who is authenticated as c loses another client's grant for a cluster. own
+// are the grants of c for that cluster, and permanent describes the other grant.
+func (c *Client) hides(own clusterGrants, permanent bool) bool {
+	if !own.granted {
+		return !c.FallThrough
+	}
+	return permanent && !own.permanent
+}
+
+// peopleGrants holds the grants of clients with people. Only such clients can be shadowed.
+type peopleGrants struct {
+	clusters []string
+	at       map[string][]peopleGrant // by cluster
+}
+
+type peopleGrant struct {
+	client    int // the index in [Configuration.Clients]
+	permanent bool
+}
+
+// peopleByCluster groups the grants by their clients' methods, because matches of different methods never
+// overlap. The last clients come first, as they are the most likely to be shadowed.
+func (c *Configuration) peopleByCluster() map[identify.Method]*peopleGrants {
+	all := map[identify.Method]*peopleGrants{}
+	for _, method := range identify.Methods() {
+		p := &peopleGrants{at: map[string][]peopleGrant{}}
+		for j, client := range slices.Backward(c.Clients) {
+			if client.People == nil || !client.hasMethod(method) {
+				continue
+			}
+			for _, g := range client.Grants {
+				if p.at[g.Cluster] == nil {
+					p.clusters = append(p.clusters, g.Cluster)
+				}
+				p.at[g.Cluster] = append(p.at[g.Cluster], peopleGrant{j, g.OnRequest == nil})
+			}
+		}
+		all[method] = p
+	}
+	return all
+}
+
+func (c *Client) hasMethod(method identify.Method) bool {
+	return slices.ContainsFunc(c.Match, func(m identify.Match) bool { return methodOf(&m) == method })
+}
+
+// hidesAny reports whether client i hides a cluster of any other client. It looks only at the clusters
+// that could be hidden.
+func (c *Configuration) hidesAny(i int, people map[identify.Method]*peopleGrants) bool {
+	first := &c.Clients[i]
+	own := first.grantsByCluster()
+	for method, p := range people {
+		if !first.hasMethod(method) {
+			continue
+		}
+		clusters := p.clusters
+		if first.FallThrough {
+			clusters = first.clusters()
+		}
+		for _, cluster := range clusters {
+			if own[cluster].permanent {
+				continue
+			}
+			isHidden := func(g peopleGrant) bool { return first.hides(own[cluster], g.permanent) && c.mayShadow(i, g.client) }
+			if slices.ContainsFunc(p.at[cluster], isHidden) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayShadow reports whether somebody who matches client i and client j, which has people, can be
+// authenticated as client i.
+func (c *Configuration) mayShadow(i, j int) bool {
+	preferred := c.Clients[i].People == nil || i < j
+	return i != j && c.Clients[i].mayWinOver(&c.Clients[j], preferred, c.Issuers)
 }
 
 // mayWinOver reports whether somebody who matches both clients can be authenticated as c. A match for a Unix

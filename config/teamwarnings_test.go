@@ -86,7 +86,7 @@ func TestAListenerAtWhichADroppedPathReachesAnotherClusterIsNamed(t *testing.T) 
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantWarning(t, cfg.droppedPathWarnings(), c.want)
+			wantWarning(t, cfg.index().droppedPathWarnings(), c.want)
 		})
 	}
 }

@@ -62,7 +62,7 @@ func (c *Configuration) validate(withFiles bool, p *problems) {
 			errors.New("needs gossip, by which hosts exchange their counts: add a gossip section, or remove shareLimits"))
 	}
 	p.addFields("webhook", c.Webhook.Validate())
-	c.validateOnRequest(p)
+	c.index().validateOnRequest(p)
 	if c.Installation != "" && !wellFormed.MatchString(c.Installation) {
 		p.add("installation", fmt.Errorf("%q: want letters, digits, -, _, . and @, beginning with a letter or digit",
 			shorten(c.Installation)))

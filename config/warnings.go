@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/audit"
-	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -22,21 +21,22 @@ const StatelessWarning = "gossip has no stateFile (nor a StateDirectory= from sy
 // Warnings returns what c allows that its author may not expect, and settings
 // that have no effect, one sentence each. now is compared with expiry times.
 func (c *Configuration) Warnings(now time.Time) []string {
+	x := c.index()
 	w := strictyaml.Pasted(c)
 	for i := range c.Listeners {
 		w = append(w, c.Listeners[i].warnings()...)
 	}
-	w = append(w, c.clientWarnings(now)...)
-	w = append(w, c.droppedPathWarnings()...)
+	w = append(w, x.clientWarnings(now)...)
+	w = append(w, x.droppedPathWarnings()...)
 	w = append(w, c.hidingWarnings()...)
 	w = append(w, c.groupWarnings()...)
 	w = append(w, c.issuerWarnings()...)
 	w = append(w, c.unused()...)
 	w = append(w, c.mastersWarning()...)
 	w = append(w, c.impersonationWarnings()...)
-	w = append(w, c.policyWarnings()...)
+	w = append(w, x.policyWarnings()...)
 	w = append(w, c.discoveryWarnings()...)
-	w = append(w, c.recordingWarnings()...)
+	w = append(w, x.recordingWarnings()...)
 	if c.hasSharedListener() && c.Audit.File == "" {
 		w = append(w, "audit has no file: requests are not recorded")
 	}
@@ -124,19 +124,13 @@ func (l *Listener) accepts(methods ...identify.Method) bool {
 	return slices.ContainsFunc(methods, func(m identify.Method) bool { return slices.Contains(l.Identify, m) })
 }
 
-// isCallerCredential reports whether a credential is the client's own token.
-func (c *Configuration) isCallerCredential(credential string) bool {
-	return slices.ContainsFunc(c.Credentials, func(spec auth.CredentialConfig) bool {
-		return spec.Name == credential && spec.Caller
-	})
-}
-
-func (c *Configuration) clientWarnings(now time.Time) []string {
+func (c *indexed) clientWarnings(now time.Time) []string {
 	var withoutGrant, expired, merged []string
+	approving := c.approvingClients()
 	withoutListener := map[identify.Method][]string{}
 	for i := range c.Clients {
 		client := &c.Clients[i]
-		if len(client.Grants) == 0 && !c.approves(client.Name) {
+		if len(client.Grants) == 0 && !approving[client.Name] {
 			withoutGrant = append(withoutGrant, client.Name)
 		}
 		sharesUser := func(g Grant) bool {
@@ -192,10 +186,6 @@ func methodOf(m *identify.Match) identify.Method {
 		return identify.OIDC
 	}
 	return identify.UID
-}
-
-func (c *Configuration) accepts(method identify.Method) bool {
-	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.accepts(method) })
 }
 
 // unused returns warnings about objects that nothing refers to, and about

@@ -3,6 +3,8 @@ package setup
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -112,43 +114,77 @@ func (d *document) rescueComments(lines []string) {
 	for _, comment := range d.comments() {
 		parsed[comment] = true
 	}
-	for i := range lines {
-		comment := d.droppedComment(lines, i, parsed)
-		if comment == "" {
+	dropped := map[node][]string{} // by section
+	for i, comment := range commentsIn(lines) {
+		if comment == "" || parsed[comment] {
 			continue
 		}
 		section := d.root
 		for j := 0; j < len(d.root.Content) && d.root.item(j).Line <= i+1; j += 2 {
 			section = d.root.item(j)
 		}
-		section.HeadComment = joinComments(section.HeadComment, comment)
+		dropped[section] = append(dropped[section], comment)
+	}
+	for section, comments := range dropped {
+		section.HeadComment = joinComments(section.HeadComment, joinComments(comments...))
 	}
 }
 
-// droppedComment returns the comment in lines[i], unless it is among the parsed ones. A # begins a comment if
-// the document has the same values without the rest of the line.
-func (d *document) droppedComment(lines []string, i int, parsed map[string]bool) string {
-	for at, c := range lines[i] {
-		if c != '#' {
-			continue
+// numberedHash matches a # as commentsIn has numbered it. U+E000 is a character for private use.
+var numberedHash = regexp.MustCompile("#\uE000[0-9]+\uE000")
+
+// commentsIn returns the comment of each line of a document, or "". A # begins a comment unless it is a part
+// of a value. To learn that for all of them at once, it parses a copy in which each # has a number.
+func commentsIn(lines []string) []string {
+	type position struct {
+		line, column int
+		numbered     string
+	}
+	var hashes []position
+	var text bytes.Buffer
+	for i, line := range lines {
+		for column, c := range line {
+			if c != '#' {
+				text.WriteRune(c)
+				continue
+			}
+			numbered := fmt.Sprintf("#\uE000%d\uE000", len(hashes))
+			hashes = append(hashes, position{i, column, numbered})
+			text.WriteString(numbered)
 		}
-		comment := strings.TrimSpace(lines[i][at:])
-		if parsed[comment] {
-			break
+		text.WriteByte('\n')
+	}
+	var tree yaml.Node
+	if len(hashes) == 0 || yaml.Unmarshal(text.Bytes(), &tree) != nil { // the numbers can make a key too long
+		return nil
+	}
+	inValue := map[string]bool{}
+	node{&tree}.walk(func(n node) {
+		for _, numbered := range numberedHash.FindAllString(n.Value, -1) {
+			inValue[numbered] = true
 		}
-		without := slices.Clone(lines)
-		without[i] = lines[i][:at]
-		if d.hasValuesOf([]byte(strings.Join(without, "\n"))) {
-			return comment
+	})
+	comments := make([]string, len(lines))
+	for _, at := range hashes {
+		if comments[at.line] == "" && !inValue[at.numbered] {
+			comments[at.line] = strings.TrimSpace(lines[at.line][at.column:])
 		}
 	}
-	return ""
+	return comments
 }
 
 // withAllComments appends the comments for which the encoder has found no place.
 func (d *document) withAllComments(text []byte) []byte {
+	written := map[string]bool{} // spares most comments a search of the whole text
+	for line := range strings.Lines(string(text)) {
+		for column, c := range line {
+			if c == '#' {
+				written[strings.TrimSpace(line[column:])] = true
+			}
+		}
+	}
 	for _, comment := range d.comments() {
-		if !bytes.Contains(text, []byte(comment)) {
+		if !written[comment] && !bytes.Contains(text, []byte(comment)) {
 			text = append(text, comment+"\n"...)
 		}
 	}

@@ -101,7 +101,7 @@ func (c *connection) pass(early []byte) *refusal {
 	}
 	f := c.settings.Track(cluster.Route)
 	defer f.Done()
-	server, attempt, refused := c.dial(cluster, members, f)
+	server, attempt, refused := c.dialAside(cluster, members, f)
 	if refused != nil {
 		return refused
 	}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"sync"
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -39,6 +40,16 @@ type Member struct {
 }
 
 type attempt = balancer.Attempt[*upstream.Upstream]
+
+// dialAside runs dial on a goroutine of its own. Dialling grows the stack, and the connection's goroutine would
+// keep that memory while it is idle.
+func (c *connection) dialAside(cluster Cluster, members []Member, f Flight) (server net.Conn, a attempt, refused *refusal) {
+	refused = noServer // the result after a panic
+	var dialing sync.WaitGroup
+	connectionGuard.GoIn(&dialing, func() { server, a, refused = c.dial(cluster, members, f) })
+	dialing.Wait()
+	return server, a, refused
+}
 
 // dial connects to the best server that accepts the connection. The caller ends the attempt.
 func (c *connection) dial(cluster Cluster, members []Member, f Flight) (net.Conn, attempt, *refusal) {

@@ -136,6 +136,9 @@ cost) ## Requests and watches cost at most 20% more than in the last release.
 	go run ./test/bench -check -before="$commit" -max-growth=1.2 \
 		-only=get,serve,list,idle,idle-http2,events,unread,http2-get,http2-list,http2-events "$@"
 	;;
+scale) ## Ten times the size takes at most 15 times the CPU time.
+	go run ./test/bench -scale "$@"
+	;;
 mutants) ## Simulated worlds find each planted fault, or those in MUTANTS.
 	go -C test/lab/systemd test -count=1 -tags=mutants ./deadlock
 	go test -count=1 -timeout=2h -v -tags=mutants,slow -run='^TestMutants' "$@" ./test/sim -args -mutants="${MUTANTS:-.}"

@@ -39,5 +39,8 @@
 // leave at all moments, for -duration (make soak). Every answer and event must be right,
 // memory, descriptors and goroutines must not grow, and the clients must leave none behind.
 //
+// With -scale, kuberelay is compared with itself at ten times the size, which may take at most 15
+// times the CPU time: see scale.go. The run ends with the cost of an idle cluster.
+//
 // It needs Linux. The part distance also needs iproute2, /dev/net/tun, and root or user namespaces.
 package main

@@ -31,7 +31,7 @@ type config struct {
 	maxGrowth          float64
 	maxRSS             float64 // MiB
 	watches            int
-	soak               bool
+	soak, scale        bool
 	rate               int // requests a second of the soak
 	json, page         string
 	profile            string // file for a CPU profile
@@ -94,6 +94,7 @@ func parseFlags(args []string) (config, error) {
 	fs.Float64Var(&c.maxRSS, "max-rss", 60, "limit of kuberelay's peak resident memory in the part get, MiB")
 	fs.IntVar(&c.watches, "watches", 2000, "watches that are open at once")
 	fs.BoolVar(&c.soak, "soak", false, "instead of measuring, look for leaks and wrong answers for -duration")
+	fs.BoolVar(&c.scale, "scale", false, "instead of comparing proxies, fail if ten times the size takes over 15 times the CPU time")
 	fs.IntVar(&c.rate, "rate", 500, "requests a second of the soak")
 	fs.StringVar(&c.json, "json", "", "write all measurements to this `file`; with -only, its other parts are kept")
 	fs.StringVar(&c.page, "page", "", "replace the tables in this Markdown `file` (docs/performance.md), and the picture beside it; lower the limits that the figures allow")
@@ -169,6 +170,8 @@ func run(ctx context.Context, args []string) (err error) {
 	switch {
 	case cfg.profile != "":
 		return runProfile(ctx, env)
+	case cfg.scale:
+		return runScale(ctx, env, os.Stdout)
 	case cfg.soak:
 		return runSoak(ctx, env, os.Stdout)
 	}

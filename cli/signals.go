@@ -74,22 +74,14 @@ func abortQuietly() (undo func()) {
 	c := make(chan os.Signal, 1)
 	over := make(chan struct{})
 	signal.Notify(c, syscall.SIGABRT)
-	// After a panic, SIGABRT must still end the process, also one that has arrived meanwhile.
-	release := func() {
-		signal.Stop(c)
-		select {
-		case s := <-c:
-			os.Exit(interrupted{s}.code())
-		default:
-		}
-	}
-	abortGuard.Go(func() {
+	wait := func() {
 		select {
 		case s := <-c:
 			os.Exit(interrupted{s}.code())
 		case <-over:
 		}
-	}, release)
+	}
+	abortGuard.Go(wait, wait) // after a panic, SIGABRT must still end the process
 	return func() {
 		signal.Stop(c)
 		close(over)

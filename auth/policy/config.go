@@ -52,7 +52,8 @@ type Rule struct {
 	// allows create only on a subresource. Default: no restriction.
 	ResourceNames []string `yaml:"resourceNames"`
 
-	// NonResourceURLs are URL paths, matched after decoding. A trailing "*" matches any suffix.
+	// NonResourceURLs are URL paths, matched after decoding. A trailing "*" matches any suffix. If only "*"
+	// or "/*" matches a path such as /clusters/NAME/api/v1/secrets, the rules for resources must allow it too.
 	NonResourceURLs []string `yaml:"nonResourceURLs"`
 
 	// Except excludes the requests that match any entry from a rule with Resources. Another rule

@@ -139,6 +139,19 @@ func (p *Policy) Decide(r *Request) Decision {
 		d.Allowed = true
 		return d
 	}
+	d = p.decideByRules(r)
+	if d.Allowed && !r.Info.IsResourceRequest {
+		return p.checkBehindGateway(d)
+	}
+	return d
+}
+
+// decideByRules decides by the policy's own rules, without those for dry runs and without [Config.Within].
+func (p *Policy) decideByRules(r *Request) Decision {
+	d := Decision{Rule: -1, Verb: r.Verb(), policy: p, request: r}
+	if d.Verb == "" {
+		return d
+	}
 	if d.Rule = p.find(r.Info, d.Verb); d.Rule < 0 {
 		if asksOwnRights(r.Info, d.Verb) {
 			d.Rule = OwnRights

@@ -24,6 +24,8 @@ type Request struct {
 	// ClusterWide is true if the cluster has said that the resource is in no namespace. It only
 	// changes the advice in a refusal.
 	ClusterWide bool
+
+	query string // raw; see [Policy.checkBehindGateway]
 }
 
 // factory reads requests as the API server does. An API server has no other
@@ -61,6 +63,7 @@ func Parse(method, escapedPath, rawQuery string, upgrade bool) (Request, error) 
 	return Request{
 		Info: info, Upgrade: upgrade, MayBeDryRun: mayBeDryRun(info, rawQuery),
 		CreatesNamespace: info.Verb == create && isNamespace(info) && info.Name == "",
+		query:            rawQuery,
 	}, nil
 }
 

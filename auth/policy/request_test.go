@@ -39,7 +39,7 @@ func TestParseReadsWhatKubernetesReads(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(Request{Info: &test.want, Upgrade: true}, got); diff != "" {
+			if diff := cmp.Diff(Request{Info: &test.want, Upgrade: true, query: test.query}, got, cmp.AllowUnexported(Request{})); diff != "" {
 				t.Errorf("want -, got +:\n%s", diff)
 			}
 		})

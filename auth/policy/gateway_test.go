@@ -1,0 +1,63 @@
+package policy
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAURLWildcardDoesNotBypassTheRulesForResources(t *testing.T) {
+	const shop = "/clusters/prod/api/v1/namespaces/shop"
+	all := list("*")
+	pods := Rule{Verbs: list("get", "list"), APIGroups: list(""), Resources: list("pods", "pods/*"), Namespaces: list("shop")}
+	oneSecret := Rule{Verbs: list("list"), APIGroups: list(""), Resources: list("secrets"), ResourceNames: list("public")}
+	for _, wildcard := range list("*", "/*") {
+		p := mustCompile(t, pods, oneSecret, Rule{Verbs: all, NonResourceURLs: list(wildcard)},
+			Rule{Verbs: list("get"), NonResourceURLs: list("/clusters/test/*")}).WithNamespaceList()
+		for line, want := range map[string]bool{
+			"GET /version":                 true,
+			"GET /openapi/v3/api/v1":       true,
+			"GET /openapi/v3/apis/apps/v1": true,
+			"GET /clusters/prod/apis":      true,
+			"GET /rapid/v1/secrets":        true,
+			"GET " + shop + "/pods":        true,
+			"GET " + shop + "/secrets?fieldSelector=metadata.name%3Dpublic": true,
+			"GET /clusters/test/api/v1/secrets":                             true,
+
+			"GET " + shop + "/secrets":                                 false,
+			"HEAD " + shop + "/secrets/db":                             false,
+			"GET " + shop + "/pods?watch=true":                         false,
+			"DELETE " + shop + "/pods/web":                             false,
+			"GET " + shop + "/pods/web/exec":                           false,
+			"GET " + shop + "/pods/web upgrade":                        false,
+			"GET /clusters/prod/%61pi/v1/secrets":                      false,
+			"GET /k8s/clusters/c-1/apis/apps/v1/deployments":           false,
+			"GET /clusters/prod/api/v1/namespaces":                     false, // the list would not be filtered
+			"GET " + shop + "/pods/web/api/v1/secrets":                 false, // the gateway's prefix is not known
+			"DELETE /clusters/test/api/v1/secrets":                     false,
+			"GET /clusters/test/api/v1/nodes/n/proxy/exec upgrade":     false,
+			"GET /x" + strings.Repeat("/api/v1/watch", 5000) + "/pods": false,
+		} {
+			if d := p.Decide(mustParse(t, line)); d.Allowed != want {
+				t.Errorf("with %q, %.80s: allowed is %t: %s", wildcard, line, d.Allowed, d.Reason())
+			}
+		}
+		const want = `no rule of policy "read-only" allows list on secrets in namespace "shop"`
+		if got := p.Decide(mustParse(t, "GET "+shop+"/secrets")).Reason(); !strings.HasPrefix(got, want) {
+			t.Errorf("the reason is %q, want %q", got, want)
+		}
+	}
+}
+
+func TestEachNestedPolicyChecksResourcesBehindAGatewayByItself(t *testing.T) {
+	all := list("*")
+	everything := []Rule{{Verbs: all, APIGroups: all, Resources: all}, {Verbs: all, NonResourceURLs: all}}
+	for url, want := range map[string]bool{"/clusters/prod/*": true, "*": false} {
+		p, err := Compile(Config{Name: "a", Rules: everything, Within: []Config{{Name: "b", Rules: []Rule{{Verbs: all, NonResourceURLs: list(url)}}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := p.Decide(mustParse(t, "GET /clusters/prod/api/v1/secrets")); d.Allowed != want {
+			t.Errorf("within %q: allowed is %t: %s", url, d.Allowed, d.Reason())
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
 	"github.com/kuberelay/kuberelay/internal/net/rawio"
 )
 
@@ -57,7 +58,11 @@ func (c *serverConn) close() {
 
 // abort closes the connection without waiting for anything. Any goroutine may call it.
 func (c *serverConn) abort() {
-	rawio.Unwrap(c.nc).Close()
+	socket := rawio.Unwrap(c.nc)
+	if c.closeEndsResponse.Load() {
+		duplex.ResetOnClose(socket)
+	}
+	socket.Close()
 	c.cancel(nil)
 	c.untrack()
 }

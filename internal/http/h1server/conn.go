@@ -35,6 +35,10 @@ type serverConn struct {
 	tls    *tls.ConnectionState // nil: without TLS
 	state  atomic.Int32
 
+	// closeEndsResponse is true while a response without a length is sent in HTTP/1.0. The client would take a
+	// normal close for its end.
+	closeEndsResponse atomic.Bool
+
 	in      inbound
 	rd      h1wire.Reader // buffers the field in
 	request http.Request
@@ -134,9 +138,14 @@ func (c *serverConn) endRequest() (more bool) {
 	c.in.stopWatching()
 	w.ended(w.last) // before the flush, which a slow client can block indefinitely
 	batch.Yield()
-	switch {
-	case w.flush() != nil:
+	if w.flush() != nil {
 		c.abort()
+		return false
+	}
+	if w.http10 {
+		c.closeEndsResponse.Store(false)
+	}
+	switch {
 	case !w.last && c.ctx.Err() == nil:
 		w.reset()
 		c.request = http.Request{Header: clearForReuse(c.request.Header)}

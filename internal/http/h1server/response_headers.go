@@ -103,6 +103,9 @@ func (w *responseWriter) endHeaders(whole bool) {
 	needsFraming = needsFraming && !w.head
 	w.chunked = needsFraming && !w.http10
 	closeDelimited := needsFraming && w.http10
+	if closeDelimited {
+		w.c.closeEndsResponse.Store(true)
+	}
 	w.last = w.last || w.saysClose || closeDelimited || !w.body.discardable() || w.c.server.draining.Load()
 	switch {
 	case w.last && !w.saysClose && !w.http10:

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/internal/http/h2client"
+	"github.com/kuberelay/kuberelay/internal/net/duplex"
+	"github.com/kuberelay/kuberelay/internal/net/rawio"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 )
 
@@ -120,10 +122,11 @@ func (r *Request) HangUp() {
 	if err != nil {
 		return
 	}
-	if tcp, ok := conn.(interface{ SetLinger(sec int) error }); ok && !r.HTTP.ProtoAtLeast(1, 1) {
-		// In HTTP/1.0 a normal close marks the end of the response, so only a TCP reset can signal
-		// that the response is incomplete. An error means that the connection is closed already.
-		_ = tcp.SetLinger(0)
+	if !r.HTTP.ProtoAtLeast(1, 1) {
+		// In HTTP/1.0 a normal close, or TLS's close_notify, marks the end of the response. So only a reset of
+		// the socket can signal that the response is incomplete.
+		conn = rawio.Unwrap(conn)
+		duplex.ResetOnClose(conn)
 	}
 	conn.Close()
 }

@@ -41,7 +41,7 @@ type Request struct {
 	// HeaderTimeout, if positive, limits the wait for the response's header, and each stall in sending
 	// the body. The error is then [os.ErrDeadlineExceeded].
 	HeaderTimeout time.Duration
-	// Interim, if set, gets each 1xx response except 100, on the caller's goroutine.
+	// Interim, if set, gets each 1xx response, on the caller's goroutine.
 	Interim func(code int, header http.Header)
 }
 

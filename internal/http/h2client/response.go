@@ -30,7 +30,7 @@ func (b *Body) Response(timeout time.Duration, onInterim func(int, http.Header))
 	for {
 		interims, resp, err := b.awaitHeader(timeout)
 		for _, i := range interims {
-			if onInterim != nil && i.code != http.StatusContinue {
+			if onInterim != nil {
 				onInterim(i.code, i.header)
 			}
 		}

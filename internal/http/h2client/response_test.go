@@ -35,7 +35,7 @@ func TestAllPartsOfAResponseArrive(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := []any{
-			"103 map[Link:[</a>]]", "200 OK", int64(4), "fine",
+			"100 map[]103 map[Link:[</a>]]", "200 OK", int64(4), "fine",
 			http.Header{"Warning": {"a", "b"}, "Content-Length": {"4"}},
 			http.Header{"X-Sum": {"1"}, "X-More": {"2"}, "X-Never": nil},
 		}

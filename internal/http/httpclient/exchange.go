@@ -40,10 +40,11 @@ type exchange struct {
 	http2Tries int       // see maxHTTP2Tries
 	echoUsed   bool      // an idle connection has carried the request's Echo value, so the others may have too
 
-	received bool   // some byte of a response
-	switched []byte // the header block of a 101, as it came
-	resp     http.Response
-	body     body
+	received    bool   // some byte of a response
+	switched    []byte // the header block of a 101, as it came
+	interimEcho interimEcho
+	resp        http.Response
+	body        body
 
 	stage  atomic.Uint32 // the flags sent and withdrawn
 	reused atomic.Bool   // c.reused, for the goroutine that waits for a Call
@@ -169,6 +170,7 @@ func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgr
 		err = fmt.Errorf("%w: 101 to a request without an upgrade", h1wire.ErrMalformed)
 	}
 	if err == nil && r.Echo != "" && !x.upgrade {
+		x.interimEcho.addTo(r, &x.resp)
 		ok, last := x.t.matchesRequest(r, &x.resp, &x.c.echoes)
 		x.single = x.single || last
 		if !ok {
@@ -218,9 +220,7 @@ func (x *exchange) readHeaders(r *Request) (framing, error) {
 			x.setResponded()
 			return how, nil
 		}
-		if r.Interim != nil && code != http.StatusContinue {
-			r.Interim(code, x.resp.Header)
-		}
+		x.interimEcho.receive(x.t, r, code, x.resp.Header)
 		x.resp = http.Response{}
 	}
 }

@@ -20,7 +20,10 @@ func (t *Transport) Watch(ctx context.Context, r *Request) (*http.Response, erro
 	if !t.offersHTTP2() || r.Write { // only Do verifies the connection for a write
 		return t.Do(ctx, r)
 	}
-	resp, err := t.http2.Do(ctx, r.forHTTP2(false))
+	var echo interimEcho
+	watch := r.forHTTP2(false)
+	watch.Interim = func(code int, header http.Header) { echo.receive(t, r, code, header) }
+	resp, err := t.http2.Do(ctx, watch)
 	switch {
 	case errors.Is(err, errNoHTTP2):
 		return t.Do(ctx, r)
@@ -31,6 +34,7 @@ func (t *Transport) Watch(ctx context.Context, r *Request) (*http.Response, erro
 	case err != nil:
 		return nil, err
 	}
+	echo.addTo(r, resp)
 	if failed := t.checkEcho(r, resp); failed != nil {
 		return nil, failed
 	}
@@ -40,7 +44,7 @@ func (t *Transport) Watch(ctx context.Context, r *Request) (*http.Response, erro
 func (r *Request) forHTTP2(short bool) *h2client.Request {
 	return &h2client.Request{
 		Method: r.Method, Target: r.Target, Host: r.Host, Header: r.Header, Payload: r.Payload, Client: r.Client,
-		HeaderTimeout: r.HeaderTimeout, Interim: r.Interim, Write: r.Write, Short: short, Movable: r.Movable,
+		HeaderTimeout: r.HeaderTimeout, Write: r.Write, Short: short, Movable: r.Movable,
 	}
 }
 
@@ -79,8 +83,10 @@ func (x *exchange) refused() *Error {
 
 // awaitHTTP2 waits for the response's headers.
 func (x *exchange) awaitHTTP2(ctx context.Context, r *Request) (*http.Response, *upgradedConn, *Error) {
-	resp, err := x.stream.Response(cmp.Or(x.headerWait, x.timeout(r)), r.Interim)
+	onInterim := func(code int, header http.Header) { x.interimEcho.receive(x.t, r, code, header) }
+	resp, err := x.stream.Response(cmp.Or(x.headerWait, x.timeout(r)), onInterim)
 	if err == nil {
+		x.interimEcho.addTo(r, resp)
 		if failed := x.t.checkEcho(r, resp); failed != nil {
 			return nil, nil, failed
 		}

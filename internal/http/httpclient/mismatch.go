@@ -43,6 +43,34 @@ func (t *Transport) matchesRequest(r *Request, resp *http.Response, echoes *atom
 	return len(got) == 0 && resp.StatusCode >= 400, true
 }
 
+// interimEcho is the value of the field [Request.Echo] in the last interim response that had one. An API server
+// that proxies to a pod sends its Audit-Id only with the first interim response, because httputil.ReverseProxy
+// clears the headers after each.
+type interimEcho []string
+
+// receive records an interim response, and passes it on unless it is a 100 or belongs to another request.
+func (e *interimEcho) receive(t *Transport, r *Request, code int, header http.Header) {
+	sent := r.Header[r.Echo]
+	got := header[r.Echo]
+	if len(sent) > 0 && len(got) > 0 {
+		*e = got
+		if t.echoes.Load() && !slices.Contains(got, sent[0]) {
+			return
+		}
+	}
+	if r.Interim != nil && code != http.StatusContinue {
+		r.Interim(code, header)
+	}
+}
+
+// addTo gives the value to a final response that has none. A kuberelay in front of this one needs it there, since
+// not every interim response is passed on.
+func (e *interimEcho) addTo(r *Request, resp *http.Response) {
+	if len(*e) > 0 && len(resp.Header[r.Echo]) == 0 {
+		resp.Header[r.Echo] = *e
+	}
+}
+
 // maxChosen is how many client-chosen values a connection remembers.
 const maxChosen = 1024
 

@@ -70,7 +70,8 @@ type Request struct {
 	Close bool
 	// Echo names a header with a unique value that the upstream sends back, such as Audit-Id. If the response
 	// has another value, the request fails with ErrMismatched and the connection is closed. Nothing is
-	// compared if Echo is empty, or for upgrades, which have a dedicated connection.
+	// compared if Echo is empty, or for upgrades, which have a dedicated connection. A final response
+	// without the header gets the value of its interim responses.
 	Echo string
 	// EchoChosen is true if the client chose the value, so that it may not be unique. The request then gets
 	// no HTTP/1.1 connection that has carried it.

@@ -212,6 +212,9 @@ func (c *signatureCheck) VerifySignature(ctx context.Context, token string) ([]b
 		c.refusal = unavailable(err)
 	case !known && header.KeyID != "":
 		c.refusal = refuse(ReasonInvalidToken, "the ID token is signed with a key that its issuer does not publish, or with an RSA key of less than 2048 bits; "+renewalAdvice)
+	case header.KeyID == "" && len(c.keys.keys) > maxTriedKeys:
+		c.refusal = refuse(ReasonInvalidToken, fmt.Sprintf("the ID token has no kid, and none of its issuer's first %d keys has signed it; "+
+			"ask the issuer's administrator to name the key in each token", maxTriedKeys))
 	default:
 		c.refusal = refuse(ReasonInvalidToken, "the ID token's signature is not valid; "+renewalAdvice)
 	}

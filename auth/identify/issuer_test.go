@@ -3,6 +3,7 @@ package identify
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
@@ -11,7 +12,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -229,13 +229,12 @@ func TestInvalidAnswersOfIssuers(t *testing.T) {
 		"another issuer's configuration": {func(f *oidcFixture) {
 			f.answer = page(`{"issuer":"https://evil.example.org","jwks_uri":"` + f.URL + `/keys"}`)
 		}, `calls itself "https://evil.example.org"`},
-		"keys over http":            {func(f *oidcFixture) { f.keysURL = strings.Replace(f.URL, "https", "http", 1) + "/keys" }, "https"},
-		"no place of its keys":      {func(f *oidcFixture) { f.answer = page(`{"issuer":"` + f.URL + `"}`) }, "jwks_uri"},
-		"no keys at their place":    {func(f *oidcFixture) { f.keysURL = f.URL + "/none" }, "404"},
-		"a page without an end":     {func(f *oidcFixture) { f.answer = page(strings.Repeat(" ", oidcclient.MaxDocument+1)) }, "too large"},
-		"a page that is no JSON":    {func(f *oidcFixture) { f.answer = page("<html>") }, "discovery"},
-		"no key that can be used":   {func(f *oidcFixture) { f.keys = []jose.JSONWebKey{{Key: []byte("secret"), KeyID: "x"}} }, "none of the keys"},
-		"more keys than are needed": {func(f *oidcFixture) { f.keys = slices.Repeat(f.keys, maxKeys+1) }, "65 keys"},
+		"keys over http":          {func(f *oidcFixture) { f.keysURL = strings.Replace(f.URL, "https", "http", 1) + "/keys" }, "https"},
+		"no place of its keys":    {func(f *oidcFixture) { f.answer = page(`{"issuer":"` + f.URL + `"}`) }, "jwks_uri"},
+		"no keys at their place":  {func(f *oidcFixture) { f.keysURL = f.URL + "/none" }, "404"},
+		"a page without an end":   {func(f *oidcFixture) { f.answer = page(strings.Repeat(" ", oidcclient.MaxDocument+1)) }, "too large"},
+		"a page that is no JSON":  {func(f *oidcFixture) { f.answer = page("<html>") }, "discovery"},
+		"no key that can be used": {func(f *oidcFixture) { f.keys = []jose.JSONWebKey{{Key: []byte("secret"), KeyID: "x"}} }, "none of the keys"},
 		"a redirect to another host": {func(f *oidcFixture) {
 			f.answer = func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, elsewhere.URL, http.StatusFound) }
 		}, "another host"},
@@ -440,5 +439,31 @@ func TestLastUsedTokensAreRemembered(t *testing.T) {
 	}
 	if c.put(sum(0), tokens[0]); len(c.tokens) != 1 || c.bytes != tokens[0].bytes() {
 		t.Errorf("after it, there are %d tokens of %d bytes", len(c.tokens), c.bytes)
+	}
+}
+
+// Dex keeps each retired key for the lifetime of its tokens.
+func TestAnIssuerMayPublishManyKeys(t *testing.T) {
+	f := newOIDCFixture(t)
+	last, err := rsa.GenerateKey(rand.Reader, minRSABits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := []jose.JSONWebKey{{Key: f.Key.Public(), KeyID: "rsa"}}
+	for n := range 120 {
+		keys = append(keys, jose.JSONWebKey{Key: f.Key.Public(), KeyID: fmt.Sprint("retired-", n)})
+	}
+	keys = append(keys, jose.JSONWebKey{Key: last.Public(), KeyID: "last"})
+	f.set(func() { f.keys = keys })
+	for name, token := range map[string]string{
+		"the first key": f.token, "the last key": f.signed("last", last), "the first key, without kid": f.signed("", f.Key),
+	} {
+		if reason := f.refused(token); reason != "" {
+			t.Errorf("a token of %s is refused: %s", name, reason)
+		}
+	}
+	_, err = f.d.Identify(t.Context(), request(t, bearer(f.signed("", last))), remote(), accept(OIDC))
+	if err == nil || !strings.Contains(err.Error(), "has no kid") {
+		t.Errorf("a token of the last key, without kid: %v; want only 64 keys tried", err)
 	}
 }

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// maxKeys is how many keys one issuer may have. Issuers have two or three.
-	maxKeys = 64
+	// maxTriedKeys bounds the work for a token that names no key. An issuer may publish more: Dex keeps each
+	// retired key for the lifetime of its tokens.
+	maxTriedKeys = 64
 	// minRSABits is the minimum of RFC 7518 §3.3.
 	minRSABits = 2048
 )
@@ -49,8 +50,9 @@ func (k *keySet) has(id string) bool {
 }
 
 // verify returns the token's payload if one of the keys has signed it: the one
-// that the token names, or any if it names none.
+// that the token names, or one of the first [maxTriedKeys] if it names none.
 func (k *keySet) verify(token *jose.JSONWebSignature, id, algorithm string) (payload []byte, ok bool) {
+	tried := 0
 	for _, key := range k.keys {
 		otherID := id != "" && key.KeyID != id
 		otherAlgorithm := key.Algorithm != "" && key.Algorithm != algorithm
@@ -59,6 +61,10 @@ func (k *keySet) verify(token *jose.JSONWebSignature, id, algorithm string) (pay
 		}
 		if payload, err := token.Verify(key.Key); err == nil {
 			return payload, true
+		}
+		tried++
+		if tried == maxTriedKeys {
+			break
 		}
 	}
 	return nil, false
@@ -73,9 +79,6 @@ func parseKeys(document []byte) (*keySet, error) {
 	}
 	if err := json.Unmarshal(document, &set); err != nil {
 		return nil, fmt.Errorf("not a JWK Set: %w", err)
-	}
-	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("there are %d keys, more than the %d that are looked at", len(set.Keys), maxKeys)
 	}
 	k := &keySet{}
 	for _, raw := range set.Keys {

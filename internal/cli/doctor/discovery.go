@@ -83,14 +83,18 @@ func (d *doctor) groups(ctx context.Context, f *findings, s *clusterState) {
 			Name string `json:"name"`
 		} `json:"groups"`
 	}
-	const do = "bind the kubeconfig's user to the ClusterRole system:discovery: without it, metrics name no groups and resources"
+	const effect = ": without the list, metrics name no groups and resources"
 	switch {
 	case err != nil:
-		f.warn("api-groups", do, "%v", err)
+		f.warn("api-groups", "see the API server's own log"+effect, "%v", err)
 	case a.refusal() != nil:
 		f.fail("api-groups", askOperator, "%s", a.refusal())
-	case a.code == http.StatusUnauthorized, a.code == http.StatusForbidden:
-		f.warn("api-groups", do, "the kubeconfig's user may not list them (%d)", a.code)
+	case a.code == http.StatusUnauthorized:
+		f.warn("api-groups", "give the kubeconfig a credential that the cluster accepts"+effect,
+			"the cluster does not authenticate the request for them (%d)", a.code)
+	case a.code == http.StatusForbidden:
+		f.warn("api-groups", "bind the kubeconfig's user to the ClusterRole system:discovery"+effect,
+			"the kubeconfig's user may not list them (%d)", a.code)
 	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:
 		f.warn("api-groups", "is it an API server? If so, see its log", "the response to /apis is not a list of groups (%d)", a.code)
 	default:

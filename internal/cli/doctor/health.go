@@ -57,7 +57,10 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 			"the server is not ready (%d)%s", r.Code, strings.TrimSuffix(": "+failed, ": "))
 	case r.Note == "":
 		f.ok(check, "is ready")
-	case r.Code == http.StatusUnauthorized, r.Code == http.StatusForbidden:
+	case r.Code == http.StatusUnauthorized: // the probe has no credential, and no role changes a 401
+		f.warn(check, "give the kubeconfig a user and an https URL, or let the API servers accept anonymous requests for "+path,
+			"%s (%d)", r.Note, r.Code)
+	case r.Code == http.StatusForbidden:
 		f.warn(check, "bind the probe's user to the ClusterRole system:public-info-viewer, or to a role with nonResourceURLs ["+path+"]",
 			"%s (%d)", r.Note, r.Code)
 	default:

@@ -55,8 +55,11 @@ func (r reviewer) review(ctx context.Context, f *findings, a rbac.Attributes) (a
 		f.fail("impersonation", "see the findings of the cluster",
 			"cannot check on cluster %s whether it may impersonate %s: %v", r.config.Name, a, err)
 	case code >= 300 || review.Kind != "SelfSubjectAccessReview":
-		f.warn("impersonation", "bind it to the ClusterRole system:basic-user, so that it may check its permissions",
-			"cannot check on cluster %s whether it may impersonate %s (%d)", r.config.Name, a, code)
+		do := "see the API server's own log"
+		if code == http.StatusForbidden {
+			do = "bind it to the ClusterRole system:basic-user, so that it may check its permissions"
+		}
+		f.warn("impersonation", do, "cannot check on cluster %s whether it may impersonate %s (%d)", r.config.Name, a, code)
 	default:
 		return review.Status.Allowed
 	}

@@ -27,6 +27,8 @@ type program struct {
 	manager serviceManager
 	// reloads makes SIGHUP reload the configuration instead of stopping the process.
 	reloads bool
+	// releaseReloads is the result of [holdReloads]. It is required if reloads is true.
+	releaseReloads func() (arrived bool)
 
 	daemon atomic.Pointer[daemon.Daemon] // nil until run has built it
 }
@@ -91,6 +93,7 @@ func (p *program) run() error {
 		close(end.begun)
 		return p.end(d, signals)
 	}
+	reloadIsDue := p.reloads && p.releaseReloads()
 	if err == nil {
 		err = p.served(d)
 	}
@@ -100,12 +103,16 @@ func (p *program) run() error {
 		return errors.Join(err, d.Stop(ctx))
 	}
 	p.manager.ready(d)
+	reload := func() { _, _ = d.Reload(ctx) } // the daemon logs the error
+	if reloadIsDue {
+		p.manager.reload(reload)
+	}
 	for {
 		select {
 		case err = <-d.Failed():
 		case s := <-signals:
 			if p.reload(s) {
-				p.manager.reload(func() { _, _ = d.Reload(ctx) }) // the daemon logs the error
+				p.manager.reload(reload)
 				continue
 			}
 			p.log.Info("shutting down: requests in flight may finish; a second signal cuts them off",
@@ -123,7 +130,7 @@ func (p *program) await(signals <-chan os.Signal, started <-chan struct{}) os.Si
 		case <-started:
 			return nil
 		case s := <-signals:
-			if !p.reload(s) { // ignore a reload: the daemon notices an edit during its start
+			if !p.reload(s) { // releaseReloads reports a reload
 				return s
 			}
 		}

@@ -60,6 +60,8 @@ func newServe(s streams) *cobra.Command {
 // The lines go to standard output, or to standard error if the audit log uses standard output.
 func runServe(s streams, file string) (err error) {
 	defer sigpipe.Catch().Release() // an audit log on standard output overrides this
+	releaseReloads := holdReloads()
+	defer releaseReloads()
 	manager := serviceManager{log: zap.NewNop()}
 	if manager.to, err = sdnotify.Systemd(); err != nil {
 		return err
@@ -85,7 +87,7 @@ func runServe(s streams, file string) (err error) {
 	}
 	traces := newTraces(log)
 	p := program{
-		config: cfg, log: log, manager: manager, reloads: true,
+		config: cfg, log: log, manager: manager, reloads: true, releaseReloads: releaseReloads,
 		options: daemon.Options{
 			Log: log, Level: level, Version: version(),
 			ConfigFile:        file,

@@ -22,6 +22,22 @@ func notify(reloads bool) (signals <-chan os.Signal, stop func()) {
 	return c, func() { signal.Stop(c) }
 }
 
+// holdReloads catches SIGHUP, which would otherwise end a process that has not called [notify] yet. release
+// stops that, and reports whether one has arrived since the last call.
+func holdReloads() (release func() (arrived bool)) {
+	c := make(chan os.Signal, 1)
+	signal.Notify(c, syscall.SIGHUP)
+	return func() bool {
+		signal.Stop(c)
+		select {
+		case <-c:
+			return true
+		default:
+			return false
+		}
+	}
+}
+
 var statusSignalGuard = guard.At("status signal")
 
 // untilSignal returns a context that ends with the first signal, and a function that

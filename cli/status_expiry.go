@@ -32,11 +32,11 @@ func expiringRows(s admin.Status, now time.Time) (rows [][]any) {
 	return rows
 }
 
-// expiresIn formats an expiry; the zero time means never.
+// expiresIn formats an expiry. The zero time is unknown: an opaque token does not say when it expires.
 func expiresIn(at, now time.Time) string {
 	switch left := at.Sub(now); {
 	case at.IsZero():
-		return "never"
+		return "unknown"
 	case left < 0:
 		return duration.HumanDuration(-left) + " ago"
 	default:

@@ -101,7 +101,7 @@ bastion-3   dead    10m     -         -         unknown
 CREDENTIAL   EXPIRES   ERROR
 broker       in 10m    -
 eks          60s ago   exec plugin: exit code 1
-static       never     -
+static       unknown   -
 
 AGO   EVENT     OF                    WHAT
 5s    state     prod 10.0.0.12:6443   DOWN, was READY: refused

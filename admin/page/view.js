@@ -161,7 +161,14 @@ function credentials(s, now) {
   list('credentials', 'Credentials', ['Credential', 'Expires', 'State'],
     s.credentials.map(c => [c.name, { cls: 'id', text: c.name },
       c.expiresAt ? { tag: 'time', text: words.expiry(c.expiresAt, now), attrs: { datetime: c.expiresAt, title: c.expiresAt } } : words.expiry('', now),
-      c.error ? [label('bad', '✗', 'failing'), small(c.error)] : c.expiresAt && Date.parse(c.expiresAt) <= now ? label('bad', '✗', 'expired') : label('good', '✓', 'ok')]));
+      credentialState(c, now)]));
+}
+
+function credentialState(c, now) {
+  if (c.error) return [label('bad', '✗', 'failing'), small(c.error)];
+  const expired = c.expiresAt && Date.parse(c.expiresAt) <= now;
+  if (!expired) return label('good', '✓', 'ok');
+  return c.fromFile ? label('bad', '✗', 'expired') : [label('good', '✓', 'ok'), small('renewed when it is needed')];
 }
 
 function listeners(s) {

@@ -87,7 +87,7 @@ export function verdict(s) {
 
 // expiry says when a credential expires.
 export function expiry(date, now) {
-  if (!date) return 'never or unknown';
+  if (!date) return 'unknown';
   const left = (Date.parse(date) - now) / 1000;
   return left > 0 ? `in ${span(left)}` : `${span(-left)} ago`;
 }

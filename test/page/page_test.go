@@ -81,7 +81,7 @@ func TestThePageShowsTheStatus(t *testing.T) {
 		"#peers":        {"bastion-1 this instance ● alive", "≠ differs", "✗ blocked", "○ dead heard 10 min ago"},
 		"#clients":      {"alice 2 30 0 48 211", "✗ revoked for 22 h more covers token:3fa9c1d2, idToken:https://login.example.org#email=", "45 other configured clients not seen since startup."},
 		"#grants":       {"corp:ann prod everything ? waits for 1h, 0 of 2 approvals – ticket 4711 3fa9c1d2e0", "ben prod everything ✓ granted 42 min left root prod is down"},
-		"#credentials":  {"prod-broker in 340 d ✓ ok", "✗ failing", "prod-cert never or unknown"},
+		"#credentials":  {"prod-broker in 340 d ✓ ok", "✗ failing", "prod-cert unknown"},
 		"#listeners":    {"team 127.0.0.1:8443 shared prod yes bearer, certificate, oidc"},
 		"#config":       {"/etc/kuberelay/config.yaml", "5f2c61e8a1b3c4d5", "✗ refused 5 min ago"},
 		"#events tbody": {"prod 10.0.0.12:6443 DOWN, was SUSPECT: connect: connection refused", "mallory revoked for 26h"},

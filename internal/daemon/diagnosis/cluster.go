@@ -23,6 +23,9 @@ func (r *report) cluster(c admin.ClusterStatus) {
 		remedy := "check its " + upstreams + ", and the network between them and this host"
 		if has("MISCONFIGURED") { // such a server responds, so the network to it works
 			remedy = "check the kubeconfig's server and CA, and the " + upstreams + "' certificates"
+			if slices.ContainsFunc(c.Upstreams, refusesProbeCredential) {
+				remedy = renewKubeconfig
+			}
 			if has("DOWN") {
 				remedy += "; for those that are DOWN, check the server and the network"
 			}
@@ -47,15 +50,15 @@ func (r *report) cluster(c admin.ClusterStatus) {
 func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 	var facts []string
 	severity := Notice
-	remedy := "see that server's log, and compare its flags and files with those of the others"
+	remedy := compareWithOthers
 	switch {
 	case awaitsPrimary(u.Reason):
 		severity = Warning
-		remedy = "check the kubeconfig's server"
+		remedy = notReadyRemedy(c, u)
 		facts = []string{"is " + u.Reason}
 	case u.State != "READY":
 		severity = Warning
-		remedy = "check that server: kuberelay keeps probing it"
+		remedy = notReadyRemedy(c, u)
 		facts = []string{strings.TrimSuffix("is "+u.State+": "+u.Reason, ": ")}
 	case u.Failing != nil:
 		facts = []string{fmt.Sprintf("returned %d for %s, which another server served", u.Failing.Code, u.Failing.Kind)}

@@ -176,11 +176,13 @@ func (r *report) relay(s admin.Status) {
 	if s.Relay.Error != "" {
 		r.fail(Notice, "relay", "free the port, or correct gossip.relay.bindAddress", "the relay does not listen: %s", s.Relay.Error)
 	}
+	onlyHost := !slices.ContainsFunc(s.Peers, func(p admin.PeerStatus) bool { return !p.Self })
 	switch {
-	case len(s.Relay.Peers) > 0, s.Alone(), s.GossipError != "":
-		// There is a peer, none is expected, or the gossip error already says why there is none.
+	case len(s.Relay.Peers) > 0, onlyHost, s.Alone(), s.GossipError != "":
+		// There is a peer, none is expected, or a problem of gossip already says why there is none.
 	case !slices.ContainsFunc(s.Peers, isLivePeer):
-		r.add(Notice, "relay", "start another host, or check gossip.peers", "no peer is alive, so there is none to go through")
+		r.add(Notice, "relay", "start another host, or check gossip.peers",
+			"no peer is alive to relay requests if this host is cut off from the API servers")
 	default:
 		r.add(Notice, "relay", "set gossip.relay on the other hosts, too", "no live peer has a relay")
 	}

@@ -23,7 +23,8 @@ const (
 	primaryGrace = 4 * time.Second
 )
 
-var errNoCredential = errors.New("the probe has no credential that the server accepts")
+// ErrNoCredential is why a server has shown no UID. Package diagnosis recognizes its text in a status.
+var ErrNoCredential = errors.New("the probe has no credential that the server accepts")
 
 // Check is one attempt to verify an address. It belongs to one goroutine, which calls in this order:
 //
@@ -91,9 +92,9 @@ func (c *Check) SetProbe(p Probe, now time.Time) (readUID, ownTimeout bool) {
 	case p.Host != nil:
 		c.response = r.readReport(p.Host, now)
 	case p.Credential == CredentialOmitted && !r.needsUIDDespiteOmission(p, c.before, now):
-		c.response = response{noCredential: p.Code != 0, err: errNoCredential}
+		c.response = response{noCredential: p.Code != 0, err: ErrNoCredential}
 	case p.Kind == health.Credential && !r.needsUIDDespiteRefusal(p, c.before, now), p.Code != 0 && p.CredentialErr != nil:
-		c.response = response{noCredential: true, err: errNoCredential}
+		c.response = response{noCredential: true, err: ErrNoCredential}
 	case !r.needsUID(p, c.before, now):
 		c.response.err = errors.New(cmp.Or(r.readFailure, "it has not shown the UID of its kube-system namespace yet"))
 	default:

@@ -108,7 +108,7 @@ func All(now time.Time) []Case {
 		{"notice", "warning direct", "reached through b", cluster(false, server{State: "READY", Through: "b"})},
 		{"notice", "warning direct", "through another host", peer(host{State: alive, Observations: []admin.ObservationStatus{{Through: "c"}}})},
 		{"notice", "failed relay", "does not listen", status{Relay: &admin.RelayStatus{Error: "in use"}}},
-		{"notice", "warning relay", "no peer is alive", status{Relay: new(admin.RelayStatus)}},
+		{"notice", "warning relay", "no peer is alive", status{Relay: new(admin.RelayStatus), Peers: []host{{State: admin.PeerLeft}}}},
 		{"notice", "warning relay", "no live peer has a relay", status{Relay: new(admin.RelayStatus), Peers: []host{{State: alive}}}},
 		{"notice", "failed relay", "cannot go through", status{Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Error: "reset"}}}}},
 	}

@@ -10,7 +10,7 @@ import (
 
 // onRebalance implements [balancer.Options.OnRebalance].
 func (c *Cluster) onRebalance(client, from, to string) {
-	c.log.Debug("client moves to another API server to even out the load",
+	c.log.Debug("client moves to another "+c.upstreamNoun()+" to even out the load",
 		zap.String("client", client), zap.String("upstream", from), zap.String("to", to))
 }
 

@@ -198,6 +198,7 @@ func New(o Options) (*Cluster, error) {
 	c.tests.cluster = c
 	c.openWork.cluster = c
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
+	forward.SetViaHosts(c.route, c.viaHosts)
 	forward.SetRefusesOwn(c.route, func(id string) bool { return c.member(id).reportedState(health.Ready) != health.Ready })
 	forward.SetSteeringHooks(c.route, forward.SteeringHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,

@@ -177,9 +177,9 @@ func TestPassiveHealthChecksChangeTheState(t *testing.T) {
 
 func TestAFailureThatAllServersShareIsLogged(t *testing.T) {
 	c, _ := unstarted(t)
-	logTrouble(c.log, "etcd")
-	logTrouble(c.log, health.AllSlow)
-	logTrouble(c.log, "")
+	c.logTrouble("etcd")
+	c.logTrouble(health.AllSlow)
+	c.logTrouble("")
 	if c.logs.FilterMessage("all API servers report the same failure; still sending traffic").Len() != 1 ||
 		c.logs.FilterMessage("all API servers are slow; still sending traffic").Len() != 1 ||
 		c.logs.FilterMessage("API servers no longer share a failure").Len() != 1 {

@@ -121,7 +121,7 @@ func (c *Cluster) onMismatch(id string) {
 	if !due {
 		return
 	}
-	c.log.Warn("API server returned the response to another request; discarded it and closed the connection",
+	c.log.Warn(c.upstreamNoun()+" returned the response to another request; discarded it and closed the connection",
 		zap.String("upstream", id), zap.Int("more-since-the-last-line", skipped))
 	c.hooks.Event(admin.Event{Kind: admin.EventMismatch, Cluster: c.name, Upstream: id,
 		Text: "returned the response to another request, which was discarded"})

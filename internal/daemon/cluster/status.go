@@ -79,8 +79,11 @@ func (c *Cluster) Ready() error {
 
 // noneUsable returns the error for a cluster that has no usable upstream.
 func (c *Cluster) noneUsable(servers []health.Status) error {
-	return fmt.Errorf("no %s is usable%s", hosts.UpstreamNoun(c.viaHosts()), reasons(servers))
+	return fmt.Errorf("no %s is usable%s", c.upstreamNoun(), reasons(servers))
 }
+
+// upstreamNoun returns what messages call an upstream of the cluster.
+func (c *Cluster) upstreamNoun() string { return hosts.UpstreamNoun(c.viaHosts()) }
 
 // viaHosts reports whether the kubeconfig leads to kuberelay hosts. A list of hosts shows that even while all
 // of them are down.

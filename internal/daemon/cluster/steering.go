@@ -59,7 +59,7 @@ func (c *Cluster) onMove(m forward.Move) {
 	if m.Client != "" {
 		log = log.With(zap.String("client", m.Client))
 	}
-	log.Info("client moves to another API server after an error", zap.String("upstream", m.From),
+	log.Info("client moves to another "+c.upstreamNoun()+" after an error", zap.String("upstream", m.From),
 		zap.String("to", m.To), zap.String("kind", m.Kind), zap.Int("code", m.Code), zap.String("error", m.Message))
 	c.hooks.Event(admin.Event{
 		Kind: "move", Cluster: c.name, Upstream: m.From, Client: m.Client,
@@ -99,7 +99,7 @@ func (c *Cluster) reportFailing(id string) {
 		c.pool.StopAvoiding(id)
 	}
 	if failing && !wasFailing {
-		c.log.Warn("API server fails requests that another one serves", zap.String("upstream", id),
+		c.log.Warn(c.upstreamNoun()+" fails requests that another one serves", zap.String("upstream", id),
 			zap.String("kind", f.Kind.String()), zap.Int("code", f.Code), zap.String("error", f.Message))
 	}
 }

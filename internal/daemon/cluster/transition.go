@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -56,7 +57,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 		c.names.wake.send()
 	}
 	if m == nil {
-		logTransition(c.log, t, false, nil)
+		c.logTransition(t, false, nil)
 		return
 	}
 	if t.To == health.Down {
@@ -92,7 +93,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 
 // reportTransition tells operators and peers of a server's new state.
 func (c *Cluster) reportTransition(m *member, t health.Transition, first bool) {
-	logTransition(c.log, t, first, m)
+	c.logTransition(t, first, m)
 	c.hooks.Observed(m.key)
 	text := t.To.String() + ", was " + t.From.String() + ": " + t.Reason
 	if first { // the previous state was only assumed
@@ -188,7 +189,7 @@ func (c *Cluster) abortHTTPRequests(m *member) {
 
 // logTransition writes one line. The first line about a server omits the
 // previous state, which was only assumed. m may be nil.
-func logTransition(log *zap.Logger, t health.Transition, first bool, m *member) {
+func (c *Cluster) logTransition(t health.Transition, first bool, m *member) {
 	level := zap.InfoLevel
 	discovered := m != nil && m.source == admin.SourceDiscovered
 	switch {
@@ -206,7 +207,7 @@ func logTransition(log *zap.Logger, t health.Transition, first bool, m *member) 
 			fields = append(fields, zap.String("reportedBy", peer))
 		}
 	}
-	log.Log(level, "API server is "+t.To.String(), append(fields, zap.String("reason", t.Reason))...)
+	c.log.Log(level, c.upstreamNoun()+" is "+t.To.String(), append(fields, zap.String("reason", t.Reason))...)
 }
 
 // onProbe applies a probe's result to the member, the outage and the circuit breaker.
@@ -257,20 +258,22 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 // onTrouble implements [health.Options.OnTrouble]. Probes that omit the credential hide that failure, but do not end it.
 func (c *Cluster) onTrouble(trouble string) {
 	if trouble != "" || !c.identity.Load().CredentialFails() {
-		logTrouble(c.log, trouble)
+		c.logTrouble(trouble)
 	}
 }
 
 // logTrouble logs a failure that all servers have in common. An empty text means that the failure
 // is over.
-func logTrouble(log *zap.Logger, trouble string) {
+func (c *Cluster) logTrouble(trouble string) {
+	noun := c.upstreamNoun()
+	field := zap.String("trouble", strings.Replace(trouble, "API server", noun, 1)) // package health knows no hosts
 	switch trouble {
 	case "":
-		log.Info("API servers no longer share a failure")
+		c.log.Info(noun + "s no longer share a failure")
 	case health.AllSlow:
-		log.Warn("all API servers are slow; still sending traffic", zap.String("trouble", trouble))
+		c.log.Warn("all "+noun+"s are slow; still sending traffic", field)
 	default:
-		log.Warn("all API servers report the same failure; still sending traffic", zap.String("trouble", trouble))
+		c.log.Warn("all "+noun+"s report the same failure; still sending traffic", field)
 	}
 }
 

@@ -14,10 +14,13 @@ import (
 )
 
 // NoUpstream is the response to a request that no API server has processed.
-func NoUpstream(detail string) Status {
+func NoUpstream(detail string) Status { return NoneUsable(hosts.UpstreamNoun(false), detail) }
+
+// NoneUsable is like [NoUpstream], with a noun for the upstreams: see [hosts.UpstreamNoun].
+func NoneUsable(noun, detail string) Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
-		Cause: "NoUpstream", Message: "no API server of the cluster can be used: " + detail,
+		Cause: "NoUpstream", Message: "no " + noun + " of the cluster can be used: " + detail,
 	}
 }
 

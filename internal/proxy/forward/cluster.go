@@ -93,11 +93,18 @@ type Cluster struct {
 	steeringHooks SteeringHooks
 	keepsStreams  func(upstream string) bool
 	refusesOwn    func(upstream string) bool // see [SetRefusesOwn]
+	viaHosts      func() bool                // see [SetViaHosts]
 }
 
 // SetKeepsStreams gives c a function that reports whether a draining upstream keeps its streams. Without
 // it, none does. Call it before the first request.
 func SetKeepsStreams(c *Cluster, keeps func(upstream string) bool) { c.keepsStreams = keeps }
+
+// SetViaHosts gives c a function that reports whether its upstreams are kuberelay hosts, even while all are down.
+// Without it, messages call them API servers. Call it before the first request.
+func SetViaHosts(c *Cluster, viaHosts func() bool) { c.viaHosts = viaHosts }
+
+func (c *Cluster) upstreamNoun() string { return hosts.UpstreamNoun(c.viaHosts != nil && c.viaHosts()) }
 
 // Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.
 func (c *Cluster) Retire(why *flight.EndedError) { c.retired.Store(why) }

@@ -27,7 +27,7 @@ func ServerRemedy(failure string) string {
 // failures only as the text of health.Result.Reason.
 func degradedRemedy(c admin.ClusterStatus) string {
 	if slices.ContainsFunc(c.Upstreams, lacksCredential) {
-		return repairHostCredential
+		return repairHosts
 	}
 	if c.ViaHosts {
 		return "ask kuberelay's operator to check the hosts"

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	renewKubeconfig      = "renew the credential in the cluster's kubeconfig, or repair its exec plugin"
-	repairHostCredential = "ask kuberelay's operator to repair the hosts' credential"
-	compareWithOthers    = "see that server's log, and compare its flags and files with those of the others"
+	renewKubeconfig   = "renew the credential in the cluster's kubeconfig, or repair its exec plugin"
+	repairHosts       = "ask kuberelay's operator to repair the hosts' credential"
+	compareWithOthers = "see that server's log, and compare its flags and files with those of the others"
 )
 
 // notReadyRemedy is the remedy for an upstream that is not READY, in a cluster that is served.
@@ -22,7 +22,7 @@ func notReadyRemedy(c admin.ClusterStatus, u admin.UpstreamStatus) string {
 	case u.Reason == hosts.Drained.Describe():
 		return "none is needed here: after its maintenance, kuberelay's operator undrains it"
 	case lacksCredential(u):
-		return repairHostCredential
+		return repairHosts
 	case awaitsProbeCredential(u), refusesProbeCredential(u) && !otherIsReady:
 		return renewKubeconfig
 	case awaitsPrimary(u.Reason):

@@ -14,14 +14,18 @@ import (
 )
 
 // NoUpstream is the response to a request that no API server has processed.
-func NoUpstream(detail string) Status { return NoneUsable(hosts.UpstreamNoun(false), detail) }
-
-// NoneUsable is like [NoUpstream], with a noun for the upstreams: see [hosts.UpstreamNoun].
-func NoneUsable(noun, detail string) Status {
+func NoUpstream(detail string) Status {
 	return Status{
 		Code: http.StatusServiceUnavailable, Reason: metav1.StatusReasonServiceUnavailable, RetryAfter: 1,
-		Cause: "NoUpstream", Message: "no " + noun + " of the cluster can be used: " + detail,
+		Cause: "NoUpstream", Message: "no API server of the cluster can be used: " + detail,
 	}
+}
+
+// NoHost is [NoUpstream] for a proxy whose upstreams are kuberelay hosts.
+func NoHost(detail string) Status {
+	a := NoUpstream(detail)
+	a.Message = "no kuberelay host of the cluster can be used: " + detail
+	return a
 }
 
 // CauseCredential is the cause of [Credential].

@@ -49,6 +49,7 @@ func TestAnswersAreKubernetesStatuses(t *testing.T) {
 		code             int
 		retryAfter, text string
 	}{
+		"no host":            {NoHost("why"), 503, "1", "no kuberelay host of the cluster can be used: why"},
 		"no upstream":        {NoUpstream("why"), 503, "1", "why"},
 		"no credential":      {Credential("why"), 503, "1", "why"},
 		"a lost response":    {BadGateway("why"), 502, "", "may have been processed"},

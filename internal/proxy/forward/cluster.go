@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/steering"
 	"github.com/kuberelay/kuberelay/internal/run/fairshare"
 	"github.com/kuberelay/kuberelay/proxy/flight"
@@ -104,7 +105,13 @@ func SetKeepsStreams(c *Cluster, keeps func(upstream string) bool) { c.keepsStre
 // Without it, messages call them API servers. Call it before the first request.
 func SetViaHosts(c *Cluster, viaHosts func() bool) { c.viaHosts = viaHosts }
 
-func (c *Cluster) upstreamNoun() string { return hosts.UpstreamNoun(c.viaHosts != nil && c.viaHosts()) }
+// noUpstream returns the response to a request for which no upstream can be used.
+func (c *Cluster) noUpstream(detail string) answer.Status {
+	if c.viaHosts != nil && c.viaHosts() {
+		return answer.NoHost(detail)
+	}
+	return answer.NoUpstream(detail)
+}
 
 // Retire makes the cluster refuse all further attempts, after a reload has replaced or removed it.
 func (c *Cluster) Retire(why *flight.EndedError) { c.retired.Store(why) }

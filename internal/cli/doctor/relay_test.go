@@ -14,7 +14,7 @@ func TestRelay(t *testing.T) {
 		"":                       {},
 		"ok relay;failed relay;": {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}, {Name: "c", Error: "refused"}}}},
 		"ok relay;warning upstreams;warning direct;": {Relay: &admin.RelayStatus{Peers: []admin.RelayPeerStatus{{Name: "b"}}}, Clusters: relayed},
-		"failed relay;warning relay;":                {Relay: &admin.RelayStatus{Error: "address already in use"}},
+		"failed relay;warning relay;":                {Relay: &admin.RelayStatus{Error: "address already in use"}, Peers: []admin.PeerStatus{{State: admin.PeerLeft}}},
 	} {
 		got := ""
 		for _, f := range new(doctor).statusFindings(s) {

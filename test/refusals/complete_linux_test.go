@@ -18,6 +18,7 @@ var unseen = map[string]string{
 	"CrossSite in shared_origin.go":          "only browsers get it",
 	"Policy in shared_namespaces.go":         "they list only with GET",
 	"Forbidden":                              "each use is a refusal of its own",
+	"NoHost":                                 "they get it as they get NoUpstream, from which only its wording differs",
 	"Method in endpoint.go":                  "only kuberelay's commands call it",
 	"Grant in endpoint_grants.go":            "only kuberelay's commands call it",
 	"Path in endpoint_token.go":              "only kuberelay credential calls it",

@@ -21,6 +21,13 @@ func NoUpstream(detail string) Status {
 	}
 }
 
+// NoHost is [NoUpstream] for a proxy whose upstreams are kuberelay hosts.
+func NoHost(detail string) Status {
+	a := NoUpstream(detail)
+	a.Message = "no kuberelay host of the cluster can be used: " + detail
+	return a
+}
+
 // CauseCredential is the cause of [Credential].
 const CauseCredential metav1.CauseType = "Credential"
 

@@ -35,6 +35,7 @@ func scenarios() []scenario {
 	}
 	return append(all,
 		scenario{"users remove: comments, and # in values", "clients", 500, measureUsersRemove},
+		scenario{"users remove: stored credentials", "users", 300, measureUsersRemoveWithCredentials},
 		scenario{"requests beside quiet watches", "clusters", 10, measureQuietWatches},
 	)
 }

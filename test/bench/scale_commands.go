@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +42,29 @@ func measureUsersRemove(ctx context.Context, e environment, clients int) (time.D
 		return 0, err
 	}
 	return e.runCommand(ctx, "leaver", "users", "remove", "leaver", "--config="+path)
+}
+
+// measureUsersRemoveWithCredentials removes one of several users, each of whom has a stored credential.
+func measureUsersRemoveWithCredentials(ctx context.Context, e environment, users int) (time.Duration, error) {
+	dir := filepath.Join(e.dir, "user-credentials", "c0")
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		return 0, err
+	}
+	file := filepath.Join(dir, "u$.kubeconfig")
+	for _, path := range numbered(users, file) {
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			return 0, err
+		}
+	}
+	path, err := installation{
+		clusters: 1, rules: []string{readRule}, listeners: []string{tokenListener},
+		credentials: numbered(users, fmt.Sprintf("{name: u$, kubeconfig: {path: %q}}", file)),
+		clients:     numbered(users, "{name: u$, match: [{unixUser: u$}], grants: [{cluster: c0, credential: u$, policy: p}]}"),
+	}.save(e)
+	if err != nil {
+		return 0, err
+	}
+	return e.runCommand(ctx, "u0.kubeconfig", "users", "remove", "u0", "--config="+path)
 }
 
 // policyEdit changes a policy for n namespaces.

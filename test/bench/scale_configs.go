@@ -13,7 +13,8 @@ import (
 type installation struct {
 	clusters                  int
 	rules, clients, listeners []string
-	sections                  string // further ones
+	credentials               []string // further ones
+	sections                  string   // further ones
 }
 
 const (
@@ -50,7 +51,7 @@ func (n installation) save(e environment) (string, error) {
 			i, e.kubeconfig, strings.Join(e.servers(e.origins), ", "))
 	})...)
 	if len(n.clients) > 0 {
-		list("credentials", fmt.Sprintf("{name: k, kubeconfig: {path: %q}}", e.kubeconfig))
+		list("credentials", append(n.credentials, fmt.Sprintf("{name: k, kubeconfig: {path: %q}}", e.kubeconfig))...)
 		list("policies:\n- name: p\n  rules", n.rules...)
 		list("clients", n.clients...)
 	}

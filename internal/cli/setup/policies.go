@@ -28,9 +28,11 @@ func PolicyNames(cfg *config.Configuration) []string {
 
 // builtInPolicy returns a policy of the template.
 func builtInPolicy(name string) (_ node, ok bool) {
+	if name != readOnly && name != everything {
+		return node{}, false
+	}
 	text, err := render("policy", name)
-	isBuiltIn := name == readOnly || name == everything
-	if err != nil || !isBuiltIn {
+	if err != nil {
 		return node{}, false
 	}
 	return literal(string(text)).item(0), true

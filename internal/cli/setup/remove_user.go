@@ -66,12 +66,13 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 
 // removeClient removes a client, and the stored credentials and built-in policies that only it uses.
 func (e *configEdit) removeClient(client int) {
+	own := e.old.Clients[client].Grants
 	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.old.Clients), client, client+1)}
-	only := func(uses func(config.Grant) bool) bool { return anyGrant(e.old, uses) && !anyGrant(others, uses) }
+	only := func(uses func(config.Grant) bool) bool { return slices.ContainsFunc(own, uses) && !anyGrant(others, uses) }
 	e.root.removeItem("clients", client)
 	e.root.removeItems("credentials", func(i int) bool {
 		name := e.old.Credentials[i].Name
-		return storedFile(e.old, name) != "" && only(func(g config.Grant) bool { return g.Credential == name })
+		return only(func(g config.Grant) bool { return g.Credential == name }) && storedFile(e.old, name) != ""
 	})
 	e.removePolicies(func(name string) bool { return only(func(g config.Grant) bool { return g.Policy == name }) })
 }

@@ -75,3 +75,27 @@ func TestNoKindOfFactOfThisReleaseCountsAsUnknown(t *testing.T) {
 		}
 	})
 }
+
+// The host that made a decision may fail before it has reached every peer.
+func TestAPeerForwardsADecisionOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		origin := start(t)
+		if _, err := origin.Intend(Intent{Kind: Revoke, Target: ClientID("ann"), On: true}); err != nil {
+			t.Fatal(err)
+		}
+		state, err := wire.Decode(origin.endpoint.delegate.LocalState(false))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := start(t)
+		for i, want := range []int{1, 0} {
+			in := inbox{known: n.known, outbox: newOutbox(func() int { return 3 }, n.metrics), hooks: n.hooks, metrics: n.metrics}
+			n.known.mu.Lock()
+			in.mergeUpdate(&wire.Message{Decisions: state.GetDecisions()})
+			n.known.mu.Unlock()
+			if got := len(in.outbox.take(0, wire.MaxMessage)); got != want {
+				t.Errorf("%d messages wait after receipt %d, want %d", got, i+1, want)
+			}
+		}
+	})
+}

@@ -222,6 +222,7 @@ func TestEveryClientMayAskForItsOwnRights(t *testing.T) {
 		"POST /apis/authorization.k8s.io/v1/namespaces/a/localsubjectaccessreviews": false,
 		"POST /apis/authentication.k8s.io/v1/tokenreviews":                          false,
 		"POST /apis/example.org/v1/selfsubjectaccessreviews":                        false,
+		"POST /apis/example.org/v1/selfsubjectreviews":                              false,
 		"DELETE /apis/authorization.k8s.io/v1/selfsubjectaccessreviews":             false,
 		"POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews/x/status":      false,
 	} {

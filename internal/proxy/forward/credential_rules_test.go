@@ -5,7 +5,13 @@ import (
 	"slices"
 	"testing"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
+	"github.com/kuberelay/kuberelay/proxy/stream"
+	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 var renewedLease = auth.CallerLease("renewed")
@@ -56,6 +62,63 @@ func TestAServerGetsOnlyTheCredentialThatIsMeantForIt(t *testing.T) {
 				if a.token != a.server {
 					t.Errorf("%s got the token %q", a.server, a.token)
 				}
+			}
+		})
+	}
+}
+
+// leaseWithCertificate returns a lease that has only a new client certificate.
+func leaseWithCertificate(t *testing.T) *auth.Lease {
+	t.Helper()
+	pair := pki.NewAuthority("ca").Issue("user", pki.Client())
+	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: func() (*rest.Config, error) {
+		return &rest.Config{Host: "https://server", TLSClientConfig: rest.TLSClientConfig{CertData: pair.PEM, KeyData: pair.KeyPEM}}, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer k.Close()
+	lease, err := k.Lease(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lease
+}
+
+func TestWatchesAreIdenticalOnlyWithTheSameClientCertificate(t *testing.T) {
+	const query = "watch=1&resourceVersion=5"
+	ann := leaseWithCertificate(t)
+	for name, second := range map[string]*auth.Lease{"the same one": ann, "another one": leaseWithCertificate(t)} {
+		withScriptedCluster(t, name, 2, func(t *testing.T, c *scriptedCluster) {
+			c.Share = func() stream.Sharing { return stream.ShareOn }
+			join := func(lease *auth.Lease, u *upstream.Upstream) (moved bool) {
+				x := &exchange{Request: c.request("GET /api/v1/pods?"+query, ""), out: outgoing{query: "?" + query}}
+				x.retry.Request = x.Request
+				x.Lease = lease
+				x.shared.watch = stream.NewWatch(query, "", x.Start)
+				var next choice
+				next.Attempt, next.ok = c.Pool.PickMember(u.ID, balancer.Request{})
+				defer next.release()
+				x.prepare(u)
+				return x.shared.join(x, &next)
+			}
+			join(ann, c.servers[0])
+			if moved := join(second, c.servers[1]); moved != (second == ann) {
+				t.Errorf("the second watch moves to the server of the first: %t", moved)
+			}
+		})
+	}
+}
+
+// An API server closes the whole connection after a 401.
+func TestAWatchWithTheClientsOwnCredentialSharesNoConnection(t *testing.T) {
+	for name, own := range map[string]string{"kuberelay's credential": "", "the client's own": "Bearer own"} {
+		withScriptedCluster(t, name, 1, func(t *testing.T, c *scriptedCluster) {
+			x := &exchange{Request: c.request("GET /api/v1/pods?watch=1", "")}
+			x.HTTP.Header.Set("Authorization", own)
+			x.prepare(c.servers[0])
+			if got := x.sharesHTTP2(); got != (own == "") {
+				t.Errorf("it shares a connection: %t", got)
 			}
 		})
 	}

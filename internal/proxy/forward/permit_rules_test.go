@@ -27,25 +27,19 @@ func TestNoFurtherAttemptFollowsARevocation(t *testing.T) {
 		// A 401 would say that the write had no effect.
 		"the repeat of a lost write": {"DELETE", 2, closesConnection, 502},
 	} {
-		withScriptedCluster(t, name, test.servers, func(t *testing.T, c *scriptedCluster) {
-			c.hedgeReads()
-			c.rules.newer = renewedLease
-			c.listener.AfterWrite = retryLostWrites
-			c.serve(c.request("GET /api", "")) // only a connection that is reused may be dead
-			r := c.request(test.method+" "+podPath, "")
-			if got := c.serve(r, afterRevocation(test.first)); len(got) != 1 || r.Result.Code != test.code {
-				t.Errorf("sent %d times with the result %d, want once and %d", len(got), r.Result.Code, test.code)
-			}
-		})
-		withScriptedCluster(t, name+" is made without one", test.servers, func(t *testing.T, c *scriptedCluster) {
-			c.hedgeReads()
-			c.rules.newer = renewedLease
-			c.listener.AfterWrite = retryLostWrites
-			c.serve(c.request("GET /api", ""))
-			r := c.request(test.method+" "+podPath, "")
-			if got := c.serve(r, test.first); len(got) != 2 || r.Result.Code != http.StatusOK {
-				t.Errorf("sent %d times with the result %d, want twice and 200", len(got), r.Result.Code)
-			}
-		})
+		check := func(name string, first serverReaction, arrivals, code int) {
+			withScriptedCluster(t, name, test.servers, func(t *testing.T, c *scriptedCluster) {
+				c.hedgeReads()
+				c.rules.newer = renewedLease
+				c.listener.AfterWrite = retryLostWrites
+				c.serve(c.request("GET /api", "")) // only a connection that is reused may be dead
+				r := c.request(test.method+" "+podPath, "")
+				if got := c.serve(r, first); len(got) != arrivals || r.Result.Code != code {
+					t.Errorf("sent %d times with the result %d, want %d and %d", len(got), r.Result.Code, arrivals, code)
+				}
+			})
+		}
+		check(name+" is made without a revocation", test.first, 2, http.StatusOK)
+		check(name+" is not made after one", afterRevocation(test.first), 1, test.code)
 	}
 }

@@ -69,8 +69,9 @@ func TestALateRequestIsSentAgainOnlyIfItIsARead(t *testing.T) {
 		"a write is not hedged":                     {"DELETE " + podPath, 2, 1},
 		"a GET of a service is not hedged":          {"GET " + servicePath, 2, 1},
 		"a read gets a new connection":              {"GET " + podPath, 1, 2},
-		"a write gets no new connection":            {"DELETE " + podPath, 1, 1},
 		"a GET of a service gets no new connection": {"GET " + servicePath, 1, 1},
+		// Over HTTP/1.1, a real write would begin on a new connection, and so never need another.
+		"a DELETE gets no new connection, even as a dry run": {"DELETE " + podPath + "?dryRun=All", 1, 1},
 	} {
 		withScriptedCluster(t, name, test.servers, func(t *testing.T, c *scriptedCluster) {
 			c.hedgeReads()

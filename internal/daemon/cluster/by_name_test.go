@@ -43,7 +43,7 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 	c.Start(t.Context())
 	c.names.lookup = n.lookup
 	write := func() error {
-		resp, err := c.members.byName.load().upstream.Own().Do(t.Context(), &httpclient.Request{
+		resp, err := c.members.byName.Load().upstream.Own().Do(t.Context(), &httpclient.Request{
 			Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: "localhost", Shareable: true,
 		})
 		if err == nil {

@@ -18,10 +18,12 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -148,7 +150,7 @@ type Cluster struct {
 	outage    outage
 	failover  failoverLog
 	explained atomic.Bool // see [Cluster.explainSticky]
-	started   atomicValue[time.Time]
+	started   atomicvalue.Value[time.Time]
 	progress  broadcast // sent after each probe, change of state and discovery
 
 	mismatchLog logthrottle.Throttle // rate-limits onMismatch
@@ -173,16 +175,16 @@ func New(o Options) (*Cluster, error) {
 		return nil, err
 	}
 	c.cache = discoveryCache{o.Directory, c.log}
-	c.names = resolver{cluster: c, lookup: o.Lookup, wake: newSignal()}
+	c.names = resolver{cluster: c, lookup: o.Lookup, wake: wake.NewSignal()}
 	if o.Lookup == nil && o.Dial == nil {
 		c.names.lookup = net.DefaultResolver.LookupNetIP
 	}
-	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
-	c.discovery.found.store(c.cache.load(c.kubeconfig.Endpoint()))
+	c.discovery = discovery{cluster: c, reconfigured: wake.NewSignal()}
+	c.discovery.found.Store(c.cache.load(c.kubeconfig.Endpoint()))
 	c.discovery.endpoint = c.kubeconfig.Endpoint()
-	c.hosts = hostDiscovery{cluster: c, wake: newSignal(), responded: make(chan struct{})}
+	c.hosts = hostDiscovery{cluster: c, wake: wake.NewSignal(), responded: make(chan struct{})}
 	c.hosts.open()
-	c.router = router{cluster: c, relay: o.Relay, wake: newSignal(), aborted: make(map[string]time.Time)}
+	c.router = router{cluster: c, relay: o.Relay, wake: wake.NewSignal(), aborted: make(map[string]time.Time)}
 	c.members = memberSet{cluster: c, drained: o.Drained}
 	c.usage = usage{
 		cluster: c, gate: o.Rest, inUse: o.InUse, key: o.Key, rarelyProbed: o.RarelyProbed,
@@ -282,7 +284,7 @@ var (
 func (c *Cluster) Start(ctx context.Context) {
 	c.takeSeries()
 	ctx = c.tasks.start(ctx)
-	c.started.store(time.Now())
+	c.started.Store(time.Now())
 	run := func(place *guard.Place, f func(context.Context)) {
 		place.GoLoopIn(ctx, &c.tasks.all, func() { f(ctx) })
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/backoff"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // discoveryTimeout bounds one lookup.
@@ -32,10 +34,10 @@ var errInsecure = errors.New(
 // discovery finds the API servers' addresses in the cluster's EndpointSlices.
 type discovery struct {
 	cluster      *Cluster
-	reconfigured signal
-	result       atomicValue[endpoints.Discovery]
-	found        atomicValue[serverList] // from the last successful lookup
-	forbidden    atomic.Bool             // the latest lookup got 403
+	reconfigured wake.Signal
+	result       atomicvalue.Value[endpoints.Discovery]
+	found        atomicvalue.Value[serverList] // from the last successful lookup
+	forbidden    atomic.Bool                   // the latest lookup got 403
 
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
@@ -92,8 +94,8 @@ func (d *discovery) run(ctx context.Context) {
 
 // setResult records the result of a lookup for the failover summary.
 func (d *discovery) setResult(result endpoints.Discovery) {
-	if d.result.load() != result {
-		d.result.store(result)
+	if d.result.Load() != result {
+		d.result.Store(result)
 		d.cluster.failover.due.Store(true)
 	}
 	d.cluster.logFailover()
@@ -108,7 +110,7 @@ func (d *discovery) enabled() bool {
 
 // useful reports whether discovery is enabled, and a lookup may find servers.
 func (d *discovery) useful() bool {
-	result := d.result.load()
+	result := d.result.Load()
 	return (result == endpoints.Listed || result == endpoints.Pending) && d.enabled() && !d.cluster.hosts.upstreams.Any()
 }
 
@@ -139,7 +141,7 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 		err = fmt.Errorf("GET %s: HTTP %d", endpoints.Path, status)
 	}
 	wasForbidden := d.forbidden.Swap(status == http.StatusForbidden)
-	previous := d.result.load()
+	previous := d.result.Load()
 	firstResponse := previous == endpoints.Pending || previous == endpoints.Disabled || previous == endpoints.Insecure
 	switch {
 	case len(addresses) > 0:
@@ -156,7 +158,7 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
 func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c := d.cluster
-	before := d.found.load()
+	before := d.found.Load()
 	next := serverList{addresses: addresses, primaryListed: before.primaryListed}
 	behind := false
 	same := slices.Equal(addresses, before.addresses)
@@ -168,12 +170,12 @@ func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []st
 			server.Lookup = c.names.lookup
 		}
 		next.primaryListed = server.IsListed(ctx, addresses)
-		behind = !next.primaryListed && server.Foreign(ctx, addresses, d.result.load() == endpoints.BehindProxy)
+		behind = !next.primaryListed && server.Foreign(ctx, addresses, d.result.Load() == endpoints.BehindProxy)
 	}
 	result := endpoints.Listed
 	switch {
 	case behind: // the proxy must not be bypassed
-		if d.result.load() != endpoints.BehindProxy {
+		if d.result.Load() != endpoints.BehindProxy {
 			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it",
 				zap.Strings("behind", addresses))
 		}
@@ -202,7 +204,7 @@ func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 		d.mu.Unlock()
 		return errKubeconfigChanged
 	}
-	before := d.found.load()
+	before := d.found.Load()
 	if len(list.addresses) > 0 {
 		// Use the wall clock, so that the time of a laptop's suspension counts.
 		list.unlisted = d.history.advance(before, list.addresses, worked, time.Now().Round(0))
@@ -221,7 +223,7 @@ func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 
 // store replaces found, and caches it for the next start. d.mu is held.
 func (d *discovery) store(list serverList) {
-	d.found.store(list)
+	d.found.Store(list)
 	d.cluster.cache.save(d.endpoint, list)
 	d.unsaved = false
 }

@@ -12,7 +12,7 @@ func TestAListFromBeforeDiscoveryWasDisabledPreventsNoComparison(t *testing.T) {
 	n.list("192.0.2.1", "192.0.2.2")
 	c.awaitResolved(0, "192.0.2.1 192.0.2.2")
 	for _, cached := range [][]string{nil, {"192.0.2.1:443"}} {
-		c.discovery.found.store(serverList{addresses: cached})
+		c.discovery.found.Store(serverList{addresses: cached})
 		if c.sameServer("192.0.2.1:443", "192.0.2.2:443") {
 			t.Errorf("with the cached list %v, two addresses count as one server", cached)
 		}
@@ -26,7 +26,7 @@ func TestDiscoveryThatFindsNothingIsNoLongerReportedAsDisabled(t *testing.T) {
 		if err := c.discovery.apply(t.Context(), c.kubeconfig.Endpoint(), http.StatusNotFound, nil); err == nil {
 			t.Fatal("the lookup has succeeded")
 		}
-		if got := c.discovery.result.load(); got != endpoints.Failed {
+		if got := c.discovery.result.Load(); got != endpoints.Failed {
 			t.Errorf("after the result %d, the result is %d, want Failed", before, got)
 		}
 	}

@@ -20,21 +20,21 @@ func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 	if before.Origin == e.Origin {
 		return false
 	}
-	defer d.reconfigured.send()
+	defer d.reconfigured.Send()
 	d.unsaved = true
 	if !d.keepsServers(before, e) {
-		d.found.store(d.cluster.cache.load(e))
+		d.found.Store(d.cluster.cache.load(e))
 		d.history = listHistory{}
-		d.result.store(endpoints.Pending)
+		d.result.Store(endpoints.Pending)
 		return true
 	}
 	if primary := upstream.HostPort(e.URL); primary != upstream.HostPort(before.URL) {
-		list := d.found.load()
+		list := d.found.Load()
 		list.primaryListed = slices.Contains(list.addresses, primary)
-		d.found.store(list)
+		d.found.Store(list)
 	}
-	if d.result.load() == endpoints.BehindProxy { // that was found with the previous server and CA
-		d.result.store(endpoints.Pending)
+	if d.result.Load() == endpoints.BehindProxy { // that was found with the previous server and CA
+		d.result.Store(endpoints.Pending)
 	}
 	return false
 }
@@ -55,7 +55,7 @@ func (d *discovery) keepsServers(before, next *auth.Endpoint) bool {
 		if !named || m.identity.origin != before.Origin || m.foreign() {
 			continue
 		}
-		if m.verified() || slices.Contains(d.found.load().addresses, id) {
+		if m.verified() || slices.Contains(d.found.Load().addresses, id) {
 			return true
 		}
 	}

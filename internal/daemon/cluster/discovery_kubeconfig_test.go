@@ -57,7 +57,7 @@ func (c *editable) edit(change func(*rest.Config)) {
 		c.t.Fatal(err)
 	}
 	c.kubeconfig.Refresh()
-	c.await("the kubeconfig is applied", func() bool { return c.members.byName.load().identity != before })
+	c.await("the kubeconfig is applied", func() bool { return c.members.byName.Load().identity != before })
 }
 
 func (c *editable) addCA() {

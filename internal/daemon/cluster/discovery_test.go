@@ -180,11 +180,11 @@ func TestAnotherServerIsNotAssumedToBeAProxy(t *testing.T) {
 	for _, follows := range []bool{false, true} {
 		c, _ := unstarted(t)
 		c.usage.followsKubeconfig = follows
-		c.discovery.result.store(endpoints.BehindProxy)
+		c.discovery.result.Store(endpoints.BehindProxy)
 		changed := *c.kubeconfig.Endpoint()
 		changed.Origin = "another server"
 		c.discovery.setEndpoint(&changed)
-		if got := c.discovery.result.load(); got != endpoints.Pending {
+		if got := c.discovery.result.Load(); got != endpoints.Pending {
 			t.Errorf("follows the kubeconfig: %t: the result is %v, want it pending", follows, got)
 		}
 	}

@@ -100,7 +100,7 @@ func (c *Cluster) DropUnlisted(id string) {
 func (d *discovery) dropUnlisted(matches func(listChange) bool) {
 	c := d.cluster
 	d.mu.Lock()
-	list := d.found.load()
+	list := d.found.Load()
 	found := slices.ContainsFunc(list.unlisted, matches)
 	if found {
 		list.unlisted = slices.DeleteFunc(slices.Clone(list.unlisted), matches)

@@ -18,6 +18,8 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -52,10 +54,10 @@ type address struct {
 // resolver keeps the IP addresses of the servers' DNS names up to date.
 type resolver struct {
 	cluster *Cluster
-	lookup  LookupFunc // nil if each name is one upstream
-	wake    signal     // requests a lookup before the next interval
+	lookup  LookupFunc  // nil if each name is one upstream
+	wake    wake.Signal // requests a lookup before the next interval
 	// addresses maps a name's host:port to its addresses. It omits names that have never had several.
-	addresses     atomicValue[map[string][]address]
+	addresses     atomicvalue.Value[map[string][]address]
 	lastAddresses lastAddresses
 	resolving     atomic.Bool // a call of resolve is under way
 }
@@ -64,7 +66,7 @@ type resolver struct {
 func (r *resolver) run(ctx context.Context) {
 	for tick := time.Tick(resolveInterval); ; {
 		r.resolve(ctx, time.Now())
-		if !sleep(ctx, nil, time.After(minResolveInterval)) || !sleep(ctx, r.wake, tick) {
+		if !wake.Sleep(ctx, nil, time.After(minResolveInterval)) || !wake.Sleep(ctx, r.wake, tick) {
 			return
 		}
 	}
@@ -73,7 +75,7 @@ func (r *resolver) run(ctx context.Context) {
 // refreshStale resolves the names once during idle mode, if any has several addresses. Such addresses are
 // dialled without a DNS lookup, and may have been reassigned to other machines.
 func (r *resolver) refreshStale(ctx context.Context) {
-	if len(r.addresses.load()) > 0 {
+	if len(r.addresses.Load()) > 0 {
 		r.resolve(ctx, time.Now())
 	}
 }
@@ -85,7 +87,7 @@ func (r *resolver) resolve(ctx context.Context, now time.Time) {
 	}
 	defer r.resolving.Store(false)
 	c := r.cluster
-	before := r.addresses.load()
+	before := r.addresses.Load()
 	next := make(map[string][]address)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)
@@ -99,7 +101,7 @@ func (r *resolver) resolve(ctx context.Context, now time.Time) {
 		}
 	}
 	if !maps.EqualFunc(before, next, slices.Equal) {
-		r.addresses.store(next)
+		r.addresses.Store(next)
 		if err := c.members.update(); err != nil {
 			c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
 		}

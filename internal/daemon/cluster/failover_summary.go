@@ -39,7 +39,7 @@ func (c *Cluster) logFailover() {
 // It is empty if the user has disabled discovery, or if the upstreams are hosts.
 func (c *Cluster) failoverHint() string {
 	line, available := c.describeFailover(func(m *member) bool { return m.worked.Load() })
-	result := c.discovery.result.load()
+	result := c.discovery.result.Load()
 	if available || line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
 		return ""
 	}
@@ -50,7 +50,7 @@ func (c *Cluster) failoverHint() string {
 // members count as working. The line is empty until discovery and the first probes have finished.
 func (c *Cluster) describeFailover(works func(*member) bool) (line string, available bool) {
 	f := endpoints.Failover{
-		Discovery: c.discovery.result.load(), Listed: c.discovery.found.load().all(), Flags: c.personal,
+		Discovery: c.discovery.result.Load(), Listed: c.discovery.found.Load().all(), Flags: c.personal,
 	}
 	if f.Discovery == endpoints.Pending && c.identity.Load().CredentialFails() {
 		f.Discovery = endpoints.Failed
@@ -60,7 +60,7 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 	}
 	for id, m := range c.members.all() {
 		// Skip a DNS name whose addresses are members themselves, so that no server counts twice.
-		if m.relayed() || m.leaving || c.names.addresses.load()[id] != nil {
+		if m.relayed() || m.leaving || c.names.addresses.Load()[id] != nil {
 			continue
 		}
 		if !m.worked.Load() && m.probes.Load() < 2 { // a first probe may just have been slow
@@ -68,7 +68,7 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 		}
 		f.Addresses = append(f.Addresses, endpoints.Address{
 			ID: id, Discovered: m.source == admin.SourceDiscovered, Works: works(m), Expected: m.worked.Load(),
-			WrongName: errors.As(m.lastProbe.load().Err, new(x509.HostnameError)),
+			WrongName: errors.As(m.lastProbe.Load().Err, new(x509.HostnameError)),
 		})
 	}
 	return f.Describe()
@@ -76,7 +76,7 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 
 // recordForFailover records a probe's result for the failover summary.
 func (c *Cluster) recordForFailover(m *member, r health.Result) {
-	m.lastProbe.store(r)
+	m.lastProbe.Store(r)
 	if m.worksNow() && !m.worked.Swap(true) {
 		c.failover.due.Store(true)
 	}
@@ -86,7 +86,7 @@ func (c *Cluster) recordForFailover(m *member, r health.Result) {
 
 // worksNow reports whether the latest probe has passed, or found the server running but not ready.
 func (m *member) worksNow() bool {
-	kind := m.lastProbe.load().Kind
+	kind := m.lastProbe.Load().Kind
 	if kind == health.NotReady {
 		return !m.onStandby()
 	}

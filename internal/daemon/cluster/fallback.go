@@ -44,7 +44,7 @@ func (c *Cluster) fallback(tried []string) *upstream.Upstream {
 			best = m.upstream
 		}
 	}
-	m := c.members.byName.load()
+	m := c.members.byName.Load()
 	if best != nil || m == nil || slices.Contains(tried, m.name) {
 		return best
 	}
@@ -141,7 +141,7 @@ func (c *Cluster) Connect(ctx context.Context) error {
 	result := make(chan error, 1)
 	failure := errors.New("the kubeconfig's server cannot be used")
 	firstConnectionGuard.Go(func() {
-		if m := c.members.byName.load(); m != nil {
+		if m := c.members.byName.Load(); m != nil {
 			failure = m.upstream.Own().Connect(ctx)
 		}
 	}, func() { result <- failure })

@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // hostDiscovery handles a cluster whose upstreams are other kuberelay hosts. It learns which hosts
@@ -31,7 +32,7 @@ import (
 type hostDiscovery struct {
 	cluster      *Cluster
 	upstreams    hosts.Upstreams // which upstreams are hosts
-	wake         signal          // a probe has new information for run
+	wake         wake.Signal     // a probe has new information for run
 	serverIsHost atomic.Bool     // the kubeconfig's server is a host, so API servers must not be discovered
 
 	responded     chan struct{} // closed when some probe has shown whether the upstreams are hosts
@@ -184,7 +185,7 @@ func (f *hostDiscovery) recordHostList(m *member, r health.Result, usable bool) 
 		f.respondedOnce.Do(func() { close(f.responded) })
 	}
 	if f.upstreams.Any() {
-		f.wake.send()
+		f.wake.Send()
 	}
 }
 
@@ -220,7 +221,7 @@ func (f *hostDiscovery) forget(id string) {
 func (f *hostDiscovery) run(ctx context.Context) {
 	c := f.cluster
 	serverIsHost := false
-	for sleep(ctx, f.wake, nil) {
+	for wake.Sleep(ctx, f.wake, nil) {
 		previous := c.members.all()
 		discovers := c.discovery.enabled() // even without it, hosts end the preference for the primary
 		if changed := discovers && f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
@@ -293,7 +294,7 @@ const firstProbeWait = 3 * time.Second
 
 // areHosts reports whether some upstream is a host. At startup, it waits for the first probe response.
 func (f *hostDiscovery) areHosts(ctx context.Context) bool {
-	sleep(ctx, f.responded, time.After(firstProbeWait))
+	wake.Sleep(ctx, f.responded, time.After(firstProbeWait))
 	return f.upstreams.Any()
 }
 

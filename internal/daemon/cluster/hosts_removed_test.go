@@ -16,7 +16,7 @@ func withAddresses(t *testing.T, addresses map[string][]address, edit func(*Opti
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: "https://localhost:1", TLSClientConfig: rest.TLSClientConfig{CAData: ca.PEM}}, nil
 	}, discovering, edit)
-	c.names.addresses.store(addresses)
+	c.names.addresses.Store(addresses)
 	if err := c.members.refresh(); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 	c.hosts.hostList.Heard("127.0.0.1:2", &hosts.Report{Removed: []string{"https://localhost:1"}})
 	c.tasks.start(t.Context())
 	c.tasks.run(c.hosts.run)
-	c.hosts.wake.send()
+	c.hosts.wake.Send()
 	for _, id := range []string{"127.0.0.1:1", "127.0.0.2:1", "localhost:1"} {
 		c.awaitCall("removed " + id)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -63,7 +64,7 @@ func (u *usage) run(ctx context.Context) {
 func (u *usage) awaitUnused(ctx context.Context) bool {
 	tick := time.Tick(idleCheckInterval)
 	for unused := time.Duration(0); unused < idleAfter; {
-		if !sleep(ctx, nil, tick) {
+		if !wake.Sleep(ctx, nil, tick) {
 			return false
 		}
 		unused += idleCheckInterval
@@ -118,7 +119,7 @@ func (u *usage) keepAlive(ctx context.Context) {
 		} else {
 			u.cluster.log.Debug("cannot keep a connection open", zap.Error(err))
 		}
-		if !again || !sleep(ctx, opened, time.After(keepAliveInterval)) {
+		if !again || !wake.Sleep(ctx, opened, time.After(keepAliveInterval)) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -29,7 +30,7 @@ const (
 type lastAddresses struct {
 	byName sync.Map // IP:port by host:port
 	// responded is when any of the cluster's servers last responded to a probe.
-	responded atomicValue[time.Time]
+	responded atomicvalue.Value[time.Time]
 }
 
 // timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
@@ -38,7 +39,7 @@ func (l *lastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
 	if lookup.IsNotFound {
 		return lastAddressTimeout
 	}
-	return max(lastAddressTimeout, time.Until(l.responded.load().Add(silence.Limit)))
+	return max(lastAddressTimeout, time.Until(l.responded.Load().Add(silence.Limit)))
 }
 
 // update replaces a name's last address if DNS no longer lists it.

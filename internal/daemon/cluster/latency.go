@@ -38,7 +38,7 @@ func (c *Cluster) observeLatency(m *member, r health.Result) {
 	latency := latencyOf(r)
 	switch {
 	case !c.personal:
-		m.latencies.store(lastN(append(slices.Clone(m.latencies.load()), latency), ownSamples))
+		m.latencies.Store(lastN(append(slices.Clone(m.latencies.Load()), latency), ownSamples))
 	case r.Host != nil:
 		c.pool.ObserveLatency(m.upstream.ID, latency)
 	default:
@@ -48,7 +48,7 @@ func (c *Cluster) observeLatency(m *member, r health.Result) {
 
 // latency returns the lowest of the member's latest latencies, or zero if none is known.
 func (m *member) latency() (lowest time.Duration) {
-	for _, latency := range m.latencies.load() {
+	for _, latency := range m.latencies.Load() {
 		if latency > 0 && (lowest == 0 || latency < lowest) {
 			lowest = latency
 		}

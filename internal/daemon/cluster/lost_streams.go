@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // lossLogInterval is how long lost streams are counted before one log line reports them. All
@@ -44,7 +45,7 @@ func (l *lostStreams) record(result, reason string, gap time.Duration) {
 
 // report waits for further lost streams, and then logs and resets the counts.
 func (l *lostStreams) report(ctx context.Context) {
-	sleep(ctx, nil, time.After(lossLogInterval))
+	wake.Sleep(ctx, nil, time.After(lossLogInterval))
 	l.mu.Lock()
 	continued := l.continued
 	ended := l.ended

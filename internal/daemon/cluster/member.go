@@ -24,6 +24,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -63,9 +64,9 @@ type memberState struct {
 	dial     relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect  relay.Connect // does the same for requests, if package verify allows it
 
-	anonymousTLS      *tls.Config            // see [Cluster.anonymousTLS]
-	refusesCredential atomic.Bool            // see [Cluster.setRefusesCredential]
-	reportedSince     atomicValue[time.Time] // when that last changed the reported state
+	anonymousTLS      *tls.Config                  // see [Cluster.anonymousTLS]
+	refusesCredential atomic.Bool                  // see [Cluster.setRefusesCredential]
+	reportedSince     atomicvalue.Value[time.Time] // when that last changed the reported state
 	credentialRetry   credentialRetry
 
 	initial   bool         // the member was added before any server was READY
@@ -73,21 +74,21 @@ type memberState struct {
 	responded atomic.Bool  // it has responded to a probe
 	restarts  atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
 
-	lastProbe    atomicValue[health.Result]
-	latencies    atomicValue[[]time.Duration] // of the latest probes: see [member.latency]
-	probeSent    atomicValue[time.Time]       // zero unless a probe waits for its response
-	lastPassed   atomicValue[time.Time]       // when a probe last got a 2xx
-	probes       atomic.Int64                 // how many probes have ended
-	worked       atomic.Bool                  // some probe has passed, or found the server running but not ready
-	nodeVerified atomic.Bool                  // its certificate lacks the server name, and was accepted as a node's
-	markedUntil  atomicValue[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
-	movingWork   atomic.Bool                  // a task of [openWork.run] is running
-	testingQueue atomic.Bool                  // a task of [openWork.moveWatchesUnlessQueuing] is running
-	resetting    atomic.Bool                  // a task of [openWork.resetPassthrough] is running
-	dialTimedOut atomicValue[time.Time]       // when a request's dial timed out; zero if one has succeeded since
-	reportedBy   atomicValue[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
+	lastProbe    atomicvalue.Value[health.Result]
+	latencies    atomicvalue.Value[[]time.Duration] // of the latest probes: see [member.latency]
+	probeSent    atomicvalue.Value[time.Time]       // zero unless a probe waits for its response
+	lastPassed   atomicvalue.Value[time.Time]       // when a probe last got a 2xx
+	probes       atomic.Int64                       // how many probes have ended
+	worked       atomic.Bool                        // some probe has passed, or found the server running but not ready
+	nodeVerified atomic.Bool                        // its certificate lacks the server name, and was accepted as a node's
+	markedUntil  atomicvalue.Value[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
+	movingWork   atomic.Bool                        // a task of [openWork.run] is running
+	testingQueue atomic.Bool                        // a task of [openWork.moveWatchesUnlessQueuing] is running
+	resetting    atomic.Bool                        // a task of [openWork.resetPassthrough] is running
+	dialTimedOut atomicvalue.Value[time.Time]       // when a request's dial timed out; zero if one has succeeded since
+	reportedBy   atomicvalue.Value[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
 
-	kmsFailingSince atomicValue[time.Time] // zero unless its KMS check fails
+	kmsFailingSince atomicvalue.Value[time.Time] // zero unless its KMS check fails
 
 	// Guarded by memberSet.mu.
 	announced    bool // the member's first state was logged
@@ -252,9 +253,9 @@ func (m *member) recordTimeouts(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {
-			m.dialTimedOut.store(time.Time{})
+			m.dialTimedOut.Store(time.Time{})
 		} else if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-			m.dialTimedOut.store(time.Now())
+			m.dialTimedOut.Store(time.Now())
 		}
 		return conn, err
 	}

@@ -17,16 +17,17 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
 // memberSet holds a cluster's upstreams, and keeps the health group and the balancer's pool in sync with them.
 type memberSet struct {
 	cluster *Cluster
-	byID    atomicValue[map[string]*member]
+	byID    atomicvalue.Value[map[string]*member]
 	// byName is the kubeconfig's server, dialled by name, which is the fallback. It is not in byID once the
 	// name's addresses have replaced it. It is nil if that server is a removed host.
-	byName atomicValue[*member]
+	byName atomicvalue.Value[*member]
 
 	mu         sync.Mutex                       // serialises changes, and guards the fields below
 	removed    map[location]context.CancelFunc  // each cancels a call of [Hooks.Removed]
@@ -35,12 +36,12 @@ type memberSet struct {
 	closed     bool
 }
 
-func (r *memberSet) all() map[string]*member { return r.byID.load() }
+func (r *memberSet) all() map[string]*member { return r.byID.Load() }
 
 // withByName returns the members and byName, by ID.
 func (r *memberSet) withByName() map[string]*member {
 	all := r.all()
-	m := r.byName.load()
+	m := r.byName.Load()
 	if m != nil && all[m.name] == nil {
 		all = maps.Clone(all)
 		all[m.name] = m
@@ -96,8 +97,8 @@ func (r *memberSet) refresh() error {
 		}
 	}
 	identity.SetAddresses(addresses, time.Now())
-	r.byID.store(members)
-	r.byName.store(byName)
+	r.byID.Store(members)
+	r.byName.Store(byName)
 	r.keepActivities(wanted)
 	c.group.Set(targets)
 	r.fillPool(order)
@@ -124,16 +125,16 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 	var discovered serverList
 	discovers := with.Discovery.Mode == config.DiscoverEndpoints
 	if discovers && !c.hosts.serverIsHost.Load() {
-		discovered = c.discovery.found.load()
+		discovered = c.discovery.found.Load()
 	}
-	if wanted, order, err = membersOf(endpoint, with.Servers, c.names.addresses.load(), discovered); err != nil {
+	if wanted, order, err = membersOf(endpoint, with.Servers, c.names.addresses.Load(), discovered); err != nil {
 		return nil, nil, err
 	}
 	if discovers {
 		advertised, removed := c.hosts.members(endpoint)
 		order = dropHosts(wanted, addHosts(wanted, order, endpoint, advertised), removed)
 	}
-	order = addRelayed(wanted, order, c.router.routes.load())
+	order = addRelayed(wanted, order, c.router.routes.Load())
 	addByName(wanted, endpoint)
 	identity := c.identityOf(endpoint)
 	old := r.withByName()

@@ -48,7 +48,7 @@ func TestNodeCertificatesStayTrustedWhenTheFirstNodeIsGone(t *testing.T) {
 	}
 	all[1].SetEndpoints(id)
 	all[0].Down()
-	if err := c.discovery.lookup(t.Context()); err != nil || len(c.discovery.found.load().addresses) != 1 ||
+	if err := c.discovery.lookup(t.Context()); err != nil || len(c.discovery.found.Load().addresses) != 1 ||
 		c.write(id) != nil {
 		t.Fatalf("the second node cannot be used after the lookup (error %v): %v", err, c.IDs())
 	}

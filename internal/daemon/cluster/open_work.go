@@ -10,7 +10,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // This file says when open work leaves a server that is not DOWN. Watches that can be resumed move as soon as the
@@ -47,8 +49,8 @@ const (
 // openWork moves or ends the requests and streams of a cluster's failing servers.
 type openWork struct {
 	cluster *Cluster
-	ending  atomic.Bool            // a task of [openWork.leave] is about to end connections
-	endedAt atomicValue[time.Time] // when one last did
+	ending  atomic.Bool                  // a task of [openWork.leave] is about to end connections
+	endedAt atomicvalue.Value[time.Time] // when one last did
 	logged  logthrottle.Throttle
 }
 
@@ -70,7 +72,7 @@ func (w *openWork) unresponsive(id string) fault {
 	switch {
 	case w.cluster.group.State(id) != health.Degraded: // beside a healthy server, only one that responds is DEGRADED
 		return w.byHealth(id, "has stopped responding")
-	case m != nil && !m.kmsFailingSince.load().IsZero():
+	case m != nil && !m.kmsFailingSince.Load().IsZero():
 		return w.byHealth(id, lostKMS)
 	}
 	return w.byHealth(id, "seems to have lost etcd")
@@ -114,7 +116,7 @@ func (w *openWork) moveWatchesUnlessQueuing(m *member, f fault) {
 		if !mayQueue && ctx.Err() == nil && c.otherTakesStreams(id) {
 			w.moveWatches(ctx, id, f)
 		}
-		sleep(ctx, nil, time.After(testInterval)) // an overdue request is reported several times a second
+		wake.Sleep(ctx, nil, time.After(testInterval)) // an overdue request is reported several times a second
 	})
 }
 
@@ -161,16 +163,16 @@ func (w *openWork) onStorageFailure(m, other *member, reason string, stayedWorse
 // onProbe applies the row for the KMS.
 func (w *openWork) onProbe(m *member, r health.Result) {
 	if r.Code/100 == 2 {
-		m.lastPassed.store(time.Now())
+		m.lastPassed.Store(time.Now())
 	}
 	if !slices.ContainsFunc(r.FailedChecks, isKMSCheck) {
 		if r.Kind != health.Timeout { // a plugin that hangs makes some probes hang too
-			m.kmsFailingSince.store(time.Time{})
+			m.kmsFailingSince.Store(time.Time{})
 		}
 		return
 	}
-	if since := m.kmsFailingSince.load(); since.IsZero() {
-		m.kmsFailingSince.store(time.Now())
+	if since := m.kmsFailingSince.Load(); since.IsZero() {
+		m.kmsFailingSince.Store(time.Now())
 	} else if w.otherPassedAfter(m, since.Add(steadyFor)) {
 		f := fault{lostKMS, r.Reason(w.cluster.config.Load().HealthCheck.Path)}
 		w.leave(m.upstream.ID, f, w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
@@ -187,10 +189,10 @@ func (w *openWork) otherPassedAfter(m *member, t time.Time) bool {
 		return false
 	}
 	for _, other := range w.cluster.referencesFor(m) {
-		if !w.steadilyReady(other) || other.lastProbe.load().Code/100 != 2 { // a 403 hides the checks
+		if !w.steadilyReady(other) || other.lastProbe.Load().Code/100 != 2 { // a 403 hides the checks
 			continue
 		}
-		if other.lastPassed.load().After(t) {
+		if other.lastPassed.Load().After(t) {
 			return true
 		}
 		w.cluster.group.ProbeNow(other.upstream.ID)
@@ -207,16 +209,16 @@ func (w *openWork) steadilyReady(m *member) bool {
 func (w *openWork) leave(id string, f fault, stayedWorse bool) {
 	w.run(id, func(ctx context.Context) {
 		w.moveWatches(ctx, id, f)
-		if !stayedWorse || !sleep(ctx, nil, time.After(moveTime)) || w.ending.Swap(true) {
+		if !stayedWorse || !wake.Sleep(ctx, nil, time.After(moveTime)) || w.ending.Swap(true) {
 			return
 		}
 		defer w.ending.Store(false)
-		if time.Since(w.endedAt.load()) < endInterval {
+		if time.Since(w.endedAt.Load()) < endInterval {
 			w.logDelayed(id, f)
 			return
 		}
 		if ended := w.endStreams(ctx, id, f); ended > 0 {
-			w.endedAt.store(time.Now())
+			w.endedAt.Store(time.Now())
 		}
 	})
 }
@@ -259,7 +261,7 @@ func (w *openWork) logDelayed(id string, f fault) {
 		return
 	}
 	if _, due := w.logged.Due(id, time.Now()); due {
-		w.log(id, f, "closing nothing yet, because connections were closed recently", zap.Time("until", w.endedAt.load().Add(endInterval)))
+		w.log(id, f, "closing nothing yet, because connections were closed recently", zap.Time("until", w.endedAt.Load().Add(endInterval)))
 	}
 }
 

@@ -100,7 +100,7 @@ func TestStreamsLeaveAServerWithoutKMS(t *testing.T) {
 	c, all := runWithStream(t, func(s *fakeapi.Server) { s.FailReadyz("kms-providers") })
 	id := all[0].Addr
 	c.awaitState(id, "DEGRADED")
-	c.member(id).kmsFailingSince.store(time.Now().Add(-kmsCheckTTL))
+	c.member(id).kmsFailingSince.Store(time.Now().Add(-kmsCheckTTL))
 	c.awaitCall("move watches " + id)
 	c.awaitCall("end stale " + id)
 }

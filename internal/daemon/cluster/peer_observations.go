@@ -54,8 +54,8 @@ func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gos
 	peer := seen.Direct()
 	local := c.group.State(id)
 	reportedDown := peer == gossip.StateDown && local != health.Down
-	if m := c.member(id); reportedDown && m != nil && m.reportedBy.load() == "" {
-		m.reportedBy.store(seen.Node)
+	if m := c.member(id); reportedDown && m != nil && m.reportedBy.Load() == "" {
+		m.reportedBy.Store(seen.Node)
 	}
 	reportedUp := peer.Up() && local != health.Ready
 	if reportedDown || reportedUp {

@@ -191,7 +191,7 @@ func (c *Cluster) reported(s health.Status) health.Status {
 		return s
 	}
 	s.State = m.reportedState(s.State)
-	if since := m.reportedSince.load(); since.After(s.Since) {
+	if since := m.reportedSince.Load(); since.After(s.Since) {
 		s.Since = since
 	}
 	return s
@@ -204,6 +204,6 @@ func (c *Cluster) setRefusesCredential(m *member, refuses bool, reason string) {
 	if m.refusesCredential.Swap(refuses) == refuses || c.group.State(m.upstream.ID) != health.Ready {
 		return
 	}
-	m.reportedSince.store(time.Now())
+	m.reportedSince.Store(time.Now())
 	c.reportTransition(m, health.Transition{ID: m.upstream.ID, From: from, To: m.reportedState(health.Ready), Reason: reason}, false)
 }

@@ -104,8 +104,8 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 // send sends a probe's request. probeSent leaves out the identity check that follows, which can wait in a queue.
 func (p *prober) send(ctx context.Context, sender *health.HTTPProber, m *member, t health.Target, path string, fresh bool) health.Result {
 	if path == p.cluster.config.Load().HealthCheck.Path {
-		m.probeSent.store(time.Now())
-		defer m.probeSent.store(time.Time{})
+		m.probeSent.Store(time.Now())
+		defer m.probeSent.Store(time.Time{})
 	}
 	return sender.Probe(ctx, t, path, fresh)
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 const (
@@ -34,9 +36,9 @@ const (
 // afterwards.
 type router struct {
 	cluster *Cluster
-	relay   *Relay // nil if there are only direct routes
-	wake    signal // requests an update, because a health state has changed
-	routes  atomicValue[[]relayed]
+	relay   *Relay      // nil if there are only direct routes
+	wake    wake.Signal // requests an update, because a health state has changed
+	routes  atomicvalue.Value[[]relayed]
 
 	// Only the goroutine of run uses these fields.
 	through []string             // the peers in use, as last reported
@@ -78,7 +80,7 @@ var routerGuard = guard.At("routes through peers")
 
 // hasRoute reports whether some route through a peer works, or has not been probed yet.
 func (r *router) hasRoute() bool {
-	return slices.ContainsFunc(r.routes.load(), func(route relayed) bool {
+	return slices.ContainsFunc(r.routes.Load(), func(route relayed) bool {
 		s, _ := r.cluster.group.Status(route.id())
 		return !route.leaving && (s.State < health.Down || s.LastProbe.IsZero())
 	})
@@ -86,7 +88,7 @@ func (r *router) hasRoute() bool {
 
 // run keeps the routes up to date, until ctx ends.
 func (r *router) run(ctx context.Context) {
-	for tick := time.Tick(routeInterval); sleep(ctx, r.wake, tick); {
+	for tick := time.Tick(routeInterval); wake.Sleep(ctx, r.wake, tick); {
 		r.updateRoutes(time.Now())
 	}
 }
@@ -100,7 +102,7 @@ func (r *router) updateRoutes(now time.Time) {
 		load[m.ID] = m
 	}
 	direct := r.directRoutes(load)
-	before := r.routes.load()
+	before := r.routes.Load()
 	var next []relayed
 	if !slices.ContainsFunc(direct, directRoute.works) {
 		for _, d := range direct {
@@ -211,7 +213,7 @@ func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 // apply puts routes into the pool, and drains the routes in left, which have just been marked as leaving.
 func (r *router) apply(routes []relayed, left []string) {
 	c := r.cluster
-	r.routes.store(routes)
+	r.routes.Store(routes)
 	if err := c.members.refresh(); err != nil {
 		c.log.Warn("cannot change the routes through peers", zap.Error(err))
 	}
@@ -223,7 +225,7 @@ func (r *router) apply(routes []relayed, left []string) {
 // bestTo returns the peer and the status of the best route in use to a server. The peer is empty if
 // there is no such route.
 func (r *router) bestTo(server string) (peer string, best health.Status) {
-	for _, route := range r.routes.load() {
+	for _, route := range r.routes.Load() {
 		s, ok := r.cluster.group.Status(route.id())
 		usable := ok && route.server == server && !route.leaving && s.State < health.Down
 		if usable && (peer == "" || s.State < best.State) {

@@ -57,7 +57,7 @@ func (ch *Change) Apply() {
 		c.group.Configure(next.HealthCheck)
 	}
 	if before.Discovery != next.Discovery {
-		c.discovery.reconfigured.send()
+		c.discovery.reconfigured.Send()
 	}
 	previous := c.members.locations()
 	if err := c.members.refresh(); err != nil { // the kubeconfig has changed since Prepare

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // An operator removes servers by editing the configuration or the kubeconfig. Their open work then ends, because
@@ -49,7 +50,7 @@ func (r *memberSet) retireAfterDiscovery(ctx context.Context, previous []locatio
 	defer cancel()
 	for {
 		changed := c.progress.next()
-		if c.discovery.result.load() == endpoints.Listed || !sleep(waiting, changed, nil) {
+		if c.discovery.result.Load() == endpoints.Listed || !wake.Sleep(waiting, changed, nil) {
 			break
 		}
 	}

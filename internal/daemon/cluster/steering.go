@@ -29,17 +29,17 @@ func (c *Cluster) sameServer(a, b string) bool {
 	if m.key == n.key {
 		return true
 	}
-	listsOne := c.discovery.enabled() && len(c.discovery.found.load().all()) == 1
+	listsOne := c.discovery.enabled() && len(c.discovery.found.Load().all()) == 1
 	return listsOne && !m.configured() && !n.configured()
 }
 
 // starting implements [forward.SteeringHooks.Starting].
 func (c *Cluster) starting(except string) (until time.Time, changed <-chan struct{}) {
-	if until = c.started.load().Add(startupWait); time.Now().After(until) {
+	if until = c.started.Load().Add(startupWait); time.Now().After(until) {
 		return time.Time{}, nil
 	}
 	changed = c.progress.next()
-	if c.discovery.useful() && c.discovery.result.load() == endpoints.Pending {
+	if c.discovery.useful() && c.discovery.result.Load() == endpoints.Pending {
 		return until, changed
 	}
 	c.members.mu.Lock()
@@ -94,7 +94,7 @@ func (c *Cluster) reportFailing(id string) {
 	if m == nil {
 		return
 	}
-	wasFailing := time.Now().Before(m.markedUntil.swap(f.Until))
+	wasFailing := time.Now().Before(m.markedUntil.Swap(f.Until))
 	if wasFailing && !failing {
 		c.pool.StopAvoiding(id)
 	}

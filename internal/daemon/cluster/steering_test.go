@@ -25,7 +25,7 @@ func TestTwoAddressesOfASingleAPIServerAreNotCompared(t *testing.T) {
 func TestAFailedRequestWaitsOnlyWhileAnotherServerIsBeingVerified(t *testing.T) {
 	all := servers(t, 2)
 	waits := func(c *cluster, started time.Time) bool {
-		c.started.store(started)
+		c.started.Store(started)
 		until, _ := c.starting(all[0].Addr)
 		return until.Equal(started.Add(2 * time.Second))
 	}

@@ -60,7 +60,7 @@ func (c *Cluster) candidateOf(m *member) candidate {
 		running:      m.worksNow(),
 		standby:      m.onStandby(),
 		leaving:      m.leaving,
-		dialTimedOut: time.Since(m.dialTimedOut.load()) <= silence.SlowDial,
+		dialTimedOut: time.Since(m.dialTimedOut.Load()) <= silence.SlowDial,
 	}
 }
 

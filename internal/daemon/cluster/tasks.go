@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -58,29 +57,6 @@ func (t *tasks) onStop(f func()) context.CancelFunc {
 	return t.run(func(ctx context.Context) { <-ctx.Done(); f() })
 }
 
-// sleep blocks until it receives from wake or timer, either of which may be nil, or until ctx ends.
-// It returns false if ctx has ended.
-func sleep(ctx context.Context, wake <-chan struct{}, timer <-chan time.Time) bool {
-	select {
-	case <-wake:
-	case <-timer:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
-// signal wakes a task. Signals that arrive while the task is busy count as one.
-type signal chan struct{}
-
-func newSignal() signal { return make(signal, 1) }
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
 // broadcast wakes any number of goroutines. The zero value is ready to use.
 type broadcast struct{ waiting atomic.Pointer[chan struct{}] }
 
@@ -98,23 +74,4 @@ func (b *broadcast) send() {
 	if ch := b.waiting.Swap(nil); ch != nil {
 		close(*ch)
 	}
-}
-
-// atomicValue is a typed [atomic.Value] that initially holds T's zero value. Stored values must not be modified.
-type atomicValue[T any] struct{ p atomic.Pointer[T] }
-
-func (p *atomicValue[T]) store(v T) { p.p.Store(&v) }
-
-func (p *atomicValue[T]) load() (v T) {
-	if stored := p.p.Load(); stored != nil {
-		return *stored
-	}
-	return v
-}
-
-func (p *atomicValue[T]) swap(v T) (old T) {
-	if stored := p.p.Swap(&v); stored != nil {
-		return *stored
-	}
-	return old
 }

@@ -159,18 +159,18 @@ func (t *serverTests) release(m *member, kind testKind) {
 
 // passesProbes is also true for a server that only its hanging requests have made SUSPECT.
 func (t *serverTests) passesProbes(m *member) bool {
-	return m.lastProbe.load().Kind == health.Pass && t.cluster.group.State(m.upstream.ID) <= health.Suspect
+	return m.lastProbe.Load().Kind == health.Pass && t.cluster.group.State(m.upstream.ID) <= health.Suspect
 }
 
 // seemsReady is like passesProbes, but also true for a server that fails only its verification, as one whose
 // handlers hang does. It gets no new requests, but the health checks leave it its open work.
 func (t *serverTests) seemsReady(m *member) bool {
-	return t.passesProbes(m) || m.lastProbe.load().Kind == health.Unproved
+	return t.passesProbes(m) || m.lastProbe.Load().Kind == health.Unproved
 }
 
 // passesProbesPromptly is like passesProbes, but false once the current probe is slow.
 func (t *serverTests) passesProbesPromptly(m *member) bool {
-	sent := m.probeSent.load()
+	sent := m.probeSent.Load()
 	slow := !sent.IsZero() && time.Since(sent) > t.cluster.group.Evidence(m.upstream.ID).Prompt
 	return !slow && t.passesProbes(m)
 }

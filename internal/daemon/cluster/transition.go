@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // class returns the balancer's class for a health state. A server that refuses the probe's
@@ -49,11 +50,11 @@ func (c *Cluster) onTransition(t health.Transition) {
 	c.members.mu.Unlock()
 	forward.StateChanged(c.route, t.ID)
 	c.progress.send()
-	c.router.wake.send()
+	c.router.wake.Send()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {
-		c.names.wake.send()
+		c.names.wake.Send()
 	}
 	if m == nil {
 		logTransition(c.log, t, false, nil)
@@ -159,7 +160,7 @@ func (c *Cluster) abortWhenFinished(ctx context.Context, m *member) {
 	const interval = 500 * time.Millisecond // also lets the last response reach its client
 	for stopping := true; stopping; {
 		stopping = c.stoppingBehindLoadBalancer(m)
-		if !sleep(ctx, nil, time.After(interval)) || c.group.State(m.upstream.ID) != health.Down {
+		if !wake.Sleep(ctx, nil, time.After(interval)) || c.group.State(m.upstream.ID) != health.Down {
 			return
 		}
 	}
@@ -202,7 +203,7 @@ func logTransition(log *zap.Logger, t health.Transition, first bool, m *member) 
 		fields = append(fields, zap.String("was", t.From.String()))
 	}
 	if m != nil && (t.To == health.Suspect || t.To == health.Down) {
-		if peer := m.reportedBy.load(); peer != "" {
+		if peer := m.reportedBy.Load(); peer != "" {
 			fields = append(fields, zap.String("reportedBy", peer))
 		}
 	}
@@ -216,7 +217,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		return
 	}
 	if r.Code != 0 {
-		m.reportedBy.store("")
+		m.reportedBy.Store("")
 	}
 	c.markProbed(id)
 	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.names.works(id) {
@@ -240,7 +241,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	}
 	if r.Code != 0 {
 		c.outage.end()
-		c.names.lastAddresses.responded.store(time.Now())
+		c.names.lastAddresses.responded.Store(time.Now())
 	} else if r.Unconnected {
 		c.outage.begin()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
@@ -23,10 +24,10 @@ type usage struct {
 	followsKubeconfig bool          // see [Options.followsKubeconfig]
 	rarelyProbed      bool          // see [Options.RarelyProbed]
 
-	used  atomic.Bool            // a request has begun since the last check
-	stale atomic.Bool            // idle mode has ended, and no attempt has begun since
-	woken atomicValue[time.Time] // when idle mode last ended
-	mu    sync.Mutex             // serialises setIdle
+	used  atomic.Bool                  // a request has begun since the last check
+	stale atomic.Bool                  // idle mode has ended, and no attempt has begun since
+	woken atomicvalue.Value[time.Time] // when idle mode last ended
+	mu    sync.Mutex                   // serialises setIdle
 
 	attempted atomic.Bool // an attempt has begun since the last call of stalledUpstreams
 	scanUntil time.Time   // stalledUpstreams scans the requests until this time; nothing else uses it
@@ -38,7 +39,7 @@ func (u *usage) markUsed() {
 		u.used.Store(true)
 	}
 	if u.gate.Resting() {
-		u.woken.store(time.Now())
+		u.woken.Store(time.Now())
 		u.stale.Store(true)
 		u.setIdle(false)
 	}
@@ -47,7 +48,7 @@ func (u *usage) markUsed() {
 // justWoken reports whether idle mode has ended less than a second ago: see [silence.Evidence.Woken].
 // It is always false if gate.Watched is set.
 func (u *usage) justWoken() bool {
-	woken := u.woken.load()
+	woken := u.woken.Load()
 	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < time.Second
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // verifiedDial returns a dial func whose connections lead to the cluster. It opens every connection
@@ -45,7 +46,7 @@ func (c *Cluster) awaitDialAllowed(ctx context.Context, m *member) error {
 		if allowed, denied := c.mayDial(m, dial); allowed || denied != nil {
 			return denied
 		}
-		if !sleep(ctx, changed, nil) {
+		if !wake.Sleep(ctx, changed, nil) {
 			return fmt.Errorf("%w: %w", errAwaitsVerification, context.Cause(ctx))
 		}
 	}

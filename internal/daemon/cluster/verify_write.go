@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // writeRetryPeriod is how long a write repeats identity checks that fail for a temporary reason.
@@ -41,7 +42,7 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 		default:
 			retry = time.After(min(time.Until(retryAt), time.Until(deadline)))
 		}
-		if !sleep(ctx, changed, retry) {
+		if !wake.Sleep(ctx, changed, retry) {
 			return ctx.Err()
 		}
 	}
@@ -58,7 +59,7 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 		m = cmp.Or(m, c.member(remote.String()))
 	}
 	if m == nil || m.identity != owner.identity {
-		c.names.wake.send() // the next DNS lookup may find the address
+		c.names.wake.Send() // the next DNS lookup may find the address
 		return verify.Deny, time.Now().Add(minResolveInterval), errUnknownAddress
 	}
 	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())

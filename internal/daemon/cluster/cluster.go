@@ -140,8 +140,8 @@ type Cluster struct {
 
 	// What is known about the upstreams.
 	prober    prober
-	tests     serverTests
-	openWork  openWork
+	tests     testreadTester
+	openWork  openworkMover
 	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
@@ -197,13 +197,11 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 	})
 	c.route = newRoute(c)
-	c.tests.cluster = c
-	c.openWork.cluster = c
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetRefusesOwn(c.route, func(id string) bool { return c.member(id).reportedState(health.Ready) != health.Ready })
 	forward.SetSteeringHooks(c.route, forward.SteeringHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
-		Failed: func(id string) { c.tests.suspect(id, "") }, StorageFailed: c.tests.suspectStorage,
+		Failed: func(id string) { c.tests.Suspect(id, "") }, StorageFailed: c.tests.SuspectStorage,
 	})
 	probes := health.HTTPProberOptions{
 		TLS:         c.probeTLS,
@@ -223,9 +221,9 @@ func New(o Options) (*Cluster, error) {
 	c.group = health.NewGroup(o.Config.HealthCheck, &c.prober, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
-		OnSilence:    c.openWork.onUnresponsive,
+		OnSilence:    c.openWork.OnUnresponsive,
 		OnReplaced:   c.onReplaced,
-		OnStale:      c.openWork.onLostEtcd,
+		OnStale:      c.openWork.OnLostEtcd,
 		Standby:      func(id string) bool { return c.member(id).onStandby() },
 		Waiting:      c.usage.stalledUpstreams,
 		OnTrouble:    c.onTrouble,
@@ -235,8 +233,9 @@ func New(o Options) (*Cluster, error) {
 		Rest:         o.Rest,
 
 		Passthrough:        c.passthroughActivity,
-		OnResetPassthrough: c.openWork.resetPassthrough,
+		OnResetPassthrough: c.openWork.ResetPassthrough,
 	})
+	c.wireTests()
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.kubeconfig.OnChange(c.onKubeconfigChange)
 	if err := c.members.refresh(); err != nil {

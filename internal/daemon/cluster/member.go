@@ -50,7 +50,7 @@ type member struct {
 	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
 
 	activity *passthrough.Activity // shared by all members with this ID, because the connections outlive them
-	tests    *[testKinds]testState // likewise, because the breaker outlives them; guarded by serverTests.mu
+	tests    *testreadState        // likewise, because the breaker outlives them
 	// nameActivity has the connections that were dialled by name. All members with this name share it.
 	nameActivity *passthrough.Activity
 	*memberState
@@ -77,18 +77,14 @@ type memberState struct {
 	lastProbe    atomicvalue.Value[health.Result]
 	latencies    atomicvalue.Value[[]time.Duration] // of the latest probes: see [member.latency]
 	probeSent    atomicvalue.Value[time.Time]       // zero unless a probe waits for its response
-	lastPassed   atomicvalue.Value[time.Time]       // when a probe last got a 2xx
 	probes       atomic.Int64                       // how many probes have ended
 	worked       atomic.Bool                        // some probe has passed, or found the server running but not ready
 	nodeVerified atomic.Bool                        // its certificate lacks the server name, and was accepted as a node's
 	markedUntil  atomicvalue.Value[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
-	movingWork   atomic.Bool                        // a task of [openWork.run] is running
-	testingQueue atomic.Bool                        // a task of [openWork.moveWatchesUnlessQueuing] is running
-	resetting    atomic.Bool                        // a task of [openWork.resetPassthrough] is running
 	dialTimedOut atomicvalue.Value[time.Time]       // when a request's dial timed out; zero if one has succeeded since
 	reportedBy   atomicvalue.Value[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
 
-	kmsFailingSince atomicvalue.Value[time.Time] // zero unless its KMS check fails
+	work openworkState
 
 	// Guarded by memberSet.mu.
 	announced    bool // the member's first state was logged

@@ -107,7 +107,7 @@ func (r *memberSet) refresh() error {
 			m.identity.SetAddresses(nil, time.Now())
 		}
 		if next := wanted[id]; next == nil || next.upstream != m.upstream {
-			c.tests.endPauses(m)
+			c.tests.EndPauses(c.testServer(m))
 			m.upstream.Close()
 			c.prober.closeConnections(id)
 		} else if next.retained != m.retained {
@@ -144,7 +144,7 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 		m.identity = identity
 		m.record = identity.Record(fmt.Sprintln(id, m.url, m.through))
 		m.probing = new(atomic.Int32)
-		m.tests = new([testKinds]testState)
+		m.tests = new(testreadState)
 		if before := old[id]; before != nil {
 			m.tests = before.tests
 		}

@@ -12,9 +12,10 @@ func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
 	c := buildWithServers(t, all)
 	id := all[0].Addr
 	before := c.member(id)
-	before.tests[storageTest].failed = true
-	before.tests[storageTest].pausedUntil = time.Now().Add(time.Hour)
-	c.pool.OpenBreaker(id, "it failed a test")
+	c.tests.Read(t.Context(), c.testServer(before), testreadStorageTest, time.Minute)
+	if c.tests.Testable(c.testServer(before), testreadStorageTest) {
+		t.Fatal("the lack of a credential has not paused the tests")
+	}
 
 	before.generation-- // as after a new client certificate
 	c.change(func(*config.Cluster) {})
@@ -22,10 +23,10 @@ func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
 	if m.upstream == before.upstream {
 		t.Fatal("the connections were not replaced")
 	}
-	if !c.tests.heldOpen(m) {
-		t.Error("the failed test no longer holds the breaker open")
+	if c.testServer(m).State != c.testServer(before).State {
+		t.Error("a failed test would no longer hold the breaker open")
 	}
-	if !c.tests.testable(m, storageTest) {
+	if !c.tests.Testable(c.testServer(m), testreadStorageTest) {
 		t.Error("the refusal of the previous certificate still pauses the tests")
 	}
 }

@@ -46,12 +46,27 @@ const (
 	moveTime = 250 * time.Millisecond
 )
 
-// openWork moves or ends the requests and streams of a cluster's failing servers.
-type openWork struct {
-	cluster *Cluster
-	ending  atomic.Bool                  // a task of [openWork.leave] is about to end connections
+// openworkMover moves or ends the requests and streams of a cluster's failing servers. All fields are required. Its methods
+// are safe for concurrent use.
+type openworkMover struct {
+	Cluster openworkCluster
+	Health  openworkHealth
+	Tests   openworkTests
+	Hooks   openworkHooks
+	Log     *zap.Logger
+
+	ending  atomic.Bool                  // a task of [openworkMover.leave] is about to end connections
 	endedAt atomicvalue.Value[time.Time] // when one last did
 	logged  logthrottle.Throttle
+}
+
+// openworkState is what a [openworkMover] knows about one server. The zero value is that of a new server.
+type openworkState struct {
+	lastPassed      atomicvalue.Value[time.Time] // when a probe last got a 2xx
+	kmsFailingSince atomicvalue.Value[time.Time] // zero unless its KMS check fails
+	movingWork      atomic.Bool                  // a task of [openworkMover.run] is running
+	testingQueue    atomic.Bool                  // a task of [openworkMover.moveWatchesUnlessQueuing] is running
+	resetting       atomic.Bool                  // a task of [openworkMover.ResetPassthrough] is running
 }
 
 // fault is why work leaves a server.
@@ -61,18 +76,18 @@ type fault struct {
 }
 
 // byHealth returns a fault that the health checks have found.
-func (w *openWork) byHealth(id, summary string) fault {
-	s, _ := w.cluster.group.Status(id)
+func (w *openworkMover) byHealth(id, summary string) fault {
+	s, _ := w.Health.Status(id)
 	return fault{summary, s.Reason}
 }
 
 // unresponsive returns the fault behind a failed or hanging probe.
-func (w *openWork) unresponsive(id string) fault {
-	m := w.cluster.member(id)
+func (w *openworkMover) unresponsive(id string) fault {
+	m := w.Cluster.Server(id)
 	switch {
-	case w.cluster.group.State(id) != health.Degraded: // beside a healthy server, only one that responds is DEGRADED
+	case w.Health.State(id) != health.Degraded: // beside a healthy server, only one that responds is DEGRADED
 		return w.byHealth(id, "has stopped responding")
-	case m != nil && !m.kmsFailingSince.Load().IsZero():
+	case m != nil && !m.Work.kmsFailingSince.Load().IsZero():
 		return w.byHealth(id, lostKMS)
 	}
 	return w.byHealth(id, "seems to have lost etcd")
@@ -80,68 +95,65 @@ func (w *openWork) unresponsive(id string) fault {
 
 const lostKMS = "has lost its KMS plugin"
 
-// onUnresponsive implements [health.Options.OnSilence].
-func (w *openWork) onUnresponsive(id string) {
-	c := w.cluster
-	m := c.member(id)
+// OnUnresponsive implements [health.Options.OnSilence].
+func (w *openworkMover) OnUnresponsive(id string) {
+	m := w.Cluster.Server(id)
 	if m != nil {
-		m.upstream.CloseIdle()
+		m.Connections.CloseIdle()
 	}
-	if c.pool.OnlyOlderBeside(id) {
+	if w.Cluster.OnlyOlderBeside(id) {
 		return // a delay does less harm than a wrong 404 from an older version
 	}
 	f := w.unresponsive(id)
 	w.moveWaiting(id, f)
-	if !c.otherTakesStreams(id) {
+	if !w.Cluster.OtherTakesStreams(id) {
 		return
 	}
-	if m != nil && c.tests.testable(m, cacheTest) && c.tests.passesProbesPromptly(m) {
+	if m != nil && w.Tests.Testable(m.testreadServer, testreadCacheTest) && w.Tests.PassesProbesPromptly(m.testreadServer) {
 		w.moveWatchesUnlessQueuing(m, f)
 		return
 	}
-	c.tasks.run(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
+	w.Cluster.Go(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
 }
 
 // moveWatchesUnlessQueuing is for a server at which only requests are overdue. If they wait in a queue, its watches
 // work, and a move would end those that no other server can continue.
-func (w *openWork) moveWatchesUnlessQueuing(m *member, f fault) {
-	c := w.cluster
-	id := m.upstream.ID
-	if !c.hasStreams(id) || m.testingQueue.Swap(true) {
+func (w *openworkMover) moveWatchesUnlessQueuing(m *openworkServer, f fault) {
+	id := m.ID
+	if !w.Cluster.HasStreams(id) || m.Work.testingQueue.Swap(true) {
 		return
 	}
-	c.tasks.run(func(ctx context.Context) {
-		defer m.testingQueue.Store(false)
-		mayQueue := c.tests.newQueueCheck(m).readCache(ctx)
-		if !mayQueue && ctx.Err() == nil && c.otherTakesStreams(id) {
+	w.Cluster.Go(func(ctx context.Context) {
+		defer m.Work.testingQueue.Store(false)
+		mayQueue := w.Tests.MayQueue(ctx, m.testreadServer)
+		if !mayQueue && ctx.Err() == nil && w.Cluster.OtherTakesStreams(id) {
 			w.moveWatches(ctx, id, f)
 		}
-		wake.Sleep(ctx, nil, time.After(testInterval)) // an overdue request is reported several times a second
+		wake.Sleep(ctx, nil, time.After(testreadInterval)) // an overdue request is reported several times a second
 	})
 }
 
-// resetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send
+// ResetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send
 // the clients back to the same server.
-func (w *openWork) resetPassthrough(id string) {
-	c := w.cluster
-	m := c.member(id)
-	state := c.group.State(id)
-	keptByVersion := state == health.Suspect && c.pool.OnlyOlderBeside(id)
-	clientsWouldReturn := state != health.Down && (keptByVersion || !c.otherTakesStreams(id))
-	if m == nil || clientsWouldReturn || m.resetting.Swap(true) {
+func (w *openworkMover) ResetPassthrough(id string) {
+	m := w.Cluster.Server(id)
+	state := w.Health.State(id)
+	keptByVersion := state == health.Suspect && w.Cluster.OnlyOlderBeside(id)
+	clientsWouldReturn := state != health.Down && (keptByVersion || !w.Cluster.OtherTakesStreams(id))
+	if m == nil || clientsWouldReturn || m.Work.resetting.Swap(true) {
 		return
 	}
 	f := w.unresponsive(id)
-	c.tasks.run(func(ctx context.Context) {
-		defer m.resetting.Store(false)
-		if n := c.hooks.ResetPassthrough(ctx, id); n > 0 {
+	w.Cluster.Go(func(ctx context.Context) {
+		defer m.Work.resetting.Store(false)
+		if n := w.Hooks.ResetPassthrough(ctx, id); n > 0 {
 			w.log(id, f, "resetting its passthrough connections", zap.Int("connections", n))
 		}
 	})
 }
 
-// onLostEtcd implements [health.Options.OnStale].
-func (w *openWork) onLostEtcd(id string) {
+// OnLostEtcd implements [health.Options.OnStale].
+func (w *openworkMover) OnLostEtcd(id string) {
 	f := w.unresponsive(id)
 	w.run(id, func(ctx context.Context) {
 		w.moveWaiting(id, f)
@@ -149,33 +161,46 @@ func (w *openWork) onLostEtcd(id string) {
 	})
 }
 
-// onStorageFailure is called after a server has failed a storage test beside another.
-func (w *openWork) onStorageFailure(m, other *member, reason string, stayedWorse bool) {
-	tests := &w.cluster.tests
-	steady := w.steadilyReady(other) && time.Since(tests.state(other, storageTest).failedAt) >= unsteadyMemory
-	if !steady {
-		since := tests.state(m, storageTest).failingSince
-		stayedWorse = !since.IsZero() && time.Since(since) >= worseThanUnsteady
-	}
-	w.leave(m.upstream.ID, fault{"cannot read from its storage", reason}, stayedWorse)
+// OnUnverified moves the waiting requests of a server that passes its probes, but not its verification.
+func (w *openworkMover) OnUnverified(id string) {
+	w.moveWaiting(id, w.byHealth(id, "cannot be verified"))
 }
 
-// onProbe applies the row for the KMS.
-func (w *openWork) onProbe(m *member, r health.Result) {
+// OnLateRead implements [testreadOpenWork].
+func (w *openworkMover) OnLateRead(id, cause string) {
+	w.moveWaiting(id, fault{"does not respond in time", cause})
+}
+
+// OnStorageFailure implements [testreadOpenWork].
+func (w *openworkMover) OnStorageFailure(m, other *testreadServer, reason string, stayedWorse bool) {
+	if !w.steadilyReady(other.ID) || w.failedStorageRecently(other) {
+		_, since := w.Tests.StorageFailures(m)
+		stayedWorse = !since.IsZero() && time.Since(since) >= worseThanUnsteady
+	}
+	w.leave(m.ID, fault{"cannot read from its storage", reason}, stayedWorse)
+}
+
+func (w *openworkMover) failedStorageRecently(m *testreadServer) bool {
+	failedAt, _ := w.Tests.StorageFailures(m)
+	return time.Since(failedAt) < unsteadyMemory
+}
+
+// OnProbe applies the row for the KMS.
+func (w *openworkMover) OnProbe(m *openworkServer, r health.Result) {
 	if r.Code/100 == 2 {
-		m.lastPassed.Store(time.Now())
+		m.Work.lastPassed.Store(time.Now())
 	}
 	if !slices.ContainsFunc(r.FailedChecks, isKMSCheck) {
 		if r.Kind != health.Timeout { // a plugin that hangs makes some probes hang too
-			m.kmsFailingSince.Store(time.Time{})
+			m.Work.kmsFailingSince.Store(time.Time{})
 		}
 		return
 	}
-	if since := m.kmsFailingSince.Load(); since.IsZero() {
-		m.kmsFailingSince.Store(time.Now())
+	if since := m.Work.kmsFailingSince.Load(); since.IsZero() {
+		m.Work.kmsFailingSince.Store(time.Now())
 	} else if w.otherPassedAfter(m, since.Add(steadyFor)) {
-		f := fault{lostKMS, r.Reason(w.cluster.config.Load().HealthCheck.Path)}
-		w.leave(m.upstream.ID, f, w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
+		f := fault{lostKMS, r.Reason(w.Cluster.ProbePath())}
+		w.leave(m.ID, f, w.otherPassedAfter(m, since.Add(kmsCheckTTL)))
 	}
 }
 
@@ -184,29 +209,29 @@ func isKMSCheck(name string) bool { return strings.HasPrefix(name, "kms-provider
 
 // otherPassedAfter reports whether a steadily READY server has passed a probe after a time. It requests such
 // probes, because an unused server gets few.
-func (w *openWork) otherPassedAfter(m *member, t time.Time) bool {
+func (w *openworkMover) otherPassedAfter(m *openworkServer, t time.Time) bool {
 	if time.Now().Before(t) {
 		return false
 	}
-	for _, other := range w.cluster.referencesFor(m) {
-		if !w.steadilyReady(other) || other.lastProbe.Load().Code/100 != 2 { // a 403 hides the checks
+	for _, other := range w.Cluster.References(m.ID) {
+		if !w.steadilyReady(other.ID) || other.LastProbe().Code/100 != 2 { // a 403 hides the checks
 			continue
 		}
-		if other.lastPassed.Load().After(t) {
+		if other.Work.lastPassed.Load().After(t) {
 			return true
 		}
-		w.cluster.group.ProbeNow(other.upstream.ID)
+		w.Health.ProbeNow(other.ID)
 	}
 	return false
 }
 
-func (w *openWork) steadilyReady(m *member) bool {
-	s, _ := w.cluster.group.Status(m.upstream.ID)
+func (w *openworkMover) steadilyReady(id string) bool {
+	s, _ := w.Health.Status(id)
 	return s.State == health.Ready && time.Since(s.Since) >= steadyFor
 }
 
 // leave moves a server's watches. If it has stayed worse, and endInterval allows it, the rest ends.
-func (w *openWork) leave(id string, f fault, stayedWorse bool) {
+func (w *openworkMover) leave(id string, f fault, stayedWorse bool) {
 	w.run(id, func(ctx context.Context) {
 		w.moveWatches(ctx, id, f)
 		if !stayedWorse || !wake.Sleep(ctx, nil, time.After(moveTime)) || w.ending.Swap(true) {
@@ -224,31 +249,30 @@ func (w *openWork) leave(id string, f fault, stayedWorse bool) {
 }
 
 // run starts one task at a time for a server, if it has work that another can take.
-func (w *openWork) run(id string, task func(context.Context)) {
-	c := w.cluster
-	m := c.member(id)
-	if m == nil || !c.busy(id) || !c.otherTakesStreams(id) || m.movingWork.Swap(true) {
+func (w *openworkMover) run(id string, task func(context.Context)) {
+	m := w.Cluster.Server(id)
+	if m == nil || !w.Cluster.Busy(id) || !w.Cluster.OtherTakesStreams(id) || m.Work.movingWork.Swap(true) {
 		return
 	}
-	c.tasks.run(func(ctx context.Context) {
-		defer m.movingWork.Store(false)
+	w.Cluster.Go(func(ctx context.Context) {
+		defer m.Work.movingWork.Store(false)
 		task(ctx)
 	})
 }
 
 // moveWaiting sends the requests that wait for an upstream's response headers to others, if they may be repeated.
-func (w *openWork) moveWaiting(id string, f fault) {
-	n := w.cluster.hooks.Abandon(id)
+func (w *openworkMover) moveWaiting(id string, f fault) {
+	n := w.Hooks.Abandon(id)
 	w.logMoved(id, f, "sending the requests that wait for it to others", "requests", n)
 }
 
-func (w *openWork) moveWatches(ctx context.Context, id string, f fault) {
-	n := w.cluster.hooks.MoveWatches(ctx, id)
+func (w *openworkMover) moveWatches(ctx context.Context, id string, f fault) {
+	n := w.Hooks.MoveWatches(ctx, id)
 	w.logMoved(id, f, "moving its watches to others", "watches", n)
 }
 
-func (w *openWork) endStreams(ctx context.Context, id string, f fault) (ended int) {
-	ended = w.cluster.hooks.EndStale(ctx, id, "the API server "+f.summary)
+func (w *openworkMover) endStreams(ctx context.Context, id string, f fault) (ended int) {
+	ended = w.Hooks.EndStale(ctx, id, "the API server "+f.summary)
 	if ended > 0 {
 		w.log(id, f, "closing its passthrough connections and remaining watches", zap.Int("streams", ended))
 	}
@@ -256,8 +280,8 @@ func (w *openWork) endStreams(ctx context.Context, id string, f fault) (ended in
 }
 
 // logDelayed says why passthrough connections stay. It is rate-limited.
-func (w *openWork) logDelayed(id string, f fault) {
-	if !w.cluster.hasPassthrough(id) {
+func (w *openworkMover) logDelayed(id string, f fault) {
+	if !w.Cluster.HasPassthrough(id) {
 		return
 	}
 	if _, due := w.logged.Due(id, time.Now()); due {
@@ -266,7 +290,7 @@ func (w *openWork) logDelayed(id string, f fault) {
 }
 
 // logMoved is rate-limited.
-func (w *openWork) logMoved(id string, f fault, action, kind string, n int) {
+func (w *openworkMover) logMoved(id string, f fault, action, kind string, n int) {
 	if n == 0 {
 		return
 	}
@@ -275,6 +299,6 @@ func (w *openWork) logMoved(id string, f fault, action, kind string, n int) {
 	}
 }
 
-func (w *openWork) log(id string, f fault, action string, count zap.Field) {
-	w.cluster.log.Info("API server "+f.summary+"; "+action, zap.String("upstream", id), count, zap.String("reason", f.reason))
+func (w *openworkMover) log(id string, f fault, action string, count zap.Field) {
+	w.Log.Info("API server "+f.summary+"; "+action, zap.String("upstream", id), count, zap.String("reason", f.reason))
 }

@@ -13,8 +13,8 @@ func TestPassthroughConnectionsAreResetOnlyIfAnotherServerTakesThem(t *testing.T
 		if drained {
 			c.SetDrained([]string{all[1].Addr})
 		}
-		c.openWork.resetPassthrough(all[0].Addr)
-		c.await("the end of the task", func() bool { return !c.member(all[0].Addr).resetting.Load() })
+		c.openWork.ResetPassthrough(all[0].Addr)
+		c.Close() // waits for the task
 		c.mu.Lock()
 		if slices.Contains(c.called, "reset "+all[0].Addr) == drained || slices.Contains(c.called, "cut "+all[0].Addr) {
 			t.Errorf("the other server is drained: %t; hooks: %v", drained, c.called)

@@ -49,7 +49,7 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 // is used only for an upstream that this host has never probed.
 func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gossip.State) {
 	if seen.Breaker == balancer.BreakerOpen.String() {
-		c.tests.suspect(id, seen.Node)
+		c.tests.Suspect(id, seen.Node)
 	}
 	peer := seen.Direct()
 	local := c.group.State(id)

@@ -170,7 +170,7 @@ func (c *Cluster) onCredentialChange(e verify.Effects) {
 	case e.CredentialWorks:
 		c.log.Info("the credential for health checks works again", zap.String("credential", c.credential))
 		for _, m := range c.members.all() {
-			c.tests.endPauses(m)
+			c.tests.EndPauses(c.testServer(m))
 			m.credentialRetry.reset()
 		}
 	}

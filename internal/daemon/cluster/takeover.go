@@ -99,8 +99,8 @@ func (c *Cluster) otherTakesStreams(id string) bool {
 }
 
 // referencesFor applies [candidate.isReference].
-func (c *Cluster) referencesFor(m *member) []*member {
-	return c.othersThat(candidate.isReference, m.upstream.ID)
+func (c *Cluster) referencesFor(id string) []*member {
+	return c.othersThat(candidate.isReference, id)
 }
 
 // countsAsFailover applies [candidate.countsAsFailover].

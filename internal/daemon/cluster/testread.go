@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
 // A server can pass its probes and fail everything else. A client's error does not show that, because the client
@@ -18,13 +19,13 @@ import (
 // testread_schedule.go says when a test begins, and testread_request.go sends the reads. testread_queue.go tells
 // lost storage from a full queue.
 
-// testKind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
+// testreadKind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
 // look like an overload, and a slow etcd would hide a broken server.
-type testKind uint8
+type testreadKind uint8
 
 const (
-	cacheTest   testKind = iota // the watch cache; a 429 or a slow response is a failure
-	storageTest                 // etcd; a 429 or a slow response passes
+	testreadCacheTest   testreadKind = iota // the watch cache; a 429 or a slow response is a failure
+	testreadStorageTest                     // etcd; a 429 or a slow response passes
 	testKinds
 )
 
@@ -32,8 +33,8 @@ var testParameters = [testKinds]struct {
 	name    string
 	timeout time.Duration // for the tested server
 }{
-	cacheTest:   {"a test read", promptRead},
-	storageTest: {"a test read from storage", storageReadTimeout},
+	testreadCacheTest:   {"a test read", promptRead},
+	testreadStorageTest: {"a test read from storage", storageReadTimeout},
 }
 
 const (
@@ -49,13 +50,22 @@ const (
 	untestedHold = 10 * time.Minute
 )
 
-// serverTests decides when a cluster's servers are tested, runs the tests, and applies their results.
-type serverTests struct {
-	cluster *Cluster
-	mu      sync.Mutex // guards each member's testStates
+// testreadTester decides when a cluster's servers are tested, runs the tests, and applies their results. All fields but
+// Rest are required. Its methods are safe for concurrent use.
+type testreadTester struct {
+	Cluster  testreadCluster
+	Breakers testreadBreakers
+	Health   testreadHealth
+	OpenWork testreadOpenWork
+	Rest     *resting.Gate // no read is sent in idle mode
+
+	mu sync.Mutex // guards each server's State
 }
 
-// testState is what [serverTests] knows about one member, for one kind of test.
+// testreadState is what a [testreadTester] knows about one server. The zero value is that of an untested server.
+type testreadState struct{ tests [testKinds]testState }
+
+// testState is the part of a [testreadState] for one kind of test.
 type testState struct {
 	due, running bool
 	peer         string // whose report has made the test due, if any
@@ -70,61 +80,73 @@ type testState struct {
 	pausedUntil            time.Time // see refusalPause
 }
 
-// state returns a copy of a member's state.
-func (t *serverTests) state(m *member, kind testKind) testState {
+// state returns a copy of a server's state.
+func (t *testreadTester) state(m *testreadServer, kind testreadKind) testState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return m.tests[kind]
+	return m.State.tests[kind]
 }
 
-// hasFailed reports whether a member has failed a test of either kind, and not passed it since.
-func (t *serverTests) hasFailed(m *member) bool {
-	return t.state(m, cacheTest).failed || t.state(m, storageTest).failed
+// StorageFailures returns when a server last failed a read from storage, and since when it has failed every storage
+// test. Either may be zero.
+func (t *testreadTester) StorageFailures(m *testreadServer) (lastRead, everyTestSince time.Time) {
+	s := t.state(m, testreadStorageTest)
+	return s.failedAt, s.failingSince
 }
 
-// failedReadWithin reports whether a member has recently failed a test read of either kind.
-func (t *serverTests) failedReadWithin(m *member, d time.Duration) bool {
-	return time.Since(t.state(m, cacheTest).failedAt) < d || time.Since(t.state(m, storageTest).failedAt) < d
+func (t *testreadTester) breaker(m *testreadServer) balancer.BreakerState {
+	state, _ := t.Breakers.Breaker(m.ID)
+	return state
 }
 
-// reset forgets a member's failed tests.
-func (t *serverTests) reset(m *member) {
+// hasFailed reports whether a server has failed a test of either kind, and not passed it since.
+func (t *testreadTester) hasFailed(m *testreadServer) bool {
+	return t.state(m, testreadCacheTest).failed || t.state(m, testreadStorageTest).failed
+}
+
+// failedReadWithin reports whether a server has recently failed a test read of either kind.
+func (t *testreadTester) failedReadWithin(m *testreadServer, d time.Duration) bool {
+	return time.Since(t.state(m, testreadCacheTest).failedAt) < d || time.Since(t.state(m, testreadStorageTest).failedAt) < d
+}
+
+// Reset forgets a server's failed tests.
+func (t *testreadTester) Reset(m *testreadServer) {
 	for kind := range testKinds {
 		t.clearFailure(m, kind)
 	}
 }
 
-// endPauses allows the tests that a server has refused, because a new client certificate may have the permission.
-func (t *serverTests) endPauses(m *member) {
+// EndPauses allows the tests that a server has refused, because a new client certificate may have the permission.
+func (t *testreadTester) EndPauses(m *testreadServer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for kind := range testKinds {
-		m.tests[kind].pausedUntil = time.Time{}
+		m.State.tests[kind].pausedUntil = time.Time{}
 	}
 }
 
-// clearFailure keeps a member's failed tests of one kind from holding its breaker open.
-func (t *serverTests) clearFailure(m *member, kind testKind) {
+// clearFailure keeps a server's failed tests of one kind from holding its breaker open.
+func (t *testreadTester) clearFailure(m *testreadServer, kind testreadKind) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m.tests[kind].failed = false
-	m.tests[kind].failingSince = time.Time{}
+	m.State.tests[kind].failed = false
+	m.State.tests[kind].failingSince = time.Time{}
 }
 
-// interruptFailures makes a member's next failed test count as its first.
-func (t *serverTests) interruptFailures(m *member, kind testKind) {
+// interruptFailures makes a server's next failed test count as its first.
+func (t *testreadTester) interruptFailures(m *testreadServer, kind testreadKind) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m.tests[kind].failingSince = time.Time{}
+	m.State.tests[kind].failingSince = time.Time{}
 }
 
 // test is one run of a test.
 type test struct {
-	*serverTests
-	kind   testKind
-	server *member
-	other  *member // nil if there is none to compare with
-	peer   string  // whose report has made the test due, if any
+	*testreadTester
+	kind   testreadKind
+	server *testreadServer
+	other  *testreadServer // nil if there is none to compare with
+	peer   string          // whose report has made the test due, if any
 }
 
 // run stops reading as soon as the server cannot fail the test.
@@ -142,16 +164,16 @@ func (t test) run(ctx context.Context) {
 		t.probeHeldOpen()
 		return
 	}
-	theirs := t.read(ctx, t.other, t.kind, promptRead)
+	theirs := t.Read(ctx, t.other, t.kind, promptRead)
 	if !theirs.served() {
 		t.neitherServes(theirs)
 		return
 	}
 	r = t.readServer(ctx, max(timeout, slowFactor*theirs.took), queue)
 	if r.late && queue.mayQueue(ctx) {
-		r = testRead{untested: true}
+		r = testreadResult{untested: true}
 	}
-	if t.counts(r) && t.cluster.breaker(t.other) == balancer.BreakerClosed {
+	if t.counts(r) && t.breaker(t.other) == balancer.BreakerClosed {
 		t.fail(r)
 	} else {
 		t.noFailure(r)
@@ -159,37 +181,36 @@ func (t test) run(ctx context.Context) {
 }
 
 // readServer sends a read to the tested server.
-func (t test) readServer(ctx context.Context, timeout time.Duration, queue *queueCheck) testRead {
-	if t.kind == storageTest && t.other != nil {
+func (t test) readServer(ctx context.Context, timeout time.Duration, queue *queueCheck) testreadResult {
+	if t.kind == testreadStorageTest && t.other != nil {
 		stop := queue.accompany(ctx)
 		defer stop()
 	}
-	return t.read(ctx, t.server, t.kind, timeout)
+	return t.Read(ctx, t.server, t.kind, timeout)
 }
 
 // counts reports whether a read has failed, for a reason that this test is meant to find.
-func (t test) counts(r testRead) bool {
+func (t test) counts(r testreadResult) bool {
 	switch {
 	case r.failure == "":
 		return false
-	case t.kind == storageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
+	case t.kind == testreadStorageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
 		return t.seemsReady(t.server)
 	case !r.overloaded(), t.heldOpen(t.server): // keeping a breaker open moves no load
 		return true
 	}
-	for _, other := range t.cluster.members.all() {
-		if other.key != t.server.key && time.Since(t.state(other, cacheTest).overloadedAt) < overloadMemory {
+	for _, other := range t.Cluster.Servers() {
+		if other.Key != t.server.Key && time.Since(t.state(other, testreadCacheTest).overloadedAt) < overloadMemory {
 			return false
 		}
 	}
 	return true
 }
 
-func (t test) fail(r testRead) {
-	c := t.cluster
-	id := t.server.upstream.ID
+func (t test) fail(r testreadResult) {
+	id := t.server.ID
 	t.mu.Lock()
-	s := &t.server.tests[t.kind]
+	s := &t.server.State.tests[t.kind]
 	repeated := !s.failingSince.IsZero()
 	if !repeated {
 		s.failingSince = time.Now()
@@ -197,21 +218,21 @@ func (t test) fail(r testRead) {
 	s.failed = true
 	t.mu.Unlock()
 
-	cause := fmt.Sprintf("it failed %s (%s) that %s served", testParameters[t.kind].name, r.failure, t.other.upstream.ID)
+	cause := fmt.Sprintf("it failed %s (%s) that %s served", testParameters[t.kind].name, r.failure, t.other.ID)
 	if t.peer != "" {
 		cause += "; tested after a report from peer " + t.peer
 	}
-	c.pool.OpenBreaker(id, cause)
+	t.Breakers.OpenBreaker(id, cause)
 	if r.late {
-		c.openWork.moveWaiting(id, fault{"does not respond in time", cause})
+		t.OpenWork.OnLateRead(id, cause)
 	}
-	if t.kind == storageTest {
-		c.openWork.onStorageFailure(t.server, t.other, cause, repeated || r.late)
+	if t.kind == testreadStorageTest {
+		t.OpenWork.OnStorageFailure(t.server, t.other, cause, repeated || r.late)
 	}
 }
 
 // noFailure applies a test whose last read, r, does not count against the server.
-func (t test) noFailure(r testRead) {
+func (t test) noFailure(r testreadResult) {
 	hadFailed := t.hasFailed(t.server)
 	passed := r.failure == "" && !r.untested
 	t.interruptFailures(t.server, t.kind)
@@ -219,36 +240,36 @@ func (t test) noFailure(r testRead) {
 		t.clearFailure(t.server, t.kind)
 	}
 	if passed && hadFailed && !t.hasFailed(t.server) {
-		t.cluster.repaired(t.server.upstream.ID)
+		t.Cluster.Repaired(t.server.ID)
 	}
 	t.endTrial()
 }
 
 // neitherServes applies a test in which the other server has not served its read either.
-func (t test) neitherServes(theirs testRead) {
+func (t test) neitherServes(theirs testreadResult) {
 	t.probeHeldOpen()
-	allFail := !slices.ContainsFunc(t.others(t.server, t.kind), func(other *member) bool {
+	allFail := !slices.ContainsFunc(t.others(t.server, t.kind), func(other *testreadServer) bool {
 		return time.Since(t.state(other, t.kind).failedAt) >= time.Minute
 	})
 	switch {
-	case t.kind == storageTest:
-		t.interruptFailures(t.server, storageTest)
+	case t.kind == testreadStorageTest:
+		t.interruptFailures(t.server, testreadStorageTest)
 		if allFail && !theirs.overloaded() { // a slow etcd excuses nobody
-			t.clearFailure(t.server, storageTest)
+			t.clearFailure(t.server, testreadStorageTest)
 		}
 		t.endTrial()
 	case allFail:
 		t.endTrial()
 	default:
-		t.suspect(t.server.upstream.ID, t.peer) // the next test asks another server
+		t.Suspect(t.server.ID, t.peer) // the next test asks another server
 	}
 }
 
 // endTrial decides about a half-open breaker. The storage test comes first, and can only reopen it.
 func (t test) endTrial() {
-	if t.kind == cacheTest {
-		t.cluster.pool.HalfOpenResult(t.server.upstream.ID, true)
-	} else if t.state(t.server, storageTest).failed {
-		t.cluster.pool.HalfOpenResult(t.server.upstream.ID, false)
+	if t.kind == testreadCacheTest {
+		t.Breakers.HalfOpenResult(t.server.ID, true)
+	} else if t.state(t.server, testreadStorageTest).failed {
+		t.Breakers.HalfOpenResult(t.server.ID, false)
 	}
 }

@@ -31,14 +31,19 @@ const (
 
 // queueCheck finds out whether a server queues the reads of one storage test, or clients' overdue requests.
 type queueCheck struct {
-	tests    *serverTests
-	server   *member
+	tests    *testreadTester
+	server   *testreadServer
 	deadline time.Time
 	results  []<-chan bool // of [queueCheck.readCache]
 }
 
-func (t *serverTests) newQueueCheck(m *member) *queueCheck {
+func (t *testreadTester) newQueueCheck(m *testreadServer) *queueCheck {
 	return &queueCheck{tests: t, server: m, deadline: time.Now().Add(queueCheckTimeout)}
+}
+
+// MayQueue sends a cache read, and returns false if that shows that the server does not queue.
+func (t *testreadTester) MayQueue(ctx context.Context, m *testreadServer) bool {
+	return t.newQueueCheck(m).readCache(ctx)
 }
 
 // accompany sends a cache read, unless stop is called within promptRead. A cache read after the storage read
@@ -47,7 +52,7 @@ func (q *queueCheck) accompany(ctx context.Context) (stop func()) {
 	stopped := make(chan struct{})
 	result := make(chan bool, 1)
 	q.results = append(q.results, result)
-	q.tests.cluster.tasks.run(func(context.Context) {
+	q.tests.Cluster.Go(func(context.Context) {
 		mayQueue := false
 		select {
 		case <-stopped:
@@ -68,7 +73,7 @@ func (q *queueCheck) readCache(ctx context.Context) (mayQueue bool) {
 		waited time.Duration
 		sent   bool // false after a panic
 	)
-	testReadGuard.Do(func() { r, waited, sent = q.tests.getBesideProbes(ctx, q.server, queueCheckTarget) })
+	testReadGuard.Do(func() { r, waited, sent = getBesideProbes(ctx, q.server, queueCheckTarget) })
 	switch {
 	case !sent:
 		return true
@@ -76,7 +81,7 @@ func (q *queueCheck) readCache(ctx context.Context) (mayQueue bool) {
 		return false
 	case r.Code == 0 && waited >= queueCheckTargetTimeout: // the server aborts a response that its handler had begun
 		return false
-	case r.Code == http.StatusGatewayTimeout && rejectsBeforeTimeout(q.tests.cluster.versionOf(q.server)):
+	case r.Code == http.StatusGatewayTimeout && rejectsBeforeTimeout(q.server.Version()):
 		return false
 	}
 	return waited > promptRead || r.Code == http.StatusTooManyRequests

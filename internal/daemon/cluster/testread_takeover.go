@@ -11,16 +11,16 @@ import (
 // A breaker's backoff can outlast the repair by a minute. That costs nothing while other servers work. Once none
 // does, a single read from storage closes the breaker.
 
-// heldOpen reports whether a failed test keeps a member's breaker from closing.
-func (t *serverTests) heldOpen(m *member) bool {
-	return t.hasFailed(m) && t.cluster.breaker(m) != balancer.BreakerClosed
+// heldOpen reports whether a failed test keeps a server's breaker from closing.
+func (t *testreadTester) heldOpen(m *testreadServer) bool {
+	return t.hasFailed(m) && t.breaker(m) != balancer.BreakerClosed
 }
 
-// allHeldOpen returns the READY members with such a breaker.
-func (t *serverTests) allHeldOpen() (ids []string) {
-	for id, m := range t.cluster.members.all() {
-		if t.heldOpen(m) && t.cluster.group.State(id) == health.Ready {
-			ids = append(ids, id)
+// allHeldOpen returns the READY servers with such a breaker.
+func (t *testreadTester) allHeldOpen() (ids []string) {
+	for _, m := range t.Cluster.Servers() {
+		if t.heldOpen(m) && t.Health.State(m.ID) == health.Ready {
+			ids = append(ids, m.ID)
 		}
 	}
 	return ids
@@ -32,40 +32,40 @@ func (t test) probeHeldOpen() {
 		return
 	}
 	for _, id := range t.allHeldOpen() {
-		t.cluster.group.ProbeNow(id)
+		t.Health.ProbeNow(id)
 	}
 }
 
 // offerTakeover reads from a server whose breaker is held open, if
 // each other server is unhealthy, or has just failed a test read.
-func (t *serverTests) offerTakeover(m *member) {
-	if !t.heldOpen(m) || !t.testable(m, cacheTest) {
+func (t *testreadTester) offerTakeover(m *testreadServer) {
+	if !t.heldOpen(m) || !t.Testable(m, testreadCacheTest) {
 		return
 	}
-	others := t.cluster.referencesFor(m)
-	if slices.ContainsFunc(others, func(other *member) bool { return !t.failedReadWithin(other, 2*testInterval) }) {
+	others := t.Cluster.References(m.ID)
+	if slices.ContainsFunc(others, func(other *testreadServer) bool { return !t.failedReadWithin(other, 2*testreadInterval) }) {
 		return
 	}
 	timeout := storageReadTimeout
 	if len(others) > 0 { // they may be only slow, and a slow server is no better
 		timeout = promptRead
 	}
-	if !t.reserve(m, storageTest, testInterval) {
+	if !t.reserve(m, testreadStorageTest, testreadInterval) {
 		return
 	}
-	t.cluster.tasks.run(func(ctx context.Context) {
-		defer t.release(m, storageTest)
-		var r testRead
-		if t.testable(m, storageTest) {
-			r = t.read(ctx, m, storageTest, timeout)
+	t.Cluster.Go(func(ctx context.Context) {
+		defer t.release(m, testreadStorageTest)
+		var r testreadResult
+		if t.Testable(m, testreadStorageTest) {
+			r = t.Read(ctx, m, testreadStorageTest, timeout)
 		}
-		if !t.testable(m, storageTest) { // as without the permission
-			r = t.read(ctx, m, cacheTest, timeout)
+		if !t.Testable(m, testreadStorageTest) { // as without the permission
+			r = t.Read(ctx, m, testreadCacheTest, timeout)
 		}
 		if r.served() {
-			t.reset(m)
-			t.cluster.repaired(m.upstream.ID)
-			t.cluster.pool.CloseBreaker(m.upstream.ID)
+			t.Reset(m)
+			t.Cluster.Repaired(m.ID)
+			t.Breakers.CloseBreaker(m.ID)
 		}
 	})
 }

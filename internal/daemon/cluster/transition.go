@@ -63,7 +63,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
 	} else if t.From == health.Down { // it starts afresh, as its breaker does
-		c.tests.reset(m)
+		c.tests.Reset(c.testServer(m))
 		c.repaired(t.ID)
 	}
 	if t.To == health.Ready {
@@ -123,7 +123,7 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 			m.upstream.Dismiss()
 		}
 		if t.Cause == health.Unproved && c.otherTakesRequests(t.ID) { // it may hang on everything but its probes
-			c.openWork.moveWaiting(t.ID, c.openWork.byHealth(t.ID, "cannot be verified"))
+			c.openWork.OnUnverified(t.ID)
 		}
 	}
 }
@@ -234,7 +234,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		m.upstream.CloseUnpinged()
 	}
 	if r.Kind == health.Unproved {
-		c.tests.testStorageIfDue(m)
+		c.tests.TestStorageIfDue(c.testServer(m))
 	}
 	if m.onStandby() {
 		return
@@ -245,8 +245,8 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	} else if r.Unconnected {
 		c.outage.begin()
 	}
-	c.tests.onProbe(m, r.Kind == health.Pass)
-	c.openWork.onProbe(m, r)
+	c.tests.OnProbe(c.testServer(m), r.Kind == health.Pass)
+	c.openWork.OnProbe(c.workServer(m), r)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.responded.Store(true)
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {

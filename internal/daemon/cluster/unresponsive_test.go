@@ -38,7 +38,7 @@ func TestARestartShowsInTheReadyServers(t *testing.T) {
 func TestAnUnresponsiveServerIsLoggedOnce(t *testing.T) {
 	c, id := unstarted(t)
 	for range 10 {
-		c.openWork.onUnresponsive(id)
+		c.openWork.OnUnresponsive(id)
 	}
 	if n := c.logs.FilterMessageSnippet("has stopped responding").Len(); n != 1 {
 		t.Errorf("%d lines", n)

@@ -16,8 +16,8 @@ func TestWaitingRequestsDoNotMoveToAnOlderVersion(t *testing.T) {
 	c.await("both versions are in the pool", func() bool { return c.pool.OnlyOlderBeside(newer.Addr) })
 	c.awaitState(newer.Addr, "READY")
 
-	c.openWork.onUnresponsive(newer.Addr)
-	c.openWork.onUnresponsive(older.Addr)
+	c.openWork.OnUnresponsive(newer.Addr)
+	c.openWork.OnUnresponsive(older.Addr)
 	c.awaitCall("abandon " + older.Addr)
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,6 +15,9 @@ import (
 // recentUse is how long a server counts as used after it has responded to a request.
 const recentUse = 10 * time.Second
 
+// longWait is how long a request may wait for its response headers before a test of its server is due.
+const longWait = time.Second
+
 // usage tracks whether clients use a cluster and its servers. It controls idle mode: see idle.go.
 type usage struct {
 	cluster           *Cluster
@@ -76,7 +79,7 @@ func (u *usage) stalledUpstreams(longer time.Duration) (ids []string) {
 	}
 	if ids = c.stalled(longer); len(ids) > 0 {
 		for _, id := range c.stalled(longWait) {
-			c.tests.suspect(id, "")
+			c.tests.Suspect(id, "")
 		}
 	}
 	if attempted || len(ids) > 0 {

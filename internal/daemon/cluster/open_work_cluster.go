@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/kuberelay/kuberelay/health"
+)
+
+// openworkServer is an API server that may have open work.
+type openworkServer struct {
+	*testreadServer
+	// Work has to last as long as Connections.
+	Work        *openworkState
+	Connections interface{ CloseIdle() }
+}
+
+// openworkCluster is the cluster whose work is moved. An id is that of a [openworkServer].
+type openworkCluster interface {
+	// Server returns nil if the cluster has no such server.
+	Server(id string) *openworkServer
+	// References returns the other servers that are beyond doubt, and to which a server's load can go.
+	References(id string) []*openworkServer
+	// OtherTakesStreams reports whether a server's streams could continue elsewhere at once.
+	OtherTakesStreams(id string) bool
+	// OnlyOlderBeside is [balancer.Pool.OnlyOlderBeside].
+	OnlyOlderBeside(id string) bool
+	// HasPassthrough reports whether a server has passthrough connections.
+	HasPassthrough(id string) bool
+	// HasStreams reports whether a server has those, or streams.
+	HasStreams(id string) bool
+	// Busy reports whether a server has either, or any other request.
+	Busy(id string) bool
+	// ProbePath returns the path of the regular probes.
+	ProbePath() string
+	// Go runs a task in the background, if the cluster is running.
+	Go(task func(context.Context))
+}
+
+// openworkHealth is the part of a [health.Group] that a [openworkMover] uses.
+type openworkHealth interface {
+	State(id string) health.State
+	Status(id string) (s health.Status, ok bool)
+	ProbeNow(id string)
+}
+
+// openworkTests is the part of a [testreadTester] that a [openworkMover] uses.
+type openworkTests interface {
+	Testable(s *testreadServer, kind testreadKind) bool
+	PassesProbesPromptly(s *testreadServer) bool
+	MayQueue(ctx context.Context, s *testreadServer) bool
+	StorageFailures(s *testreadServer) (lastRead, everyTestSince time.Time)
+}
+
+// openworkHooks move or end one server's work, and return how much there was. The cluster's hooks of the same names
+// describe them.
+type openworkHooks struct {
+	Abandon          func(id string) (requests int)
+	MoveWatches      func(ctx context.Context, id string) (watches int)
+	EndStale         func(ctx context.Context, id, why string) (streams int)
+	ResetPassthrough func(ctx context.Context, id string) (connections int)
+}

@@ -1,0 +1,181 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptrace"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/balancer"
+	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
+)
+
+// fakeTested is everything that a [testreadTester] sees. A test changes it only while no task is running.
+type fakeTested struct {
+	tests   *testreadTester
+	members []*fakeMember
+	ctx     context.Context
+	tasks   sync.WaitGroup
+
+	mu    sync.Mutex // guards calls, and the members' breakers and reads
+	calls []string   // like "open a"
+}
+
+// fakeMember is READY and serves every read, until a test changes that.
+type fakeMember struct {
+	server    *testreadServer
+	state     health.State
+	lastProbe health.ResultKind
+	probeSent time.Time
+	minor     uint // of its version
+	breaker   balancer.BreakerState
+	cause     string // of the breaker's opening
+
+	exempt, noCredential, streams, requests bool
+
+	readUID func(context.Context) (string, error)
+	get     func(ctx context.Context, target string) health.Result
+	reads   atomic.Int32
+}
+
+func newFakeTested(t *testing.T, ids ...string) *fakeTested {
+	c := &fakeTested{ctx: t.Context()}
+	c.tests = &testreadTester{Cluster: c, Breakers: c, Health: c, OpenWork: c, Rest: new(resting.Gate)}
+	t.Cleanup(c.tasks.Wait)
+	for _, id := range ids {
+		c.add(id)
+	}
+	return c
+}
+
+func (c *fakeTested) add(id string) *fakeMember {
+	m := &fakeMember{state: health.Ready, lastProbe: health.Pass, minor: 34, breaker: balancer.BreakerClosed}
+	m.server = &testreadServer{ID: id, Key: id, State: new(testreadState), testreadMember: m}
+	m.readUID = func(context.Context) (string, error) { return "uid", nil }
+	m.get = responds(http.StatusOK, 0)
+	c.members = append(c.members, m)
+	return m
+}
+
+// responds returns a [fakeMember.get] that connects at once, and responds after a delay.
+func responds(code int, delay time.Duration) func(context.Context, string) health.Result {
+	return func(ctx context.Context, _ string) health.Result {
+		httptrace.ContextClientTrace(ctx).GotConn(httptrace.GotConnInfo{})
+		if !wake.Sleep(ctx, nil, time.After(delay)) {
+			return health.Result{Kind: health.Timeout}
+		}
+		return health.Result{Code: code}
+	}
+}
+
+func (c *fakeTested) member(id string) *fakeMember {
+	for _, m := range c.members {
+		if m.server.ID == id {
+			return m
+		}
+	}
+	return nil
+}
+
+func (c *fakeTested) note(call string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls = append(c.calls, call)
+}
+
+func (c *fakeTested) Server(id string) *testreadServer {
+	if m := c.member(id); m != nil {
+		return m.server
+	}
+	return nil
+}
+
+func (c *fakeTested) Servers() (all []*testreadServer) {
+	for _, m := range c.members {
+		all = append(all, m.server)
+	}
+	return all
+}
+
+func (c *fakeTested) References(id string) []*testreadServer {
+	return slices.DeleteFunc(c.Servers(), func(s *testreadServer) bool {
+		breaker, _ := c.Breaker(s.ID)
+		return s.ID == id || c.State(s.ID) != health.Ready || breaker != balancer.BreakerClosed
+	})
+}
+
+func (c *fakeTested) HasStreams(id string) bool        { return c.member(id).streams }
+func (c *fakeTested) Busy(id string) bool              { return c.member(id).streams || c.member(id).requests }
+func (c *fakeTested) Repaired(id string)               { c.note("repaired " + id) }
+func (c *fakeTested) Go(task func(context.Context))    { c.tasks.Go(func() { task(c.ctx) }) }
+func (c *fakeTested) State(id string) health.State     { return c.member(id).state }
+func (c *fakeTested) Evidence(string) silence.Evidence { return silence.Evidence{Prompt: time.Second} }
+func (c *fakeTested) ProbeNow(id string)               { c.note("probe " + id) }
+func (c *fakeTested) OnLateRead(id, _ string)          { c.note("late " + id) }
+
+func (c *fakeTested) OnStorageFailure(s, other *testreadServer, _ string, stayedWorse bool) {
+	c.note(fmt.Sprintf("storage of %s beside %s %t", s.ID, other.ID, stayedWorse))
+}
+
+func (c *fakeTested) Breaker(id string) (balancer.BreakerState, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.member(id).breaker, true
+}
+
+func (c *fakeTested) OpenBreaker(id, cause string) {
+	c.note("open " + id)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.member(id).breaker = balancer.BreakerOpen
+	c.member(id).cause = cause
+}
+
+func (c *fakeTested) CloseBreaker(id string) {
+	c.note("close " + id)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.member(id).breaker = balancer.BreakerClosed
+}
+
+func (c *fakeTested) HalfOpenResult(id string, ok bool) {
+	if state, _ := c.Breaker(id); state != balancer.BreakerHalfOpen {
+		return
+	}
+	if ok {
+		c.CloseBreaker(id)
+	} else {
+		c.OpenBreaker(id, "it failed a trial")
+	}
+}
+
+func (m *fakeMember) LastProbe() health.Result                    { return health.Result{Kind: m.lastProbe} }
+func (m *fakeMember) ProbeSent() time.Time                        { return m.probeSent }
+func (m *fakeMember) Version() health.Version                     { return health.Version{Major: 1, Minor: m.minor} }
+func (m *fakeMember) SameVersion(other testreadMember) bool       { return m.Version() == other.Version() }
+func (m *fakeMember) Exempt() bool                                { return m.exempt }
+func (m *fakeMember) HasCredential(context.Context) (bool, error) { return !m.noCredential, nil }
+func (m *fakeMember) Disconnect()                                 {}
+
+func (m *fakeMember) Get(ctx context.Context, target string) health.Result {
+	m.reads.Add(1)
+	return m.get(ctx, target)
+}
+
+func (m *fakeMember) ReadUID(ctx context.Context) (uid string, failure health.IdentityError) {
+	m.reads.Add(1)
+	uid, err := m.readUID(ctx)
+	if failed, ok := errors.AsType[*health.IdentityError](err); ok {
+		failure = *failed
+	}
+	return uid, failure
+}

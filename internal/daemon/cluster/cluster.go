@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -140,7 +141,7 @@ type Cluster struct {
 
 	// What is known about the upstreams.
 	prober    prober
-	tests     testreadTester
+	tests     testread.Tester
 	openWork  openworkMover
 	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group

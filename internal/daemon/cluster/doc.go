@@ -60,7 +60,7 @@
 //   - The UID request: twice a second while writes wait for verification, and when the kubeconfig
 //     has changed.
 //   - A probe with a refused credential, while the others omit it: see probe_anonymous.go.
-//   - Test reads, which obey only their own Retry-After: see testread_schedule.go.
+//   - Test reads, which obey only their own Retry-After: see package testread.
 //   - The list that precedes such a watch of namespaces, and the last lines at the start of a log
 //     with --tail=0 or --since.
 //   - A check for a client's request: after a 401 of unclear origin, for a write that needs a

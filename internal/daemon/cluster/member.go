@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -50,7 +51,7 @@ type member struct {
 	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
 
 	activity *passthrough.Activity // shared by all members with this ID, because the connections outlive them
-	tests    *testreadState        // likewise, because the breaker outlives them
+	tests    *testread.State       // likewise, because the breaker outlives them
 	// nameActivity has the connections that were dialled by name. All members with this name share it.
 	nameActivity *passthrough.Activity
 	*memberState

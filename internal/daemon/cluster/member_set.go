@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay/route"
@@ -144,7 +145,7 @@ func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order
 		m.identity = identity
 		m.record = identity.Record(fmt.Sprintln(id, m.url, m.through))
 		m.probing = new(atomic.Int32)
-		m.tests = new(testreadState)
+		m.tests = new(testread.State)
 		if before := old[id]; before != nil {
 			m.tests = before.tests
 		}

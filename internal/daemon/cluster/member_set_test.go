@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
 func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
@@ -12,8 +13,8 @@ func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
 	c := buildWithServers(t, all)
 	id := all[0].Addr
 	before := c.member(id)
-	c.tests.Read(t.Context(), c.testServer(before), testreadStorageTest, time.Minute)
-	if c.tests.Testable(c.testServer(before), testreadStorageTest) {
+	c.tests.Read(t.Context(), c.testServer(before), testread.StorageTest, time.Minute)
+	if c.tests.Testable(c.testServer(before), testread.StorageTest) {
 		t.Fatal("the lack of a credential has not paused the tests")
 	}
 
@@ -26,7 +27,7 @@ func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
 	if c.testServer(m).State != c.testServer(before).State {
 		t.Error("a failed test would no longer hold the breaker open")
 	}
-	if !c.tests.Testable(c.testServer(m), testreadStorageTest) {
+	if !c.tests.Testable(c.testServer(m), testread.StorageTest) {
 		t.Error("the refusal of the previous certificate still pauses the tests")
 	}
 }

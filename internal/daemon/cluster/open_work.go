@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
@@ -109,7 +110,7 @@ func (w *openworkMover) OnUnresponsive(id string) {
 	if !w.Cluster.OtherTakesStreams(id) {
 		return
 	}
-	if m != nil && w.Tests.Testable(m.testreadServer, testreadCacheTest) && w.Tests.PassesProbesPromptly(m.testreadServer) {
+	if m != nil && w.Tests.Testable(m.Server, testread.CacheTest) && w.Tests.PassesProbesPromptly(m.Server) {
 		w.moveWatchesUnlessQueuing(m, f)
 		return
 	}
@@ -125,11 +126,11 @@ func (w *openworkMover) moveWatchesUnlessQueuing(m *openworkServer, f fault) {
 	}
 	w.Cluster.Go(func(ctx context.Context) {
 		defer m.Work.testingQueue.Store(false)
-		mayQueue := w.Tests.MayQueue(ctx, m.testreadServer)
+		mayQueue := w.Tests.MayQueue(ctx, m.Server)
 		if !mayQueue && ctx.Err() == nil && w.Cluster.OtherTakesStreams(id) {
 			w.moveWatches(ctx, id, f)
 		}
-		wake.Sleep(ctx, nil, time.After(testreadInterval)) // an overdue request is reported several times a second
+		wake.Sleep(ctx, nil, time.After(testread.Interval)) // an overdue request is reported several times a second
 	})
 }
 
@@ -166,13 +167,13 @@ func (w *openworkMover) OnUnverified(id string) {
 	w.moveWaiting(id, w.byHealth(id, "cannot be verified"))
 }
 
-// OnLateRead implements [testreadOpenWork].
+// OnLateRead implements [testread.OpenWork].
 func (w *openworkMover) OnLateRead(id, cause string) {
 	w.moveWaiting(id, fault{"does not respond in time", cause})
 }
 
-// OnStorageFailure implements [testreadOpenWork].
-func (w *openworkMover) OnStorageFailure(m, other *testreadServer, reason string, stayedWorse bool) {
+// OnStorageFailure implements [testread.OpenWork].
+func (w *openworkMover) OnStorageFailure(m, other *testread.Server, reason string, stayedWorse bool) {
 	if !w.steadilyReady(other.ID) || w.failedStorageRecently(other) {
 		_, since := w.Tests.StorageFailures(m)
 		stayedWorse = !since.IsZero() && time.Since(since) >= worseThanUnsteady
@@ -180,7 +181,7 @@ func (w *openworkMover) OnStorageFailure(m, other *testreadServer, reason string
 	w.leave(m.ID, fault{"cannot read from its storage", reason}, stayedWorse)
 }
 
-func (w *openworkMover) failedStorageRecently(m *testreadServer) bool {
+func (w *openworkMover) failedStorageRecently(m *testread.Server) bool {
 	failedAt, _ := w.Tests.StorageFailures(m)
 	return time.Since(failedAt) < unsteadyMemory
 }

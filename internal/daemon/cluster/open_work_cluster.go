@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
 // openworkServer is an API server that may have open work.
 type openworkServer struct {
-	*testreadServer
+	*testread.Server
 	// Work has to last as long as Connections.
 	Work        *openworkState
 	Connections interface{ CloseIdle() }
@@ -44,12 +45,12 @@ type openworkHealth interface {
 	ProbeNow(id string)
 }
 
-// openworkTests is the part of a [testreadTester] that a [openworkMover] uses.
+// openworkTests is the part of a [testread.Tester] that a [openworkMover] uses.
 type openworkTests interface {
-	Testable(s *testreadServer, kind testreadKind) bool
-	PassesProbesPromptly(s *testreadServer) bool
-	MayQueue(ctx context.Context, s *testreadServer) bool
-	StorageFailures(s *testreadServer) (lastRead, everyTestSince time.Time)
+	Testable(s *testread.Server, kind testread.Kind) bool
+	PassesProbesPromptly(s *testread.Server) bool
+	MayQueue(ctx context.Context, s *testread.Server) bool
+	StorageFailures(s *testread.Server) (lastRead, everyTestSince time.Time)
 }
 
 // openworkHooks move or end one server's work, and return how much there was. The cluster's hooks of the same names

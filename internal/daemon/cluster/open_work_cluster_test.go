@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
 // fakeMoving is everything that a [openworkMover] sees: the servers a and b, which have been READY for an hour. Server a
@@ -31,10 +32,10 @@ type fakeMoving struct {
 }
 
 type fakeWorker struct {
-	testreadMember // only for the methods that a mover does not call
-	work           openworkState
-	status         health.Status
-	probe          health.Result
+	testread.Member // only for the methods that a mover does not call
+	work            openworkState
+	status          health.Status
+	probe           health.Result
 
 	failedRead, failingSince time.Time // of its storage
 }
@@ -95,7 +96,7 @@ func (c *fakeMoving) Server(id string) *openworkServer {
 	if s == nil {
 		return nil
 	}
-	return &openworkServer{testreadServer: &testreadServer{ID: id, testreadMember: s}, Work: &s.work, Connections: s}
+	return &openworkServer{Server: &testread.Server{ID: id, Member: s}, Work: &s.work, Connections: s}
 }
 
 func (c *fakeMoving) References(string) []*openworkServer { return []*openworkServer{c.Server("b")} }
@@ -111,14 +112,14 @@ func (c *fakeMoving) State(id string) health.State           { return c.servers[
 func (c *fakeMoving) Status(id string) (health.Status, bool) { return c.servers[id].status, true }
 func (c *fakeMoving) ProbeNow(id string)                     { c.note("probe " + id) }
 
-func (c *fakeMoving) Testable(*testreadServer, testreadKind) bool { return true }
-func (c *fakeMoving) PassesProbesPromptly(*testreadServer) bool   { return c.probesPass }
+func (c *fakeMoving) Testable(*testread.Server, testread.Kind) bool { return true }
+func (c *fakeMoving) PassesProbesPromptly(*testread.Server) bool    { return c.probesPass }
 
-func (c *fakeMoving) MayQueue(_ context.Context, s *testreadServer) bool {
+func (c *fakeMoving) MayQueue(_ context.Context, s *testread.Server) bool {
 	c.note("check queue " + s.ID)
 	return c.queues
 }
 
-func (c *fakeMoving) StorageFailures(s *testreadServer) (lastRead, everyTestSince time.Time) {
+func (c *fakeMoving) StorageFailures(s *testread.Server) (lastRead, everyTestSince time.Time) {
 	return c.servers[s.ID].failedRead, c.servers[s.ID].failingSince
 }

@@ -7,13 +7,14 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
 // This file shows the cluster and its members to the test reads, and to the mover of open work.
 
 // wireTests needs the pool and the health group.
 func (c *Cluster) wireTests() {
-	c.tests = testreadTester{
+	c.tests = testread.Tester{
 		Cluster: testedCluster{c}, Breakers: c.pool, Health: c.group, OpenWork: &c.openWork, Rest: c.usage.gate,
 	}
 	c.openWork = openworkMover{
@@ -26,11 +27,11 @@ func (c *Cluster) wireTests() {
 }
 
 // testServer returns nil for a nil member.
-func (c *Cluster) testServer(m *member) *testreadServer {
+func (c *Cluster) testServer(m *member) *testread.Server {
 	if m == nil {
 		return nil
 	}
-	return &testreadServer{ID: m.upstream.ID, Key: m.key, State: m.tests, testreadMember: testedMember{c, m}}
+	return &testread.Server{ID: m.upstream.ID, Key: m.key, State: m.tests, Member: testedMember{c, m}}
 }
 
 // workServer returns nil for a nil member.
@@ -38,26 +39,26 @@ func (c *Cluster) workServer(m *member) *openworkServer {
 	if m == nil {
 		return nil
 	}
-	return &openworkServer{testreadServer: c.testServer(m), Work: &m.work, Connections: m.upstream}
+	return &openworkServer{Server: c.testServer(m), Work: &m.work, Connections: m.upstream}
 }
 
-// testedCluster implements [testreadCluster].
+// testedCluster implements [testread.Cluster].
 type testedCluster struct{ c *Cluster }
 
-func (t testedCluster) Server(id string) *testreadServer { return t.c.testServer(t.c.member(id)) }
-func (t testedCluster) HasStreams(id string) bool        { return t.c.hasStreams(id) }
-func (t testedCluster) Busy(id string) bool              { return t.c.busy(id) }
-func (t testedCluster) Repaired(id string)               { t.c.repaired(id) }
-func (t testedCluster) Go(task func(context.Context))    { t.c.tasks.run(task) }
+func (t testedCluster) Server(id string) *testread.Server { return t.c.testServer(t.c.member(id)) }
+func (t testedCluster) HasStreams(id string) bool         { return t.c.hasStreams(id) }
+func (t testedCluster) Busy(id string) bool               { return t.c.busy(id) }
+func (t testedCluster) Repaired(id string)                { t.c.repaired(id) }
+func (t testedCluster) Go(task func(context.Context))     { t.c.tasks.run(task) }
 
-func (t testedCluster) Servers() (all []*testreadServer) {
+func (t testedCluster) Servers() (all []*testread.Server) {
 	for _, m := range t.c.members.all() {
 		all = append(all, t.c.testServer(m))
 	}
 	return all
 }
 
-func (t testedCluster) References(id string) (others []*testreadServer) {
+func (t testedCluster) References(id string) (others []*testread.Server) {
 	for _, m := range t.c.referencesFor(id) {
 		others = append(others, t.c.testServer(m))
 	}
@@ -80,7 +81,7 @@ func (w movingCluster) References(id string) (others []*openworkServer) {
 	return others
 }
 
-// testedMember implements [testreadMember].
+// testedMember implements [testread.Member].
 type testedMember struct {
 	c *Cluster
 	m *member
@@ -91,7 +92,7 @@ func (t testedMember) ProbeSent() time.Time     { return t.m.probeSent.Load() }
 func (t testedMember) Version() health.Version  { return t.c.versionOf(t.m) }
 func (t testedMember) Disconnect()              { t.c.prober.storage.Forget(t.m.upstream.ID) }
 
-func (t testedMember) SameVersion(other testreadMember) bool {
+func (t testedMember) SameVersion(other testread.Member) bool {
 	return t.c.sameVersion(t.m, other.(testedMember).m)
 }
 

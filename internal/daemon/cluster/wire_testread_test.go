@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/kube/clusteruid"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -29,7 +30,7 @@ func TestATestNeedsAnEqualServer(t *testing.T) {
 	c.awaitState(all[3].Addr, health.Degraded.String())
 	view := testedCluster{c.Cluster}
 	first := view.Server(all[0].Addr)
-	equal := slices.DeleteFunc(view.References(first.ID), func(s *testreadServer) bool { return !first.SameVersion(s.testreadMember) })
+	equal := slices.DeleteFunc(view.References(first.ID), func(s *testread.Server) bool { return !first.SameVersion(s.Member) })
 	if len(equal) != 1 || equal[0].ID != all[1].Addr {
 		t.Errorf("%d servers would be asked, want only the one that is READY, not drained, and of the same version", len(equal))
 	}
@@ -93,7 +94,7 @@ func TestAReadFromStorageNeedsACredential(t *testing.T) {
 	}{"a token": {withToken, 1}, "none": {func(*Options) {}, 0}} {
 		all := servers(t, 1)
 		c := buildWithServers(t, all, tc.edit)
-		c.tests.Read(t.Context(), c.testServer(c.member(all[0].Addr)), testreadStorageTest, time.Minute)
+		c.tests.Read(t.Context(), c.testServer(c.member(all[0].Addr)), testread.StorageTest, time.Minute)
 		if got := len(all[0].Requests(clusteruid.Path)); got != tc.reads {
 			t.Errorf("%s: %d reads, want %d", name, got, tc.reads)
 		}

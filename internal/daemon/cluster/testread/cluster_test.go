@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -19,9 +19,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
-// fakeTested is everything that a [testreadTester] sees. A test changes it only while no task is running.
+// fakeTested is everything that a [Tester] sees. A test changes it only while no task is running.
 type fakeTested struct {
-	tests   *testreadTester
+	tests   *Tester
 	members []*fakeMember
 	ctx     context.Context
 	tasks   sync.WaitGroup
@@ -32,7 +32,7 @@ type fakeTested struct {
 
 // fakeMember is READY and serves every read, until a test changes that.
 type fakeMember struct {
-	server    *testreadServer
+	server    *Server
 	state     health.State
 	lastProbe health.ResultKind
 	probeSent time.Time
@@ -49,7 +49,7 @@ type fakeMember struct {
 
 func newFakeTested(t *testing.T, ids ...string) *fakeTested {
 	c := &fakeTested{ctx: t.Context()}
-	c.tests = &testreadTester{Cluster: c, Breakers: c, Health: c, OpenWork: c, Rest: new(resting.Gate)}
+	c.tests = &Tester{Cluster: c, Breakers: c, Health: c, OpenWork: c, Rest: new(resting.Gate)}
 	t.Cleanup(c.tasks.Wait)
 	for _, id := range ids {
 		c.add(id)
@@ -59,7 +59,7 @@ func newFakeTested(t *testing.T, ids ...string) *fakeTested {
 
 func (c *fakeTested) add(id string) *fakeMember {
 	m := &fakeMember{state: health.Ready, lastProbe: health.Pass, minor: 34, breaker: balancer.BreakerClosed}
-	m.server = &testreadServer{ID: id, Key: id, State: new(testreadState), testreadMember: m}
+	m.server = &Server{ID: id, Key: id, State: new(State), Member: m}
 	m.readUID = func(context.Context) (string, error) { return "uid", nil }
 	m.get = responds(http.StatusOK, 0)
 	c.members = append(c.members, m)
@@ -92,22 +92,22 @@ func (c *fakeTested) note(call string) {
 	c.calls = append(c.calls, call)
 }
 
-func (c *fakeTested) Server(id string) *testreadServer {
+func (c *fakeTested) Server(id string) *Server {
 	if m := c.member(id); m != nil {
 		return m.server
 	}
 	return nil
 }
 
-func (c *fakeTested) Servers() (all []*testreadServer) {
+func (c *fakeTested) Servers() (all []*Server) {
 	for _, m := range c.members {
 		all = append(all, m.server)
 	}
 	return all
 }
 
-func (c *fakeTested) References(id string) []*testreadServer {
-	return slices.DeleteFunc(c.Servers(), func(s *testreadServer) bool {
+func (c *fakeTested) References(id string) []*Server {
+	return slices.DeleteFunc(c.Servers(), func(s *Server) bool {
 		breaker, _ := c.Breaker(s.ID)
 		return s.ID == id || c.State(s.ID) != health.Ready || breaker != balancer.BreakerClosed
 	})
@@ -122,7 +122,7 @@ func (c *fakeTested) Evidence(string) silence.Evidence { return silence.Evidence
 func (c *fakeTested) ProbeNow(id string)               { c.note("probe " + id) }
 func (c *fakeTested) OnLateRead(id, _ string)          { c.note("late " + id) }
 
-func (c *fakeTested) OnStorageFailure(s, other *testreadServer, _ string, stayedWorse bool) {
+func (c *fakeTested) OnStorageFailure(s, other *Server, _ string, stayedWorse bool) {
 	c.note(fmt.Sprintf("storage of %s beside %s %t", s.ID, other.ID, stayedWorse))
 }
 
@@ -161,7 +161,7 @@ func (c *fakeTested) HalfOpenResult(id string, ok bool) {
 func (m *fakeMember) LastProbe() health.Result                    { return health.Result{Kind: m.lastProbe} }
 func (m *fakeMember) ProbeSent() time.Time                        { return m.probeSent }
 func (m *fakeMember) Version() health.Version                     { return health.Version{Major: 1, Minor: m.minor} }
-func (m *fakeMember) SameVersion(other testreadMember) bool       { return m.Version() == other.Version() }
+func (m *fakeMember) SameVersion(other Member) bool               { return m.Version() == other.Version() }
 func (m *fakeMember) Exempt() bool                                { return m.exempt }
 func (m *fakeMember) HasCredential(context.Context) (bool, error) { return !m.noCredential, nil }
 func (m *fakeMember) Disconnect()                                 {}

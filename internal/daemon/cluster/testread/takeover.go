@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -12,12 +12,12 @@ import (
 // does, a single read from storage closes the breaker.
 
 // heldOpen reports whether a failed test keeps a server's breaker from closing.
-func (t *testreadTester) heldOpen(m *testreadServer) bool {
+func (t *Tester) heldOpen(m *Server) bool {
 	return t.hasFailed(m) && t.breaker(m) != balancer.BreakerClosed
 }
 
 // allHeldOpen returns the READY servers with such a breaker.
-func (t *testreadTester) allHeldOpen() (ids []string) {
+func (t *Tester) allHeldOpen() (ids []string) {
 	for _, m := range t.Cluster.Servers() {
 		if t.heldOpen(m) && t.Health.State(m.ID) == health.Ready {
 			ids = append(ids, m.ID)
@@ -38,29 +38,29 @@ func (t test) probeHeldOpen() {
 
 // offerTakeover reads from a server whose breaker is held open, if
 // each other server is unhealthy, or has just failed a test read.
-func (t *testreadTester) offerTakeover(m *testreadServer) {
-	if !t.heldOpen(m) || !t.Testable(m, testreadCacheTest) {
+func (t *Tester) offerTakeover(m *Server) {
+	if !t.heldOpen(m) || !t.Testable(m, CacheTest) {
 		return
 	}
 	others := t.Cluster.References(m.ID)
-	if slices.ContainsFunc(others, func(other *testreadServer) bool { return !t.failedReadWithin(other, 2*testreadInterval) }) {
+	if slices.ContainsFunc(others, func(other *Server) bool { return !t.failedReadWithin(other, 2*Interval) }) {
 		return
 	}
 	timeout := storageReadTimeout
 	if len(others) > 0 { // they may be only slow, and a slow server is no better
 		timeout = promptRead
 	}
-	if !t.reserve(m, testreadStorageTest, testreadInterval) {
+	if !t.reserve(m, StorageTest, Interval) {
 		return
 	}
 	t.Cluster.Go(func(ctx context.Context) {
-		defer t.release(m, testreadStorageTest)
-		var r testreadResult
-		if t.Testable(m, testreadStorageTest) {
-			r = t.Read(ctx, m, testreadStorageTest, timeout)
+		defer t.release(m, StorageTest)
+		var r Result
+		if t.Testable(m, StorageTest) {
+			r = t.Read(ctx, m, StorageTest, timeout)
 		}
-		if !t.Testable(m, testreadStorageTest) { // as without the permission
-			r = t.Read(ctx, m, testreadCacheTest, timeout)
+		if !t.Testable(m, StorageTest) { // as without the permission
+			r = t.Read(ctx, m, CacheTest, timeout)
 		}
 		if r.served() {
 			t.Reset(m)

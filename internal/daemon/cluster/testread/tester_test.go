@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"testing"
@@ -9,8 +9,8 @@ func TestAReadThatWasNotSentIsNoRepair(t *testing.T) {
 	for failedAgo, held := range map[time.Duration]bool{0: true, untestedHold: false} {
 		c := newFakeTested(t, "a")
 		m := c.Server("a")
-		m.State.tests[testreadStorageTest] = testState{failed: true, failedAt: time.Now().Add(-failedAgo)}
-		test{testreadTester: c.tests, kind: testreadStorageTest, server: m}.noFailure(testreadResult{untested: true})
+		m.State.tests[StorageTest] = testState{failed: true, failedAt: time.Now().Add(-failedAgo)}
+		test{Tester: c.tests, kind: StorageTest, server: m}.noFailure(Result{untested: true})
 		if c.tests.hasFailed(m) != held {
 			t.Errorf("%v after a failed read, the test holds the breaker: %t", failedAgo, !held)
 		}

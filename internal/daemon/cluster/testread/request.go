@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 // storage, and would fill its audit log.
 const refusalPause = time.Hour
 
-// testreadResult is the result of one read.
-type testreadResult struct {
+// Result is the result of one read.
+type Result struct {
 	failure          string // empty if the read does not count against the server
 	late, throttled  bool
 	untested         bool // the read was not sent, or has not reached what it tests
@@ -26,26 +26,26 @@ type testreadResult struct {
 	retryAfter, took time.Duration
 }
 
-func (r testreadResult) overloaded() bool { return r.late || r.throttled }
-func (r testreadResult) served() bool     { return r.failure == "" && !r.throttled && !r.untested }
+func (r Result) overloaded() bool { return r.late || r.throttled }
+func (r Result) served() bool     { return r.failure == "" && !r.throttled && !r.untested }
 
-func lateRead(timeout time.Duration) testreadResult {
-	return testreadResult{failure: fmt.Sprint("no response within ", timeout.Round(100*time.Millisecond)), late: true}
+func lateRead(timeout time.Duration) Result {
+	return Result{failure: fmt.Sprint("no response within ", timeout.Round(100*time.Millisecond)), late: true}
 }
 
 var testReadGuard = guard.At("test read")
 
 // Read sends a test read, and records its result.
-func (t *testreadTester) Read(ctx context.Context, m *testreadServer, kind testreadKind, timeout time.Duration) testreadResult {
+func (t *Tester) Read(ctx context.Context, m *Server, kind Kind, timeout time.Duration) Result {
 	began := time.Now()
-	r := testreadResult{untested: true} // after a panic
-	if kind == testreadStorageTest {
+	r := Result{untested: true} // after a panic
+	if kind == StorageTest {
 		testReadGuard.Do(func() { r = readStorage(ctx, m, timeout) })
 	} else {
 		r = t.awaitCacheRead(ctx, m, timeout)
 	}
 	if ctx.Err() != nil {
-		return testreadResult{untested: true}
+		return Result{untested: true}
 	}
 	r.took = time.Since(began)
 	t.mu.Lock()
@@ -54,7 +54,7 @@ func (t *testreadTester) Read(ctx context.Context, m *testreadServer, kind testr
 	return r
 }
 
-func (s *testState) record(r testreadResult, now time.Time) {
+func (s *testState) record(r Result, now time.Time) {
 	if r.failure != "" {
 		s.failedAt = now
 	}
@@ -74,10 +74,10 @@ func (s *testState) record(r testreadResult, now time.Time) {
 
 // awaitCacheRead lets a late request finish, because cancelling it would close the probes' connection to a server
 // that is only far away.
-func (t *testreadTester) awaitCacheRead(ctx context.Context, m *testreadServer, timeout time.Duration) testreadResult {
-	result := make(chan testreadResult, 1)
+func (t *Tester) awaitCacheRead(ctx context.Context, m *Server, timeout time.Duration) Result {
+	result := make(chan Result, 1)
 	t.Cluster.Go(func(ctx context.Context) {
-		var sent testreadResult // a panic does not count against the server
+		var sent Result // a panic does not count against the server
 		testReadGuard.Do(func() { sent = readCache(ctx, m) })
 		result <- sent
 	})
@@ -87,52 +87,52 @@ func (t *testreadTester) awaitCacheRead(ctx context.Context, m *testreadServer, 
 	case <-time.After(timeout):
 		return lateRead(timeout)
 	case <-ctx.Done():
-		return testreadResult{}
+		return Result{}
 	}
 }
 
 // readCache sends the request for the cluster's UID. A 401, 403 or 404 counts as served.
-func readCache(ctx context.Context, m *testreadServer) testreadResult {
+func readCache(ctx context.Context, m *Server) Result {
 	uid, e := m.ReadUID(ctx)
 	if uid != "" || e.Withheld || e.Unauthenticated {
-		return testreadResult{}
+		return Result{}
 	}
 	// [health.IdentityError] has the cause only in its text.
 	failure := strings.TrimPrefix(e.Error(), health.ErrIdentityUnknown.Error()+": ")
 	_, failure, _ = strings.Cut(failure, " ") // without the server's URL
-	return testreadResult{failure: failure, throttled: e.Throttled, retryAfter: e.RetryAfter}
+	return Result{failure: failure, throttled: e.Throttled, retryAfter: e.RetryAfter}
 }
 
 // readStorage reads the same namespace from etcd. The timeout leaves out the time to connect, but both together
 // take at most storageReadTimeout.
-func readStorage(ctx context.Context, m *testreadServer, timeout time.Duration) testreadResult {
+func readStorage(ctx context.Context, m *Server, timeout time.Duration) Result {
 	if has, err := hasCredential(ctx, m); !has {
-		return testreadResult{untested: true, refused: err == nil}
+		return Result{untested: true, refused: err == nil}
 	}
 	ctx, cancel := context.WithTimeout(ctx, storageReadTimeout)
 	defer cancel()
 	r, waited, sent := getBesideProbes(ctx, m, clusteruid.Path)
 	switch {
 	case !sent: // the open connections may work
-		return testreadResult{untested: true}
+		return Result{untested: true}
 	case r.Code == http.StatusTooManyRequests:
-		return testreadResult{throttled: true, retryAfter: r.RetryAfter}
+		return Result{throttled: true, retryAfter: r.RetryAfter}
 	case r.Code >= http.StatusInternalServerError:
 		m.Disconnect() // a load balancer may take a new connection to another server
-		return testreadResult{failure: fmt.Sprintf("returns HTTP %d to %s", r.Code, clusteruid.Path), retryAfter: r.RetryAfter}
+		return Result{failure: fmt.Sprintf("returns HTTP %d to %s", r.Code, clusteruid.Path), retryAfter: r.RetryAfter}
 	case r.Code >= http.StatusMultipleChoices:
-		return testreadResult{untested: true, refused: true}
+		return Result{untested: true, refused: true}
 	case r.Kind == health.Timeout, waited > timeout:
 		return lateRead(min(timeout, storageReadTimeout))
 	case r.Err != nil:
-		return testreadResult{failure: r.Err.Error()}
+		return Result{failure: r.Err.Error()}
 	}
-	return testreadResult{}
+	return Result{}
 }
 
 // getBesideProbes sends a GET that may hang, without occupying the probes' connection. waited leaves out the time to
 // connect. sent is false if the request has not reached the server with a credential.
-func getBesideProbes(ctx context.Context, m *testreadServer, target string) (r health.Result, waited time.Duration, sent bool) {
+func getBesideProbes(ctx context.Context, m *Server, target string) (r health.Result, waited time.Duration, sent bool) {
 	var connected time.Time
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected = time.Now() }})
 	r = m.Get(ctx, target)
@@ -143,7 +143,7 @@ func getBesideProbes(ctx context.Context, m *testreadServer, target string) (r h
 }
 
 // hasCredential reports whether a read would carry a credential now.
-func hasCredential(ctx context.Context, m *testreadServer) (bool, error) {
+func hasCredential(ctx context.Context, m *Server) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, promptRead)
 	defer cancel()
 	return m.HasCredential(ctx)

@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -9,17 +9,17 @@ import (
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 )
 
-// testreadServer is an API server that may be tested.
-type testreadServer struct {
+// Server is an API server that may be tested.
+type Server struct {
 	ID  string
 	Key string // equal for all routes to one server
 	// State has to last as long as the server's circuit breaker.
-	State *testreadState
-	testreadMember
+	State *State
+	Member
 }
 
-// testreadMember is what the cluster knows about one server, and how it sends requests there.
-type testreadMember interface {
+// Member is what the cluster knows about one server, and how it sends requests there.
+type Member interface {
 	// LastProbe returns the result of the latest probe that has ended.
 	LastProbe() health.Result
 	// ProbeSent returns the zero time unless a probe waits for its response.
@@ -27,7 +27,7 @@ type testreadMember interface {
 	// Version returns the version that was last read.
 	Version() health.Version
 	// SameVersion reports whether the balancer takes another member of the cluster for the same version.
-	SameVersion(other testreadMember) bool
+	SameVersion(other Member) bool
 	// Exempt reports whether the server must get no test reads.
 	Exempt() bool
 
@@ -41,13 +41,13 @@ type testreadMember interface {
 	Disconnect()
 }
 
-// testreadCluster is the cluster whose servers are tested. An id is that of a [testreadServer].
-type testreadCluster interface {
+// Cluster is the cluster whose servers are tested. An id is that of a [Server].
+type Cluster interface {
 	// Server returns nil if the cluster has no such server.
-	Server(id string) *testreadServer
-	Servers() []*testreadServer
+	Server(id string) *Server
+	Servers() []*Server
 	// References returns the other servers that are beyond doubt, and to which a server's load can go.
-	References(id string) []*testreadServer
+	References(id string) []*Server
 	// HasStreams reports whether a server has streams or passthrough connections.
 	HasStreams(id string) bool
 	// Busy reports whether a server has those, or any other request.
@@ -58,26 +58,26 @@ type testreadCluster interface {
 	Go(task func(context.Context))
 }
 
-// testreadBreakers is the part of a [balancer.Pool] that tests read and change.
-type testreadBreakers interface {
+// Breakers is the part of a [balancer.Pool] that tests read and change.
+type Breakers interface {
 	Breaker(id string) (s balancer.BreakerState, ok bool)
 	OpenBreaker(id, cause string)
 	CloseBreaker(id string)
 	HalfOpenResult(id string, ok bool)
 }
 
-// testreadHealth is the part of a [health.Group] that tests use.
-type testreadHealth interface {
+// Health is the part of a [health.Group] that tests use.
+type Health interface {
 	State(id string) health.State
 	Evidence(id string) silence.Evidence
 	ProbeNow(id string)
 }
 
-// testreadOpenWork is told of failed tests, after the server's breaker has opened.
-type testreadOpenWork interface {
+// OpenWork is told of failed tests, after the server's breaker has opened.
+type OpenWork interface {
 	// OnLateRead is called if the test's last read has timed out.
 	OnLateRead(id, cause string)
 	// OnStorageFailure is called after a server has failed a storage test beside another. stayedWorse is true for a
 	// repeated failure or a timeout.
-	OnStorageFailure(s, other *testreadServer, cause string, stayedWorse bool)
+	OnStorageFailure(s, other *Server, cause string, stayedWorse bool)
 }

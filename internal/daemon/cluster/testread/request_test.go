@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -58,7 +58,7 @@ func TestWhichReadsOpenABreaker(t *testing.T) {
 				all[0].Handle(clusteruid.Path, want.first, want.last)
 				all[1].Handle(clusteruid.Path, want.other)
 				c := testedAt(t, all...)
-				test{c.tests, testreadCacheTest, c.Server(all[0].Addr), c.Server(all[1].Addr), "bastion-2"}.run(t.Context())
+				test{c.tests, CacheTest, c.Server(all[0].Addr), c.Server(all[1].Addr), "bastion-2"}.run(t.Context())
 				reads, cause := len(all[0].Requests(clusteruid.Path))+len(all[1].Requests(clusteruid.Path)), c.members[0].cause
 				if reads != want.reads || strings.HasSuffix(cause, "peer bastion-2") != want.opens {
 					return fmt.Errorf("%d reads, and the cause %q", reads, cause)
@@ -116,8 +116,8 @@ func TestResponsesThatFailAReadFromStorage(t *testing.T) {
 			cluster := testedAt(t, all...)
 			cluster.members[0].noCredential = !c.credential
 			m := cluster.Server(all[0].Addr)
-			r := cluster.tests.Read(t.Context(), m, testreadStorageTest, storageReadTimeout)
-			if got := (result{r.failure != "", r.served(), !cluster.tests.Testable(m, testreadStorageTest)}); got != c.want {
+			r := cluster.tests.Read(t.Context(), m, StorageTest, storageReadTimeout)
+			if got := (result{r.failure != "", r.served(), !cluster.tests.Testable(m, StorageTest)}); got != c.want {
 				t.Errorf("got %+v from %+v, want %+v", got, r, c.want)
 			}
 		})

@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -11,21 +11,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
-// A server can pass its probes and fail everything else. A client's error does not show that, because the client
-// may be its cause. So kuberelay tests the server with a "test read" of its own, for the namespace kube-system.
-// A server fails the test if it fails that read before and after another server has served it. That opens its
-// circuit breaker, and keeps it from closing.
-//
-// testread_schedule.go says when a test begins, and testread_request.go sends the reads. testread_queue.go tells
-// lost storage from a full queue.
-
-// testreadKind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
+// Kind says what serves a test's reads. A single test from storage would not do: a stall of all etcd would
 // look like an overload, and a slow etcd would hide a broken server.
-type testreadKind uint8
+type Kind uint8
 
 const (
-	testreadCacheTest   testreadKind = iota // the watch cache; a 429 or a slow response is a failure
-	testreadStorageTest                     // etcd; a 429 or a slow response passes
+	CacheTest   Kind = iota // the watch cache; a 429 or a slow response is a failure
+	StorageTest             // etcd; a 429 or a slow response passes
 	testKinds
 )
 
@@ -33,8 +25,8 @@ var testParameters = [testKinds]struct {
 	name    string
 	timeout time.Duration // for the tested server
 }{
-	testreadCacheTest:   {"a test read", promptRead},
-	testreadStorageTest: {"a test read from storage", storageReadTimeout},
+	CacheTest:   {"a test read", promptRead},
+	StorageTest: {"a test read from storage", storageReadTimeout},
 }
 
 const (
@@ -50,22 +42,22 @@ const (
 	untestedHold = 10 * time.Minute
 )
 
-// testreadTester decides when a cluster's servers are tested, runs the tests, and applies their results. All fields but
+// Tester decides when a cluster's servers are tested, runs the tests, and applies their results. All fields but
 // Rest are required. Its methods are safe for concurrent use.
-type testreadTester struct {
-	Cluster  testreadCluster
-	Breakers testreadBreakers
-	Health   testreadHealth
-	OpenWork testreadOpenWork
+type Tester struct {
+	Cluster  Cluster
+	Breakers Breakers
+	Health   Health
+	OpenWork OpenWork
 	Rest     *resting.Gate // no read is sent in idle mode
 
 	mu sync.Mutex // guards each server's State
 }
 
-// testreadState is what a [testreadTester] knows about one server. The zero value is that of an untested server.
-type testreadState struct{ tests [testKinds]testState }
+// State is what a [Tester] knows about one server. The zero value is that of an untested server.
+type State struct{ tests [testKinds]testState }
 
-// testState is the part of a [testreadState] for one kind of test.
+// testState is the part of a [State] for one kind of test.
 type testState struct {
 	due, running bool
 	peer         string // whose report has made the test due, if any
@@ -81,7 +73,7 @@ type testState struct {
 }
 
 // state returns a copy of a server's state.
-func (t *testreadTester) state(m *testreadServer, kind testreadKind) testState {
+func (t *Tester) state(m *Server, kind Kind) testState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return m.State.tests[kind]
@@ -89,35 +81,35 @@ func (t *testreadTester) state(m *testreadServer, kind testreadKind) testState {
 
 // StorageFailures returns when a server last failed a read from storage, and since when it has failed every storage
 // test. Either may be zero.
-func (t *testreadTester) StorageFailures(m *testreadServer) (lastRead, everyTestSince time.Time) {
-	s := t.state(m, testreadStorageTest)
+func (t *Tester) StorageFailures(m *Server) (lastRead, everyTestSince time.Time) {
+	s := t.state(m, StorageTest)
 	return s.failedAt, s.failingSince
 }
 
-func (t *testreadTester) breaker(m *testreadServer) balancer.BreakerState {
+func (t *Tester) breaker(m *Server) balancer.BreakerState {
 	state, _ := t.Breakers.Breaker(m.ID)
 	return state
 }
 
 // hasFailed reports whether a server has failed a test of either kind, and not passed it since.
-func (t *testreadTester) hasFailed(m *testreadServer) bool {
-	return t.state(m, testreadCacheTest).failed || t.state(m, testreadStorageTest).failed
+func (t *Tester) hasFailed(m *Server) bool {
+	return t.state(m, CacheTest).failed || t.state(m, StorageTest).failed
 }
 
 // failedReadWithin reports whether a server has recently failed a test read of either kind.
-func (t *testreadTester) failedReadWithin(m *testreadServer, d time.Duration) bool {
-	return time.Since(t.state(m, testreadCacheTest).failedAt) < d || time.Since(t.state(m, testreadStorageTest).failedAt) < d
+func (t *Tester) failedReadWithin(m *Server, d time.Duration) bool {
+	return time.Since(t.state(m, CacheTest).failedAt) < d || time.Since(t.state(m, StorageTest).failedAt) < d
 }
 
 // Reset forgets a server's failed tests.
-func (t *testreadTester) Reset(m *testreadServer) {
+func (t *Tester) Reset(m *Server) {
 	for kind := range testKinds {
 		t.clearFailure(m, kind)
 	}
 }
 
 // EndPauses allows the tests that a server has refused, because a new client certificate may have the permission.
-func (t *testreadTester) EndPauses(m *testreadServer) {
+func (t *Tester) EndPauses(m *Server) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for kind := range testKinds {
@@ -126,7 +118,7 @@ func (t *testreadTester) EndPauses(m *testreadServer) {
 }
 
 // clearFailure keeps a server's failed tests of one kind from holding its breaker open.
-func (t *testreadTester) clearFailure(m *testreadServer, kind testreadKind) {
+func (t *Tester) clearFailure(m *Server, kind Kind) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m.State.tests[kind].failed = false
@@ -134,7 +126,7 @@ func (t *testreadTester) clearFailure(m *testreadServer, kind testreadKind) {
 }
 
 // interruptFailures makes a server's next failed test count as its first.
-func (t *testreadTester) interruptFailures(m *testreadServer, kind testreadKind) {
+func (t *Tester) interruptFailures(m *Server, kind Kind) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m.State.tests[kind].failingSince = time.Time{}
@@ -142,11 +134,11 @@ func (t *testreadTester) interruptFailures(m *testreadServer, kind testreadKind)
 
 // test is one run of a test.
 type test struct {
-	*testreadTester
-	kind   testreadKind
-	server *testreadServer
-	other  *testreadServer // nil if there is none to compare with
-	peer   string          // whose report has made the test due, if any
+	*Tester
+	kind   Kind
+	server *Server
+	other  *Server // nil if there is none to compare with
+	peer   string  // whose report has made the test due, if any
 }
 
 // run stops reading as soon as the server cannot fail the test.
@@ -171,7 +163,7 @@ func (t test) run(ctx context.Context) {
 	}
 	r = t.readServer(ctx, max(timeout, slowFactor*theirs.took), queue)
 	if r.late && queue.mayQueue(ctx) {
-		r = testreadResult{untested: true}
+		r = Result{untested: true}
 	}
 	if t.counts(r) && t.breaker(t.other) == balancer.BreakerClosed {
 		t.fail(r)
@@ -181,8 +173,8 @@ func (t test) run(ctx context.Context) {
 }
 
 // readServer sends a read to the tested server.
-func (t test) readServer(ctx context.Context, timeout time.Duration, queue *queueCheck) testreadResult {
-	if t.kind == testreadStorageTest && t.other != nil {
+func (t test) readServer(ctx context.Context, timeout time.Duration, queue *queueCheck) Result {
+	if t.kind == StorageTest && t.other != nil {
 		stop := queue.accompany(ctx)
 		defer stop()
 	}
@@ -190,24 +182,24 @@ func (t test) readServer(ctx context.Context, timeout time.Duration, queue *queu
 }
 
 // counts reports whether a read has failed, for a reason that this test is meant to find.
-func (t test) counts(r testreadResult) bool {
+func (t test) counts(r Result) bool {
 	switch {
 	case r.failure == "":
 		return false
-	case t.kind == testreadStorageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
+	case t.kind == StorageTest: // it takes long enough for the health checks to find a lost etcd or a frozen process
 		return t.seemsReady(t.server)
 	case !r.overloaded(), t.heldOpen(t.server): // keeping a breaker open moves no load
 		return true
 	}
 	for _, other := range t.Cluster.Servers() {
-		if other.Key != t.server.Key && time.Since(t.state(other, testreadCacheTest).overloadedAt) < overloadMemory {
+		if other.Key != t.server.Key && time.Since(t.state(other, CacheTest).overloadedAt) < overloadMemory {
 			return false
 		}
 	}
 	return true
 }
 
-func (t test) fail(r testreadResult) {
+func (t test) fail(r Result) {
 	id := t.server.ID
 	t.mu.Lock()
 	s := &t.server.State.tests[t.kind]
@@ -226,13 +218,13 @@ func (t test) fail(r testreadResult) {
 	if r.late {
 		t.OpenWork.OnLateRead(id, cause)
 	}
-	if t.kind == testreadStorageTest {
+	if t.kind == StorageTest {
 		t.OpenWork.OnStorageFailure(t.server, t.other, cause, repeated || r.late)
 	}
 }
 
 // noFailure applies a test whose last read, r, does not count against the server.
-func (t test) noFailure(r testreadResult) {
+func (t test) noFailure(r Result) {
 	hadFailed := t.hasFailed(t.server)
 	passed := r.failure == "" && !r.untested
 	t.interruptFailures(t.server, t.kind)
@@ -246,16 +238,16 @@ func (t test) noFailure(r testreadResult) {
 }
 
 // neitherServes applies a test in which the other server has not served its read either.
-func (t test) neitherServes(theirs testreadResult) {
+func (t test) neitherServes(theirs Result) {
 	t.probeHeldOpen()
-	allFail := !slices.ContainsFunc(t.others(t.server, t.kind), func(other *testreadServer) bool {
+	allFail := !slices.ContainsFunc(t.others(t.server, t.kind), func(other *Server) bool {
 		return time.Since(t.state(other, t.kind).failedAt) >= time.Minute
 	})
 	switch {
-	case t.kind == testreadStorageTest:
-		t.interruptFailures(t.server, testreadStorageTest)
+	case t.kind == StorageTest:
+		t.interruptFailures(t.server, StorageTest)
 		if allFail && !theirs.overloaded() { // a slow etcd excuses nobody
-			t.clearFailure(t.server, testreadStorageTest)
+			t.clearFailure(t.server, StorageTest)
 		}
 		t.endTrial()
 	case allFail:
@@ -267,9 +259,9 @@ func (t test) neitherServes(theirs testreadResult) {
 
 // endTrial decides about a half-open breaker. The storage test comes first, and can only reopen it.
 func (t test) endTrial() {
-	if t.kind == testreadCacheTest {
+	if t.kind == CacheTest {
 		t.Breakers.HalfOpenResult(t.server.ID, true)
-	} else if t.state(t.server, testreadStorageTest).failed {
+	} else if t.state(t.server, StorageTest).failed {
 		t.Breakers.HalfOpenResult(t.server.ID, false)
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package testread
 
 import (
 	"context"
@@ -31,18 +31,18 @@ const (
 
 // queueCheck finds out whether a server queues the reads of one storage test, or clients' overdue requests.
 type queueCheck struct {
-	tests    *testreadTester
-	server   *testreadServer
+	tests    *Tester
+	server   *Server
 	deadline time.Time
 	results  []<-chan bool // of [queueCheck.readCache]
 }
 
-func (t *testreadTester) newQueueCheck(m *testreadServer) *queueCheck {
+func (t *Tester) newQueueCheck(m *Server) *queueCheck {
 	return &queueCheck{tests: t, server: m, deadline: time.Now().Add(queueCheckTimeout)}
 }
 
 // MayQueue sends a cache read, and returns false if that shows that the server does not queue.
-func (t *testreadTester) MayQueue(ctx context.Context, m *testreadServer) bool {
+func (t *Tester) MayQueue(ctx context.Context, m *Server) bool {
 	return t.newQueueCheck(m).readCache(ctx)
 }
 

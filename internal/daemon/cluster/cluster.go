@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
@@ -142,7 +143,7 @@ type Cluster struct {
 	// What is known about the upstreams.
 	prober    prober
 	tests     testread.Tester
-	openWork  openworkMover
+	openWork  openwork.Mover
 	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]

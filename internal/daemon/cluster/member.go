@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
@@ -85,7 +86,7 @@ type memberState struct {
 	dialTimedOut atomicvalue.Value[time.Time]       // when a request's dial timed out; zero if one has succeeded since
 	reportedBy   atomicvalue.Value[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
 
-	work openworkState
+	work openwork.State
 
 	// Guarded by memberSet.mu.
 	announced    bool // the member's first state was logged

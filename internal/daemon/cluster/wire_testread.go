@@ -7,6 +7,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
@@ -17,9 +18,9 @@ func (c *Cluster) wireTests() {
 	c.tests = testread.Tester{
 		Cluster: testedCluster{c}, Breakers: c.pool, Health: c.group, OpenWork: &c.openWork, Rest: c.usage.gate,
 	}
-	c.openWork = openworkMover{
+	c.openWork = openwork.Mover{
 		Cluster: movingCluster{testedCluster{c}}, Health: c.group, Tests: &c.tests, Log: c.log,
-		Hooks: openworkHooks{
+		Hooks: openwork.Hooks{
 			Abandon: c.hooks.Abandon, MoveWatches: c.hooks.MoveWatches,
 			EndStale: c.hooks.EndStale, ResetPassthrough: c.hooks.ResetPassthrough,
 		},
@@ -35,11 +36,11 @@ func (c *Cluster) testServer(m *member) *testread.Server {
 }
 
 // workServer returns nil for a nil member.
-func (c *Cluster) workServer(m *member) *openworkServer {
+func (c *Cluster) workServer(m *member) *openwork.Server {
 	if m == nil {
 		return nil
 	}
-	return &openworkServer{Server: c.testServer(m), Work: &m.work, Connections: m.upstream}
+	return &openwork.Server{Server: c.testServer(m), Work: &m.work, Connections: m.upstream}
 }
 
 // testedCluster implements [testread.Cluster].
@@ -65,16 +66,16 @@ func (t testedCluster) References(id string) (others []*testread.Server) {
 	return others
 }
 
-// movingCluster implements [openworkCluster].
+// movingCluster implements [openwork.Cluster].
 type movingCluster struct{ testedCluster }
 
-func (w movingCluster) Server(id string) *openworkServer { return w.c.workServer(w.c.member(id)) }
-func (w movingCluster) OtherTakesStreams(id string) bool { return w.c.otherTakesStreams(id) }
-func (w movingCluster) OnlyOlderBeside(id string) bool   { return w.c.pool.OnlyOlderBeside(id) }
-func (w movingCluster) HasPassthrough(id string) bool    { return w.c.hasPassthrough(id) }
-func (w movingCluster) ProbePath() string                { return w.c.config.Load().HealthCheck.Path }
+func (w movingCluster) Server(id string) *openwork.Server { return w.c.workServer(w.c.member(id)) }
+func (w movingCluster) OtherTakesStreams(id string) bool  { return w.c.otherTakesStreams(id) }
+func (w movingCluster) OnlyOlderBeside(id string) bool    { return w.c.pool.OnlyOlderBeside(id) }
+func (w movingCluster) HasPassthrough(id string) bool     { return w.c.hasPassthrough(id) }
+func (w movingCluster) ProbePath() string                 { return w.c.config.Load().HealthCheck.Path }
 
-func (w movingCluster) References(id string) (others []*openworkServer) {
+func (w movingCluster) References(id string) (others []*openwork.Server) {
 	for _, m := range w.c.referencesFor(id) {
 		others = append(others, w.c.workServer(m))
 	}

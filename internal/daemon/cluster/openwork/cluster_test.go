@@ -1,4 +1,4 @@
-package cluster
+package openwork
 
 import (
 	"context"
@@ -16,11 +16,11 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
-// fakeMoving is everything that a [openworkMover] sees: the servers a and b, which have been READY for an hour. Server a
+// fakeMoving is everything that a [Mover] sees: the servers a and b, which have been READY for an hour. Server a
 // has work of every kind. A test runs in a bubble, and changes the fields only after [fakeMoving.want].
 type fakeMoving struct {
 	t       *testing.T
-	mover   *openworkMover
+	mover   *Mover
 	logs    *observer.ObservedLogs
 	servers map[string]*fakeWorker
 
@@ -33,7 +33,7 @@ type fakeMoving struct {
 
 type fakeWorker struct {
 	testread.Member // only for the methods that a mover does not call
-	work            openworkState
+	work            State
 	status          health.Status
 	probe           health.Result
 
@@ -50,7 +50,7 @@ func withMover(t *testing.T, name string, test func(*fakeMoving)) {
 			core, logs := observer.New(zap.InfoLevel)
 			ready := health.Status{State: health.Ready, Since: time.Now().Add(-time.Hour)}
 			c := &fakeMoving{t: t, logs: logs, servers: map[string]*fakeWorker{"a": {status: ready}, "b": {status: ready}}}
-			c.mover = &openworkMover{Cluster: c, Health: c, Tests: c, Log: zap.New(core), Hooks: openworkHooks{
+			c.mover = &Mover{Cluster: c, Health: c, Tests: c, Log: zap.New(core), Hooks: Hooks{
 				Abandon:          func(id string) int { return c.note("abandon " + id) },
 				MoveWatches:      func(_ context.Context, id string) int { return c.note("move watches " + id) },
 				EndStale:         func(_ context.Context, id, why string) int { return c.note("end " + id + ": " + why) },
@@ -91,22 +91,22 @@ func (c *fakeMoving) probe(id string, failedChecks ...string) {
 	c.mover.OnProbe(c.Server(id), r)
 }
 
-func (c *fakeMoving) Server(id string) *openworkServer {
+func (c *fakeMoving) Server(id string) *Server {
 	s := c.servers[id]
 	if s == nil {
 		return nil
 	}
-	return &openworkServer{Server: &testread.Server{ID: id, Member: s}, Work: &s.work, Connections: s}
+	return &Server{Server: &testread.Server{ID: id, Member: s}, Work: &s.work, Connections: s}
 }
 
-func (c *fakeMoving) References(string) []*openworkServer { return []*openworkServer{c.Server("b")} }
-func (c *fakeMoving) OtherTakesStreams(string) bool       { return !c.otherTakesNothing }
-func (c *fakeMoving) OnlyOlderBeside(string) bool         { return c.onlyOlder }
-func (c *fakeMoving) HasPassthrough(string) bool          { return !c.idle }
-func (c *fakeMoving) HasStreams(string) bool              { return !c.idle }
-func (c *fakeMoving) Busy(string) bool                    { return !c.idle }
-func (c *fakeMoving) ProbePath() string                   { return "/readyz" }
-func (c *fakeMoving) Go(task func(context.Context))       { go task(c.t.Context()) }
+func (c *fakeMoving) References(string) []*Server   { return []*Server{c.Server("b")} }
+func (c *fakeMoving) OtherTakesStreams(string) bool { return !c.otherTakesNothing }
+func (c *fakeMoving) OnlyOlderBeside(string) bool   { return c.onlyOlder }
+func (c *fakeMoving) HasPassthrough(string) bool    { return !c.idle }
+func (c *fakeMoving) HasStreams(string) bool        { return !c.idle }
+func (c *fakeMoving) Busy(string) bool              { return !c.idle }
+func (c *fakeMoving) ProbePath() string             { return "/readyz" }
+func (c *fakeMoving) Go(task func(context.Context)) { go task(c.t.Context()) }
 
 func (c *fakeMoving) State(id string) health.State           { return c.servers[id].status.State }
 func (c *fakeMoving) Status(id string) (health.Status, bool) { return c.servers[id].status, true }

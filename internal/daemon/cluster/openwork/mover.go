@@ -1,4 +1,4 @@
-package cluster
+package openwork
 
 import (
 	"context"
@@ -15,19 +15,6 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
-
-// This file says when open work leaves a server that is not DOWN. Watches that can be resumed move as soon as the
-// server is worse than a healthy one. Other watches and passthrough connections end only once it has stayed worse
-// than a steadily healthy one, because their clients notice that.
-//
-//	the server            worse                   has stayed worse
-//	is unresponsive       an overdue probe        3.3 s without data; only passthrough connections end
-//	has lost etcd         a failed etcd check     for 4.4 s
-//	fails storage reads   a failed storage test   a second one, or one that has timed out
-//	has lost its KMS      a failed check for 10 s for 20 s
-//
-// Package health measures the first two rows. Followed logs, exec sessions and writes always stay: the first two
-// need neither etcd nor a key, and another server may not reach their kubelet.
 
 const (
 	// steadyFor is how long the other server must have been READY.
@@ -47,27 +34,27 @@ const (
 	moveTime = 250 * time.Millisecond
 )
 
-// openworkMover moves or ends the requests and streams of a cluster's failing servers. All fields are required. Its methods
+// Mover moves or ends the requests and streams of a cluster's failing servers. All fields are required. Its methods
 // are safe for concurrent use.
-type openworkMover struct {
-	Cluster openworkCluster
-	Health  openworkHealth
-	Tests   openworkTests
-	Hooks   openworkHooks
+type Mover struct {
+	Cluster Cluster
+	Health  Health
+	Tests   Tests
+	Hooks   Hooks
 	Log     *zap.Logger
 
-	ending  atomic.Bool                  // a task of [openworkMover.leave] is about to end connections
+	ending  atomic.Bool                  // a task of [Mover.leave] is about to end connections
 	endedAt atomicvalue.Value[time.Time] // when one last did
 	logged  logthrottle.Throttle
 }
 
-// openworkState is what a [openworkMover] knows about one server. The zero value is that of a new server.
-type openworkState struct {
+// State is what a [Mover] knows about one server. The zero value is that of a new server.
+type State struct {
 	lastPassed      atomicvalue.Value[time.Time] // when a probe last got a 2xx
 	kmsFailingSince atomicvalue.Value[time.Time] // zero unless its KMS check fails
-	movingWork      atomic.Bool                  // a task of [openworkMover.run] is running
-	testingQueue    atomic.Bool                  // a task of [openworkMover.moveWatchesUnlessQueuing] is running
-	resetting       atomic.Bool                  // a task of [openworkMover.ResetPassthrough] is running
+	movingWork      atomic.Bool                  // a task of [Mover.run] is running
+	testingQueue    atomic.Bool                  // a task of [Mover.moveWatchesUnlessQueuing] is running
+	resetting       atomic.Bool                  // a task of [Mover.ResetPassthrough] is running
 }
 
 // fault is why work leaves a server.
@@ -77,13 +64,13 @@ type fault struct {
 }
 
 // byHealth returns a fault that the health checks have found.
-func (w *openworkMover) byHealth(id, summary string) fault {
+func (w *Mover) byHealth(id, summary string) fault {
 	s, _ := w.Health.Status(id)
 	return fault{summary, s.Reason}
 }
 
 // unresponsive returns the fault behind a failed or hanging probe.
-func (w *openworkMover) unresponsive(id string) fault {
+func (w *Mover) unresponsive(id string) fault {
 	m := w.Cluster.Server(id)
 	switch {
 	case w.Health.State(id) != health.Degraded: // beside a healthy server, only one that responds is DEGRADED
@@ -97,7 +84,7 @@ func (w *openworkMover) unresponsive(id string) fault {
 const lostKMS = "has lost its KMS plugin"
 
 // OnUnresponsive implements [health.Options.OnSilence].
-func (w *openworkMover) OnUnresponsive(id string) {
+func (w *Mover) OnUnresponsive(id string) {
 	m := w.Cluster.Server(id)
 	if m != nil {
 		m.Connections.CloseIdle()
@@ -119,7 +106,7 @@ func (w *openworkMover) OnUnresponsive(id string) {
 
 // moveWatchesUnlessQueuing is for a server at which only requests are overdue. If they wait in a queue, its watches
 // work, and a move would end those that no other server can continue.
-func (w *openworkMover) moveWatchesUnlessQueuing(m *openworkServer, f fault) {
+func (w *Mover) moveWatchesUnlessQueuing(m *Server, f fault) {
 	id := m.ID
 	if !w.Cluster.HasStreams(id) || m.Work.testingQueue.Swap(true) {
 		return
@@ -136,7 +123,7 @@ func (w *openworkMover) moveWatchesUnlessQueuing(m *openworkServer, f fault) {
 
 // ResetPassthrough implements [health.Options.OnResetPassthrough]. It waits while the balancer would send
 // the clients back to the same server.
-func (w *openworkMover) ResetPassthrough(id string) {
+func (w *Mover) ResetPassthrough(id string) {
 	m := w.Cluster.Server(id)
 	state := w.Health.State(id)
 	keptByVersion := state == health.Suspect && w.Cluster.OnlyOlderBeside(id)
@@ -154,7 +141,7 @@ func (w *openworkMover) ResetPassthrough(id string) {
 }
 
 // OnLostEtcd implements [health.Options.OnStale].
-func (w *openworkMover) OnLostEtcd(id string) {
+func (w *Mover) OnLostEtcd(id string) {
 	f := w.unresponsive(id)
 	w.run(id, func(ctx context.Context) {
 		w.moveWaiting(id, f)
@@ -163,17 +150,17 @@ func (w *openworkMover) OnLostEtcd(id string) {
 }
 
 // OnUnverified moves the waiting requests of a server that passes its probes, but not its verification.
-func (w *openworkMover) OnUnverified(id string) {
+func (w *Mover) OnUnverified(id string) {
 	w.moveWaiting(id, w.byHealth(id, "cannot be verified"))
 }
 
 // OnLateRead implements [testread.OpenWork].
-func (w *openworkMover) OnLateRead(id, cause string) {
+func (w *Mover) OnLateRead(id, cause string) {
 	w.moveWaiting(id, fault{"does not respond in time", cause})
 }
 
 // OnStorageFailure implements [testread.OpenWork].
-func (w *openworkMover) OnStorageFailure(m, other *testread.Server, reason string, stayedWorse bool) {
+func (w *Mover) OnStorageFailure(m, other *testread.Server, reason string, stayedWorse bool) {
 	if !w.steadilyReady(other.ID) || w.failedStorageRecently(other) {
 		_, since := w.Tests.StorageFailures(m)
 		stayedWorse = !since.IsZero() && time.Since(since) >= worseThanUnsteady
@@ -181,13 +168,13 @@ func (w *openworkMover) OnStorageFailure(m, other *testread.Server, reason strin
 	w.leave(m.ID, fault{"cannot read from its storage", reason}, stayedWorse)
 }
 
-func (w *openworkMover) failedStorageRecently(m *testread.Server) bool {
+func (w *Mover) failedStorageRecently(m *testread.Server) bool {
 	failedAt, _ := w.Tests.StorageFailures(m)
 	return time.Since(failedAt) < unsteadyMemory
 }
 
 // OnProbe applies the row for the KMS.
-func (w *openworkMover) OnProbe(m *openworkServer, r health.Result) {
+func (w *Mover) OnProbe(m *Server, r health.Result) {
 	if r.Code/100 == 2 {
 		m.Work.lastPassed.Store(time.Now())
 	}
@@ -210,7 +197,7 @@ func isKMSCheck(name string) bool { return strings.HasPrefix(name, "kms-provider
 
 // otherPassedAfter reports whether a steadily READY server has passed a probe after a time. It requests such
 // probes, because an unused server gets few.
-func (w *openworkMover) otherPassedAfter(m *openworkServer, t time.Time) bool {
+func (w *Mover) otherPassedAfter(m *Server, t time.Time) bool {
 	if time.Now().Before(t) {
 		return false
 	}
@@ -226,13 +213,13 @@ func (w *openworkMover) otherPassedAfter(m *openworkServer, t time.Time) bool {
 	return false
 }
 
-func (w *openworkMover) steadilyReady(id string) bool {
+func (w *Mover) steadilyReady(id string) bool {
 	s, _ := w.Health.Status(id)
 	return s.State == health.Ready && time.Since(s.Since) >= steadyFor
 }
 
 // leave moves a server's watches. If it has stayed worse, and endInterval allows it, the rest ends.
-func (w *openworkMover) leave(id string, f fault, stayedWorse bool) {
+func (w *Mover) leave(id string, f fault, stayedWorse bool) {
 	w.run(id, func(ctx context.Context) {
 		w.moveWatches(ctx, id, f)
 		if !stayedWorse || !wake.Sleep(ctx, nil, time.After(moveTime)) || w.ending.Swap(true) {
@@ -250,7 +237,7 @@ func (w *openworkMover) leave(id string, f fault, stayedWorse bool) {
 }
 
 // run starts one task at a time for a server, if it has work that another can take.
-func (w *openworkMover) run(id string, task func(context.Context)) {
+func (w *Mover) run(id string, task func(context.Context)) {
 	m := w.Cluster.Server(id)
 	if m == nil || !w.Cluster.Busy(id) || !w.Cluster.OtherTakesStreams(id) || m.Work.movingWork.Swap(true) {
 		return
@@ -262,17 +249,17 @@ func (w *openworkMover) run(id string, task func(context.Context)) {
 }
 
 // moveWaiting sends the requests that wait for an upstream's response headers to others, if they may be repeated.
-func (w *openworkMover) moveWaiting(id string, f fault) {
+func (w *Mover) moveWaiting(id string, f fault) {
 	n := w.Hooks.Abandon(id)
 	w.logMoved(id, f, "sending the requests that wait for it to others", "requests", n)
 }
 
-func (w *openworkMover) moveWatches(ctx context.Context, id string, f fault) {
+func (w *Mover) moveWatches(ctx context.Context, id string, f fault) {
 	n := w.Hooks.MoveWatches(ctx, id)
 	w.logMoved(id, f, "moving its watches to others", "watches", n)
 }
 
-func (w *openworkMover) endStreams(ctx context.Context, id string, f fault) (ended int) {
+func (w *Mover) endStreams(ctx context.Context, id string, f fault) (ended int) {
 	ended = w.Hooks.EndStale(ctx, id, "the API server "+f.summary)
 	if ended > 0 {
 		w.log(id, f, "closing its passthrough connections and remaining watches", zap.Int("streams", ended))
@@ -281,7 +268,7 @@ func (w *openworkMover) endStreams(ctx context.Context, id string, f fault) (end
 }
 
 // logDelayed says why passthrough connections stay. It is rate-limited.
-func (w *openworkMover) logDelayed(id string, f fault) {
+func (w *Mover) logDelayed(id string, f fault) {
 	if !w.Cluster.HasPassthrough(id) {
 		return
 	}
@@ -291,7 +278,7 @@ func (w *openworkMover) logDelayed(id string, f fault) {
 }
 
 // logMoved is rate-limited.
-func (w *openworkMover) logMoved(id string, f fault, action, kind string, n int) {
+func (w *Mover) logMoved(id string, f fault, action, kind string, n int) {
 	if n == 0 {
 		return
 	}
@@ -300,6 +287,6 @@ func (w *openworkMover) logMoved(id string, f fault, action, kind string, n int)
 	}
 }
 
-func (w *openworkMover) log(id string, f fault, action string, count zap.Field) {
+func (w *Mover) log(id string, f fault, action string, count zap.Field) {
 	w.Log.Info("API server "+f.summary+"; "+action, zap.String("upstream", id), count, zap.String("reason", f.reason))
 }

@@ -1,4 +1,4 @@
-package cluster
+package openwork
 
 import (
 	"context"
@@ -8,20 +8,20 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
-// openworkServer is an API server that may have open work.
-type openworkServer struct {
+// Server is an API server that may have open work.
+type Server struct {
 	*testread.Server
 	// Work has to last as long as Connections.
-	Work        *openworkState
+	Work        *State
 	Connections interface{ CloseIdle() }
 }
 
-// openworkCluster is the cluster whose work is moved. An id is that of a [openworkServer].
-type openworkCluster interface {
+// Cluster is the cluster whose work is moved. An id is that of a [Server].
+type Cluster interface {
 	// Server returns nil if the cluster has no such server.
-	Server(id string) *openworkServer
+	Server(id string) *Server
 	// References returns the other servers that are beyond doubt, and to which a server's load can go.
-	References(id string) []*openworkServer
+	References(id string) []*Server
 	// OtherTakesStreams reports whether a server's streams could continue elsewhere at once.
 	OtherTakesStreams(id string) bool
 	// OnlyOlderBeside is [balancer.Pool.OnlyOlderBeside].
@@ -38,24 +38,24 @@ type openworkCluster interface {
 	Go(task func(context.Context))
 }
 
-// openworkHealth is the part of a [health.Group] that a [openworkMover] uses.
-type openworkHealth interface {
+// Health is the part of a [health.Group] that a [Mover] uses.
+type Health interface {
 	State(id string) health.State
 	Status(id string) (s health.Status, ok bool)
 	ProbeNow(id string)
 }
 
-// openworkTests is the part of a [testread.Tester] that a [openworkMover] uses.
-type openworkTests interface {
+// Tests is the part of a [testread.Tester] that a [Mover] uses.
+type Tests interface {
 	Testable(s *testread.Server, kind testread.Kind) bool
 	PassesProbesPromptly(s *testread.Server) bool
 	MayQueue(ctx context.Context, s *testread.Server) bool
 	StorageFailures(s *testread.Server) (lastRead, everyTestSince time.Time)
 }
 
-// openworkHooks move or end one server's work, and return how much there was. The cluster's hooks of the same names
+// Hooks move or end one server's work, and return how much there was. The cluster's hooks of the same names
 // describe them.
-type openworkHooks struct {
+type Hooks struct {
 	Abandon          func(id string) (requests int)
 	MoveWatches      func(ctx context.Context, id string) (watches int)
 	EndStale         func(ctx context.Context, id, why string) (streams int)

@@ -41,7 +41,7 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 		}
 	})
 	c.Start(t.Context())
-	c.names.lookup = n.lookup
+	c.names.Lookup = n.lookup
 	write := func() error {
 		resp, err := c.members.byName.Load().upstream.Own().Do(t.Context(), &httpclient.Request{
 			Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: "localhost", Shareable: true,

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -133,8 +132,8 @@ type Cluster struct {
 
 	// The sources of upstreams, and the member set that is built from them.
 	kubeconfig *auth.Kubeconfig
-	names      resolver
-	discovery  discovery
+	names      *discoveryResolver
+	discovery  *discoveryFinder
 	hosts      hostDiscovery
 	router     router
 	members    memberSet
@@ -176,14 +175,7 @@ func New(o Options) (*Cluster, error) {
 	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
 		return nil, err
 	}
-	c.cache = discoveryCache{o.Directory, c.log}
-	c.names = resolver{cluster: c, lookup: o.Lookup, wake: wake.NewSignal()}
-	if o.Lookup == nil && o.Dial == nil {
-		c.names.lookup = net.DefaultResolver.LookupNetIP
-	}
-	c.discovery = discovery{cluster: c, reconfigured: wake.NewSignal()}
-	c.discovery.found.Store(c.cache.load(c.kubeconfig.Endpoint()))
-	c.discovery.endpoint = c.kubeconfig.Endpoint()
+	c.wireDiscovery(&o)
 	c.hosts = hostDiscovery{cluster: c, wake: wake.NewSignal(), responded: make(chan struct{})}
 	c.hosts.open()
 	c.router = router{cluster: c, relay: o.Relay, wake: wake.NewSignal(), aborted: make(map[string]time.Time)}
@@ -304,7 +296,7 @@ func (c *Cluster) Start(ctx context.Context) {
 		return c.groups.Run(ctx, c.hosts.get, 0, logError)
 	})
 	// The gate stops a loop in idle mode, and restarts it afterwards.
-	run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.run) })
+	run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.Run) })
 	run(serverDiscoveryGuard, c.hosts.run)
 	if c.usage.gate != nil {
 		run(healthCheckGuard, c.usage.run)
@@ -312,8 +304,8 @@ func (c *Cluster) Start(ctx context.Context) {
 	if c.router.relay != nil {
 		run(routerGuard, c.router.run)
 	}
-	if c.names.lookup != nil {
-		run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.run) })
+	if c.names.Lookup != nil {
+		run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.Run) })
 	}
 }
 

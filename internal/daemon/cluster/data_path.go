@@ -49,7 +49,7 @@ func newRoute(c *Cluster) *forward.Cluster {
 			Use:        c.usage.onAttempt,
 			LastTry:    c.fallback,
 			Examine:    c.checkAlive,
-			NoUpstream: func() { c.usage.markUsed(); c.ProbeNow(""); c.names.wake.Send() },
+			NoUpstream: func() { c.usage.markUsed(); c.ProbeNow(""); c.names.Wake() },
 			Outlook:    func() (why string, wait, retry bool) { return c.explainOutage(time.Now()) },
 			Attempt: func(id, outcome string, firstByte time.Duration) {
 				m := c.metrics.Upstream(name, id)

@@ -16,28 +16,47 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
+	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
-// discoveryTimeout bounds one lookup.
-const discoveryTimeout = 10 * time.Second
+// discoveryLookupTimeout bounds one lookup.
+const discoveryLookupTimeout = 10 * time.Second
 
-// discoveryRetryDelay is the delay before the first retry of a failed lookup.
-const discoveryRetryDelay = 2 * time.Second
+// retryDelay is the delay before the first retry of a failed lookup.
+const retryDelay = 2 * time.Second
 
 var errInsecure = errors.New(
 	"the kubeconfig does not verify server certificates, so discovered addresses are not trusted with the credential")
 
-// discovery finds the API servers' addresses in the cluster's EndpointSlices.
-type discovery struct {
-	cluster      *Cluster
+// errOutdated means that a response belongs to the previous kubeconfig.
+var errOutdated = errors.New("the kubeconfig has just changed")
+
+// discoveryOptions configures a [discoveryFinder]. Cache and Log are required.
+type discoveryOptions struct {
+	Cache discoveryCache
+	Log   *zap.Logger
+	// Dial and Lookup are passed to [endpoints.Server].
+	Dial   httpclient.DialFunc
+	Lookup LookupFunc
+	// Rest reports idle mode, in which a failed lookup is not retried early.
+	Rest *resting.Gate
+	// FollowsKubeconfig is true if any other server in the kubeconfig counts as another cluster.
+	FollowsKubeconfig bool
+}
+
+// discoveryFinder finds the API servers' addresses in the cluster's EndpointSlices. Its methods are safe for concurrent use.
+type discoveryFinder struct {
+	cluster      discoveryFinderCluster
+	options      discoveryOptions
 	reconfigured wake.Signal
 	result       atomicvalue.Value[endpoints.Discovery]
-	found        atomicvalue.Value[serverList] // from the last successful lookup
-	forbidden    atomic.Bool                   // the latest lookup got 403
+	found        atomicvalue.Value[discoveryServerList] // from the last successful lookup
+	forbidden    atomic.Bool                            // the latest lookup got 403
 
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
@@ -45,21 +64,40 @@ type discovery struct {
 	unsaved  bool           // endpoint has changed, and so has another cache file; guarded by mu
 }
 
-// serverList is what discovery has found.
-type serverList struct {
-	addresses []string // IP:port
-	// primaryListed is true if the kubeconfig's server is among the addresses, or once was. It is never
+// discoveryServerList is what discovery has found.
+type discoveryServerList struct {
+	Addresses []string // IP:port
+	// PrimaryListed is true if the kubeconfig's server is among the addresses, or once was. It is never
 	// reset, because the cluster stops listing a dead server just when the other servers are needed.
-	primaryListed bool
+	PrimaryListed bool
 	unlisted      []listChange // the servers that have worked and are no longer listed, oldest first
 }
 
-// all returns the listed addresses, followed by the unlisted ones.
-func (l serverList) all() []string { return slices.Concat(l.addresses, addressesOf(l.unlisted)) }
+// All returns the listed addresses, followed by the unlisted ones.
+func (l discoveryServerList) All() []string {
+	return slices.Concat(l.Addresses, addressesOf(l.unlisted))
+}
 
-// run looks up the API servers periodically while discovery is enabled, until ctx ends. A failed lookup
+// discoveryNewFinder returns a Finder that starts with the cached servers.
+func discoveryNewFinder(c discoveryFinderCluster, o discoveryOptions) *discoveryFinder {
+	d := &discoveryFinder{cluster: c, options: o, reconfigured: wake.NewSignal()}
+	d.found.Store(o.Cache.Load(c.Endpoint()))
+	d.endpoint = c.Endpoint()
+	return d
+}
+
+// Found returns the servers from the last successful lookup, or from the cache.
+func (d *discoveryFinder) Found() discoveryServerList { return d.found.Load() }
+
+// Result returns what the lookups have shown so far.
+func (d *discoveryFinder) Result() endpoints.Discovery { return d.result.Load() }
+
+// Reconfigure makes [discoveryFinder.Run] apply the current configuration at once.
+func (d *discoveryFinder) Reconfigure() { d.reconfigured.Send() }
+
+// Run looks up the API servers periodically while discovery is enabled, until ctx ends. A failed lookup
 // removes no server, and is retried with exponential backoff.
-func (d *discovery) run(ctx context.Context) {
+func (d *discoveryFinder) Run(ctx context.Context) {
 	c := d.cluster
 	failures := 0
 	for next := time.After(0); ; {
@@ -71,18 +109,18 @@ func (d *discovery) run(ctx context.Context) {
 			next = nil
 		case <-next:
 		}
-		settings := c.config.Load().Discovery
+		settings := c.Config().Discovery
 		if settings.Mode != config.DiscoverEndpoints {
-			d.setResult(endpoints.Disabled)
+			d.SetResult(endpoints.Disabled)
 			continue
 		}
 		d.dropUnlisted(func(s listChange) bool { return s.expired(time.Now()) })
-		c.hosts.areHosts(ctx) // wait for the first probe, because a host would deny and audit the lookup
+		c.AwaitFirstProbe(ctx) // a host would deny and audit the lookup
 		delay := settings.Interval
-		if err := d.lookup(ctx); err != nil {
-			c.log.Debug("cannot discover API servers", zap.Error(err))
-			if !c.usage.gate.Resting() {
-				delay = backoff.Exponential(discoveryRetryDelay, settings.Interval, failures)
+		if err := d.Lookup(ctx); err != nil {
+			d.options.Log.Debug("cannot discover API servers", zap.Error(err))
+			if !d.options.Rest.Resting() {
+				delay = backoff.Exponential(retryDelay, settings.Interval, failures)
 				failures++
 			}
 		} else {
@@ -92,49 +130,49 @@ func (d *discovery) run(ctx context.Context) {
 	}
 }
 
-// setResult records the result of a lookup for the failover summary.
-func (d *discovery) setResult(result endpoints.Discovery) {
-	if d.result.Load() != result {
+// SetResult records the result of a lookup for the failover summary.
+func (d *discoveryFinder) SetResult(result endpoints.Discovery) {
+	changed := d.result.Load() != result
+	if changed {
 		d.result.Store(result)
-		d.cluster.failover.due.Store(true)
 	}
-	d.cluster.logFailover()
-	d.cluster.progress.send()
+	d.cluster.OnResult(changed)
 }
 
-// enabled reports whether discovery is configured, and safe to use with the current kubeconfig.
-func (d *discovery) enabled() bool {
-	return d.cluster.config.Load().Discovery.Mode == config.DiscoverEndpoints &&
-		verifiesCerts(d.cluster.kubeconfig.Endpoint())
+// Enabled reports whether discovery is configured, and safe to use with the current kubeconfig.
+func (d *discoveryFinder) Enabled() bool {
+	return d.cluster.Config().Discovery.Mode == config.DiscoverEndpoints &&
+		discoveryVerifiesCerts(d.cluster.Endpoint())
 }
 
-// useful reports whether discovery is enabled, and a lookup may find servers.
-func (d *discovery) useful() bool {
+// Useful reports whether discovery is enabled, and earlier lookups have not shown it to be futile.
+func (d *discoveryFinder) Useful() bool {
 	result := d.result.Load()
-	return (result == endpoints.Listed || result == endpoints.Pending) && d.enabled() && !d.cluster.hosts.upstreams.Any()
+	return (result == endpoints.Listed || result == endpoints.Pending) && d.Enabled()
 }
 
-func (d *discovery) lookup(ctx context.Context) error {
+// Lookup requests the cluster's EndpointSlices once, and applies the response.
+func (d *discoveryFinder) Lookup(ctx context.Context) error {
 	c := d.cluster
-	e := c.kubeconfig.Endpoint()
-	if !verifiesCerts(e) {
-		d.setResult(endpoints.Insecure)
+	e := c.Endpoint()
+	if !discoveryVerifiesCerts(e) {
+		d.SetResult(endpoints.Insecure)
 		return errInsecure
 	}
-	if c.hosts.serverIsHost.Load() {
+	if c.ServerIsHost() {
 		return nil // hosts are discovered from their probe responses instead
 	}
-	bounded, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	bounded, cancel := context.WithTimeout(ctx, discoveryLookupTimeout)
 	defer cancel()
-	body, status, err := c.route.Get(bounded, endpoints.Path, "application/json")
+	body, status, err := c.Get(bounded, endpoints.Path, "application/json")
 	if err != nil {
 		return err
 	}
-	return d.apply(ctx, e, status, body)
+	return d.Apply(ctx, e, status, body)
 }
 
-// apply processes the response to a lookup that was sent under the kubeconfig e.
-func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, body []byte) error {
+// Apply processes the response to a lookup that was sent under the kubeconfig e.
+func (d *discoveryFinder) Apply(ctx context.Context, e *auth.Endpoint, status int, body []byte) error {
 	addresses, err := endpoints.Parse(body)
 	if status != http.StatusOK {
 		addresses = nil
@@ -148,69 +186,70 @@ func (d *discovery) apply(ctx context.Context, e *auth.Endpoint, status int, bod
 		return d.update(ctx, e, addresses)
 	case status == http.StatusForbidden && (wasForbidden || previous != endpoints.Listed):
 		// A single 403 after a successful lookup is ignored, because a starting server forbids everything.
-		d.setResult(endpoints.Forbidden)
+		d.SetResult(endpoints.Forbidden)
 	case firstResponse && status != http.StatusUnauthorized && !forward.Transient(status):
-		d.setResult(endpoints.Failed)
+		d.SetResult(endpoints.Failed)
 	}
 	return err
 }
 
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
-func (d *discovery) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
+func (d *discoveryFinder) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c := d.cluster
 	before := d.found.Load()
-	next := serverList{addresses: addresses, primaryListed: before.primaryListed}
+	next := discoveryServerList{Addresses: addresses, PrimaryListed: before.PrimaryListed}
 	behind := false
-	same := slices.Equal(addresses, before.addresses)
-	misconfigured := func(id string) bool { return c.group.State(id) == health.Misconfigured }
+	same := slices.Equal(addresses, before.Addresses)
+	misconfigured := func(id string) bool { return c.State(id) == health.Misconfigured }
 	// Check an unchanged list again if it has a MISCONFIGURED server: the last check may have timed out.
-	if !next.primaryListed && (!same || slices.ContainsFunc(addresses, misconfigured)) {
-		server := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: c.dial}
-		if direct(e, e.URL) {
-			server.Lookup = c.names.lookup
+	if !next.PrimaryListed && (!same || slices.ContainsFunc(addresses, misconfigured)) {
+		server := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: d.options.Dial}
+		if discoveryDirect(e, e.URL) {
+			server.Lookup = d.options.Lookup
 		}
-		next.primaryListed = server.IsListed(ctx, addresses)
-		behind = !next.primaryListed && server.Foreign(ctx, addresses, d.result.Load() == endpoints.BehindProxy)
+		next.PrimaryListed = server.IsListed(ctx, addresses)
+		behind = !next.PrimaryListed && server.Foreign(ctx, addresses, d.result.Load() == endpoints.BehindProxy)
 	}
 	result := endpoints.Listed
 	switch {
 	case behind: // the proxy must not be bypassed
 		if d.result.Load() != endpoints.BehindProxy {
-			c.log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it",
+			d.options.Log.Info("the kubeconfig's server is a proxy; requests go to it, and not to the API servers behind it",
 				zap.Strings("behind", addresses))
 		}
 		result = endpoints.BehindProxy
-		if len(before.addresses) > 0 {
-			err = d.adopt(e, serverList{})
+		if len(before.Addresses) > 0 {
+			err = d.Adopt(e, discoveryServerList{})
 		}
 	default:
-		if !same || next.primaryListed != before.primaryListed {
-			c.log.Info("API servers discovered", zap.Strings("addresses", addresses))
+		if !same || next.PrimaryListed != before.PrimaryListed {
+			d.options.Log.Info("API servers discovered", zap.Strings("addresses", addresses))
 		}
-		err = d.adopt(e, next)
+		err = d.Adopt(e, next)
 	}
 	if err == nil {
-		d.setResult(result)
+		d.SetResult(result)
 	}
 	return err
 }
 
-// adopt makes the listed addresses upstreams, and decides which of the previous ones are retained. An
+// Adopt makes the listed addresses upstreams, and decides which of the previous ones are retained. An
 // empty list retains none.
-func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
-	worked := func(id string) bool { m := d.cluster.member(id); return m != nil && m.worked.Load() }
+func (d *discoveryFinder) Adopt(e *auth.Endpoint, list discoveryServerList) error {
+	members := d.cluster.Members()
+	worked := func(id string) bool { return members[id].Worked }
 	d.mu.Lock()
 	if d.endpoint.Origin != e.Origin {
 		d.mu.Unlock()
-		return errKubeconfigChanged
+		return errOutdated
 	}
 	before := d.found.Load()
-	if len(list.addresses) > 0 {
+	if len(list.Addresses) > 0 {
 		// Use the wall clock, so that the time of a laptop's suspension counts.
-		list.unlisted = d.history.advance(before, list.addresses, worked, time.Now().Round(0))
+		list.unlisted = d.history.advance(before, list.Addresses, worked, time.Now().Round(0))
 	}
-	changed := !slices.Equal(list.addresses, before.addresses) || !slices.Equal(list.unlisted, before.unlisted) ||
-		list.primaryListed != before.primaryListed
+	changed := !slices.Equal(list.Addresses, before.Addresses) || !slices.Equal(list.unlisted, before.unlisted) ||
+		list.PrimaryListed != before.PrimaryListed
 	if changed || d.unsaved {
 		d.store(list)
 	}
@@ -218,12 +257,12 @@ func (d *discovery) adopt(e *auth.Endpoint, list serverList) error {
 	if !changed {
 		return nil
 	}
-	return d.cluster.members.update()
+	return d.cluster.Update()
 }
 
 // store replaces found, and caches it for the next start. d.mu is held.
-func (d *discovery) store(list serverList) {
+func (d *discoveryFinder) store(list discoveryServerList) {
 	d.found.Store(list)
-	d.cluster.cache.save(d.endpoint, list)
+	d.options.Cache.Save(d.endpoint, list)
 	d.unsaved = false
 }

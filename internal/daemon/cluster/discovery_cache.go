@@ -25,8 +25,8 @@ import (
 // process finds the cluster while the kubeconfig's server is down. A cached address is verified like a
 // newly discovered one.
 type discoveryCache struct {
-	directory string // empty if nothing is saved
-	log       *zap.Logger
+	Directory string // empty if nothing is saved
+	Log       *zap.Logger
 }
 
 // maxCacheBytes limits how much of a cache file is read.
@@ -40,9 +40,9 @@ const (
 	excludedFile = "excluded" // one host:port on each line: see verify.Tracker.Excluded
 )
 
-// loadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
+// LoadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
 // was saved.
-func (m discoveryCache) loadUID(origin string) string {
+func (m discoveryCache) LoadUID(origin string) string {
 	uid, complete := strings.CutSuffix(string(m.read(uidFile, origin)), "\n")
 	if !complete || !hosts.Plain(uid) {
 		return ""
@@ -50,32 +50,41 @@ func (m discoveryCache) loadUID(origin string) string {
 	return uid
 }
 
-func (m discoveryCache) saveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
+// SaveUID saves what LoadUID returns.
+func (m discoveryCache) SaveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
 
-func (m discoveryCache) loadExcluded(origin string) []string {
+// LoadExcluded returns the addresses that were found to belong to another cluster, as host:port.
+func (m discoveryCache) LoadExcluded(origin string) []string {
 	return strings.Fields(string(m.read(excludedFile, origin)))
 }
 
-func (m discoveryCache) saveExcluded(origin string, hostPorts []string) {
+// SaveExcluded saves what LoadExcluded returns.
+func (m discoveryCache) SaveExcluded(origin string, hostPorts []string) {
 	m.write(excludedFile, origin, []byte(strings.Join(hostPorts, "\n")+"\n"))
 }
 
-// primaryListedLine encodes [serverList.primaryListed]. Earlier releases skip lines that are not addresses.
+// LoadHosts returns the saved [hosts.Service.Memory].
+func (m discoveryCache) LoadHosts(origin string) []byte { return m.read(hostsFile, origin) }
+
+// SaveHosts saves what LoadHosts returns.
+func (m discoveryCache) SaveHosts(origin string, memory []byte) { m.write(hostsFile, origin, memory) }
+
+// primaryListedLine encodes [discoveryServerList.PrimaryListed]. Earlier releases skip lines that are not addresses.
 const primaryListedLine = "kubeconfig-server-listed\n"
 
-// unlistedLine encodes an entry of [serverList.unlisted] as its address and Unix time.
+// unlistedLine encodes an entry of [discoveryServerList.unlisted] as its address and Unix time.
 const unlistedLine = "unlisted %s %d\n"
 
-// load returns the servers that were last discovered.
-func (m discoveryCache) load(e *auth.Endpoint) (list serverList) {
+// Load returns the servers that were last discovered.
+func (m discoveryCache) Load(e *auth.Endpoint) (list discoveryServerList) {
 	for line := range strings.Lines(string(m.read(serversFile, e.Origin))) {
 		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
-			list.addresses = append(list.addresses, a.String())
+			list.Addresses = append(list.Addresses, a.String())
 		}
-		if s, ok := parseUnlisted(line); ok && !s.expired(time.Now()) && !slices.Contains(list.all(), s.address) {
+		if s, ok := parseUnlisted(line); ok && !s.expired(time.Now()) && !slices.Contains(list.All(), s.address) {
 			list.unlisted = lastN(append(list.unlisted, s), maxUnlisted)
 		}
-		list.primaryListed = list.primaryListed || line == primaryListedLine || line == upstream.HostPort(e.URL)+"\n"
+		list.PrimaryListed = list.PrimaryListed || line == primaryListedLine || line == upstream.HostPort(e.URL)+"\n"
 	}
 	return list
 }
@@ -91,7 +100,7 @@ func parseUnlisted(line string) (s listChange, ok bool) {
 }
 
 // CachedServers is what the discovery of a running or earlier process has found, for commands that
-// start no [Cluster].
+// run no discovery.
 type CachedServers struct {
 	Listed, Unlisted []string // IP:port
 	PerNode          bool     // the servers may have per-node certificates: see [endpoints.AcceptNodeCertificate]
@@ -100,18 +109,18 @@ type CachedServers struct {
 
 // ReadCache returns the servers that are cached in directory for a kubeconfig.
 func ReadCache(directory string, e *auth.Endpoint) CachedServers {
-	if !verifiesCerts(e) {
+	if !discoveryVerifiesCerts(e) {
 		return CachedServers{}
 	}
 	cache := discoveryCache{directory, zap.NewNop()}
-	list := cache.load(e)
-	return CachedServers{list.addresses, addressesOf(list.unlisted), list.primaryListed, cache.loadUID(e.Origin)}
+	list := cache.Load(e)
+	return CachedServers{list.Addresses, addressesOf(list.unlisted), list.PrimaryListed, cache.LoadUID(e.Origin)}
 }
 
-// save saves the discovered servers.
-func (m discoveryCache) save(e *auth.Endpoint, list serverList) {
-	text := []byte(strings.Join(list.addresses, "\n") + "\n")
-	if list.primaryListed && !slices.Contains(list.addresses, upstream.HostPort(e.URL)) {
+// Save saves the discovered servers.
+func (m discoveryCache) Save(e *auth.Endpoint, list discoveryServerList) {
+	text := []byte(strings.Join(list.Addresses, "\n") + "\n")
+	if list.PrimaryListed && !slices.Contains(list.Addresses, upstream.HostPort(e.URL)) {
 		text = append(text, primaryListedLine...)
 	}
 	for _, s := range list.unlisted {
@@ -123,16 +132,16 @@ func (m discoveryCache) save(e *auth.Endpoint, list serverList) {
 // file returns the path of a cache file for an [auth.Endpoint.Origin].
 func (m discoveryCache) file(name, origin string) string {
 	digest := sha256.Sum256([]byte(origin))
-	return filepath.Join(m.directory, fmt.Sprintf("%s-%x", name, digest[:8]))
+	return filepath.Join(m.Directory, fmt.Sprintf("%s-%x", name, digest[:8]))
 }
 
 func (m discoveryCache) read(name, origin string) []byte {
-	if m.directory == "" {
+	if m.Directory == "" {
 		return nil
 	}
 	text, err := readLimited(m.file(name, origin))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		m.log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
+		m.Log.Warn("cannot read which API servers were discovered earlier; discovering them again", zap.Error(err))
 	}
 	return text
 }
@@ -147,15 +156,15 @@ func readLimited(path string) ([]byte, error) {
 }
 
 func (m discoveryCache) write(name, origin string, text []byte) {
-	if m.directory == "" {
+	if m.Directory == "" {
 		return
 	}
-	err := os.MkdirAll(m.directory, 0o700)
+	err := os.MkdirAll(m.Directory, 0o700)
 	if err == nil {
 		err = fileperm.WriteSecret(m.file(name, origin), text)
 	}
 	if err != nil {
-		m.log.Warn("cannot save the discovered API servers: a start while the kubeconfig's server is down will not find them",
+		m.Log.Warn("cannot save the discovered API servers: a start while the kubeconfig's server is down will not find them",
 			zap.Error(err))
 	}
 }

@@ -12,7 +12,9 @@ func TestAListFromBeforeDiscoveryWasDisabledPreventsNoComparison(t *testing.T) {
 	n.list("192.0.2.1", "192.0.2.2")
 	c.awaitResolved(0, "192.0.2.1 192.0.2.2")
 	for _, cached := range [][]string{nil, {"192.0.2.1:443"}} {
-		c.discovery.found.Store(serverList{addresses: cached})
+		if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: cached}); err != nil {
+			t.Fatal(err)
+		}
 		if c.sameServer("192.0.2.1:443", "192.0.2.2:443") {
 			t.Errorf("with the cached list %v, two addresses count as one server", cached)
 		}
@@ -22,11 +24,11 @@ func TestAListFromBeforeDiscoveryWasDisabledPreventsNoComparison(t *testing.T) {
 func TestDiscoveryThatFindsNothingIsNoLongerReportedAsDisabled(t *testing.T) {
 	for _, before := range []endpoints.Discovery{endpoints.Pending, endpoints.Disabled, endpoints.Insecure} {
 		c, _ := unstarted(t)
-		c.discovery.setResult(before)
-		if err := c.discovery.apply(t.Context(), c.kubeconfig.Endpoint(), http.StatusNotFound, nil); err == nil {
+		c.discovery.SetResult(before)
+		if err := c.discovery.Apply(t.Context(), c.kubeconfig.Endpoint(), http.StatusNotFound, nil); err == nil {
 			t.Fatal("the lookup has succeeded")
 		}
-		if got := c.discovery.result.Load(); got != endpoints.Failed {
+		if got := c.discovery.Result(); got != endpoints.Failed {
 			t.Errorf("after the result %d, the result is %d, want Failed", before, got)
 		}
 	}

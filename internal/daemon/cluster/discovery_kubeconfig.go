@@ -10,9 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// setEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
+// SetEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
 // the previous cluster's addresses are dropped.
-func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
+func (d *discoveryFinder) SetEndpoint(e *auth.Endpoint) (switched bool) {
+	pinned := d.cluster.Config().Connection.Pinned
+	members := d.cluster.Members()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := d.endpoint
@@ -22,15 +24,15 @@ func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 	}
 	defer d.reconfigured.Send()
 	d.unsaved = true
-	if !d.keepsServers(before, e) {
-		d.found.Store(d.cluster.cache.load(e))
+	if !d.keepsServers(before, e, pinned, members) {
+		d.found.Store(d.options.Cache.Load(e))
 		d.history = listHistory{}
 		d.result.Store(endpoints.Pending)
 		return true
 	}
 	if primary := upstream.HostPort(e.URL); primary != upstream.HostPort(before.URL) {
 		list := d.found.Load()
-		list.primaryListed = slices.Contains(list.addresses, primary)
+		list.PrimaryListed = slices.Contains(list.Addresses, primary)
 		d.found.Store(list)
 	}
 	if d.result.Load() == endpoints.BehindProxy { // that was found with the previous server and CA
@@ -40,22 +42,21 @@ func (d *discovery) setEndpoint(e *auth.Endpoint) (switched bool) {
 }
 
 // keepsServers reports whether the servers that were discovered under one kubeconfig apply to the next.
-func (d *discovery) keepsServers(before, next *auth.Endpoint) bool {
-	c := d.cluster
+func (d *discoveryFinder) keepsServers(before, next *auth.Endpoint, pinned bool, members map[string]discoveryMember) bool {
 	switch {
-	case c.usage.followsKubeconfig:
+	case d.options.FollowsKubeconfig:
 		return false
-	case c.config.Load().Connection.Pinned: // package pin has verified the cluster
+	case pinned: // package pin has verified the cluster
 		return true
 	case sameLocation(before.URL, next.URL): // as in a rotation of the CA, during which that server may be down
 		return true
 	}
-	for id, m := range c.members.all() {
-		named := sameLocation(m.url, next.URL) || sameLocation(withHost(m.url, id), next.URL)
-		if !named || m.identity.origin != before.Origin || m.foreign() {
+	for id, m := range members {
+		named := slices.ContainsFunc(m.URLs, func(u *url.URL) bool { return sameLocation(u, next.URL) })
+		if !named || m.Origin != before.Origin || m.Foreign {
 			continue
 		}
-		if m.verified() || slices.Contains(d.found.Load().addresses, id) {
+		if m.Verified || slices.Contains(d.found.Load().Addresses, id) {
 			return true
 		}
 	}
@@ -68,3 +69,7 @@ func sameLocation(a, b *url.URL) bool {
 	return strings.EqualFold(upstream.HostPort(a), upstream.HostPort(b)) &&
 		strings.TrimRight(a.Path, "/") == strings.TrimRight(b.Path, "/")
 }
+
+// discoveryVerifiesCerts reports whether the kubeconfig verifies server certificates. If it does not, discovered
+// addresses are not used, because any machine at such an address would get the credential.
+func discoveryVerifiesCerts(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }

@@ -65,11 +65,11 @@ func (c *editable) addCA() {
 }
 
 func (c *editable) lookup() {
-	c.await("a lookup succeeds", func() bool { return c.discovery.lookup(c.t.Context()) == nil })
+	c.await("a lookup succeeds", func() bool { return c.discovery.Lookup(c.t.Context()) == nil })
 }
 
 func (c *editable) cached() CachedServers {
-	return ReadCache(c.cache.directory, c.kubeconfig.Endpoint())
+	return ReadCache(c.cache.Directory, c.kubeconfig.Endpoint())
 }
 
 func (c *editable) awaitCachedUID() {

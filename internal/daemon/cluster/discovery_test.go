@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -48,14 +47,14 @@ func TestALookupThatFailsChangesNothing(t *testing.T) {
 			all := servers(t, 2)
 			all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 			cluster := startProbes(t, all[0])
-			if err := cluster.discovery.lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
+			if err := cluster.discovery.Lookup(t.Context()); err != nil || len(cluster.IDs()) != 2 {
 				t.Fatalf("the first lookup: %v, upstreams %v", err, cluster.IDs())
 			}
 			if c.response != nil {
 				all[0].Handle(endpointSlices, c.response)
 				all[1].Handle(endpointSlices, c.response)
 			}
-			err := cluster.discovery.lookup(t.Context())
+			err := cluster.discovery.Lookup(t.Context())
 			if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("error %v, want %q", err, c.want)
 			}
@@ -70,15 +69,15 @@ func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 	front, behind := servers(t, 1)[0], fakeapi.New(t, fakeapi.Options{CA: fakeapi.NewCA(t)})
 	front.SetEndpoints(behind.Addr)
 	c := startProbes(t, front)
-	if err := c.discovery.lookup(t.Context()); err != nil {
+	if err := c.discovery.Lookup(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	// Adopt the server, as a lookup does if its certificate check times out.
-	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{behind.Addr}}); err != nil {
+	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{behind.Addr}}); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitState(behind.Addr, "MISCONFIGURED")
-	if err := c.discovery.lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
+	if err := c.discovery.Lookup(t.Context()); err != nil || len(c.IDs()) != 1 {
 		t.Errorf("after the lookup (error %v), the upstreams are %v, want only the proxy", err, c.IDs())
 	}
 }
@@ -92,7 +91,7 @@ func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
 	}, discovers, func(o *Options) {
 		o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
 	})
-	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{"127.0.0.1:2"}}); err != nil ||
+	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{"127.0.0.1:2"}}); err != nil ||
 		len(c.IDs()) != 2 {
 		t.Fatal(err, c.IDs())
 	}
@@ -127,7 +126,7 @@ func TestDiscoveredAddressesNeedAVerifiedServer(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: all[0].URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
 	})
-	if err := c.discovery.lookup(t.Context()); !errors.Is(err, errInsecure) {
+	if err := c.discovery.Lookup(t.Context()); err == nil || c.discovery.Result() != endpoints.Insecure {
 		t.Errorf("error %v", err)
 	}
 }
@@ -137,7 +136,7 @@ func TestServersBehindAProxyAreNotAdopted(t *testing.T) {
 	front[0].SetEndpoints(behind[0].Addr, behind[1].Addr)
 	c := startProbes(t, front[0])
 	for range 2 {
-		if err := c.discovery.lookup(t.Context()); err != nil {
+		if err := c.discovery.Lookup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -178,13 +177,15 @@ func TestConnectionParametersThatCannotBeUsed(t *testing.T) {
 
 func TestAnotherServerIsNotAssumedToBeAProxy(t *testing.T) {
 	for _, follows := range []bool{false, true} {
-		c, _ := unstarted(t)
-		c.usage.followsKubeconfig = follows
-		c.discovery.result.Store(endpoints.BehindProxy)
+		c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://192.0.2.1:6443"}, nil }, func(o *Options) {
+			o.Personal = follows
+			o.Config.Connection.Files = func() []string { return nil }
+		})
+		c.discovery.SetResult(endpoints.BehindProxy)
 		changed := *c.kubeconfig.Endpoint()
 		changed.Origin = "another server"
-		c.discovery.setEndpoint(&changed)
-		if got := c.discovery.result.Load(); got != endpoints.Pending {
+		c.discovery.SetEndpoint(&changed)
+		if got := c.discovery.Result(); got != endpoints.Pending {
 			t.Errorf("follows the kubeconfig: %t: the result is %v, want it pending", follows, got)
 		}
 	}

@@ -1,19 +1,12 @@
 package cluster
 
 import (
-	"context"
 	"slices"
 	"time"
-
-	"go.uber.org/zap"
-
-	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/health"
 )
 
 // A cluster stops listing an API server that has stopped or crashed. Such a server is retained as a
-// member, so that it shows in the status and the metrics, and can take over after a restart. Its address
-// may be reassigned, so the member is on standby until package verify has verified it again.
+// member, so that it shows in the status and the metrics, and can take over after a restart.
 
 const (
 	// retention is how long an unlisted server is retained.
@@ -46,10 +39,10 @@ type listHistory struct {
 }
 
 // advance records a lookup that has returned listed, and returns the unlisted servers to retain.
-func (h *listHistory) advance(before serverList, listed []string, worked func(string) bool, now time.Time) []listChange {
+func (h *listHistory) advance(before discoveryServerList, listed []string, worked func(string) bool, now time.Time) []listChange {
 	isListed := func(address string) bool { return slices.Contains(listed, address) }
 	first := len(h.seen) == 0
-	known := slices.Concat(h.seen, before.addresses, addressesOf(before.unlisted))
+	known := slices.Concat(h.seen, before.Addresses, addressesOf(before.unlisted))
 	h.added = slices.DeleteFunc(h.added, func(c listChange) bool {
 		return !isListed(c.address) || now.Sub(c.at) > replacementWindow
 	})
@@ -72,7 +65,7 @@ func (h *listHistory) advance(before serverList, listed []string, worked func(st
 		return ok
 	}
 	var left, earlier []listChange
-	for _, address := range before.addresses {
+	for _, address := range before.Addresses {
 		if !isListed(address) && !takeReplacement(address) && worked(address) {
 			left = append(left, listChange{address, now})
 		}
@@ -92,13 +85,12 @@ func (c listChange) expired(now time.Time) bool { return now.Sub(c.at) >= retent
 
 func lastN[T any](s []T, n int) []T { return s[max(0, len(s)-n):] }
 
-// DropUnlisted stops retaining a server that the cluster no longer lists. It ignores other upstreams.
-func (c *Cluster) DropUnlisted(id string) {
-	c.discovery.dropUnlisted(func(s listChange) bool { return s.address == id })
+// DropUnlisted stops retaining a server that the cluster no longer lists. It ignores other addresses.
+func (d *discoveryFinder) DropUnlisted(address string) {
+	d.dropUnlisted(func(s listChange) bool { return s.address == address })
 }
 
-func (d *discovery) dropUnlisted(matches func(listChange) bool) {
-	c := d.cluster
+func (d *discoveryFinder) dropUnlisted(matches func(listChange) bool) {
 	d.mu.Lock()
 	list := d.found.Load()
 	found := slices.ContainsFunc(list.unlisted, matches)
@@ -107,46 +99,7 @@ func (d *discovery) dropUnlisted(matches func(listChange) bool) {
 		d.store(list)
 	}
 	d.mu.Unlock()
-	if !found {
-		return
-	}
-	if err := c.members.refresh(); err != nil {
-		c.log.Warn("cannot drop an unlisted API server", zap.Error(err))
-	}
-	c.tasks.run(func(context.Context) { c.hooks.Changed() }) // the caller of a drain may hold the hook's lock
-}
-
-// onStandby reports whether the member is retained and not verified. It then gets no requests, and has no
-// effect on other members.
-func (m *member) onStandby() bool { return m != nil && m.retained && !m.verified() }
-
-// class returns the member's balancer class for a health state.
-func (m *member) class(s health.State, cause health.ResultKind) balancer.Class {
-	if m.onStandby() {
-		return balancer.Down
-	}
-	return class(s, cause)
-}
-
-// activeServers returns the health of the members that are not on standby.
-func (c *Cluster) activeServers() []health.Status {
-	return slices.DeleteFunc(c.group.Snapshot(), func(s health.Status) bool { return c.member(s.ID).onStandby() })
-}
-
-// onlyRetainedLeft reports whether no member is usable and responsive, apart from retained ones.
-func (c *Cluster) onlyRetainedLeft() bool {
-	return !slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool {
-		m := c.member(s.ID)
-		return m != nil && !m.retained && class(s.State, s.Cause) < balancer.Down && !c.group.LastResort(s.ID)
-	})
-}
-
-// probeRetained probes the retained members whose standby may have to end, because no other member is
-// READY, or to begin, because another is: see [verify.Probe.LastResort].
-func (c *Cluster) probeRetained() {
-	for id, m := range c.members.all() {
-		if m.retained && m.onStandby() != c.otherTakesRequests(id) {
-			c.group.ProbeNow(id)
-		}
+	if found {
+		d.cluster.OnDropped()
 	}
 }

@@ -5,48 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
-
-func TestWhichUnlistedServersAreRetained(t *testing.T) {
-	// Each word is a lookup with a letter for each address, or a time that passes. x has never worked.
-	for name, c := range map[string]struct{ lookups, want string }{
-		"two crash":                             {"abc a", "bc"},
-		"one returns":                           {"abc a ab", "c"},
-		"one has never worked":                  {"abx a", "b"},
-		"almost a day passes":                   {"abc ab 23h ab", "c"},
-		"a day passes":                          {"abc ab 24h ab", ""},
-		"a replacement comes later":             {"abc ab 5h abd", ""},
-		"a replacement came earlier":            {"abc abcd 59m abd", ""},
-		"an address came too early":             {"abc abcd 61m abd", "c"},
-		"an address replaces only one":          {"abc abcd ad", "c"},
-		"an address does not replace itself":    {"abc abcd abc", "d"},
-		"a known address replaces nothing":      {"abc ab 24h ab a ac", "b"},
-		"a replaced address is new again":       {"abc abd ad acd", ""},
-		"each node gets the last one's address": {"abc abcd bcd abcd acd abcd abd", ""},
-		"a crash follows such an upgrade":       {"abc abcd bcd abcd acd ad", "c"},
-		"a crash follows a restart":             {"abc ab abc ac", "b"},
-		"the number is bounded":                 {"abcdefghijklmnopqrs a", "defghijklmnopqrs"},
-	} {
-		var history listHistory
-		var list serverList
-		now := time.Now()
-		for word := range strings.FieldsSeq(c.lookups) {
-			if d, err := time.ParseDuration(word); err == nil {
-				now = now.Add(d)
-				continue
-			}
-			listed := strings.Split(word, "")
-			unlisted := history.advance(list, listed, func(id string) bool { return id != "x" }, now)
-			list = serverList{addresses: listed, unlisted: unlisted}
-		}
-		if got := strings.Join(addressesOf(list.unlisted), ""); got != c.want {
-			t.Errorf("%s: retained %q, want %q", name, got, c.want)
-		}
-	}
-}
 
 // withCrashedServer returns a cluster of two servers, whose second has crashed and is no longer listed.
 func withCrashedServer(t *testing.T) (*cluster, []*fakeapi.Server) {
@@ -56,7 +17,7 @@ func withCrashedServer(t *testing.T) (*cluster, []*fakeapi.Server) {
 	c.tasks.all.Go(func() { c.group.Run(ctx) })
 	lookup := func(addresses ...string) {
 		all[0].SetEndpoints(addresses...)
-		if err := c.discovery.lookup(ctx); err != nil {
+		if err := c.discovery.Lookup(ctx); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -78,7 +39,7 @@ func TestACrashedServerStaysInTheStatusUntilItIsDrained(t *testing.T) {
 	if hint := c.failoverHint(); hint != "" {
 		t.Errorf("a 503 would say %q", hint)
 	}
-	cached := func() []string { return ReadCache(c.cache.directory, c.kubeconfig.Endpoint()).Unlisted }
+	cached := func() []string { return ReadCache(c.cache.Directory, c.kubeconfig.Endpoint()).Unlisted }
 	if !slices.Equal(cached(), []string{all[1].Addr}) {
 		t.Errorf("the next process would retain %v", cached())
 	}

@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -44,121 +43,139 @@ const (
 // LookupFunc resolves a host name to IP addresses, like [net.Resolver.LookupNetIP].
 type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-// address is one upstream of a DNS name.
-type address struct {
-	id         string    // IP:port, or the name itself for the upstream that the addresses replace
-	unlistedAt time.Time // when the address disappeared from the name's records; zero while it is listed
-	leaving    bool      // the address gets no new requests, and is removed after its last one
+// discoveryAddress is one upstream of a DNS name.
+type discoveryAddress struct {
+	ID         string    // IP:port, or the name itself for the upstream that the addresses replace
+	UnlistedAt time.Time // when the address disappeared from the name's records; zero while it is listed
+	Leaving    bool      // the address gets no new requests, and is removed after its last one
 }
 
-// resolver keeps the IP addresses of the servers' DNS names up to date.
-type resolver struct {
-	cluster *Cluster
-	lookup  LookupFunc  // nil if each name is one upstream
-	wake    wake.Signal // requests a lookup before the next interval
-	// addresses maps a name's host:port to its addresses. It omits names that have never had several.
-	addresses     atomicvalue.Value[map[string][]address]
-	lastAddresses lastAddresses
-	resolving     atomic.Bool // a call of resolve is under way
+// discoveryResolver keeps the IP addresses of the servers' DNS names up to date. Its methods are safe for concurrent use.
+type discoveryResolver struct {
+	Lookup LookupFunc // nil if each name is one upstream; Run and Resolve need it
+	Last   discoveryLastAddresses
+
+	cluster   discoveryResolverCluster
+	log       *zap.Logger
+	wake      wake.Signal
+	addresses atomicvalue.Value[map[string][]discoveryAddress]
+	resolving atomic.Bool // a call of Resolve is under way
 }
 
-// run looks up the servers' names at intervals, until ctx ends.
-func (r *resolver) run(ctx context.Context) {
+// discoveryNewResolver returns a Resolver that knows no address yet.
+func discoveryNewResolver(c discoveryResolverCluster, lookup LookupFunc, log *zap.Logger) *discoveryResolver {
+	return &discoveryResolver{Lookup: lookup, cluster: c, log: log, wake: wake.NewSignal()}
+}
+
+// Addresses maps a name's host:port to its addresses. It omits names that have never had several. The map must not
+// be changed.
+func (r *discoveryResolver) Addresses() map[string][]discoveryAddress { return r.addresses.Load() }
+
+// Adopt replaces the addresses, and makes them upstreams.
+func (r *discoveryResolver) Adopt(addresses map[string][]discoveryAddress) error {
+	r.addresses.Store(addresses)
+	return r.cluster.Update()
+}
+
+// Wake requests a lookup before the next interval.
+func (r *discoveryResolver) Wake() { r.wake.Send() }
+
+// Run looks up the servers' names at intervals, until ctx ends.
+func (r *discoveryResolver) Run(ctx context.Context) {
 	for tick := time.Tick(resolveInterval); ; {
-		r.resolve(ctx, time.Now())
+		r.Resolve(ctx, time.Now())
 		if !wake.Sleep(ctx, nil, time.After(minResolveInterval)) || !wake.Sleep(ctx, r.wake, tick) {
 			return
 		}
 	}
 }
 
-// refreshStale resolves the names once during idle mode, if any has several addresses. Such addresses are
+// RefreshStale resolves the names once during idle mode, if any has several addresses. Such addresses are
 // dialled without a DNS lookup, and may have been reassigned to other machines.
-func (r *resolver) refreshStale(ctx context.Context) {
+func (r *discoveryResolver) RefreshStale(ctx context.Context) {
 	if len(r.addresses.Load()) > 0 {
-		r.resolve(ctx, time.Now())
+		r.Resolve(ctx, time.Now())
 	}
 }
 
-// resolve looks up the servers' names, and updates the upstreams. A name whose lookup fails keeps its addresses.
-func (r *resolver) resolve(ctx context.Context, now time.Time) {
+// Resolve looks up the servers' names, and updates the upstreams. A name whose lookup fails keeps its addresses.
+func (r *discoveryResolver) Resolve(ctx context.Context, now time.Time) {
 	if !r.resolving.CompareAndSwap(false, true) {
 		return // another call is already doing the work
 	}
 	defer r.resolving.Store(false)
 	c := r.cluster
 	before := r.addresses.Load()
-	next := make(map[string][]address)
+	next := make(map[string][]discoveryAddress)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)
 		previous := before[name]
 		listed := r.lookupAddresses(ctx, u, previous)
 		if previous == nil && listed != nil {
-			previous = []address{{id: name}}
+			previous = []discoveryAddress{{ID: name}}
 		}
 		if previous != nil {
 			next[name] = r.merge(name, previous, listed, now)
 		}
 	}
 	if !maps.EqualFunc(before, next, slices.Equal) {
-		r.addresses.Store(next)
-		if err := c.members.update(); err != nil {
-			c.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
+		if err := r.Adopt(next); err != nil {
+			r.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
 		}
 	}
-	ready := func(a address) bool { return c.group.State(a.id) == health.Ready }
+	ready := func(a discoveryAddress) bool { return c.State(a.ID) == health.Ready }
 	for name, addresses := range next {
 		// A name is no longer probed once its addresses replace it, so move its watches to them.
 		// Streams that cannot be resumed stay open, as they would with kubectl.
-		if c.member(name) == nil && slices.ContainsFunc(addresses, ready) {
-			c.tasks.run(func(ctx context.Context) { c.hooks.MoveWatches(ctx, name) })
+		if !c.Has(name) && slices.ContainsFunc(addresses, ready) {
+			c.MoveWatches(name)
 		}
 	}
 }
 
 // namedServers returns the configured servers that have a DNS name and no egress proxy.
-func (r *resolver) namedServers() []*url.URL {
-	endpoint := r.cluster.kubeconfig.Endpoint()
+func (r *discoveryResolver) namedServers() []*url.URL {
+	endpoint := r.cluster.Endpoint()
 	servers := []*url.URL{endpoint.URL}
-	for _, server := range r.cluster.config.Load().Servers {
-		if u, err := config.ParseServer(server); err == nil { // refresh reports invalid servers
+	for _, server := range r.cluster.Config().Servers {
+		if u, err := config.ParseServer(server); err == nil { // the cluster reports invalid servers
 			servers = append(servers, u)
 		}
 	}
 	return slices.DeleteFunc(servers, func(u *url.URL) bool {
-		return net.ParseIP(u.Hostname()) != nil || !direct(endpoint, u)
+		return net.ParseIP(u.Hostname()) != nil || !discoveryDirect(endpoint, u)
 	})
 }
 
-// direct reports whether a server is reached without an egress proxy, which would resolve
+// discoveryDirect reports whether a server is reached without an egress proxy, which would resolve
 // the name by itself.
-func direct(endpoint *auth.Endpoint, server *url.URL) bool {
+func discoveryDirect(endpoint *auth.Endpoint, server *url.URL) bool {
 	via, err := endpoint.Proxy(&http.Request{URL: server, Header: http.Header{}})
 	return err == nil && via == nil
 }
 
 // lookupAddresses returns the addresses, as IP:port, to use as a server's upstreams. It returns nil if the
 // lookup fails, or if the name has never had several addresses.
-func (r *resolver) lookupAddresses(ctx context.Context, server *url.URL, previous []address) []string {
+func (r *discoveryResolver) lookupAddresses(ctx context.Context, server *url.URL, previous []discoveryAddress) []string {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	name := upstream.HostPort(server)
 	host, port, _ := net.SplitHostPort(name) // cannot fail: HostPort has joined them
-	ips, err := r.lookup(ctx, "ip", host)
+	ips, err := r.Lookup(ctx, "ip", host)
 	if err != nil {
-		r.cluster.log.Debug("cannot look up the name of an API server", zap.String("name", host), zap.Error(err))
+		r.log.Debug("cannot look up the name of an API server", zap.String("name", host), zap.Error(err))
 		return nil
 	}
 	v4, v6 := endpoints.Families(ips, port)
 	listed := slices.Concat(v4, v6)
-	r.lastAddresses.update(name, listed)
+	r.Last.Update(name, listed)
 	if previous == nil && len(v4) < 2 && len(v6) < 2 {
 		return nil // this is one server, and package net tries both its IPv4 and its IPv6 address
 	}
 	// Many machines can route only one of IPv4 and IPv6. Omit a family that does not work, or its addresses
 	// would be DOWN forever. It is added again as soon as the other family fails.
-	works4 := slices.ContainsFunc(v4, r.works)
-	works6 := slices.ContainsFunc(v6, r.works)
+	works4 := slices.ContainsFunc(v4, r.cluster.Works)
+	works6 := slices.ContainsFunc(v6, r.cluster.Works)
 	switch {
 	case works4 && !works6:
 		listed = v4
@@ -166,17 +183,17 @@ func (r *resolver) lookupAddresses(ctx context.Context, server *url.URL, previou
 		listed = v6
 	}
 	if !slices.Equal(listed, listedIn(name, previous)) {
-		r.cluster.log.Info("the name of an API server has other addresses",
+		r.log.Info("the name of an API server has other addresses",
 			zap.String("name", host), zap.Strings("addresses", listed))
 	}
 	return listed
 }
 
 // listedIn returns the addresses that a name had at its last lookup.
-func listedIn(name string, addresses []address) (ids []string) {
+func listedIn(name string, addresses []discoveryAddress) (ids []string) {
 	for _, a := range addresses {
-		if a.unlistedAt.IsZero() && a.id != name {
-			ids = append(ids, a.id)
+		if a.UnlistedAt.IsZero() && a.ID != name {
+			ids = append(ids, a.ID)
 		}
 	}
 	return ids
@@ -185,39 +202,31 @@ func listedIn(name string, addresses []address) (ids []string) {
 // merge combines a name's previous addresses with the result of a lookup. An address that was removed from
 // DNS stays an upstream until its last request ends: its exec sessions must continue, and it must still be
 // probed so that its watches move if it becomes unresponsive.
-func (r *resolver) merge(name string, previous []address, listed []string, now time.Time) (next []address) {
+func (r *discoveryResolver) merge(name string, previous []discoveryAddress, listed []string, now time.Time) (next []discoveryAddress) {
 	if len(listed) == 0 {
 		listed = listedIn(name, previous)
 	}
 	for _, id := range listed {
-		next = append(next, address{id: id})
+		next = append(next, discoveryAddress{ID: id})
 	}
 	for _, a := range previous {
-		if a.id == name && !slices.ContainsFunc(listed, r.works) {
+		if a.ID == name && !slices.ContainsFunc(listed, r.cluster.Works) {
 			next = append(next, a)
 		}
-		if a.id == name || slices.Contains(listed, a.id) {
+		if a.ID == name || slices.Contains(listed, a.ID) {
 			continue
 		}
-		if a.leaving && !r.cluster.busy(a.id) {
+		if a.Leaving && !r.cluster.Busy(a.ID) {
 			continue
 		}
-		if a.unlistedAt.IsZero() {
-			a.unlistedAt = now
+		if a.UnlistedAt.IsZero() {
+			a.UnlistedAt = now
 		}
 		// The address may have been reassigned, and its new owner must not get the credential. So it gets
 		// new requests only while both its certificate and its cluster are verified.
-		m := r.cluster.member(a.id)
-		trusted := m != nil && m.verified() && verifiesCerts(r.cluster.kubeconfig.Endpoint())
-		a.leaving = a.leaving || !trusted || !r.works(a.id) || now.Sub(a.unlistedAt) >= unlistedGrace
+		trusted := r.cluster.Verified(a.ID) && discoveryVerifiesCerts(r.cluster.Endpoint())
+		a.Leaving = a.Leaving || !trusted || !r.cluster.Works(a.ID) || now.Sub(a.UnlistedAt) >= unlistedGrace
 		next = append(next, a)
 	}
 	return next
-}
-
-// works reports whether an upstream has responded to a probe, and may still get requests.
-func (r *resolver) works(id string) bool {
-	s, _ := r.cluster.group.Status(id)
-	m := r.cluster.member(id)
-	return m != nil && m.responded.Load() && class(s.State, s.Cause) < balancer.Down
 }

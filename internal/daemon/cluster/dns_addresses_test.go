@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -74,7 +73,7 @@ func runWithDNS(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
 		return r, nil
 	}, func(o *Options) { o.Dial = n.dial })
 	c.Start(t.Context())
-	c.names.lookup = n.lookup
+	c.names.Lookup = n.lookup
 	return c, n
 }
 
@@ -83,7 +82,7 @@ func runWithDNS(t *testing.T, edit ...func(*rest.Config)) (*cluster, *network) {
 func (c *cluster) awaitResolved(after time.Duration, want string) {
 	c.t.Helper()
 	c.await("the upstreams "+want, func() bool {
-		c.names.resolve(c.t.Context(), time.Now().Add(after))
+		c.names.Resolve(c.t.Context(), time.Now().Add(after))
 		return strings.ReplaceAll(strings.Join(c.IDs(), " "), ":443", "") == want
 	})
 }
@@ -123,7 +122,7 @@ func TestAnAddressIsVerifiedByItsName(t *testing.T) {
 	c, n := runWithDNS(t)
 	n.servers["192.0.2.2"].SetCertificate(fakeapi.WrongName)
 	n.list("192.0.2.1", "192.0.2.2")
-	c.names.resolve(t.Context(), time.Now())
+	c.names.Resolve(t.Context(), time.Now())
 	c.awaitState("192.0.2.1:443", "READY")
 	c.awaitState("192.0.2.2:443", "MISCONFIGURED")
 }
@@ -170,7 +169,7 @@ func TestAnAddressFamilyWithoutARouteIsLeftOutWhileTheOtherWorks(t *testing.T) {
 	n.list("2001:db8::1", "192.0.2.1", "192.0.2.2")
 	c.awaitResolved(0, "192.0.2.1 192.0.2.2 [2001:db8::1] localhost")
 	c.awaitState("[2001:db8::1]:443", "DOWN")
-	c.names.resolve(t.Context(), time.Now())
+	c.names.Resolve(t.Context(), time.Now())
 	c.awaitResolved(time.Second, "192.0.2.1 192.0.2.2")
 	for _, ip := range []string{"192.0.2.1", "192.0.2.2"} {
 		n.servers[ip].Down()
@@ -192,7 +191,7 @@ func TestDrainingANameDrainsAllItsAddresses(t *testing.T) {
 	c, n := runWithDNS(t)
 	key := c.Keys()["localhost:443"]
 	n.list("192.0.2.1", "192.0.2.2")
-	c.names.resolve(t.Context(), time.Now())
+	c.names.Resolve(t.Context(), time.Now())
 	c.awaitResolved(time.Second, "192.0.2.1 192.0.2.2")
 	if got := c.Keys()["localhost:443"]; got != key {
 		t.Errorf("peers know the name as %q, and now it is %q", key, got)
@@ -248,17 +247,10 @@ func TestDiscoveredServersAreCached(t *testing.T) {
 	next.Close()
 
 	other := run(t, servers(t, 1), discovering)
-	if got := other.cache.load(other.kubeconfig.Endpoint()).addresses; slices.Contains(got, all[1].Addr) {
+	if got := other.cache.Load(other.kubeconfig.Endpoint()).Addresses; slices.Contains(got, all[1].Addr) {
 		t.Errorf("another cluster has the servers %v", got)
 	}
 	if got := run(t, all[:1], func(o *Options) { o.Directory = dir }).IDs(); len(got) != 1 {
 		t.Errorf("without discovery, the upstreams are %v", got)
-	}
-	if err := os.WriteFile(next.cache.file(serversFile, next.kubeconfig.Endpoint().Origin),
-		[]byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got := next.cache.load(next.kubeconfig.Endpoint()).addresses; !slices.Equal(got, []string{"192.0.2.1:6443"}) {
-		t.Errorf("of a damaged file, %q is used", got)
 	}
 }

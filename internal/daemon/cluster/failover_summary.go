@@ -39,7 +39,7 @@ func (c *Cluster) logFailover() {
 // It is empty if the user has disabled discovery, or if the upstreams are hosts.
 func (c *Cluster) failoverHint() string {
 	line, available := c.describeFailover(func(m *member) bool { return m.worked.Load() })
-	result := c.discovery.result.Load()
+	result := c.discovery.Result()
 	if available || line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
 		return ""
 	}
@@ -50,7 +50,7 @@ func (c *Cluster) failoverHint() string {
 // members count as working. The line is empty until discovery and the first probes have finished.
 func (c *Cluster) describeFailover(works func(*member) bool) (line string, available bool) {
 	f := endpoints.Failover{
-		Discovery: c.discovery.result.Load(), Listed: c.discovery.found.Load().all(), Flags: c.personal,
+		Discovery: c.discovery.Result(), Listed: c.discovery.Found().All(), Flags: c.personal,
 	}
 	if f.Discovery == endpoints.Pending && c.identity.Load().CredentialFails() {
 		f.Discovery = endpoints.Failed
@@ -60,7 +60,7 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 	}
 	for id, m := range c.members.all() {
 		// Skip a DNS name whose addresses are members themselves, so that no server counts twice.
-		if m.relayed() || m.leaving || c.names.addresses.Load()[id] != nil {
+		if m.relayed() || m.leaving || c.names.Addresses()[id] != nil {
 			continue
 		}
 		if !m.worked.Load() && m.probes.Load() < 2 { // a first probe may just have been slow

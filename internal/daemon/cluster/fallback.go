@@ -116,7 +116,7 @@ func identifiesCluster(ctx context.Context) bool {
 // dialNameOrLastAddress returns a dial func for a DNS name that also tries the name's last address, unless that
 // belongs to another cluster.
 func (c *Cluster) dialNameOrLastAddress(name string) httpclient.DialFunc {
-	return c.names.lastAddresses.wrapDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+	return c.names.Last.WrapDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address != name && c.ofOtherCluster(address) {
 			return nil, errWrongCluster
 		}

@@ -57,7 +57,7 @@ func (f *hostDiscovery) open() {
 				zap.Error(err))
 		}
 	}
-	hostList := hosts.NewService(seeds, c.cache.read(hostsFile, origin))
+	hostList := hosts.NewService(seeds, c.cache.LoadHosts(origin))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.origin != origin {
@@ -74,7 +74,7 @@ func (f *hostDiscovery) open() {
 func (f *hostDiscovery) members(e *auth.Endpoint) (advertised []hosts.Member, removed []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.origin != e.Origin || !verifiesCerts(e) {
+	if f.origin != e.Origin || !discoveryVerifiesCerts(e) {
 		return nil, nil
 	}
 	return f.hostList.Members(), f.hostList.Removed()
@@ -112,7 +112,7 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		} else if !resolved.leaving || h.Leaving { // otherwise the address has left a name, but is still a host
 			continue
 		}
-		at := address{id: h.ID, leaving: h.Leaving}
+		at := discoveryAddress{ID: h.ID, Leaving: h.Leaving}
 		m := newMember(e, withHost(e.URL, h.URL.Host), admin.SourceDiscovered, e.URL.Hostname(), at)
 		// A CA from the kubeconfig is trusted for any host name. But anybody can get a certificate from the
 		// system's CAs, so with those the certificate must have the name of the kubeconfig's server.
@@ -223,7 +223,7 @@ func (f *hostDiscovery) run(ctx context.Context) {
 	serverIsHost := false
 	for wake.Sleep(ctx, f.wake, nil) {
 		previous := c.members.all()
-		discovers := c.discovery.enabled() // even without it, hosts end the preference for the primary
+		discovers := c.discovery.Enabled() // even without it, hosts end the preference for the primary
 		if changed := discovers && f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
 			serverIsHost = f.serverIsHost.Load()
 			if err := c.members.update(); err != nil {
@@ -232,7 +232,7 @@ func (f *hostDiscovery) run(ctx context.Context) {
 			f.retireRemoved(previous)
 		}
 		if serverIsHost && discovers {
-			c.discovery.setResult(endpoints.Hosts)
+			c.discovery.SetResult(endpoints.Hosts)
 		}
 	}
 }
@@ -277,7 +277,7 @@ func (f *hostDiscovery) updateList() (changed bool) {
 	f.saved = memory
 	f.mu.Unlock()
 	if !bytes.Equal(memory, saved) {
-		c.cache.write(hostsFile, origin, memory)
+		c.cache.SaveHosts(origin, memory)
 	}
 	if changed {
 		var urls []string

@@ -19,10 +19,10 @@ type KnownHost struct {
 // proxy. The kubeconfig's server comes first, followed by the hosts that the kubeconfig lists (seeds) and
 // those in the cache directory. Removed hosts are omitted. The result is never empty.
 func KnownHosts(e *auth.Endpoint, seeds []string, directory string) (all []KnownHost) {
-	members, order, _ := membersOf(e, nil, nil, serverList{}) // only configured servers can be invalid
-	if verifiesCerts(e) {
-		cache := discoveryCache{directory: directory, log: zap.NewNop()}
-		hostList := hosts.NewService(seeds, cache.read(hostsFile, e.Origin))
+	members, order, _ := membersOf(e, nil, nil, discoveryServerList{}) // only configured servers can be invalid
+	if discoveryVerifiesCerts(e) {
+		cache := discoveryCache{Directory: directory, Log: zap.NewNop()}
+		hostList := hosts.NewService(seeds, cache.LoadHosts(e.Origin))
 		order = dropHosts(members, addHosts(members, order, e, hostList.Members()), hostList.Removed())
 	}
 	for _, id := range order {

@@ -10,14 +10,13 @@ import (
 )
 
 // withAddresses returns an unstarted cluster at localhost:1, whose names have been resolved.
-func withAddresses(t *testing.T, addresses map[string][]address, edit func(*Options)) *cluster {
+func withAddresses(t *testing.T, addresses map[string][]discoveryAddress, edit func(*Options)) *cluster {
 	t.Helper()
 	ca := fakeapi.NewCA(t)
 	c := build(t, func() (*rest.Config, error) {
 		return &rest.Config{Host: "https://localhost:1", TLSClientConfig: rest.TLSClientConfig{CAData: ca.PEM}}, nil
 	}, discovering, edit)
-	c.names.addresses.Store(addresses)
-	if err := c.members.refresh(); err != nil {
+	if err := c.names.Adopt(addresses); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -25,7 +24,7 @@ func withAddresses(t *testing.T, addresses map[string][]address, edit func(*Opti
 
 func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 	t.Parallel()
-	c := withAddresses(t, map[string][]address{"localhost:1": {{id: "127.0.0.1:1"}, {id: "127.0.0.2:1"}}},
+	c := withAddresses(t, map[string][]discoveryAddress{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}},
 		func(o *Options) { o.Config.Servers = []string{"https://127.0.0.1:2"} })
 	c.hosts.hostList.Heard("127.0.0.1:2", &hosts.Report{Removed: []string{"https://localhost:1"}})
 	c.tasks.start(t.Context())
@@ -41,7 +40,7 @@ func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 
 func TestAHostThatIsRemovedByItsAddressLeavesTheServersName(t *testing.T) {
 	t.Parallel()
-	c := withAddresses(t, map[string][]address{"localhost:1": {{id: "127.0.0.1:1"}, {id: "127.0.0.2:1"}}}, func(*Options) {})
+	c := withAddresses(t, map[string][]discoveryAddress{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}}, func(*Options) {})
 	c.hosts.hostList.Heard("127.0.0.1:1", &hosts.Report{Removed: []string{"https://127.0.0.2:1"}})
 	c.tasks.start(t.Context())
 	previous := c.members.all()

@@ -96,7 +96,7 @@ func (u *usage) onRequest(ctx context.Context) {
 		wait, done := context.WithTimeout(ctx, wakeRefreshWait)
 		u.cluster.tasks.run(func(ctx context.Context) {
 			k.Refresh()
-			u.cluster.names.refreshStale(ctx)
+			u.cluster.names.RefreshStale(ctx)
 			done()
 		})
 		<-wait.Done()
@@ -150,7 +150,7 @@ func (u *usage) keepAliveOnce(ctx context.Context) (again bool, err error) {
 	defer attempt.Report(balancer.Neutral)
 	to := attempt.Value()
 	if !to.Connected() {
-		c.names.refreshStale(ctx)
+		c.names.RefreshStale(ctx)
 		if m := c.member(to.ID); m == nil || m.unlisted {
 			return false, errors.New("the server's name no longer has the address")
 		}
@@ -167,7 +167,7 @@ func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease 
 	c := u.cluster
 	h := http.Header{}
 	endpoint := c.kubeconfig.Endpoint()
-	discovers := c.discovery.useful()
+	discovers := c.usesDiscovery()
 	path := endpoints.Path
 	if discovers {
 		options := header.Options{DefaultUserAgent: c.route.UserAgent, SchemeHTTP: to.URL.Scheme == "http"}
@@ -187,7 +187,7 @@ func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease 
 	c.outage.end()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if discovers && err == nil && to.Origin == endpoint.Origin {
-		if err := c.discovery.apply(ctx, endpoint, resp.StatusCode, body); err != nil {
+		if err := c.discovery.Apply(ctx, endpoint, resp.StatusCode, body); err != nil {
 			c.log.Debug("cannot discover API servers", zap.Error(err))
 		}
 	}

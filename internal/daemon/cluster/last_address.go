@@ -24,10 +24,10 @@ const (
 	lastAddressTimeout = 2 * time.Second
 )
 
-// lastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
+// discoveryLastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
 // and keeps its connection. kuberelay opens many connections, and a slow or failing DNS server must not
 // delay them.
-type lastAddresses struct {
+type discoveryLastAddresses struct {
 	byName sync.Map // IP:port by host:port
 	// responded is when any of the cluster's servers last responded to a probe.
 	responded atomicvalue.Value[time.Time]
@@ -35,24 +35,27 @@ type lastAddresses struct {
 
 // timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
 // server has failed, that is for as long as kubectl proxy would wait on its open connection.
-func (l *lastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
+func (l *discoveryLastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
 	if lookup.IsNotFound {
 		return lastAddressTimeout
 	}
 	return max(lastAddressTimeout, time.Until(l.responded.Load().Add(silence.Limit)))
 }
 
-// update replaces a name's last address if DNS no longer lists it.
-func (l *lastAddresses) update(name string, listed []string) {
+// NoteResponse records that one of the cluster's servers has responded to a probe.
+func (l *discoveryLastAddresses) NoteResponse() { l.responded.Store(time.Now()) }
+
+// Update replaces a name's last address if DNS no longer lists it.
+func (l *discoveryLastAddresses) Update(name string, listed []string) {
 	if last, ok := l.byName.Load(name); ok && len(listed) > 0 && !slices.Contains(listed, last.(string)) {
 		l.byName.CompareAndSwap(name, last, listed[0])
 	}
 }
 
-// wrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
+// WrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
 // name does not resolve. The address may have been reassigned, so the caller must verify the server's
 // certificate.
-func (l *lastAddresses) wrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
+func (l *discoveryLastAddresses) WrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, name string) (conn net.Conn, err error) {
 		if last, ok := l.byName.Load(name); ok {
 			conn, err = l.dialEither(ctx, dial, network, name, last.(string))
@@ -70,7 +73,7 @@ var lastAddressDialGuard = guard.At("connection to a name's last address")
 
 // dialEither races a dial by name against a delayed dial to the last address. If both fail, it returns the
 // error of the dial by name.
-func (l *lastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
+func (l *discoveryLastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var other net.Conn

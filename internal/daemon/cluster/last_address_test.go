@@ -46,15 +46,15 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 	} {
 		t.Run(title, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var cache lastAddresses
-				cache.wrapDial(func(context.Context, string, string) (net.Conn, error) {
+				var cache discoveryLastAddresses
+				cache.WrapDial(func(context.Context, string, string) (net.Conn, error) {
 					return connAt{address: last}, nil
 				})(t.Context(), "tcp", name)
 				if c.listed != nil {
-					cache.update(name, c.listed)
+					cache.Update(name, c.listed)
 				}
 				began := time.Now()
-				conn, err := cache.wrapDial(func(ctx context.Context, _, address string) (net.Conn, error) {
+				conn, err := cache.WrapDial(func(ctx context.Context, _, address string) (net.Conn, error) {
 					if address != name {
 						return connAt{address: address}, nil
 					}
@@ -91,7 +91,7 @@ func TestAnUnresponsiveLastAddressReturnsTheDNSError(t *testing.T) {
 		"SERVFAIL, long after a VPN has gone down": {false, time.Minute, 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var cache lastAddresses
+			var cache discoveryLastAddresses
 			failure, began := &net.DNSError{IsNotFound: c.notFound}, time.Now()
 			cache.responded.Store(began.Add(-c.quiet))
 			_, err := cache.dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {

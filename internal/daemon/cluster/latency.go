@@ -38,7 +38,8 @@ func (c *Cluster) observeLatency(m *member, r health.Result) {
 	latency := latencyOf(r)
 	switch {
 	case !c.personal:
-		m.latencies.Store(lastN(append(slices.Clone(m.latencies.Load()), latency), ownSamples))
+		samples := append(slices.Clone(m.latencies.Load()), latency)
+		m.latencies.Store(samples[max(0, len(samples)-ownSamples):])
 	case r.Host != nil:
 		c.pool.ObserveLatency(m.upstream.ID, latency)
 	default:

@@ -37,7 +37,7 @@ type member struct {
 	name       string         // the host:port of url, which is the upstream's ID unless address is set
 	address    string         // IP:port, if the name has several addresses
 	unlisted   bool           // the address has left DNS or the list of hosts; not the opposite of listed
-	retained   bool           // it was discovered, but the cluster no longer lists it: see discovery_unlisted.go
+	retained   bool           // it was discovered, but the cluster no longer lists it: see standby.go
 	namedAgain bool           // see [verify.Address.NamedAgain]
 	advertised bool           // it is a kuberelay host that the kubeconfig does not name as its server
 	listed     bool           // the host is in the kubeconfig's list of hosts
@@ -122,31 +122,31 @@ func (m *member) sameTLS(other *member) bool {
 
 // membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
 func membersOf(
-	endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered serverList,
+	endpoint *auth.Endpoint, configured []string, addresses map[string][]discoveryAddress, discovered discoveryServerList,
 ) (members map[string]*member, order []string, err error) {
-	if !verifiesCerts(endpoint) {
-		discovered = serverList{}
+	if !discoveryVerifiesCerts(endpoint) {
+		discovered = discoveryServerList{}
 	}
 	members = make(map[string]*member)
-	add := func(u *url.URL, source, serverName string, at address) {
-		switch known := members[at.id]; {
+	add := func(u *url.URL, source, serverName string, at discoveryAddress) {
+		switch known := members[at.ID]; {
 		case known == nil:
-			members[at.id] = newMember(endpoint, u, source, serverName, at)
-			order = append(order, at.id)
-		case source == admin.SourceFlag && known.leaving && !at.leaving:
-			members[at.id] = newMember(endpoint, u, source, serverName, at) // it has left only the other name
+			members[at.ID] = newMember(endpoint, u, source, serverName, at)
+			order = append(order, at.ID)
+		case source == admin.SourceFlag && known.leaving && !at.Leaving:
+			members[at.ID] = newMember(endpoint, u, source, serverName, at) // it has left only the other name
 		case source == admin.SourceFlag:
 			known.namedAgain = true
 		}
 	}
 	addNamed := func(u *url.URL, source string) {
 		name := upstream.HostPort(u)
-		if addresses[name] == nil || !direct(endpoint, u) {
-			add(u, source, u.Hostname(), address{id: name})
+		if addresses[name] == nil || !discoveryDirect(endpoint, u) {
+			add(u, source, u.Hostname(), discoveryAddress{ID: name})
 			return
 		}
 		for _, a := range addresses[name] {
-			if !a.leaving || !slices.Contains(discovered.addresses, a.id) {
+			if !a.Leaving || !slices.Contains(discovered.Addresses, a.ID) {
 				add(u, source, u.Hostname(), a)
 			}
 		}
@@ -159,25 +159,25 @@ func membersOf(
 		}
 		addNamed(u, admin.SourceFlag)
 	}
-	for i, id := range discovered.all() {
+	for i, id := range discovered.All() {
 		// Require a certificate for the kubeconfig's server name. A certificate for the IP address alone
 		// does not identify an API server.
-		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
-		members[id].perNode = discovered.primaryListed && members[id].source == admin.SourceDiscovered
-		members[id].retained = i >= len(discovered.addresses) && members[id].source == admin.SourceDiscovered
+		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), discoveryAddress{ID: id})
+		members[id].perNode = discovered.PrimaryListed && members[id].source == admin.SourceDiscovered
+		members[id].retained = i >= len(discovered.Addresses) && members[id].source == admin.SourceDiscovered
 	}
 	return members, order, nil
 }
 
 // newMember returns the member for one address of the server at u.
-func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at address) *member {
+func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at discoveryAddress) *member {
 	m := &member{
-		source: source, url: u, name: upstream.HostPort(u), unlisted: !at.unlistedAt.IsZero(), leaving: at.leaving,
+		source: source, url: u, name: upstream.HostPort(u), unlisted: !at.UnlistedAt.IsZero(), leaving: at.Leaving,
 		generation: endpoint.Generation,
 	}
-	if at.id != m.name {
-		m.address = at.id
-		u = withHost(u, at.id)
+	if at.ID != m.name {
+		m.address = at.ID
+		u = withHost(u, at.ID)
 	}
 	m.key = gossip.UpstreamID(u.String(), endpoint.Authority)
 	if u.Scheme == "https" {
@@ -196,10 +196,6 @@ func withHost(u *url.URL, host string) *url.URL {
 	return &url.URL{Scheme: u.Scheme, Host: host, Path: u.Path, RawPath: u.RawPath}
 }
 
-// verifiesCerts reports whether the kubeconfig verifies server certificates. If it does not, discovered
-// addresses are not used, because any machine at such an address would get the credential.
-func verifiesCerts(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
-
 // open creates the member's upstream and dial funcs. It opens no connection.
 func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error) {
 	dial := c.dialName
@@ -207,7 +203,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		dial = c.dialThrough(id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
 		dial, err = httpclient.ProxyDial(m.proxy, dial, endpoint.TLS)
-	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifiesCerts(endpoint) {
+	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && discoveryVerifiesCerts(endpoint) {
 		dial = c.dialNameOrLastAddress(m.name)
 	}
 	if err != nil {

@@ -123,12 +123,12 @@ func (r *memberSet) refresh() error {
 func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order []string, err error) {
 	c := r.cluster
 	endpoint := c.kubeconfig.Endpoint()
-	var discovered serverList
+	var discovered discoveryServerList
 	discovers := with.Discovery.Mode == config.DiscoverEndpoints
 	if discovers && !c.hosts.serverIsHost.Load() {
-		discovered = c.discovery.found.Load()
+		discovered = c.discovery.Found()
 	}
-	if wanted, order, err = membersOf(endpoint, with.Servers, c.names.addresses.Load(), discovered); err != nil {
+	if wanted, order, err = membersOf(endpoint, with.Servers, c.names.Addresses(), discovered); err != nil {
 		return nil, nil, err
 	}
 	if discovers {
@@ -175,7 +175,7 @@ func addByName(members map[string]*member, e *auth.Endpoint) {
 	name := upstream.HostPort(e.URL)
 	fromKubeconfig := func(m *member) bool { return m.source == admin.SourceKubeconfig }
 	if members[name] == nil && slices.ContainsFunc(slices.Collect(maps.Values(members)), fromKubeconfig) {
-		members[name] = newMember(e, e.URL, admin.SourceKubeconfig, e.URL.Hostname(), address{id: name})
+		members[name] = newMember(e, e.URL, admin.SourceKubeconfig, e.URL.Hostname(), discoveryAddress{ID: name})
 	}
 }
 

@@ -45,9 +45,9 @@ func TestAnAddressThatLeavesANameStaysInUseIfItHasAnotherSource(t *testing.T) {
 		"its name is configured, too": {servers: []string{"https://localhost:1"}, leaving: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := withAddresses(t, map[string][]address{
-				"localhost:1": {{id: "127.0.0.1:1"}, {id: id, unlistedAt: time.Now(), leaving: true}},
-				"localhost:2": {{id: id}},
+			c := withAddresses(t, map[string][]discoveryAddress{
+				"localhost:1": {{ID: "127.0.0.1:1"}, {ID: id, UnlistedAt: time.Now(), Leaving: true}},
+				"localhost:2": {{ID: id}},
 			}, func(o *Options) {
 				o.Config.Servers = test.servers
 				o.Config.Connection.Hosts = func() ([]string, error) { return test.hosts, nil }

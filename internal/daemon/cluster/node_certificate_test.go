@@ -48,7 +48,7 @@ func TestNodeCertificatesStayTrustedWhenTheFirstNodeIsGone(t *testing.T) {
 	}
 	all[1].SetEndpoints(id)
 	all[0].Down()
-	if err := c.discovery.lookup(t.Context()); err != nil || len(c.discovery.found.Load().addresses) != 1 ||
+	if err := c.discovery.Lookup(t.Context()); err != nil || len(c.discovery.Found().Addresses) != 1 ||
 		c.write(id) != nil {
 		t.Fatalf("the second node cannot be used after the lookup (error %v): %v", err, c.IDs())
 	}
@@ -76,7 +76,7 @@ func TestNodeCertificatesDoNotBypassAProxy(t *testing.T) {
 	all := nodes(t, fakeapi.NodeNames)
 	all[0].SetEndpoints(all[1].Addr)
 	c := run(t, all[:1], discovers, byNodeName)
-	c.await("the proxy is noticed", func() bool { return c.discovery.lookup(t.Context()) == nil && len(c.IDs()) == 1 })
+	c.await("the proxy is noticed", func() bool { return c.discovery.Lookup(t.Context()) == nil && len(c.IDs()) == 1 })
 	if got := all[1].Requests(); len(got) > 0 {
 		t.Errorf("the server behind the proxy got %v", got)
 	}

@@ -135,7 +135,7 @@ func TestANamesLastAddressIsSkippedIfItBelongsToAnotherCluster(t *testing.T) {
 	}
 	unresolved.Store(true)
 	for address, want := range map[string]bool{all[0].Addr: true, all[1].Addr: false} {
-		c.names.lastAddresses.update(name, []string{address})
+		c.names.Last.Update(name, []string{address})
 		conn, err := c.member(name).connect(t.Context())
 		if err == nil {
 			conn.Close()

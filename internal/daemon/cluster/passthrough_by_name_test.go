@@ -60,7 +60,7 @@ func TestAPassthroughConnectionByNameBelongsToItsAddress(t *testing.T) {
 		}
 	})
 	c.Start(t.Context())
-	c.names.lookup = n.lookup
+	c.names.Lookup = n.lookup
 	c.awaitState(name, "READY")
 	var registry flight.Registry[string]
 	c.openPassthrough(&registry)

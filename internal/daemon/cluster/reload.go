@@ -57,7 +57,7 @@ func (ch *Change) Apply() {
 		c.group.Configure(next.HealthCheck)
 	}
 	if before.Discovery != next.Discovery {
-		c.discovery.reconfigured.Send()
+		c.discovery.Reconfigure()
 	}
 	previous := c.members.locations()
 	if err := c.members.refresh(); err != nil { // the kubeconfig has changed since Prepare
@@ -72,7 +72,7 @@ func (ch *Change) Apply() {
 func (c *Cluster) onKubeconfigChange(e *auth.Endpoint) {
 	c.log.Info("connection parameters changed; new connections use them")
 	previous := c.members.locations()
-	if c.discovery.setEndpoint(e) {
+	if c.discovery.SetEndpoint(e) {
 		c.outage.end()
 	}
 	c.hosts.open()

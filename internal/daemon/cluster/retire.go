@@ -46,11 +46,11 @@ func (r *memberSet) retireDropped(previous []location) {
 // discovered servers, and the addresses of a DNS name, only until they are found again.
 func (r *memberSet) retireAfterDiscovery(ctx context.Context, previous []location) {
 	c := r.cluster
-	waiting, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	waiting, cancel := context.WithTimeout(ctx, discoveryLookupTimeout)
 	defer cancel()
 	for {
 		changed := c.progress.next()
-		if c.discovery.result.Load() == endpoints.Listed || !wake.Sleep(waiting, changed, nil) {
+		if c.discovery.Result() == endpoints.Listed || !wake.Sleep(waiting, changed, nil) {
 			break
 		}
 	}

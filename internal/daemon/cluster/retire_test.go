@@ -36,7 +36,7 @@ func TestAKubeconfigOfAnotherClusterEndsTheWorkAtTheOldServers(t *testing.T) {
 func TestAnotherPathOfAGatewayEndsTheWorkUnderTheOldOne(t *testing.T) {
 	c := newEditable(t, false)
 	c.edit(func(k *rest.Config) { k.Host += "/other" })
-	c.discovery.setResult(endpoints.Listed)
+	c.discovery.SetResult(endpoints.Listed)
 	c.awaitCall("removed " + c.servers[0].Addr)
 }
 

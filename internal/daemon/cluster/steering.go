@@ -29,7 +29,7 @@ func (c *Cluster) sameServer(a, b string) bool {
 	if m.key == n.key {
 		return true
 	}
-	listsOne := c.discovery.enabled() && len(c.discovery.found.Load().all()) == 1
+	listsOne := c.discovery.Enabled() && len(c.discovery.Found().All()) == 1
 	return listsOne && !m.configured() && !n.configured()
 }
 
@@ -39,7 +39,7 @@ func (c *Cluster) starting(except string) (until time.Time, changed <-chan struc
 		return time.Time{}, nil
 	}
 	changed = c.progress.next()
-	if c.discovery.useful() && c.discovery.result.Load() == endpoints.Pending {
+	if c.usesDiscovery() && c.discovery.Result() == endpoints.Pending {
 		return until, changed
 	}
 	c.members.mu.Lock()

@@ -13,7 +13,7 @@ func TestTwoAddressesOfASingleAPIServerAreNotCompared(t *testing.T) {
 		for _, s := range all {
 			s.SetEndpoints(listed...)
 		}
-		if err := c.discovery.lookup(t.Context()); err != nil {
+		if err := c.discovery.Lookup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if same := c.sameServer(all[0].Addr, all[1].Addr); same != (len(listed) == 1) {

@@ -54,7 +54,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {
-		c.names.wake.Send()
+		c.names.Wake()
 	}
 	if m == nil {
 		logTransition(c.log, t, false, nil)
@@ -83,7 +83,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	} else {
 		c.hooks.Observed(m.key) // only the reason has changed
 	}
-	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.enabled() {
+	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.Enabled() {
 		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: "+
 			"name another one with --servers, or servers in the configuration",
 			zap.String("upstream", t.ID))
@@ -220,7 +220,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		m.reportedBy.Store("")
 	}
 	c.markProbed(id)
-	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.names.works(id) {
+	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.works(id) {
 		c.adoptPassthrough(m)
 	}
 	c.recordForFailover(m, r)
@@ -241,7 +241,7 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 	}
 	if r.Code != 0 {
 		c.outage.end()
-		c.names.lastAddresses.responded.Store(time.Now())
+		c.names.Last.NoteResponse()
 	} else if r.Unconnected {
 		c.outage.begin()
 	}

@@ -44,12 +44,12 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 		return before
 	}
 	id := &identity{origin: e.Origin, url: e.URL.String()}
-	savedUID := c.cache.loadUID(e.Origin)
-	excluded := c.cache.loadExcluded(e.Origin)
+	savedUID := c.cache.LoadUID(e.Origin)
+	excluded := c.cache.LoadExcluded(e.Origin)
 	if before != nil {
 		id.urlChanged = before.urlChanged || before.url != id.url
 		if before.url == id.url && savedUID == "" { // only the CA or the egress proxy has changed
-			id.inheritedUID = cmp.Or(c.cache.loadUID(before.origin), before.inheritedUID)
+			id.inheritedUID = cmp.Or(c.cache.LoadUID(before.origin), before.inheritedUID)
 			known, _ := before.UID()
 			savedUID = cmp.Or(known, id.inheritedUID)
 		}
@@ -123,7 +123,7 @@ func (c *Cluster) readUID(ctx context.Context, m *member) (uid string, failure h
 func (c *Cluster) saveExcluded(id *identity) {
 	id.saving.Lock()
 	defer id.saving.Unlock()
-	c.cache.saveExcluded(id.origin, id.Excluded())
+	c.cache.SaveExcluded(id.origin, id.Excluded())
 }
 
 // finishCheck finishes a check and applies its effects. An error says why the member must not get requests.
@@ -154,7 +154,7 @@ func (c *Cluster) finishCheck(m *member, check *verify.Check) error {
 	}
 	c.onCredentialChange(effects)
 	if effects.SaveUID || m.identity.confirm(effects.UID) {
-		c.cache.saveUID(m.identity.origin, effects.UID)
+		c.cache.SaveUID(m.identity.origin, effects.UID)
 	}
 	for id, other := range c.members.all() {
 		if effects.ProbeOthers && other.record != m.record {

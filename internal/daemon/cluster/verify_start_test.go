@@ -17,7 +17,7 @@ func TestACachedAddressOfAnotherClusterDoesNotStopTheStart(t *testing.T) {
 			directory := t.TempDir()
 			caching := func(o *Options) { o.Directory = directory }
 			earlier := buildWithServers(t, named, discovering, caching)
-			earlier.cache.save(earlier.kubeconfig.Endpoint(), serverList{addresses: []string{cached.Addr}})
+			earlier.cache.Save(earlier.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{cached.Addr}})
 
 			c := buildWithServers(t, named, discovering, caching)
 			c.await("a check within startIdentityTimeout", func() bool {

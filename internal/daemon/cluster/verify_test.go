@@ -153,8 +153,8 @@ func TestAnAddressOfANameAndARouteThroughAPeerNeedVerification(t *testing.T) {
 		c.awaitState("localhost:443", "READY")
 		n.servers["192.0.2.2"].Handle(kubeSystem, namespaceWith("other"))
 		n.list("192.0.2.1", "192.0.2.2")
-		c.names.lookup = n.lookup
-		c.names.resolve(t.Context(), time.Now())
+		c.names.Lookup = n.lookup
+		c.names.Resolve(t.Context(), time.Now())
 		c.wantRefused("192.0.2.2:443", "belongs to another cluster")
 		c.awaitState("192.0.2.1:443", "READY")
 	})
@@ -245,7 +245,7 @@ func TestTheLastOfSeveralAddressesStillNeedsVerification(t *testing.T) {
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 	c, id := run(t, all[:1], discovering, frequentProbes), all[0].Addr
 	c.awaitState(all[1].Addr, "READY")
-	if err := c.discovery.adopt(c.kubeconfig.Endpoint(), serverList{addresses: []string{id}}); err != nil {
+	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{id}}); err != nil {
 		t.Fatal(err)
 	}
 	c.DropUnlisted(all[1].Addr)

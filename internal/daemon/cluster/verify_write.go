@@ -59,7 +59,7 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 		m = cmp.Or(m, c.member(remote.String()))
 	}
 	if m == nil || m.identity != owner.identity {
-		c.names.wake.Send() // the next DNS lookup may find the address
+		c.names.Wake() // the next DNS lookup may find the address
 		return verify.Deny, time.Now().Add(minResolveInterval), errUnknownAddress
 	}
 	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())

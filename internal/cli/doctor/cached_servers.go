@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 )
 
 // useCacheOf makes the doctor read the discovery cache that kuberelay serve keeps for a configuration.
@@ -17,11 +17,11 @@ func (d *doctor) useCacheOf(cfg *config.Configuration) {
 }
 
 // readCache returns the servers that a proxy would know without asking the cluster.
-func (d *doctor) readCache(s *clusterState) cluster.CachedServers {
+func (d *doctor) readCache(s *clusterState) discovery.CachedServers {
 	if s.viaHosts || s.config.Discovery.Mode != config.DiscoverEndpoints {
-		return cluster.CachedServers{}
+		return discovery.CachedServers{}
 	}
-	return cluster.ReadCache(d.options.CacheDirectory, s.endpoint)
+	return discovery.ReadCache(d.options.CacheDirectory, s.endpoint)
 }
 
 // discovered returns a server for each address that is not among the known ones.

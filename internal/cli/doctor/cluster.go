@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -38,7 +39,7 @@ type clusterState struct {
 	responsive []*server // the servers that respond, in order
 	further    []*server // the verified servers that respond, and that discovery has added to those
 	failover   endpoints.Failover
-	cached     cluster.CachedServers
+	cached     discovery.CachedServers
 }
 
 // server is one API server of a cluster.

@@ -18,7 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
-	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -135,7 +135,7 @@ func (d *doctor) addresses(ctx context.Context, s *clusterState, u *url.URL) []s
 }
 
 // resolver returns how a server's name is resolved; nil if an egress proxy does that.
-func (d *doctor) resolver(s *clusterState, u *url.URL) cluster.LookupFunc {
+func (d *doctor) resolver(s *clusterState, u *url.URL) discovery.LookupFunc {
 	if via, err := s.endpoint.Proxy(&http.Request{URL: u, Header: http.Header{}}); err != nil || via != nil {
 		return nil
 	}

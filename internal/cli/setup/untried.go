@@ -16,7 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
-	servers "github.com/kuberelay/kuberelay/internal/daemon/cluster"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -75,7 +75,7 @@ func configuredServers(cfg *config.Configuration, address string) []string {
 }
 
 func cachedServers(directory string, e *auth.Endpoint) []string {
-	cached := servers.ReadCache(directory, e)
+	cached := discovery.ReadCache(directory, e)
 	return slices.Concat(cached.Listed, cached.Unlisted)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
@@ -49,7 +50,7 @@ type Options struct {
 	Relay *Relay
 	// Lookup resolves the servers' names. The default is [net.DefaultResolver]. If Dial is set,
 	// there is no default, because Dial may resolve names in its own way.
-	Lookup LookupFunc
+	Lookup discovery.LookupFunc
 	// Directory is where discovered servers are cached. If it is empty, nothing is cached.
 	Directory string
 	// Rest enables idle mode, and pauses periodic work while no client uses the cluster. If it is nil, the
@@ -132,12 +133,12 @@ type Cluster struct {
 
 	// The sources of upstreams, and the member set that is built from them.
 	kubeconfig *auth.Kubeconfig
-	names      *discoveryResolver
-	discovery  *discoveryFinder
+	names      *discovery.Resolver
+	discovery  *discovery.Finder
 	hosts      hostDiscovery
 	router     router
 	members    memberSet
-	cache      discoveryCache
+	cache      discovery.Cache
 
 	// What is known about the upstreams.
 	prober    prober

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
@@ -12,7 +13,7 @@ func TestAListFromBeforeDiscoveryWasDisabledPreventsNoComparison(t *testing.T) {
 	n.list("192.0.2.1", "192.0.2.2")
 	c.awaitResolved(0, "192.0.2.1 192.0.2.2")
 	for _, cached := range [][]string{nil, {"192.0.2.1:443"}} {
-		if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: cached}); err != nil {
+		if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: cached}); err != nil {
 			t.Fatal(err)
 		}
 		if c.sameServer("192.0.2.1:443", "192.0.2.2:443") {

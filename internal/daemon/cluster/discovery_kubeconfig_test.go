@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -68,8 +69,8 @@ func (c *editable) lookup() {
 	c.await("a lookup succeeds", func() bool { return c.discovery.Lookup(c.t.Context()) == nil })
 }
 
-func (c *editable) cached() CachedServers {
-	return ReadCache(c.cache.Directory, c.kubeconfig.Endpoint())
+func (c *editable) cached() discovery.CachedServers {
+	return discovery.ReadCache(c.cache.Directory, c.kubeconfig.Endpoint())
 }
 
 func (c *editable) awaitCachedUID() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -73,7 +74,7 @@ func TestServersBehindAProxyAreDroppedAtTheNextLookup(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Adopt the server, as a lookup does if its certificate check times out.
-	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{behind.Addr}}); err != nil {
+	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{behind.Addr}}); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitState(behind.Addr, "MISCONFIGURED")
@@ -91,7 +92,7 @@ func TestAnotherContextKeepsNothingOfThePreviousCluster(t *testing.T) {
 	}, discovers, func(o *Options) {
 		o.Personal, o.Config.Connection.Files = true, func() []string { return []string{file} }
 	})
-	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{"127.0.0.1:2"}}); err != nil ||
+	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{"127.0.0.1:2"}}); err != nil ||
 		len(c.IDs()) != 2 {
 		t.Fatal(err, c.IDs())
 	}

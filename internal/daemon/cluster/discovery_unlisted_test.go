@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -39,7 +40,7 @@ func TestACrashedServerStaysInTheStatusUntilItIsDrained(t *testing.T) {
 	if hint := c.failoverHint(); hint != "" {
 		t.Errorf("a 503 would say %q", hint)
 	}
-	cached := func() []string { return ReadCache(c.cache.Directory, c.kubeconfig.Endpoint()).Unlisted }
+	cached := func() []string { return discovery.ReadCache(c.cache.Directory, c.kubeconfig.Endpoint()).Unlisted }
 	if !slices.Equal(cached(), []string{all[1].Addr}) {
 		t.Errorf("the next process would retain %v", cached())
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -74,7 +75,7 @@ func (f *hostDiscovery) open() {
 func (f *hostDiscovery) members(e *auth.Endpoint) (advertised []hosts.Member, removed []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.origin != e.Origin || !discoveryVerifiesCerts(e) {
+	if f.origin != e.Origin || !discovery.VerifiesCerts(e) {
 		return nil, nil
 	}
 	return f.hostList.Members(), f.hostList.Removed()
@@ -112,7 +113,7 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		} else if !resolved.leaving || h.Leaving { // otherwise the address has left a name, but is still a host
 			continue
 		}
-		at := discoveryAddress{ID: h.ID, Leaving: h.Leaving}
+		at := discovery.Address{ID: h.ID, Leaving: h.Leaving}
 		m := newMember(e, withHost(e.URL, h.URL.Host), admin.SourceDiscovered, e.URL.Hostname(), at)
 		// A CA from the kubeconfig is trusted for any host name. But anybody can get a certificate from the
 		// system's CAs, so with those the certificate must have the name of the kubeconfig's server.

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -19,9 +20,9 @@ type KnownHost struct {
 // proxy. The kubeconfig's server comes first, followed by the hosts that the kubeconfig lists (seeds) and
 // those in the cache directory. Removed hosts are omitted. The result is never empty.
 func KnownHosts(e *auth.Endpoint, seeds []string, directory string) (all []KnownHost) {
-	members, order, _ := membersOf(e, nil, nil, discoveryServerList{}) // only configured servers can be invalid
-	if discoveryVerifiesCerts(e) {
-		cache := discoveryCache{Directory: directory, Log: zap.NewNop()}
+	members, order, _ := membersOf(e, nil, nil, discovery.ServerList{}) // only configured servers can be invalid
+	if discovery.VerifiesCerts(e) {
+		cache := discovery.Cache{Directory: directory, Log: zap.NewNop()}
 		hostList := hosts.NewService(seeds, cache.LoadHosts(e.Origin))
 		order = dropHosts(members, addHosts(members, order, e, hostList.Members()), hostList.Removed())
 	}

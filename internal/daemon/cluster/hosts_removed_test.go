@@ -5,12 +5,13 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
 // withAddresses returns an unstarted cluster at localhost:1, whose names have been resolved.
-func withAddresses(t *testing.T, addresses map[string][]discoveryAddress, edit func(*Options)) *cluster {
+func withAddresses(t *testing.T, addresses map[string][]discovery.Address, edit func(*Options)) *cluster {
 	t.Helper()
 	ca := fakeapi.NewCA(t)
 	c := build(t, func() (*rest.Config, error) {
@@ -24,7 +25,7 @@ func withAddresses(t *testing.T, addresses map[string][]discoveryAddress, edit f
 
 func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 	t.Parallel()
-	c := withAddresses(t, map[string][]discoveryAddress{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}},
+	c := withAddresses(t, map[string][]discovery.Address{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}},
 		func(o *Options) { o.Config.Servers = []string{"https://127.0.0.1:2"} })
 	c.hosts.hostList.Heard("127.0.0.1:2", &hosts.Report{Removed: []string{"https://localhost:1"}})
 	c.tasks.start(t.Context())
@@ -40,7 +41,7 @@ func TestTheRemovalOfAHostEndsTheRequestsAtEachOfItsAddresses(t *testing.T) {
 
 func TestAHostThatIsRemovedByItsAddressLeavesTheServersName(t *testing.T) {
 	t.Parallel()
-	c := withAddresses(t, map[string][]discoveryAddress{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}}, func(*Options) {})
+	c := withAddresses(t, map[string][]discovery.Address{"localhost:1": {{ID: "127.0.0.1:1"}, {ID: "127.0.0.2:1"}}}, func(*Options) {})
 	c.hosts.hostList.Heard("127.0.0.1:1", &hosts.Report{Removed: []string{"https://127.0.0.2:1"}})
 	c.tasks.start(t.Context())
 	previous := c.members.all()

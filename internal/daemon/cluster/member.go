@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
@@ -122,13 +123,13 @@ func (m *member) sameTLS(other *member) bool {
 
 // membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
 func membersOf(
-	endpoint *auth.Endpoint, configured []string, addresses map[string][]discoveryAddress, discovered discoveryServerList,
+	endpoint *auth.Endpoint, configured []string, addresses map[string][]discovery.Address, discovered discovery.ServerList,
 ) (members map[string]*member, order []string, err error) {
-	if !discoveryVerifiesCerts(endpoint) {
-		discovered = discoveryServerList{}
+	if !discovery.VerifiesCerts(endpoint) {
+		discovered = discovery.ServerList{}
 	}
 	members = make(map[string]*member)
-	add := func(u *url.URL, source, serverName string, at discoveryAddress) {
+	add := func(u *url.URL, source, serverName string, at discovery.Address) {
 		switch known := members[at.ID]; {
 		case known == nil:
 			members[at.ID] = newMember(endpoint, u, source, serverName, at)
@@ -141,8 +142,8 @@ func membersOf(
 	}
 	addNamed := func(u *url.URL, source string) {
 		name := upstream.HostPort(u)
-		if addresses[name] == nil || !discoveryDirect(endpoint, u) {
-			add(u, source, u.Hostname(), discoveryAddress{ID: name})
+		if addresses[name] == nil || !discovery.Direct(endpoint, u) {
+			add(u, source, u.Hostname(), discovery.Address{ID: name})
 			return
 		}
 		for _, a := range addresses[name] {
@@ -162,7 +163,7 @@ func membersOf(
 	for i, id := range discovered.All() {
 		// Require a certificate for the kubeconfig's server name. A certificate for the IP address alone
 		// does not identify an API server.
-		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), discoveryAddress{ID: id})
+		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), discovery.Address{ID: id})
 		members[id].perNode = discovered.PrimaryListed && members[id].source == admin.SourceDiscovered
 		members[id].retained = i >= len(discovered.Addresses) && members[id].source == admin.SourceDiscovered
 	}
@@ -170,7 +171,7 @@ func membersOf(
 }
 
 // newMember returns the member for one address of the server at u.
-func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at discoveryAddress) *member {
+func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at discovery.Address) *member {
 	m := &member{
 		source: source, url: u, name: upstream.HostPort(u), unlisted: !at.UnlistedAt.IsZero(), leaving: at.Leaving,
 		generation: endpoint.Generation,
@@ -203,7 +204,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		dial = c.dialThrough(id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
 		dial, err = httpclient.ProxyDial(m.proxy, dial, endpoint.TLS)
-	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && discoveryVerifiesCerts(endpoint) {
+	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && discovery.VerifiesCerts(endpoint) {
 		dial = c.dialNameOrLastAddress(m.name)
 	}
 	if err != nil {

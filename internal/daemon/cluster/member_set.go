@@ -14,6 +14,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
@@ -123,7 +124,7 @@ func (r *memberSet) refresh() error {
 func (r *memberSet) plan(with *config.Cluster) (wanted map[string]*member, order []string, err error) {
 	c := r.cluster
 	endpoint := c.kubeconfig.Endpoint()
-	var discovered discoveryServerList
+	var discovered discovery.ServerList
 	discovers := with.Discovery.Mode == config.DiscoverEndpoints
 	if discovers && !c.hosts.serverIsHost.Load() {
 		discovered = c.discovery.Found()
@@ -175,7 +176,7 @@ func addByName(members map[string]*member, e *auth.Endpoint) {
 	name := upstream.HostPort(e.URL)
 	fromKubeconfig := func(m *member) bool { return m.source == admin.SourceKubeconfig }
 	if members[name] == nil && slices.ContainsFunc(slices.Collect(maps.Values(members)), fromKubeconfig) {
-		members[name] = newMember(e, e.URL, admin.SourceKubeconfig, e.URL.Hostname(), discoveryAddress{ID: name})
+		members[name] = newMember(e, e.URL, admin.SourceKubeconfig, e.URL.Hostname(), discovery.Address{ID: name})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
@@ -45,7 +46,7 @@ func TestAnAddressThatLeavesANameStaysInUseIfItHasAnotherSource(t *testing.T) {
 		"its name is configured, too": {servers: []string{"https://localhost:1"}, leaving: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := withAddresses(t, map[string][]discoveryAddress{
+			c := withAddresses(t, map[string][]discovery.Address{
 				"localhost:1": {{ID: "127.0.0.1:1"}, {ID: id, UnlistedAt: time.Now(), Leaving: true}},
 				"localhost:2": {{ID: id}},
 			}, func(o *Options) {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
@@ -46,7 +47,7 @@ func (r *memberSet) retireDropped(previous []location) {
 // discovered servers, and the addresses of a DNS name, only until they are found again.
 func (r *memberSet) retireAfterDiscovery(ctx context.Context, previous []location) {
 	c := r.cluster
-	waiting, cancel := context.WithTimeout(ctx, discoveryLookupTimeout)
+	waiting, cancel := context.WithTimeout(ctx, discovery.LookupTimeout)
 	defer cancel()
 	for {
 		changed := c.progress.next()

@@ -3,6 +3,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -17,7 +18,7 @@ func TestACachedAddressOfAnotherClusterDoesNotStopTheStart(t *testing.T) {
 			directory := t.TempDir()
 			caching := func(o *Options) { o.Directory = directory }
 			earlier := buildWithServers(t, named, discovering, caching)
-			earlier.cache.Save(earlier.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{cached.Addr}})
+			earlier.cache.Save(earlier.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{cached.Addr}})
 
 			c := buildWithServers(t, named, discovering, caching)
 			c.await("a check within startIdentityTimeout", func() bool {

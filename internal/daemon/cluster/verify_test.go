@@ -15,6 +15,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
@@ -245,7 +246,7 @@ func TestTheLastOfSeveralAddressesStillNeedsVerification(t *testing.T) {
 	all[0].SetEndpoints(all[0].Addr, all[1].Addr)
 	c, id := run(t, all[:1], discovering, frequentProbes), all[0].Addr
 	c.awaitState(all[1].Addr, "READY")
-	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discoveryServerList{Addresses: []string{id}}); err != nil {
+	if err := c.discovery.Adopt(c.kubeconfig.Endpoint(), discovery.ServerList{Addresses: []string{id}}); err != nil {
 		t.Fatal(err)
 	}
 	c.DropUnlisted(all[1].Addr)

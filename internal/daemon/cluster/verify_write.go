@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
@@ -60,7 +61,7 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 	}
 	if m == nil || m.identity != owner.identity {
 		c.names.Wake() // the next DNS lookup may find the address
-		return verify.Deny, time.Now().Add(minResolveInterval), errUnknownAddress
+		return verify.Deny, time.Now().Add(discovery.MinResolveInterval), errUnknownAddress
 	}
 	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())
 	if decision == verify.StartCheck {

@@ -12,6 +12,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
@@ -23,9 +24,9 @@ func (c *Cluster) wireDiscovery(o *Options) {
 	if lookup == nil && o.Dial == nil {
 		lookup = net.DefaultResolver.LookupNetIP
 	}
-	c.cache = discoveryCache{Directory: o.Directory, Log: c.log}
-	c.names = discoveryNewResolver(resolvedCluster{clusterSettings{c}}, lookup, c.log)
-	c.discovery = discoveryNewFinder(discoveredCluster{clusterSettings{c}}, discoveryOptions{
+	c.cache = discovery.Cache{Directory: o.Directory, Log: c.log}
+	c.names = discovery.NewResolver(resolvedCluster{clusterSettings{c}}, lookup, c.log)
+	c.discovery = discovery.NewFinder(discoveredCluster{clusterSettings{c}}, discovery.Options{
 		Cache: c.cache, Log: c.log, Dial: c.dial, Lookup: lookup, Rest: o.Rest, FollowsKubeconfig: o.followsKubeconfig(),
 	})
 }
@@ -43,7 +44,7 @@ func (c *Cluster) works(id string) bool {
 	return m != nil && m.responded.Load() && class(s.State, s.Cause) < balancer.Down
 }
 
-// clusterSettings implements [discoveryCluster].
+// clusterSettings implements [discovery.Cluster].
 type clusterSettings struct{ c *Cluster }
 
 func (s clusterSettings) Config() *config.Cluster      { return s.c.config.Load() }
@@ -51,7 +52,7 @@ func (s clusterSettings) Endpoint() *auth.Endpoint     { return s.c.kubeconfig.E
 func (s clusterSettings) State(id string) health.State { return s.c.group.State(id) }
 func (s clusterSettings) Update() error                { return s.c.members.update() }
 
-// resolvedCluster implements [discoveryResolverCluster].
+// resolvedCluster implements [discovery.ResolverCluster].
 type resolvedCluster struct{ clusterSettings }
 
 func (r resolvedCluster) Has(id string) bool   { return r.c.member(id) != nil }
@@ -67,7 +68,7 @@ func (r resolvedCluster) MoveWatches(id string) {
 	r.c.tasks.run(func(ctx context.Context) { r.c.hooks.MoveWatches(ctx, id) })
 }
 
-// discoveredCluster implements [discoveryFinderCluster].
+// discoveredCluster implements [discovery.FinderCluster].
 type discoveredCluster struct{ clusterSettings }
 
 func (d discoveredCluster) AwaitFirstProbe(ctx context.Context) { d.c.hosts.areHosts(ctx) }
@@ -77,11 +78,11 @@ func (d discoveredCluster) Get(ctx context.Context, path, accept string) (body [
 	return d.c.route.Get(ctx, path, accept)
 }
 
-func (d discoveredCluster) Members() map[string]discoveryMember {
-	all := make(map[string]discoveryMember)
+func (d discoveredCluster) Members() map[string]discovery.Member {
+	all := make(map[string]discovery.Member)
 	for id, m := range d.c.members.all() {
 		state := m.record.State(time.Now())
-		all[id] = discoveryMember{
+		all[id] = discovery.Member{
 			URLs: []*url.URL{m.url, withHost(m.url, id)}, Origin: m.identity.origin,
 			Verified: state == verify.Verified, Foreign: state == verify.Foreign, Worked: m.worked.Load(),
 		}

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"net/url"
@@ -12,7 +12,7 @@ import (
 )
 
 func TestOnlyWholeAddressesOfADamagedFileAreUsed(t *testing.T) {
-	cache := discoveryCache{Directory: t.TempDir(), Log: zap.NewNop()}
+	cache := Cache{Directory: t.TempDir(), Log: zap.NewNop()}
 	e := &auth.Endpoint{Origin: "origin", URL: &url.URL{Scheme: "https", Host: "api.test"}}
 	if err := os.WriteFile(cache.file(serversFile, e.Origin),
 		[]byte("\x00junk\nexample.org:443\n192.0.2.1:6443\r\n192.0.2.2:64"), 0o600); err != nil {

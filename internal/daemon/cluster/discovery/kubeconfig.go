@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"net/url"
@@ -12,7 +12,7 @@ import (
 
 // SetEndpoint handles a changed kubeconfig, and reports whether it may now point to another cluster. If so,
 // the previous cluster's addresses are dropped.
-func (d *discoveryFinder) SetEndpoint(e *auth.Endpoint) (switched bool) {
+func (d *Finder) SetEndpoint(e *auth.Endpoint) (switched bool) {
 	pinned := d.cluster.Config().Connection.Pinned
 	members := d.cluster.Members()
 	d.mu.Lock()
@@ -42,7 +42,7 @@ func (d *discoveryFinder) SetEndpoint(e *auth.Endpoint) (switched bool) {
 }
 
 // keepsServers reports whether the servers that were discovered under one kubeconfig apply to the next.
-func (d *discoveryFinder) keepsServers(before, next *auth.Endpoint, pinned bool, members map[string]discoveryMember) bool {
+func (d *Finder) keepsServers(before, next *auth.Endpoint, pinned bool, members map[string]Member) bool {
 	switch {
 	case d.options.FollowsKubeconfig:
 		return false
@@ -70,6 +70,6 @@ func sameLocation(a, b *url.URL) bool {
 		strings.TrimRight(a.Path, "/") == strings.TrimRight(b.Path, "/")
 }
 
-// discoveryVerifiesCerts reports whether the kubeconfig verifies server certificates. If it does not, discovered
+// VerifiesCerts reports whether the kubeconfig verifies server certificates. If it does not, discovered
 // addresses are not used, because any machine at such an address would get the credential.
-func discoveryVerifiesCerts(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
+func VerifiesCerts(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"context"
@@ -31,9 +31,9 @@ const (
 	resolveInterval = 5 * time.Second
 	// resolveTimeout leaves a resolver the time for its two attempts.
 	resolveTimeout = 15 * time.Second
-	// minResolveInterval is the minimum time between two lookups. It is needed because each failure of a
+	// MinResolveInterval is the minimum time between two lookups. It is needed because each failure of a
 	// server triggers a lookup.
-	minResolveInterval = 500 * time.Millisecond
+	MinResolveInterval = 500 * time.Millisecond
 	// unlistedGrace is how long a working address still gets new requests after it has disappeared
 	// from its name's records. Some name servers return a different subset of the addresses each
 	// time.
@@ -43,48 +43,48 @@ const (
 // LookupFunc resolves a host name to IP addresses, like [net.Resolver.LookupNetIP].
 type LookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-// discoveryAddress is one upstream of a DNS name.
-type discoveryAddress struct {
+// Address is one upstream of a DNS name.
+type Address struct {
 	ID         string    // IP:port, or the name itself for the upstream that the addresses replace
 	UnlistedAt time.Time // when the address disappeared from the name's records; zero while it is listed
 	Leaving    bool      // the address gets no new requests, and is removed after its last one
 }
 
-// discoveryResolver keeps the IP addresses of the servers' DNS names up to date. Its methods are safe for concurrent use.
-type discoveryResolver struct {
+// Resolver keeps the IP addresses of the servers' DNS names up to date. Its methods are safe for concurrent use.
+type Resolver struct {
 	Lookup LookupFunc // nil if each name is one upstream; Run and Resolve need it
-	Last   discoveryLastAddresses
+	Last   LastAddresses
 
-	cluster   discoveryResolverCluster
+	cluster   ResolverCluster
 	log       *zap.Logger
 	wake      wake.Signal
-	addresses atomicvalue.Value[map[string][]discoveryAddress]
+	addresses atomicvalue.Value[map[string][]Address]
 	resolving atomic.Bool // a call of Resolve is under way
 }
 
-// discoveryNewResolver returns a Resolver that knows no address yet.
-func discoveryNewResolver(c discoveryResolverCluster, lookup LookupFunc, log *zap.Logger) *discoveryResolver {
-	return &discoveryResolver{Lookup: lookup, cluster: c, log: log, wake: wake.NewSignal()}
+// NewResolver returns a Resolver that knows no address yet.
+func NewResolver(c ResolverCluster, lookup LookupFunc, log *zap.Logger) *Resolver {
+	return &Resolver{Lookup: lookup, cluster: c, log: log, wake: wake.NewSignal()}
 }
 
 // Addresses maps a name's host:port to its addresses. It omits names that have never had several. The map must not
 // be changed.
-func (r *discoveryResolver) Addresses() map[string][]discoveryAddress { return r.addresses.Load() }
+func (r *Resolver) Addresses() map[string][]Address { return r.addresses.Load() }
 
 // Adopt replaces the addresses, and makes them upstreams.
-func (r *discoveryResolver) Adopt(addresses map[string][]discoveryAddress) error {
+func (r *Resolver) Adopt(addresses map[string][]Address) error {
 	r.addresses.Store(addresses)
 	return r.cluster.Update()
 }
 
 // Wake requests a lookup before the next interval.
-func (r *discoveryResolver) Wake() { r.wake.Send() }
+func (r *Resolver) Wake() { r.wake.Send() }
 
 // Run looks up the servers' names at intervals, until ctx ends.
-func (r *discoveryResolver) Run(ctx context.Context) {
+func (r *Resolver) Run(ctx context.Context) {
 	for tick := time.Tick(resolveInterval); ; {
 		r.Resolve(ctx, time.Now())
-		if !wake.Sleep(ctx, nil, time.After(minResolveInterval)) || !wake.Sleep(ctx, r.wake, tick) {
+		if !wake.Sleep(ctx, nil, time.After(MinResolveInterval)) || !wake.Sleep(ctx, r.wake, tick) {
 			return
 		}
 	}
@@ -92,27 +92,27 @@ func (r *discoveryResolver) Run(ctx context.Context) {
 
 // RefreshStale resolves the names once during idle mode, if any has several addresses. Such addresses are
 // dialled without a DNS lookup, and may have been reassigned to other machines.
-func (r *discoveryResolver) RefreshStale(ctx context.Context) {
+func (r *Resolver) RefreshStale(ctx context.Context) {
 	if len(r.addresses.Load()) > 0 {
 		r.Resolve(ctx, time.Now())
 	}
 }
 
 // Resolve looks up the servers' names, and updates the upstreams. A name whose lookup fails keeps its addresses.
-func (r *discoveryResolver) Resolve(ctx context.Context, now time.Time) {
+func (r *Resolver) Resolve(ctx context.Context, now time.Time) {
 	if !r.resolving.CompareAndSwap(false, true) {
 		return // another call is already doing the work
 	}
 	defer r.resolving.Store(false)
 	c := r.cluster
 	before := r.addresses.Load()
-	next := make(map[string][]discoveryAddress)
+	next := make(map[string][]Address)
 	for _, u := range r.namedServers() {
 		name := upstream.HostPort(u)
 		previous := before[name]
 		listed := r.lookupAddresses(ctx, u, previous)
 		if previous == nil && listed != nil {
-			previous = []discoveryAddress{{ID: name}}
+			previous = []Address{{ID: name}}
 		}
 		if previous != nil {
 			next[name] = r.merge(name, previous, listed, now)
@@ -123,7 +123,7 @@ func (r *discoveryResolver) Resolve(ctx context.Context, now time.Time) {
 			r.log.Warn("cannot use the addresses of the API servers' names; keeping the previous ones", zap.Error(err))
 		}
 	}
-	ready := func(a discoveryAddress) bool { return c.State(a.ID) == health.Ready }
+	ready := func(a Address) bool { return c.State(a.ID) == health.Ready }
 	for name, addresses := range next {
 		// A name is no longer probed once its addresses replace it, so move its watches to them.
 		// Streams that cannot be resumed stay open, as they would with kubectl.
@@ -134,7 +134,7 @@ func (r *discoveryResolver) Resolve(ctx context.Context, now time.Time) {
 }
 
 // namedServers returns the configured servers that have a DNS name and no egress proxy.
-func (r *discoveryResolver) namedServers() []*url.URL {
+func (r *Resolver) namedServers() []*url.URL {
 	endpoint := r.cluster.Endpoint()
 	servers := []*url.URL{endpoint.URL}
 	for _, server := range r.cluster.Config().Servers {
@@ -143,20 +143,20 @@ func (r *discoveryResolver) namedServers() []*url.URL {
 		}
 	}
 	return slices.DeleteFunc(servers, func(u *url.URL) bool {
-		return net.ParseIP(u.Hostname()) != nil || !discoveryDirect(endpoint, u)
+		return net.ParseIP(u.Hostname()) != nil || !Direct(endpoint, u)
 	})
 }
 
-// discoveryDirect reports whether a server is reached without an egress proxy, which would resolve
+// Direct reports whether a server is reached without an egress proxy, which would resolve
 // the name by itself.
-func discoveryDirect(endpoint *auth.Endpoint, server *url.URL) bool {
+func Direct(endpoint *auth.Endpoint, server *url.URL) bool {
 	via, err := endpoint.Proxy(&http.Request{URL: server, Header: http.Header{}})
 	return err == nil && via == nil
 }
 
 // lookupAddresses returns the addresses, as IP:port, to use as a server's upstreams. It returns nil if the
 // lookup fails, or if the name has never had several addresses.
-func (r *discoveryResolver) lookupAddresses(ctx context.Context, server *url.URL, previous []discoveryAddress) []string {
+func (r *Resolver) lookupAddresses(ctx context.Context, server *url.URL, previous []Address) []string {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	name := upstream.HostPort(server)
@@ -190,7 +190,7 @@ func (r *discoveryResolver) lookupAddresses(ctx context.Context, server *url.URL
 }
 
 // listedIn returns the addresses that a name had at its last lookup.
-func listedIn(name string, addresses []discoveryAddress) (ids []string) {
+func listedIn(name string, addresses []Address) (ids []string) {
 	for _, a := range addresses {
 		if a.UnlistedAt.IsZero() && a.ID != name {
 			ids = append(ids, a.ID)
@@ -202,12 +202,12 @@ func listedIn(name string, addresses []discoveryAddress) (ids []string) {
 // merge combines a name's previous addresses with the result of a lookup. An address that was removed from
 // DNS stays an upstream until its last request ends: its exec sessions must continue, and it must still be
 // probed so that its watches move if it becomes unresponsive.
-func (r *discoveryResolver) merge(name string, previous []discoveryAddress, listed []string, now time.Time) (next []discoveryAddress) {
+func (r *Resolver) merge(name string, previous []Address, listed []string, now time.Time) (next []Address) {
 	if len(listed) == 0 {
 		listed = listedIn(name, previous)
 	}
 	for _, id := range listed {
-		next = append(next, discoveryAddress{ID: id})
+		next = append(next, Address{ID: id})
 	}
 	for _, a := range previous {
 		if a.ID == name && !slices.ContainsFunc(listed, r.cluster.Works) {
@@ -224,7 +224,7 @@ func (r *discoveryResolver) merge(name string, previous []discoveryAddress, list
 		}
 		// The address may have been reassigned, and its new owner must not get the credential. So it gets
 		// new requests only while both its certificate and its cluster are verified.
-		trusted := r.cluster.Verified(a.ID) && discoveryVerifiesCerts(r.cluster.Endpoint())
+		trusted := r.cluster.Verified(a.ID) && VerifiesCerts(r.cluster.Endpoint())
 		a.Leaving = a.Leaving || !trusted || !r.cluster.Works(a.ID) || now.Sub(a.UnlistedAt) >= unlistedGrace
 		next = append(next, a)
 	}

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"context"
@@ -46,7 +46,7 @@ func TestANameIsAlsoTriedAtItsLastAddress(t *testing.T) {
 	} {
 		t.Run(title, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var cache discoveryLastAddresses
+				var cache LastAddresses
 				cache.WrapDial(func(context.Context, string, string) (net.Conn, error) {
 					return connAt{address: last}, nil
 				})(t.Context(), "tcp", name)
@@ -91,7 +91,7 @@ func TestAnUnresponsiveLastAddressReturnsTheDNSError(t *testing.T) {
 		"SERVFAIL, long after a VPN has gone down": {false, time.Minute, 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var cache discoveryLastAddresses
+			var cache LastAddresses
 			failure, began := &net.DNSError{IsNotFound: c.notFound}, time.Now()
 			cache.responded.Store(began.Add(-c.quiet))
 			_, err := cache.dialEither(t.Context(), func(ctx context.Context, _, address string) (net.Conn, error) {

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"context"
@@ -24,8 +24,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
-// discoveryLookupTimeout bounds one lookup.
-const discoveryLookupTimeout = 10 * time.Second
+// LookupTimeout bounds one lookup.
+const LookupTimeout = 10 * time.Second
 
 // retryDelay is the delay before the first retry of a failed lookup.
 const retryDelay = 2 * time.Second
@@ -36,9 +36,9 @@ var errInsecure = errors.New(
 // errOutdated means that a response belongs to the previous kubeconfig.
 var errOutdated = errors.New("the kubeconfig has just changed")
 
-// discoveryOptions configures a [discoveryFinder]. Cache and Log are required.
-type discoveryOptions struct {
-	Cache discoveryCache
+// Options configures a [Finder]. Cache and Log are required.
+type Options struct {
+	Cache Cache
 	Log   *zap.Logger
 	// Dial and Lookup are passed to [endpoints.Server].
 	Dial   httpclient.DialFunc
@@ -49,14 +49,14 @@ type discoveryOptions struct {
 	FollowsKubeconfig bool
 }
 
-// discoveryFinder finds the API servers' addresses in the cluster's EndpointSlices. Its methods are safe for concurrent use.
-type discoveryFinder struct {
-	cluster      discoveryFinderCluster
-	options      discoveryOptions
+// Finder finds the API servers' addresses in the cluster's EndpointSlices. Its methods are safe for concurrent use.
+type Finder struct {
+	cluster      FinderCluster
+	options      Options
 	reconfigured wake.Signal
 	result       atomicvalue.Value[endpoints.Discovery]
-	found        atomicvalue.Value[discoveryServerList] // from the last successful lookup
-	forbidden    atomic.Bool                            // the latest lookup got 403
+	found        atomicvalue.Value[ServerList] // from the last successful lookup
+	forbidden    atomic.Bool                   // the latest lookup got 403
 
 	mu       sync.Mutex     // serialises the changes of found
 	endpoint *auth.Endpoint // the kubeconfig that found belongs to; guarded by mu
@@ -64,8 +64,8 @@ type discoveryFinder struct {
 	unsaved  bool           // endpoint has changed, and so has another cache file; guarded by mu
 }
 
-// discoveryServerList is what discovery has found.
-type discoveryServerList struct {
+// ServerList is what discovery has found.
+type ServerList struct {
 	Addresses []string // IP:port
 	// PrimaryListed is true if the kubeconfig's server is among the addresses, or once was. It is never
 	// reset, because the cluster stops listing a dead server just when the other servers are needed.
@@ -74,30 +74,30 @@ type discoveryServerList struct {
 }
 
 // All returns the listed addresses, followed by the unlisted ones.
-func (l discoveryServerList) All() []string {
+func (l ServerList) All() []string {
 	return slices.Concat(l.Addresses, addressesOf(l.unlisted))
 }
 
-// discoveryNewFinder returns a Finder that starts with the cached servers.
-func discoveryNewFinder(c discoveryFinderCluster, o discoveryOptions) *discoveryFinder {
-	d := &discoveryFinder{cluster: c, options: o, reconfigured: wake.NewSignal()}
+// NewFinder returns a Finder that starts with the cached servers.
+func NewFinder(c FinderCluster, o Options) *Finder {
+	d := &Finder{cluster: c, options: o, reconfigured: wake.NewSignal()}
 	d.found.Store(o.Cache.Load(c.Endpoint()))
 	d.endpoint = c.Endpoint()
 	return d
 }
 
 // Found returns the servers from the last successful lookup, or from the cache.
-func (d *discoveryFinder) Found() discoveryServerList { return d.found.Load() }
+func (d *Finder) Found() ServerList { return d.found.Load() }
 
 // Result returns what the lookups have shown so far.
-func (d *discoveryFinder) Result() endpoints.Discovery { return d.result.Load() }
+func (d *Finder) Result() endpoints.Discovery { return d.result.Load() }
 
-// Reconfigure makes [discoveryFinder.Run] apply the current configuration at once.
-func (d *discoveryFinder) Reconfigure() { d.reconfigured.Send() }
+// Reconfigure makes [Finder.Run] apply the current configuration at once.
+func (d *Finder) Reconfigure() { d.reconfigured.Send() }
 
 // Run looks up the API servers periodically while discovery is enabled, until ctx ends. A failed lookup
 // removes no server, and is retried with exponential backoff.
-func (d *discoveryFinder) Run(ctx context.Context) {
+func (d *Finder) Run(ctx context.Context) {
 	c := d.cluster
 	failures := 0
 	for next := time.After(0); ; {
@@ -131,7 +131,7 @@ func (d *discoveryFinder) Run(ctx context.Context) {
 }
 
 // SetResult records the result of a lookup for the failover summary.
-func (d *discoveryFinder) SetResult(result endpoints.Discovery) {
+func (d *Finder) SetResult(result endpoints.Discovery) {
 	changed := d.result.Load() != result
 	if changed {
 		d.result.Store(result)
@@ -140,29 +140,29 @@ func (d *discoveryFinder) SetResult(result endpoints.Discovery) {
 }
 
 // Enabled reports whether discovery is configured, and safe to use with the current kubeconfig.
-func (d *discoveryFinder) Enabled() bool {
+func (d *Finder) Enabled() bool {
 	return d.cluster.Config().Discovery.Mode == config.DiscoverEndpoints &&
-		discoveryVerifiesCerts(d.cluster.Endpoint())
+		VerifiesCerts(d.cluster.Endpoint())
 }
 
 // Useful reports whether discovery is enabled, and earlier lookups have not shown it to be futile.
-func (d *discoveryFinder) Useful() bool {
+func (d *Finder) Useful() bool {
 	result := d.result.Load()
 	return (result == endpoints.Listed || result == endpoints.Pending) && d.Enabled()
 }
 
 // Lookup requests the cluster's EndpointSlices once, and applies the response.
-func (d *discoveryFinder) Lookup(ctx context.Context) error {
+func (d *Finder) Lookup(ctx context.Context) error {
 	c := d.cluster
 	e := c.Endpoint()
-	if !discoveryVerifiesCerts(e) {
+	if !VerifiesCerts(e) {
 		d.SetResult(endpoints.Insecure)
 		return errInsecure
 	}
 	if c.ServerIsHost() {
 		return nil // hosts are discovered from their probe responses instead
 	}
-	bounded, cancel := context.WithTimeout(ctx, discoveryLookupTimeout)
+	bounded, cancel := context.WithTimeout(ctx, LookupTimeout)
 	defer cancel()
 	body, status, err := c.Get(bounded, endpoints.Path, "application/json")
 	if err != nil {
@@ -172,7 +172,7 @@ func (d *discoveryFinder) Lookup(ctx context.Context) error {
 }
 
 // Apply processes the response to a lookup that was sent under the kubeconfig e.
-func (d *discoveryFinder) Apply(ctx context.Context, e *auth.Endpoint, status int, body []byte) error {
+func (d *Finder) Apply(ctx context.Context, e *auth.Endpoint, status int, body []byte) error {
 	addresses, err := endpoints.Parse(body)
 	if status != http.StatusOK {
 		addresses = nil
@@ -194,17 +194,17 @@ func (d *discoveryFinder) Apply(ctx context.Context, e *auth.Endpoint, status in
 }
 
 // update adopts the discovered addresses, unless the kubeconfig's server is a proxy in front of them.
-func (d *discoveryFinder) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
+func (d *Finder) update(ctx context.Context, e *auth.Endpoint, addresses []string) (err error) {
 	c := d.cluster
 	before := d.found.Load()
-	next := discoveryServerList{Addresses: addresses, PrimaryListed: before.PrimaryListed}
+	next := ServerList{Addresses: addresses, PrimaryListed: before.PrimaryListed}
 	behind := false
 	same := slices.Equal(addresses, before.Addresses)
 	misconfigured := func(id string) bool { return c.State(id) == health.Misconfigured }
 	// Check an unchanged list again if it has a MISCONFIGURED server: the last check may have timed out.
 	if !next.PrimaryListed && (!same || slices.ContainsFunc(addresses, misconfigured)) {
 		server := endpoints.Server{URL: e.URL, TLS: e.TLS, Proxy: e.Proxy, Dial: d.options.Dial}
-		if discoveryDirect(e, e.URL) {
+		if Direct(e, e.URL) {
 			server.Lookup = d.options.Lookup
 		}
 		next.PrimaryListed = server.IsListed(ctx, addresses)
@@ -219,7 +219,7 @@ func (d *discoveryFinder) update(ctx context.Context, e *auth.Endpoint, addresse
 		}
 		result = endpoints.BehindProxy
 		if len(before.Addresses) > 0 {
-			err = d.Adopt(e, discoveryServerList{})
+			err = d.Adopt(e, ServerList{})
 		}
 	default:
 		if !same || next.PrimaryListed != before.PrimaryListed {
@@ -235,7 +235,7 @@ func (d *discoveryFinder) update(ctx context.Context, e *auth.Endpoint, addresse
 
 // Adopt makes the listed addresses upstreams, and decides which of the previous ones are retained. An
 // empty list retains none.
-func (d *discoveryFinder) Adopt(e *auth.Endpoint, list discoveryServerList) error {
+func (d *Finder) Adopt(e *auth.Endpoint, list ServerList) error {
 	members := d.cluster.Members()
 	worked := func(id string) bool { return members[id].Worked }
 	d.mu.Lock()
@@ -261,7 +261,7 @@ func (d *discoveryFinder) Adopt(e *auth.Endpoint, list discoveryServerList) erro
 }
 
 // store replaces found, and caches it for the next start. d.mu is held.
-func (d *discoveryFinder) store(list discoveryServerList) {
+func (d *Finder) store(list ServerList) {
 	d.found.Store(list)
 	d.options.Cache.Save(d.endpoint, list)
 	d.unsaved = false

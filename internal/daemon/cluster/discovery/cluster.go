@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"context"
@@ -9,22 +9,22 @@ import (
 	"github.com/kuberelay/kuberelay/health"
 )
 
-// discoveryCluster is what both a [discoveryFinder] and a [discoveryResolver] need from their cluster. An id is an upstream's
+// Cluster is what both a [Finder] and a [Resolver] need from their cluster. An id is an upstream's
 // host:port. No method is called with a lock held.
-type discoveryCluster interface {
+type Cluster interface {
 	// Config returns the current configuration, which must not be changed.
 	Config() *config.Cluster
 	// Endpoint returns the kubeconfig's current server.
 	Endpoint() *auth.Endpoint
 	// State returns an upstream's health.
 	State(id string) health.State
-	// Update rebuilds the upstreams from [discoveryFinder.Found] and [discoveryResolver.Addresses].
+	// Update rebuilds the upstreams from [Finder.Found] and [Resolver.Addresses].
 	Update() error
 }
 
-// discoveryFinderCluster is the cluster of a [discoveryFinder].
-type discoveryFinderCluster interface {
-	discoveryCluster
+// FinderCluster is the cluster of a [Finder].
+type FinderCluster interface {
+	Cluster
 	// AwaitFirstProbe waits until a probe has shown whether the kubeconfig's server is a kuberelay host.
 	AwaitFirstProbe(ctx context.Context)
 	// ServerIsHost reports whether it is.
@@ -32,15 +32,15 @@ type discoveryFinderCluster interface {
 	// Get sends a request to any upstream.
 	Get(ctx context.Context, path, accept string) (body []byte, status int, err error)
 	// Members describes the upstreams, by id.
-	Members() map[string]discoveryMember
-	// OnResult is called whenever [discoveryFinder.Result] was set.
+	Members() map[string]Member
+	// OnResult is called whenever [Finder.Result] was set.
 	OnResult(changed bool)
 	// OnDropped is called in place of Update after an unlisted server was dropped.
 	OnDropped()
 }
 
-// discoveryMember describes an upstream at one moment.
-type discoveryMember struct {
+// Member describes an upstream at one moment.
+type Member struct {
 	URLs     []*url.URL // by its name and by its address
 	Origin   string     // the [auth.Endpoint.Origin] under which it is verified
 	Verified bool       // it belongs to the cluster
@@ -48,9 +48,9 @@ type discoveryMember struct {
 	Worked   bool       // some probe has passed, or found the server running but not ready
 }
 
-// discoveryResolverCluster is the cluster of a [discoveryResolver].
-type discoveryResolverCluster interface {
-	discoveryCluster
+// ResolverCluster is the cluster of a [Resolver].
+type ResolverCluster interface {
+	Cluster
 	// Has reports whether an upstream exists.
 	Has(id string) bool
 	// Verified reports whether an upstream is known to belong to the cluster.

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"strings"
@@ -27,7 +27,7 @@ func TestWhichUnlistedServersAreRetained(t *testing.T) {
 		"the number is bounded":                 {"abcdefghijklmnopqrs a", "defghijklmnopqrs"},
 	} {
 		var history listHistory
-		var list discoveryServerList
+		var list ServerList
 		now := time.Now()
 		for word := range strings.FieldsSeq(c.lookups) {
 			if d, err := time.ParseDuration(word); err == nil {
@@ -36,7 +36,7 @@ func TestWhichUnlistedServersAreRetained(t *testing.T) {
 			}
 			listed := strings.Split(word, "")
 			unlisted := history.advance(list, listed, func(id string) bool { return id != "x" }, now)
-			list = discoveryServerList{Addresses: listed, unlisted: unlisted}
+			list = ServerList{Addresses: listed, unlisted: unlisted}
 		}
 		if got := strings.Join(addressesOf(list.unlisted), ""); got != c.want {
 			t.Errorf("%s: retained %q, want %q", name, got, c.want)

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"cmp"
@@ -24,10 +24,10 @@ const (
 	lastAddressTimeout = 2 * time.Second
 )
 
-// discoveryLastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
+// LastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
 // and keeps its connection. kuberelay opens many connections, and a slow or failing DNS server must not
 // delay them.
-type discoveryLastAddresses struct {
+type LastAddresses struct {
 	byName sync.Map // IP:port by host:port
 	// responded is when any of the cluster's servers last responded to a probe.
 	responded atomicvalue.Value[time.Time]
@@ -35,7 +35,7 @@ type discoveryLastAddresses struct {
 
 // timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
 // server has failed, that is for as long as kubectl proxy would wait on its open connection.
-func (l *discoveryLastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
+func (l *LastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
 	if lookup.IsNotFound {
 		return lastAddressTimeout
 	}
@@ -43,10 +43,10 @@ func (l *discoveryLastAddresses) timeoutAfter(lookup *net.DNSError) time.Duratio
 }
 
 // NoteResponse records that one of the cluster's servers has responded to a probe.
-func (l *discoveryLastAddresses) NoteResponse() { l.responded.Store(time.Now()) }
+func (l *LastAddresses) NoteResponse() { l.responded.Store(time.Now()) }
 
 // Update replaces a name's last address if DNS no longer lists it.
-func (l *discoveryLastAddresses) Update(name string, listed []string) {
+func (l *LastAddresses) Update(name string, listed []string) {
 	if last, ok := l.byName.Load(name); ok && len(listed) > 0 && !slices.Contains(listed, last.(string)) {
 		l.byName.CompareAndSwap(name, last, listed[0])
 	}
@@ -55,7 +55,7 @@ func (l *discoveryLastAddresses) Update(name string, listed []string) {
 // WrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
 // name does not resolve. The address may have been reassigned, so the caller must verify the server's
 // certificate.
-func (l *discoveryLastAddresses) WrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
+func (l *LastAddresses) WrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, name string) (conn net.Conn, err error) {
 		if last, ok := l.byName.Load(name); ok {
 			conn, err = l.dialEither(ctx, dial, network, name, last.(string))
@@ -73,7 +73,7 @@ var lastAddressDialGuard = guard.At("connection to a name's last address")
 
 // dialEither races a dial by name against a delayed dial to the last address. If both fail, it returns the
 // error of the dial by name.
-func (l *discoveryLastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
+func (l *LastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var other net.Conn

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"crypto/sha256"
@@ -21,10 +21,10 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
-// discoveryCache stores the discovered servers, the hosts and the cluster's UID in files, so that the next
+// Cache stores the discovered servers, the hosts and the cluster's UID in files, so that the next
 // process finds the cluster while the kubeconfig's server is down. A cached address is verified like a
 // newly discovered one.
-type discoveryCache struct {
+type Cache struct {
 	Directory string // empty if nothing is saved
 	Log       *zap.Logger
 }
@@ -42,7 +42,7 @@ const (
 
 // LoadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
 // was saved.
-func (m discoveryCache) LoadUID(origin string) string {
+func (m Cache) LoadUID(origin string) string {
 	uid, complete := strings.CutSuffix(string(m.read(uidFile, origin)), "\n")
 	if !complete || !hosts.Plain(uid) {
 		return ""
@@ -51,32 +51,32 @@ func (m discoveryCache) LoadUID(origin string) string {
 }
 
 // SaveUID saves what LoadUID returns.
-func (m discoveryCache) SaveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
+func (m Cache) SaveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
 
 // LoadExcluded returns the addresses that were found to belong to another cluster, as host:port.
-func (m discoveryCache) LoadExcluded(origin string) []string {
+func (m Cache) LoadExcluded(origin string) []string {
 	return strings.Fields(string(m.read(excludedFile, origin)))
 }
 
 // SaveExcluded saves what LoadExcluded returns.
-func (m discoveryCache) SaveExcluded(origin string, hostPorts []string) {
+func (m Cache) SaveExcluded(origin string, hostPorts []string) {
 	m.write(excludedFile, origin, []byte(strings.Join(hostPorts, "\n")+"\n"))
 }
 
 // LoadHosts returns the saved [hosts.Service.Memory].
-func (m discoveryCache) LoadHosts(origin string) []byte { return m.read(hostsFile, origin) }
+func (m Cache) LoadHosts(origin string) []byte { return m.read(hostsFile, origin) }
 
 // SaveHosts saves what LoadHosts returns.
-func (m discoveryCache) SaveHosts(origin string, memory []byte) { m.write(hostsFile, origin, memory) }
+func (m Cache) SaveHosts(origin string, memory []byte) { m.write(hostsFile, origin, memory) }
 
-// primaryListedLine encodes [discoveryServerList.PrimaryListed]. Earlier releases skip lines that are not addresses.
+// primaryListedLine encodes [ServerList.PrimaryListed]. Earlier releases skip lines that are not addresses.
 const primaryListedLine = "kubeconfig-server-listed\n"
 
-// unlistedLine encodes an entry of [discoveryServerList.unlisted] as its address and Unix time.
+// unlistedLine encodes an entry of [ServerList.unlisted] as its address and Unix time.
 const unlistedLine = "unlisted %s %d\n"
 
 // Load returns the servers that were last discovered.
-func (m discoveryCache) Load(e *auth.Endpoint) (list discoveryServerList) {
+func (m Cache) Load(e *auth.Endpoint) (list ServerList) {
 	for line := range strings.Lines(string(m.read(serversFile, e.Origin))) {
 		if a, err := netip.ParseAddrPort(strings.TrimSpace(line)); err == nil && strings.HasSuffix(line, "\n") {
 			list.Addresses = append(list.Addresses, a.String())
@@ -109,16 +109,16 @@ type CachedServers struct {
 
 // ReadCache returns the servers that are cached in directory for a kubeconfig.
 func ReadCache(directory string, e *auth.Endpoint) CachedServers {
-	if !discoveryVerifiesCerts(e) {
+	if !VerifiesCerts(e) {
 		return CachedServers{}
 	}
-	cache := discoveryCache{directory, zap.NewNop()}
+	cache := Cache{directory, zap.NewNop()}
 	list := cache.Load(e)
 	return CachedServers{list.Addresses, addressesOf(list.unlisted), list.PrimaryListed, cache.LoadUID(e.Origin)}
 }
 
 // Save saves the discovered servers.
-func (m discoveryCache) Save(e *auth.Endpoint, list discoveryServerList) {
+func (m Cache) Save(e *auth.Endpoint, list ServerList) {
 	text := []byte(strings.Join(list.Addresses, "\n") + "\n")
 	if list.PrimaryListed && !slices.Contains(list.Addresses, upstream.HostPort(e.URL)) {
 		text = append(text, primaryListedLine...)
@@ -130,12 +130,12 @@ func (m discoveryCache) Save(e *auth.Endpoint, list discoveryServerList) {
 }
 
 // file returns the path of a cache file for an [auth.Endpoint.Origin].
-func (m discoveryCache) file(name, origin string) string {
+func (m Cache) file(name, origin string) string {
 	digest := sha256.Sum256([]byte(origin))
 	return filepath.Join(m.Directory, fmt.Sprintf("%s-%x", name, digest[:8]))
 }
 
-func (m discoveryCache) read(name, origin string) []byte {
+func (m Cache) read(name, origin string) []byte {
 	if m.Directory == "" {
 		return nil
 	}
@@ -155,7 +155,7 @@ func readLimited(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxCacheBytes))
 }
 
-func (m discoveryCache) write(name, origin string, text []byte) {
+func (m Cache) write(name, origin string, text []byte) {
 	if m.Directory == "" {
 		return
 	}

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"slices"
@@ -39,7 +39,7 @@ type listHistory struct {
 }
 
 // advance records a lookup that has returned listed, and returns the unlisted servers to retain.
-func (h *listHistory) advance(before discoveryServerList, listed []string, worked func(string) bool, now time.Time) []listChange {
+func (h *listHistory) advance(before ServerList, listed []string, worked func(string) bool, now time.Time) []listChange {
 	isListed := func(address string) bool { return slices.Contains(listed, address) }
 	first := len(h.seen) == 0
 	known := slices.Concat(h.seen, before.Addresses, addressesOf(before.unlisted))
@@ -86,11 +86,11 @@ func (c listChange) expired(now time.Time) bool { return now.Sub(c.at) >= retent
 func lastN[T any](s []T, n int) []T { return s[max(0, len(s)-n):] }
 
 // DropUnlisted stops retaining a server that the cluster no longer lists. It ignores other addresses.
-func (d *discoveryFinder) DropUnlisted(address string) {
+func (d *Finder) DropUnlisted(address string) {
 	d.dropUnlisted(func(s listChange) bool { return s.address == address })
 }
 
-func (d *discoveryFinder) dropUnlisted(matches func(listChange) bool) {
+func (d *Finder) dropUnlisted(matches func(listChange) bool) {
 	d.mu.Lock()
 	list := d.found.Load()
 	found := slices.ContainsFunc(list.unlisted, matches)

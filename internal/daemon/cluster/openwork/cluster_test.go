@@ -16,13 +16,13 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
-// fakeMoving is everything that a [Mover] sees: the servers a and b, which have been READY for an hour. Server a
-// has work of every kind. A test runs in a bubble, and changes the fields only after [fakeMoving.want].
-type fakeMoving struct {
+// fakeCluster is everything that a [Mover] sees: the servers a and b, which have been READY for an hour. Server a
+// has work of every kind. A test runs in a bubble, and changes the fields only after [fakeCluster.want].
+type fakeCluster struct {
 	t       *testing.T
 	mover   *Mover
 	logs    *observer.ObservedLogs
-	servers map[string]*fakeWorker
+	servers map[string]*fakeServer
 
 	idle, otherTakesNothing, onlyOlder bool
 	probesPass, queues                 bool
@@ -31,7 +31,7 @@ type fakeMoving struct {
 	calls []string // like "move watches a"; guarded by mu
 }
 
-type fakeWorker struct {
+type fakeServer struct {
 	testread.Member // only for the methods that a mover does not call
 	work            State
 	status          health.Status
@@ -40,16 +40,16 @@ type fakeWorker struct {
 	failedRead, failingSince time.Time // of its storage
 }
 
-func (s *fakeWorker) LastProbe() health.Result { return s.probe }
-func (s *fakeWorker) CloseIdle()               {}
+func (s *fakeServer) LastProbe() health.Result { return s.probe }
+func (s *fakeServer) CloseIdle()               {}
 
 // withMover runs a test in a bubble.
-func withMover(t *testing.T, name string, test func(*fakeMoving)) {
+func withMover(t *testing.T, name string, test func(*fakeCluster)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			core, logs := observer.New(zap.InfoLevel)
 			ready := health.Status{State: health.Ready, Since: time.Now().Add(-time.Hour)}
-			c := &fakeMoving{t: t, logs: logs, servers: map[string]*fakeWorker{"a": {status: ready}, "b": {status: ready}}}
+			c := &fakeCluster{t: t, logs: logs, servers: map[string]*fakeServer{"a": {status: ready}, "b": {status: ready}}}
 			c.mover = &Mover{Cluster: c, Health: c, Tests: c, Log: zap.New(core), Hooks: Hooks{
 				Abandon:          func(id string) int { return c.note("abandon " + id) },
 				MoveWatches:      func(_ context.Context, id string) int { return c.note("move watches " + id) },
@@ -61,7 +61,7 @@ func withMover(t *testing.T, name string, test func(*fakeMoving)) {
 	})
 }
 
-func (c *fakeMoving) note(call string) (work int) {
+func (c *fakeCluster) note(call string) (work int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls = append(c.calls, call)
@@ -69,7 +69,7 @@ func (c *fakeMoving) note(call string) (work int) {
 }
 
 // want lets a second pass, and compares the calls since the last comparison.
-func (c *fakeMoving) want(calls ...string) {
+func (c *fakeCluster) want(calls ...string) {
 	c.t.Helper()
 	time.Sleep(time.Second)
 	synctest.Wait()
@@ -82,7 +82,7 @@ func (c *fakeMoving) want(calls ...string) {
 }
 
 // probe reports a probe's result. It has passed unless a check has failed.
-func (c *fakeMoving) probe(id string, failedChecks ...string) {
+func (c *fakeCluster) probe(id string, failedChecks ...string) {
 	r := health.Result{Kind: health.Pass, Code: http.StatusOK}
 	if len(failedChecks) > 0 {
 		r = health.Result{Kind: health.NotReady, Code: http.StatusInternalServerError, FailedChecks: failedChecks}
@@ -91,7 +91,7 @@ func (c *fakeMoving) probe(id string, failedChecks ...string) {
 	c.mover.OnProbe(c.Server(id), r)
 }
 
-func (c *fakeMoving) Server(id string) *Server {
+func (c *fakeCluster) Server(id string) *Server {
 	s := c.servers[id]
 	if s == nil {
 		return nil
@@ -99,27 +99,27 @@ func (c *fakeMoving) Server(id string) *Server {
 	return &Server{Server: &testread.Server{ID: id, Member: s}, Work: &s.work, Connections: s}
 }
 
-func (c *fakeMoving) References(string) []*Server   { return []*Server{c.Server("b")} }
-func (c *fakeMoving) OtherTakesStreams(string) bool { return !c.otherTakesNothing }
-func (c *fakeMoving) OnlyOlderBeside(string) bool   { return c.onlyOlder }
-func (c *fakeMoving) HasPassthrough(string) bool    { return !c.idle }
-func (c *fakeMoving) HasStreams(string) bool        { return !c.idle }
-func (c *fakeMoving) Busy(string) bool              { return !c.idle }
-func (c *fakeMoving) ProbePath() string             { return "/readyz" }
-func (c *fakeMoving) Go(task func(context.Context)) { go task(c.t.Context()) }
+func (c *fakeCluster) References(string) []*Server   { return []*Server{c.Server("b")} }
+func (c *fakeCluster) OtherTakesStreams(string) bool { return !c.otherTakesNothing }
+func (c *fakeCluster) OnlyOlderBeside(string) bool   { return c.onlyOlder }
+func (c *fakeCluster) HasPassthrough(string) bool    { return !c.idle }
+func (c *fakeCluster) HasStreams(string) bool        { return !c.idle }
+func (c *fakeCluster) Busy(string) bool              { return !c.idle }
+func (c *fakeCluster) ProbePath() string             { return "/readyz" }
+func (c *fakeCluster) Go(task func(context.Context)) { go task(c.t.Context()) }
 
-func (c *fakeMoving) State(id string) health.State           { return c.servers[id].status.State }
-func (c *fakeMoving) Status(id string) (health.Status, bool) { return c.servers[id].status, true }
-func (c *fakeMoving) ProbeNow(id string)                     { c.note("probe " + id) }
+func (c *fakeCluster) State(id string) health.State           { return c.servers[id].status.State }
+func (c *fakeCluster) Status(id string) (health.Status, bool) { return c.servers[id].status, true }
+func (c *fakeCluster) ProbeNow(id string)                     { c.note("probe " + id) }
 
-func (c *fakeMoving) Testable(*testread.Server, testread.Kind) bool { return true }
-func (c *fakeMoving) PassesProbesPromptly(*testread.Server) bool    { return c.probesPass }
+func (c *fakeCluster) Testable(*testread.Server, testread.Kind) bool { return true }
+func (c *fakeCluster) PassesProbesPromptly(*testread.Server) bool    { return c.probesPass }
 
-func (c *fakeMoving) MayQueue(_ context.Context, s *testread.Server) bool {
+func (c *fakeCluster) MayQueue(_ context.Context, s *testread.Server) bool {
 	c.note("check queue " + s.ID)
 	return c.queues
 }
 
-func (c *fakeMoving) StorageFailures(s *testread.Server) (lastRead, everyTestSince time.Time) {
+func (c *fakeCluster) StorageFailures(s *testread.Server) (lastRead, everyTestSince time.Time) {
 	return c.servers[s.ID].failedRead, c.servers[s.ID].failingSince
 }

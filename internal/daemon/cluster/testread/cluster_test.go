@@ -19,8 +19,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
-// fakeTested is everything that a [Tester] sees. A test changes it only while no task is running.
-type fakeTested struct {
+// fakeCluster is everything that a [Tester] sees. A test changes it only while no task is running.
+type fakeCluster struct {
 	tests   *Tester
 	members []*fakeMember
 	ctx     context.Context
@@ -47,8 +47,8 @@ type fakeMember struct {
 	reads   atomic.Int32
 }
 
-func newFakeTested(t *testing.T, ids ...string) *fakeTested {
-	c := &fakeTested{ctx: t.Context()}
+func newFakeCluster(t *testing.T, ids ...string) *fakeCluster {
+	c := &fakeCluster{ctx: t.Context()}
 	c.tests = &Tester{Cluster: c, Breakers: c, Health: c, OpenWork: c, Rest: new(resting.Gate)}
 	t.Cleanup(c.tasks.Wait)
 	for _, id := range ids {
@@ -57,7 +57,7 @@ func newFakeTested(t *testing.T, ids ...string) *fakeTested {
 	return c
 }
 
-func (c *fakeTested) add(id string) *fakeMember {
+func (c *fakeCluster) add(id string) *fakeMember {
 	m := &fakeMember{state: health.Ready, lastProbe: health.Pass, minor: 34, breaker: balancer.BreakerClosed}
 	m.server = &Server{ID: id, Key: id, State: new(State), Member: m}
 	m.readUID = func(context.Context) (string, error) { return "uid", nil }
@@ -77,7 +77,7 @@ func responds(code int, delay time.Duration) func(context.Context, string) healt
 	}
 }
 
-func (c *fakeTested) member(id string) *fakeMember {
+func (c *fakeCluster) member(id string) *fakeMember {
 	for _, m := range c.members {
 		if m.server.ID == id {
 			return m
@@ -86,53 +86,53 @@ func (c *fakeTested) member(id string) *fakeMember {
 	return nil
 }
 
-func (c *fakeTested) note(call string) {
+func (c *fakeCluster) note(call string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls = append(c.calls, call)
 }
 
-func (c *fakeTested) Server(id string) *Server {
+func (c *fakeCluster) Server(id string) *Server {
 	if m := c.member(id); m != nil {
 		return m.server
 	}
 	return nil
 }
 
-func (c *fakeTested) Servers() (all []*Server) {
+func (c *fakeCluster) Servers() (all []*Server) {
 	for _, m := range c.members {
 		all = append(all, m.server)
 	}
 	return all
 }
 
-func (c *fakeTested) References(id string) []*Server {
+func (c *fakeCluster) References(id string) []*Server {
 	return slices.DeleteFunc(c.Servers(), func(s *Server) bool {
 		breaker, _ := c.Breaker(s.ID)
 		return s.ID == id || c.State(s.ID) != health.Ready || breaker != balancer.BreakerClosed
 	})
 }
 
-func (c *fakeTested) HasStreams(id string) bool        { return c.member(id).streams }
-func (c *fakeTested) Busy(id string) bool              { return c.member(id).streams || c.member(id).requests }
-func (c *fakeTested) Repaired(id string)               { c.note("repaired " + id) }
-func (c *fakeTested) Go(task func(context.Context))    { c.tasks.Go(func() { task(c.ctx) }) }
-func (c *fakeTested) State(id string) health.State     { return c.member(id).state }
-func (c *fakeTested) Evidence(string) silence.Evidence { return silence.Evidence{Prompt: time.Second} }
-func (c *fakeTested) ProbeNow(id string)               { c.note("probe " + id) }
-func (c *fakeTested) OnLateRead(id, _ string)          { c.note("late " + id) }
+func (c *fakeCluster) HasStreams(id string) bool        { return c.member(id).streams }
+func (c *fakeCluster) Busy(id string) bool              { return c.member(id).streams || c.member(id).requests }
+func (c *fakeCluster) Repaired(id string)               { c.note("repaired " + id) }
+func (c *fakeCluster) Go(task func(context.Context))    { c.tasks.Go(func() { task(c.ctx) }) }
+func (c *fakeCluster) State(id string) health.State     { return c.member(id).state }
+func (c *fakeCluster) Evidence(string) silence.Evidence { return silence.Evidence{Prompt: time.Second} }
+func (c *fakeCluster) ProbeNow(id string)               { c.note("probe " + id) }
+func (c *fakeCluster) OnLateRead(id, _ string)          { c.note("late " + id) }
 
-func (c *fakeTested) OnStorageFailure(s, other *Server, _ string, stayedWorse bool) {
+func (c *fakeCluster) OnStorageFailure(s, other *Server, _ string, stayedWorse bool) {
 	c.note(fmt.Sprintf("storage of %s beside %s %t", s.ID, other.ID, stayedWorse))
 }
 
-func (c *fakeTested) Breaker(id string) (balancer.BreakerState, bool) {
+func (c *fakeCluster) Breaker(id string) (balancer.BreakerState, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.member(id).breaker, true
 }
 
-func (c *fakeTested) OpenBreaker(id, cause string) {
+func (c *fakeCluster) OpenBreaker(id, cause string) {
 	c.note("open " + id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,14 +140,14 @@ func (c *fakeTested) OpenBreaker(id, cause string) {
 	c.member(id).cause = cause
 }
 
-func (c *fakeTested) CloseBreaker(id string) {
+func (c *fakeCluster) CloseBreaker(id string) {
 	c.note("close " + id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.member(id).breaker = balancer.BreakerClosed
 }
 
-func (c *fakeTested) HalfOpenResult(id string, ok bool) {
+func (c *fakeCluster) HalfOpenResult(id string, ok bool) {
 	if state, _ := c.Breaker(id); state != balancer.BreakerHalfOpen {
 		return
 	}

@@ -18,8 +18,8 @@ import (
 )
 
 // testedAt returns a cluster whose servers send their reads to fake API servers, as the health checks do.
-func testedAt(t *testing.T, all ...*fakeapi.Server) *fakeTested {
-	c := newFakeTested(t)
+func testedAt(t *testing.T, all ...*fakeapi.Server) *fakeCluster {
+	c := newFakeCluster(t)
 	for _, s := range all {
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(s.CAPEM)

@@ -1,8 +1,10 @@
 package discovery
 
 import (
+	"fmt"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -20,5 +22,27 @@ func TestOnlyWholeAddressesOfADamagedFileAreUsed(t *testing.T) {
 	}
 	if got := cache.Load(e).Addresses; !slices.Equal(got, []string{"192.0.2.1:6443"}) {
 		t.Errorf("of a damaged file, %q is used", got)
+	}
+}
+
+func TestEachClusterHasItsOwnCache(t *testing.T) {
+	cache := Cache{Directory: filepath.Join(t.TempDir(), "new"), Log: zap.NewNop()}
+	cache.SaveUID("one", "uid")
+	cache.SaveExcluded("one", []string{first, second})
+	cache.SaveHosts("one", []byte("hosts"))
+	for origin, want := range map[string]string{"one": "uid [192.0.2.1:443 192.0.2.2:443] hosts", "other": " [] "} {
+		if got := fmt.Sprintf("%s %s %s", cache.LoadUID(origin), cache.LoadExcluded(origin), cache.LoadHosts(origin)); got != want {
+			t.Errorf("%s has %q, want %q", origin, got, want)
+		}
+	}
+}
+
+func TestCachedServersAreNotUsedWithoutVerifiedCertificates(t *testing.T) {
+	cache := Cache{Directory: t.TempDir(), Log: zap.NewNop()}
+	e := endpointAt("https://api.test")
+	cache.Save(e, ServerList{Addresses: []string{first}})
+	e.TLS.InsecureSkipVerify = true
+	if got := ReadCache(cache.Directory, e); len(got.Listed) > 0 {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -45,7 +45,7 @@ type IdentityError struct {
 	RetryAfter time.Duration
 
 	// reason is the server's URL, a space, and what failed. The released type shows it only through Error, from
-	// which package cluster cuts the last part. TestACacheReadReportsItsFailureWithoutTheURL pins both sides.
+	// which package testread cuts the last part. TestACacheReadReportsItsFailureWithoutTheURL pins both sides.
 	reason string
 }
 

@@ -80,7 +80,7 @@ func TestPromisedHeaderTimeoutAtALiveServer(t *testing.T) {
 }
 
 // docs/failover.md: if all servers refuse connections, "the request waits up to 2 s", and the client
-// then gets 503. It does not wait once the outage has lasted 10 s: see package forward.
+// then gets 503. It does not wait once the outage has lasted 10 s: see holdWindow in package cluster.
 func TestPromisedRefusalsGiveAQuick503(t *testing.T) {
 	for name, servers := range map[string]int{"one server": 1, "three servers": 3} {
 		t.Run(name, func(t *testing.T) {

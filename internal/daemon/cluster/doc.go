@@ -9,21 +9,16 @@
 // meaning as in package verify. docs/how-failover-works.md describes the behaviour that users see, with its
 // intervals. The sections below add the details.
 //
-// # DNS names
+// # Subpackages
 //
-// A name is looked up every 5 s, and whenever a server fails. Once it has had two IPv4 or two IPv6
-// addresses, each address is a server, and they replace the name as soon as one of them works. The
-// first 32 addresses of each family are used. While only one family works, the other is left out.
-//
-// An address that was removed from DNS gets new requests for another 30 s, if it works and is verified. If
-// a name does not resolve, its last known address is dialled for 2 s. If the DNS server itself has failed,
-// that dial may last until 45 s after the cluster's last response. Open connections are kept when a name no
-// longer resolves, or a certificate no longer verifies.
+// Package discovery finds further servers, package testread tests those that pass their probes, and package openwork
+// moves requests away from failing ones. Each sees the cluster through interfaces, which the wire_*.go files implement.
 //
 // # Verification
 //
 // Package verify decides which addresses belong to the cluster. This package ends an address's
-// verification when the server closes the probes' connection, refuses a connection, or becomes DOWN.
+// verification when the server closes the probes' connection, refuses a connection, or becomes DOWN. Open
+// connections are kept when a name no longer resolves, or a certificate no longer verifies.
 //
 // # Versions
 //
@@ -40,25 +35,21 @@
 // from a pod, a Service, an aggregated API, an eviction or one resource's watch cache does not pause the
 // server.
 //
-//   - Server discovery. Failures are retried with exponential backoff from 2 s.
-//   - API group discovery. Watches of an unknown group trigger it at most every 2 s. Failures are
-//     retried with exponential backoff from 5 s.
+//   - Server discovery.
+//   - API group discovery, also for watches of an unknown group.
 //   - Hedges, second connections, and retries after an error response.
-//   - A GET of /api at each other READY server after a 401 for a configured credential, at most every 30 s.
-//   - Resumed streams. To detect a restored etcd, they are preceded by a list of one object, once a
-//     second for each resource and server.
+//   - A GET of /api at each other READY server after a 401 for a configured credential.
+//   - Resumed streams. To detect a restored etcd, they are preceded by a list of one object.
 //   - A list of one object of a watched custom resource, at each other READY server after its
-//     restart and every 10 minutes; 50 a second in all.
+//     restart and at intervals.
 //   - Shared watches, in place of their clients' own.
-//   - For a client with listNamespaces and a pattern, a watch of all namespaces' metadata, which is
-//     replaced every 15 s.
+//   - For a client with listNamespaces and a pattern, a watch of all namespaces' metadata.
 //   - Two requests for a followed log's last lines at each end, and a get of the pod when a log
 //     without lines is resumed.
 //
 // These are not suspended:
 //
-//   - The UID request: twice a second while writes wait for verification, and when the kubeconfig
-//     has changed.
+//   - The UID request, while writes wait for verification, and when the kubeconfig has changed.
 //   - A probe with a refused credential, while the others omit it: see probe_anonymous.go.
 //   - Test reads, which obey only their own Retry-After: see package testread.
 //   - The list that precedes such a watch of namespaces, and the last lines at the start of a log
@@ -67,17 +58,14 @@
 //     second verb, and when a host has ended a stream.
 //   - A stream's original query, once, if a server refuses the added allowWatchBookmarks or
 //     timestamps.
-//   - The pod lookup of kuberelay forward, which backs off only if it gets 429 itself. For each target,
-//     there is one a second while clients connect, and five a second while a client waits for a pod.
+//   - The pod lookup of kuberelay forward, which backs off only if it gets 429 itself.
 //
 // # Exec plugins
 //
-// Only one plugin run or token request is in progress at a time. It is repeated every 5 s after a 401, and
-// after 1 s if it fails. In kuberelay serve, the delay after failures grows to 10 s, or to 60 s for a
-// configured credential.
+// Only one plugin run or token request is in progress at a time. It is repeated after a 401, or if it fails.
 //
 // Probes and discovery never rerun a user's plugin that has failed, because it may open a browser. Only the
-// next client request does. In kuberelay serve, and after a 401, they do rerun it, with exponential backoff
-// from 5 s to 10 minutes. While the status shows no READY server, discovery does not use a credential that was rejected.
+// next client request does. In kuberelay serve, and after a 401, they do rerun it, with exponential backoff.
+// While the status shows no READY server, discovery does not use a credential that was rejected.
 // A probe that lacks a credential only because of idle mode changes no state.
 package cluster

@@ -28,23 +28,9 @@
 //
 // kuberelay's own requests have a shorter loop, [Call.Send].
 //
-// docs/failover.md says which requests are sent again. The rest is here, with the defaults.
-//
-// # Limits of retries
-//
-//   - A request is sent at most three times, and within 10 s of its arrival unless its upstream has
-//     died or is unresponsive. Hedges count, and an attempt that the upstream has not processed does not.
-//     A read is sent once more only if its third upstream goes DOWN, or if it loses a connection there
-//     for the first time.
-//   - After an error of one connection, or of this host, the first retry may use the same upstream.
-//   - A request leaves unresponsive upstreams that are not DOWN at most twice (maxRepeats).
-//   - A GET is retried if its response is aborted within the first 32 KiB of an object or a list
-//     (readahead.go).
-//   - The body of a 401, 429 or 5xx that may lead to a retry has 5 s to arrive.
-//   - Retries may amount to a fifth of the requests of the last 10 s, and 30 are always allowed.
-//     That budget is for the errors of running upstreams: every read in flight at a dead one is retried.
-//   - On a shared listener, each client may retry a fifth of its own requests, and may use 15 of
-//     those 30. Its repeated failures at an upstream only trigger probes.
+// docs/failover.md says which requests are sent again, and how often. retry_decision.go has those limits, and package
+// balancer the retry budget. That budget is for the errors of running upstreams: every read in flight at a dead one is
+// retried. readahead.go allows the retry of a GET whose response is aborted near its start.
 //
 // # Secondary upstreams
 //
@@ -53,23 +39,23 @@
 // because it may lag; after a retry, the client gets 503 with Retry-After instead. A secondary may
 // also be ahead, so a hedged read can succeed while the primary would still refuse it.
 //
-// If an upstream that lost to a hedge responds to no request for another second, that is reported to
+// If an upstream that lost to a hedge then responds to no request, that is reported to
 // the health checks, even if its probes pass (hedge_loser.go). Meanwhile the client's writes wait
 // (hedge_writes.go).
 //
 // # Dead connections
 //
 // A read that gets no response on a reused connection is repeated over a new one (reconnect.go). An
-// upstream gets at most two such repeats at a time, and one of each client. At first only cheap reads
-// are repeated: single objects, lists with a limit of up to 500, discovery and logs. If the new
+// upstream gets only a few such repeats at a time, and one of each client. At first only cheap reads
+// are repeated: single objects, lists with a small limit, discovery and logs. If the new
 // connection is no faster, the upstream is merely slow, and the client's cheap reads are not repeated
-// there for 10 minutes. Once probes or pings show that old connections are dead, every read is repeated,
+// there for a while. Once probes or pings show that old connections are dead, every read is repeated,
 // except through a proxy subresource.
 //
 // If the new connection responds first, the idle HTTP/1.1 connections to that upstream are closed, and
 // the HTTP/2 connections have to respond to a ping before their next request. A repeat
-// that fails is followed by another, within the limits above. One that got no connection does not
-// count, so the upstream is dialled again every 1.5 s while the read waits.
+// that fails is followed by another, within the limits of retries. One that got no connection does not
+// count, so the upstream is dialled repeatedly while the read waits.
 //
 // A write is never repeated in this way. Package httpclient says which connections it takes.
 //
@@ -80,8 +66,8 @@
 // together share one attempt to connect. A host skips the fallback if its caller or its relay
 // has another way to the cluster.
 //
-// While a request then waits for an upstream, all are probed four times a second. A 403 from a
-// server that is still starting is held in the same way. Once the outage has lasted 10 s, the 503
+// While a request then waits for an upstream, all are probed more often. A 403 from a
+// server that is still starting is held in the same way. In a long outage, the 503
 // follows the fallback at once, so that kubectl finishes its retries before its own timeout.
 // Nor does a request wait if all upstreams are MISCONFIGURED, or if none has ever been READY and
 // there is no relay.

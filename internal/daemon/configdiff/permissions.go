@@ -20,8 +20,8 @@ import (
 func Rights(old, next *config.Configuration) (sentences []string) {
 	of := newComparison(old, next)
 	clients := byName(old.Clients, clientName)
-	same := make(map[string][]string) // client names, by description of the change
-	var order []string
+	same := make(map[clientChange][]string) // client names
+	var order []clientChange
 	compare := func(name string, before, after *config.Client) {
 		for _, change := range of.client(before, after) {
 			if same[change] == nil {
@@ -43,8 +43,8 @@ func Rights(old, next *config.Configuration) (sentences []string) {
 	}
 	sentences, less := listenerPermissions(old, next)
 	for _, change := range order {
-		sentence := message.List(same[change]) + ": " + change
-		if strings.HasPrefix(change, mayNoLonger) {
+		sentence := message.List(same[change]) + ": " + change.text
+		if change.removes {
 			less = append(less, sentence)
 		} else {
 			sentences = append(sentences, sentence)
@@ -61,6 +61,17 @@ const (
 	maxListed = 10
 )
 
+// clientChange describes one change of a client's permissions.
+type clientChange struct {
+	text    string // follows the client's name
+	removes bool   // it only takes a permission away
+}
+
+func changed(text string) clientChange { return clientChange{text: text} }
+
+// removed describes what a client may no longer do.
+func removed(what string) clientChange { return clientChange{text: mayNoLonger + what, removes: true} }
+
 // comparison holds the policies of two configurations by name, and caches their differences.
 type comparison struct {
 	before, after map[string]*policy.Config
@@ -76,7 +87,7 @@ func newComparison(old, next *config.Configuration) *comparison {
 }
 
 // client says what has changed for one client. before is nil if it was added, and after if it was removed.
-func (of *comparison) client(before, after *config.Client) (changes []string) {
+func (of *comparison) client(before, after *config.Client) (changes []clientChange) {
 	before = cmp.Or(before, &config.Client{})
 	after = cmp.Or(after, &config.Client{})
 	had := byName(before.Grants, grantKey)
@@ -86,10 +97,10 @@ func (of *comparison) client(before, after *config.Client) (changes []string) {
 		delete(had, grantKey(g))
 		switch {
 		case b == nil && g.OnRequest != nil:
-			changes = append(changes, fmt.Sprintf("may now request policy %s at cluster %s, %s%s",
-				g.Policy, g.Cluster, termsText(g.OnRequest), recordedText(g)))
+			changes = append(changes, changed(fmt.Sprintf("may now request policy %s at cluster %s, %s%s",
+				g.Policy, g.Cluster, termsText(g.OnRequest), recordedText(g))))
 		case b == nil:
-			changes = append(changes, fmt.Sprintf("may now use cluster %s (policy %s)%s", g.Cluster, g.Policy, recordedText(g)))
+			changes = append(changes, changed(fmt.Sprintf("may now use cluster %s (policy %s)%s", g.Cluster, g.Policy, recordedText(g))))
 		default:
 			changes = append(changes, of.grant(b, g)...)
 		}
@@ -99,20 +110,20 @@ func (of *comparison) client(before, after *config.Client) (changes []string) {
 		case had[grantKey(g)] == nil:
 			continue
 		case g.OnRequest != nil:
-			changes = append(changes, fmt.Sprintf(mayNoLonger+"request policy %s at cluster %s", g.Policy, g.Cluster))
+			changes = append(changes, removed(fmt.Sprintf("request policy %s at cluster %s", g.Policy, g.Cluster)))
 		default:
-			changes = append(changes, mayNoLonger+"use cluster "+g.Cluster)
+			changes = append(changes, removed("use cluster "+g.Cluster))
 		}
 	}
 	hasGrants := len(before.Grants) > 0 && len(after.Grants) > 0
 	if hasGrants && !reflect.DeepEqual(before.AllowImpersonation, after.AllowImpersonation) {
-		changes = append(changes, "may use --as for other users or groups than before")
+		changes = append(changes, changed("may use --as for other users or groups than before"))
 	}
 	switch existed := before.Name != "" && after.Name != ""; {
 	case existed && after.FallThrough && !before.FallThrough:
-		changes = append(changes, mayNow+"use the clusters of other clients that they match (fallThrough)")
+		changes = append(changes, changed(mayNow+"use the clusters of other clients that they match (fallThrough)"))
 	case existed && before.FallThrough && !after.FallThrough:
-		changes = append(changes, mayNoLonger+"use the clusters of other clients that they match (fallThrough)")
+		changes = append(changes, removed("use the clusters of other clients that they match (fallThrough)"))
 	}
 	return changes
 }
@@ -126,7 +137,7 @@ func grantKey(g *config.Grant) string {
 }
 
 // grant says what has changed in a grant.
-func (of *comparison) grant(before, after *config.Grant) (changes []string) {
+func (of *comparison) grant(before, after *config.Grant) (changes []clientChange) {
 	if of.after[after.Policy] == nil {
 		return nil // the configuration was not validated, and the reload will reject it
 	}
@@ -136,33 +147,33 @@ func (of *comparison) grant(before, after *config.Grant) (changes []string) {
 		at = "on request " + at
 		whom = " when using policy " + after.Policy + " on request"
 		if !reflect.DeepEqual(before.OnRequest, after.OnRequest) {
-			changes = append(changes, fmt.Sprintf("may request policy %s at cluster %s on other terms: %s",
-				after.Policy, after.Cluster, termsText(after.OnRequest)))
+			changes = append(changes, changed(fmt.Sprintf("may request policy %s at cluster %s on other terms: %s",
+				after.Policy, after.Cluster, termsText(after.OnRequest))))
 		}
 	}
 	for _, d := range of.policies(before.Policy, after.Policy) {
-		changes = append(changes, fmt.Sprintf("%s %s %s", d.what, at, d.source))
+		changes = append(changes, clientChange{fmt.Sprintf("%s %s %s", d.what, at, d.source), d.removes})
 	}
 	had := listedNamespaces(before, of.before)
 	has := listedNamespaces(after, of.after)
 	if !slices.Equal(had, has) {
 		if len(has) > 0 {
 			changes = append(changes,
-				fmt.Sprintf(mayNow+"list the namespaces %s %s (listNamespaces)", strings.Join(has, ", "), at))
+				changed(fmt.Sprintf(mayNow+"list the namespaces %s %s (listNamespaces)", strings.Join(has, ", "), at)))
 		} else {
 			changes = append(changes,
-				fmt.Sprintf(mayNoLonger+"list the namespaces %s %s (listNamespaces)", message.ListFirst(maxListed, had), at))
+				removed(fmt.Sprintf("list the namespaces %s %s (listNamespaces)", message.ListFirst(maxListed, had), at)))
 		}
 	}
 	credentialUserChanged := after.Impersonate.User == "" && before.Credential != after.Credential
 	if !reflect.DeepEqual(before.Impersonate, after.Impersonate) || credentialUserChanged {
-		changes = append(changes, "is another user, or in other groups, at cluster "+after.Cluster+whom)
+		changes = append(changes, changed("is another user, or in other groups, at cluster "+after.Cluster+whom))
 	}
 	switch {
 	case after.Record && !before.Record:
-		changes = append(changes, "exec sessions are now recorded at cluster "+after.Cluster+whom)
+		changes = append(changes, changed("exec sessions are now recorded at cluster "+after.Cluster+whom))
 	case before.Record && !after.Record:
-		changes = append(changes, "new exec sessions are no longer recorded at cluster "+after.Cluster+whom)
+		changes = append(changes, changed("new exec sessions are no longer recorded at cluster "+after.Cluster+whom))
 	}
 	return changes
 }
@@ -192,8 +203,9 @@ func termsText(o *config.OnRequest) string {
 
 // difference is what one policy allows and another does not.
 type difference struct {
-	what   string // "may no longer delete pods"
-	source string // "(rules[2] of policy ops)"
+	what    string // "may no longer delete pods"
+	source  string // "(rules[2] of policy ops)"
+	removes bool
 }
 
 // policies returns the permissions that are added and removed when the policy named after replaces the
@@ -205,17 +217,17 @@ func (of *comparison) policies(before, after string) (all []difference) {
 	}
 	b := of.before[before]
 	a := of.after[after]
-	add := func(may string, permissions []policy.Right, by string) {
+	add := func(may string, removes bool, permissions []policy.Right, by string) {
 		for _, r := range permissions {
-			all = append(all, difference{may + r.What, fmt.Sprintf("(rules[%d] of policy %s)", r.Rule, by)})
+			all = append(all, difference{may + r.What, fmt.Sprintf("(rules[%d] of policy %s)", r.Rule, by), removes})
 		}
 	}
 	if !reflect.DeepEqual(b.Rules, a.Rules) {
-		add(mayNow, a.Beyond(*b, math.MaxInt), after)
+		add(mayNow, false, a.Beyond(*b, math.MaxInt), after)
 		gone := b.Beyond(*a, maxListed)
-		add(mayNoLonger, gone[:min(len(gone), maxListed)], before)
+		add(mayNoLonger, true, gone[:min(len(gone), maxListed)], before)
 		if more := len(gone) - maxListed; more > 0 {
-			all = append(all, difference{fmt.Sprintf(mayNoLonger+"do %d other things", more), "(policy " + before + ")"})
+			all = append(all, difference{fmt.Sprintf(mayNoLonger+"do %d other things", more), "(policy " + before + ")", true})
 		}
 	}
 	of.known[key] = all

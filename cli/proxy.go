@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/kuberelay/kuberelay/daemon"
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
 	"github.com/kuberelay/kuberelay/internal/cli/userfile"
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
 	"github.com/kuberelay/kuberelay/proxy/filter"
@@ -259,10 +261,20 @@ func runProxy(s streams, flags config.ProxyFlags, conn *connection, activated bo
 		return err
 	}
 	err = p.run()
-	if neterr.Of(err) == neterr.AddressInUse && strings.HasPrefix(err.Error(), "listen tcp ") { // not the admin server's
+	if isPortTaken(err) {
 		err = fmt.Errorf("%w (choose another port with --port, or --port=0 for any free one)", err)
 	}
 	return traces.end(err)
+}
+
+// isPortTaken reports whether the proxy's own TCP port is in use, and not the admin server's or a Unix socket.
+func isPortTaken(err error) bool {
+	open, ok := errors.AsType[*frontend.OpenError](err)
+	if !ok {
+		return false
+	}
+	op, ok := errors.AsType[*net.OpError](open)
+	return ok && op.Net == "tcp" && neterr.Of(op) == neterr.AddressInUse
 }
 
 // cacheDirectory returns kuberelay's subdirectory of the user's cache directory, or "" if the user has none.

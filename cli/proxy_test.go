@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
 )
 
 func TestProxyErrorsAreKubectls(t *testing.T) {
@@ -80,6 +83,28 @@ func TestPortInUse(t *testing.T) {
 	r := execute(t, command(t, "kuberelay", "proxy", "--port="+port))
 	if want := "error: listen tcp " + l.Addr().String() + ": bind: address already in use (choose another port with --port, or --port=0 for any free one)\n"; r.code != 1 || !strings.HasSuffix(r.stderr, want) {
 		t.Errorf("exit code %d, standard error %q, want 1, %q", r.code, r.stderr, want)
+	}
+}
+
+func TestOnlyTheProxysOwnPortGetsTheAdviceAboutPort(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	_, taken := net.Listen("tcp", l.Addr().String())
+	inUse := func(network string) error { return &net.OpError{Op: "listen", Net: network, Err: errors.Unwrap(taken)} }
+	for name, c := range map[string]struct {
+		err  error
+		want bool
+	}{
+		"its port":           {&frontend.OpenError{Err: inUse("tcp")}, true},
+		"its Unix socket":    {&frontend.OpenError{Err: inUse("unix")}, false},
+		"the admin server's": {inUse("tcp"), false},
+	} {
+		if got := isPortTaken(errors.Join(c.err)); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
 	}
 }
 

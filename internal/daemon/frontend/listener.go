@@ -132,6 +132,12 @@ func (l *Listener) Addrs() []net.Addr {
 	return nil
 }
 
+// OpenError means that a listener cannot open its address. It has the text of its cause.
+type OpenError struct{ Err error }
+
+func (e *OpenError) Error() string { return e.Err.Error() }
+func (e *OpenError) Unwrap() error { return e.Err }
+
 // Open opens the address. Connections wait in the kernel's queue until
 // [Listener.Serve]. The address may overlap with those of the replaced listeners, which the
 // caller is about to retire.
@@ -146,7 +152,7 @@ func (l *Listener) Open(ctx context.Context, replaced ...*Listener) error {
 	}
 	sockets, err := l.options.Inherited.Replace(ctx, l.address, o, closing)
 	if err != nil {
-		return err
+		return &OpenError{err}
 	}
 	l.sockets = sockets
 	if err := l.CheckBound(c); err != nil {

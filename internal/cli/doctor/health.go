@@ -77,7 +77,7 @@ func reportRead(f *findings, target *server) bool {
 	if e.Throttled {
 		f.warn("requests", "check its load, and API Priority and Fairness", "the server is ready, but throttles requests: %v", e)
 	} else {
-		f.fail("requests", diagnosis.ServerRemedy(e.Error()), "the server is ready, but fails requests: %v", e)
+		f.fail("requests", diagnosis.ServerRemedy(""), "the server is ready, but fails requests: %v", e)
 	}
 	return false
 }

@@ -46,11 +46,11 @@ func (c *Cluster) workServer(m *member) *openwork.Server {
 // testedCluster implements [testread.Cluster].
 type testedCluster struct{ c *Cluster }
 
-func (t testedCluster) Server(id string) *testread.Server { return t.c.testServer(t.c.member(id)) }
-func (t testedCluster) HasStreams(id string) bool         { return t.c.hasStreams(id) }
-func (t testedCluster) Busy(id string) bool               { return t.c.busy(id) }
-func (t testedCluster) Repaired(id string)                { t.c.repaired(id) }
-func (t testedCluster) Go(task func(context.Context))     { t.c.tasks.run(task) }
+func (t testedCluster) Server(id string) *testread.Server  { return t.c.testServer(t.c.member(id)) }
+func (t testedCluster) HasStreams(id string) bool          { return t.c.hasStreams(id) }
+func (t testedCluster) Busy(id string) bool                { return t.c.busy(id) }
+func (t testedCluster) Repaired(id string)                 { t.c.repaired(id) }
+func (t testedCluster) RunTask(task func(context.Context)) { t.c.tasks.run(task) }
 
 func (t testedCluster) Servers() (all []*testread.Server) {
 	for _, m := range t.c.members.all() {

@@ -34,8 +34,8 @@ type Cluster interface {
 	Busy(id string) bool
 	// ProbePath returns the path of the regular probes.
 	ProbePath() string
-	// Go runs a task in the background, if the cluster is running.
-	Go(task func(context.Context))
+	// RunTask runs a task in the background, if the cluster is running. It recovers from the task's panics.
+	RunTask(task func(context.Context))
 }
 
 // Health is the part of a [health.Group] that a [Mover] uses.

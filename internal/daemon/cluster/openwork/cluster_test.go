@@ -68,6 +68,9 @@ func (c *fakeCluster) note(call string) (work int) {
 	return 1
 }
 
+// pass advances the bubble's clock.
+func (*fakeCluster) pass(d time.Duration) { time.Sleep(d) }
+
 // want lets a second pass, and compares the calls since the last comparison.
 func (c *fakeCluster) want(calls ...string) {
 	c.t.Helper()
@@ -99,14 +102,14 @@ func (c *fakeCluster) Server(id string) *Server {
 	return &Server{Server: &testread.Server{ID: id, Member: s}, Work: &s.work, Connections: s}
 }
 
-func (c *fakeCluster) References(string) []*Server   { return []*Server{c.Server("b")} }
-func (c *fakeCluster) OtherTakesStreams(string) bool { return !c.otherTakesNothing }
-func (c *fakeCluster) OnlyOlderBeside(string) bool   { return c.onlyOlder }
-func (c *fakeCluster) HasPassthrough(string) bool    { return !c.idle }
-func (c *fakeCluster) HasStreams(string) bool        { return !c.idle }
-func (c *fakeCluster) Busy(string) bool              { return !c.idle }
-func (c *fakeCluster) ProbePath() string             { return "/readyz" }
-func (c *fakeCluster) Go(task func(context.Context)) { go task(c.t.Context()) }
+func (c *fakeCluster) References(string) []*Server        { return []*Server{c.Server("b")} }
+func (c *fakeCluster) OtherTakesStreams(string) bool      { return !c.otherTakesNothing }
+func (c *fakeCluster) OnlyOlderBeside(string) bool        { return c.onlyOlder }
+func (c *fakeCluster) HasPassthrough(string) bool         { return !c.idle }
+func (c *fakeCluster) HasStreams(string) bool             { return !c.idle }
+func (c *fakeCluster) Busy(string) bool                   { return !c.idle }
+func (c *fakeCluster) ProbePath() string                  { return "/readyz" }
+func (c *fakeCluster) RunTask(task func(context.Context)) { go task(c.t.Context()) }
 
 func (c *fakeCluster) State(id string) health.State           { return c.servers[id].status.State }
 func (c *fakeCluster) Status(id string) (health.Status, bool) { return c.servers[id].status, true }

@@ -101,7 +101,7 @@ func (w *Mover) OnUnresponsive(id string) {
 		w.moveWatchesUnlessQueuing(m, f)
 		return
 	}
-	w.Cluster.Go(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
+	w.Cluster.RunTask(func(ctx context.Context) { w.moveWatches(ctx, id, f) })
 }
 
 // moveWatchesUnlessQueuing is for a server at which only requests are overdue. If they wait in a queue, its watches
@@ -111,7 +111,7 @@ func (w *Mover) moveWatchesUnlessQueuing(m *Server, f fault) {
 	if !w.Cluster.HasStreams(id) || m.Work.testingQueue.Swap(true) {
 		return
 	}
-	w.Cluster.Go(func(ctx context.Context) {
+	w.Cluster.RunTask(func(ctx context.Context) {
 		defer m.Work.testingQueue.Store(false)
 		mayQueue := w.Tests.MayQueue(ctx, m.Server)
 		if !mayQueue && ctx.Err() == nil && w.Cluster.OtherTakesStreams(id) {
@@ -132,7 +132,7 @@ func (w *Mover) ResetPassthrough(id string) {
 		return
 	}
 	f := w.unresponsive(id)
-	w.Cluster.Go(func(ctx context.Context) {
+	w.Cluster.RunTask(func(ctx context.Context) {
 		defer m.Work.resetting.Store(false)
 		if n := w.Hooks.ResetPassthrough(ctx, id); n > 0 {
 			w.log(id, f, "resetting its passthrough connections", zap.Int("connections", n))
@@ -242,7 +242,7 @@ func (w *Mover) run(id string, task func(context.Context)) {
 	if m == nil || !w.Cluster.Busy(id) || !w.Cluster.OtherTakesStreams(id) || m.Work.movingWork.Swap(true) {
 		return
 	}
-	w.Cluster.Go(func(ctx context.Context) {
+	w.Cluster.RunTask(func(ctx context.Context) {
 		defer m.Work.movingWork.Store(false)
 		task(ctx)
 	})

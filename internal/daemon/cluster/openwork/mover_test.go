@@ -13,7 +13,7 @@ func TestStreamsLeaveAServerWithoutKMS(t *testing.T) {
 		withMover(t, check, func(c *fakeCluster) {
 			began := time.Now()
 			probeAt := func(d time.Duration, ids ...string) {
-				time.Sleep(time.Until(began.Add(d)))
+				c.pass(time.Until(began.Add(d)))
 				for _, id := range ids {
 					c.probe(id)
 				}
@@ -38,7 +38,7 @@ func TestAProbeThatHangsDoesNotEndAKMSFailure(t *testing.T) {
 		withMover(t, kind.String(), func(c *fakeCluster) {
 			c.probe("a", "kms-providers")
 			c.mover.OnProbe(c.Server("a"), health.Result{Kind: kind})
-			time.Sleep(steadyFor + time.Second)
+			c.pass(steadyFor + time.Second)
 			c.probe("b")
 			c.probe("a", "kms-providers")
 			c.want(want...)
@@ -62,7 +62,7 @@ func TestWhatLeavesAnUnresponsiveServer(t *testing.T) {
 			test.edit(c)
 			c.mover.OnUnresponsive("a")
 			c.want(test.want...)
-			time.Sleep(testread.Interval)
+			c.pass(testread.Interval)
 		})
 	}
 }
@@ -76,7 +76,7 @@ func TestAQueueIsCheckedOnceInAnInterval(t *testing.T) {
 			c.want("abandon a", "check queue a")
 			c.mover.OnUnresponsive("a")
 			c.want("abandon a")
-			time.Sleep(testread.Interval)
+			c.pass(testread.Interval)
 		}
 	})
 }
@@ -158,7 +158,7 @@ func TestStreamsEndAtMostOnceInAnInterval(t *testing.T) {
 		if n := c.logs.FilterMessageSnippet("closing nothing yet").Len(); n != 1 {
 			c.t.Errorf("the delay was logged %d times", n)
 		}
-		time.Sleep(endInterval)
+		c.pass(endInterval)
 		c.failStorage(true)
 		c.want("move watches a", endedByStorage)
 	})

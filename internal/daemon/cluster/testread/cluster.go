@@ -54,8 +54,8 @@ type Cluster interface {
 	Busy(id string) bool
 	// Repaired lets clients return to a server that has passed a test after a failed one.
 	Repaired(id string)
-	// Go runs a task in the background, if the cluster is running.
-	Go(task func(context.Context))
+	// RunTask runs a task in the background, if the cluster is running. It recovers from the task's panics.
+	RunTask(task func(context.Context))
 }
 
 // Breakers is the part of a [balancer.Pool] that tests read and change.

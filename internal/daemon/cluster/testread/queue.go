@@ -52,7 +52,7 @@ func (q *queueCheck) accompany(ctx context.Context) (stop func()) {
 	stopped := make(chan struct{})
 	result := make(chan bool, 1)
 	q.results = append(q.results, result)
-	q.tests.Cluster.Go(func(context.Context) {
+	q.tests.Cluster.RunTask(func(context.Context) {
 		mayQueue := false
 		select {
 		case <-stopped:

@@ -76,7 +76,7 @@ func (s *testState) record(r Result, now time.Time) {
 // that is only far away.
 func (t *Tester) awaitCacheRead(ctx context.Context, m *Server, timeout time.Duration) Result {
 	result := make(chan Result, 1)
-	t.Cluster.Go(func(ctx context.Context) {
+	t.Cluster.RunTask(func(ctx context.Context) {
 		var sent Result // a panic does not count against the server
 		testReadGuard.Do(func() { sent = readCache(ctx, m) })
 		result <- sent

@@ -125,7 +125,7 @@ func (t *Tester) begin(m *Server, kind Kind, interval time.Duration) {
 	if !t.reserve(m, kind, interval) {
 		return
 	}
-	t.Cluster.Go(func(ctx context.Context) {
+	t.Cluster.RunTask(func(ctx context.Context) {
 		defer t.TestStorageIfDue(m)
 		defer t.release(m, kind)
 		next.run(ctx)

@@ -53,7 +53,7 @@ func (t *Tester) offerTakeover(m *Server) {
 	if !t.reserve(m, StorageTest, Interval) {
 		return
 	}
-	t.Cluster.Go(func(ctx context.Context) {
+	t.Cluster.RunTask(func(ctx context.Context) {
 		defer t.release(m, StorageTest)
 		var r Result
 		if t.Testable(m, StorageTest) {

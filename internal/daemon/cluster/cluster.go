@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,13 +14,18 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/logthrottle"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -46,7 +50,7 @@ type Options struct {
 	Relay *Relay
 	// Lookup resolves the servers' names. The default is [net.DefaultResolver]. If Dial is set,
 	// there is no default, because Dial may resolve names in its own way.
-	Lookup LookupFunc
+	Lookup discovery.LookupFunc
 	// Directory is where discovered servers are cached. If it is empty, nothing is cached.
 	Directory string
 	// Rest enables idle mode, and pauses periodic work while no client uses the cluster. If it is nil, the
@@ -129,17 +133,17 @@ type Cluster struct {
 
 	// The sources of upstreams, and the member set that is built from them.
 	kubeconfig *auth.Kubeconfig
-	names      resolver
-	discovery  discovery
+	names      *discovery.Resolver
+	discovery  *discovery.Finder
 	hosts      hostDiscovery
 	router     router
 	members    memberSet
-	cache      discoveryCache
+	cache      discovery.Cache
 
 	// What is known about the upstreams.
 	prober    prober
-	tests     serverTests
-	openWork  openWork
+	tests     testread.Tester
+	openWork  openwork.Mover
 	identity  atomic.Pointer[identity] // written under memberSet.mu
 	group     *health.Group
 	pool      *balancer.Pool[*upstream.Upstream]
@@ -148,7 +152,7 @@ type Cluster struct {
 	outage    outage
 	failover  failoverLog
 	explained atomic.Bool // see [Cluster.explainSticky]
-	started   atomicValue[time.Time]
+	started   atomicvalue.Value[time.Time]
 	progress  broadcast // sent after each probe, change of state and discovery
 
 	mismatchLog logthrottle.Throttle // rate-limits onMismatch
@@ -172,17 +176,10 @@ func New(o Options) (*Cluster, error) {
 	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
 		return nil, err
 	}
-	c.cache = discoveryCache{o.Directory, c.log}
-	c.names = resolver{cluster: c, lookup: o.Lookup, wake: newSignal()}
-	if o.Lookup == nil && o.Dial == nil {
-		c.names.lookup = net.DefaultResolver.LookupNetIP
-	}
-	c.discovery = discovery{cluster: c, reconfigured: newSignal()}
-	c.discovery.found.store(c.cache.load(c.kubeconfig.Endpoint()))
-	c.discovery.endpoint = c.kubeconfig.Endpoint()
-	c.hosts = hostDiscovery{cluster: c, wake: newSignal(), responded: make(chan struct{})}
+	c.wireDiscovery(&o)
+	c.hosts = hostDiscovery{cluster: c, wake: wake.NewSignal(), responded: make(chan struct{})}
 	c.hosts.open()
-	c.router = router{cluster: c, relay: o.Relay, wake: newSignal(), aborted: make(map[string]time.Time)}
+	c.router = router{cluster: c, relay: o.Relay, wake: wake.NewSignal(), aborted: make(map[string]time.Time)}
 	c.members = memberSet{cluster: c, drained: o.Drained}
 	c.usage = usage{
 		cluster: c, gate: o.Rest, inUse: o.InUse, key: o.Key, rarelyProbed: o.RarelyProbed,
@@ -195,14 +192,12 @@ func New(o Options) (*Cluster, error) {
 		Random:       o.Random,
 	})
 	c.route = newRoute(c)
-	c.tests.cluster = c
-	c.openWork.cluster = c
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetViaHosts(c.route, c.viaHosts)
 	forward.SetRefusesOwn(c.route, func(id string) bool { return c.member(id).reportedState(health.Ready) != health.Ready })
 	forward.SetSteeringHooks(c.route, forward.SteeringHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
-		Failed: func(id string) { c.tests.suspect(id, "") }, StorageFailed: c.tests.suspectStorage,
+		Failed: func(id string) { c.tests.Suspect(id, "") }, StorageFailed: c.tests.SuspectStorage,
 	})
 	probes := health.HTTPProberOptions{
 		TLS:         c.probeTLS,
@@ -222,9 +217,9 @@ func New(o Options) (*Cluster, error) {
 	c.group = health.NewGroup(o.Config.HealthCheck, &c.prober, health.Options{
 		OnTransition: c.onTransition,
 		OnProbe:      c.onProbe,
-		OnSilence:    c.openWork.onUnresponsive,
+		OnSilence:    c.openWork.OnUnresponsive,
 		OnReplaced:   c.onReplaced,
-		OnStale:      c.openWork.onLostEtcd,
+		OnStale:      c.openWork.OnLostEtcd,
 		Standby:      func(id string) bool { return c.member(id).onStandby() },
 		Waiting:      c.usage.stalledUpstreams,
 		OnTrouble:    c.onTrouble,
@@ -234,8 +229,9 @@ func New(o Options) (*Cluster, error) {
 		Rest:         o.Rest,
 
 		Passthrough:        c.passthroughActivity,
-		OnResetPassthrough: c.openWork.resetPassthrough,
+		OnResetPassthrough: c.openWork.ResetPassthrough,
 	})
+	c.wireTests()
 	c.status = stall.Query[admin.ClusterStatus]{Read: c.readStatus, Beat: o.StatusPulse}
 	c.kubeconfig.OnChange(c.onKubeconfigChange)
 	if err := c.members.refresh(); err != nil {
@@ -283,7 +279,7 @@ var (
 func (c *Cluster) Start(ctx context.Context) {
 	c.takeSeries()
 	ctx = c.tasks.start(ctx)
-	c.started.store(time.Now())
+	c.started.Store(time.Now())
 	run := func(place *guard.Place, f func(context.Context)) {
 		place.GoLoopIn(ctx, &c.tasks.all, func() { f(ctx) })
 	}
@@ -302,7 +298,7 @@ func (c *Cluster) Start(ctx context.Context) {
 		return c.groups.Run(ctx, c.hosts.get, 0, logError)
 	})
 	// The gate stops a loop in idle mode, and restarts it afterwards.
-	run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.run) })
+	run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.discovery.Run) })
 	run(serverDiscoveryGuard, c.hosts.run)
 	if c.usage.gate != nil {
 		run(healthCheckGuard, c.usage.run)
@@ -310,8 +306,8 @@ func (c *Cluster) Start(ctx context.Context) {
 	if c.router.relay != nil {
 		run(routerGuard, c.router.run)
 	}
-	if c.names.lookup != nil {
-		run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.run) })
+	if c.names.Lookup != nil {
+		run(serverDiscoveryGuard, func(ctx context.Context) { c.usage.gate.Run(ctx, c.names.Run) })
 	}
 }
 

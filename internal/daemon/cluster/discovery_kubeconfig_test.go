@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -57,7 +58,7 @@ func (c *editable) edit(change func(*rest.Config)) {
 		c.t.Fatal(err)
 	}
 	c.kubeconfig.Refresh()
-	c.await("the kubeconfig is applied", func() bool { return c.members.byName.load().identity != before })
+	c.await("the kubeconfig is applied", func() bool { return c.members.byName.Load().identity != before })
 }
 
 func (c *editable) addCA() {
@@ -65,11 +66,11 @@ func (c *editable) addCA() {
 }
 
 func (c *editable) lookup() {
-	c.await("a lookup succeeds", func() bool { return c.discovery.lookup(c.t.Context()) == nil })
+	c.await("a lookup succeeds", func() bool { return c.discovery.Lookup(c.t.Context()) == nil })
 }
 
-func (c *editable) cached() CachedServers {
-	return ReadCache(c.cache.directory, c.kubeconfig.Endpoint())
+func (c *editable) cached() discovery.CachedServers {
+	return discovery.ReadCache(c.cache.Directory, c.kubeconfig.Endpoint())
 }
 
 func (c *editable) awaitCachedUID() {

@@ -44,7 +44,7 @@ func (c *Cluster) fallback(tried []string) *upstream.Upstream {
 			best = m.upstream
 		}
 	}
-	m := c.members.byName.load()
+	m := c.members.byName.Load()
 	if best != nil || m == nil || slices.Contains(tried, m.name) {
 		return best
 	}
@@ -116,7 +116,7 @@ func identifiesCluster(ctx context.Context) bool {
 // dialNameOrLastAddress returns a dial func for a DNS name that also tries the name's last address, unless that
 // belongs to another cluster.
 func (c *Cluster) dialNameOrLastAddress(name string) httpclient.DialFunc {
-	return c.names.lastAddresses.wrapDial(func(ctx context.Context, network, address string) (net.Conn, error) {
+	return c.names.Last.WrapDial(func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address != name && c.ofOtherCluster(address) {
 			return nil, errWrongCluster
 		}
@@ -141,7 +141,7 @@ func (c *Cluster) Connect(ctx context.Context) error {
 	result := make(chan error, 1)
 	failure := errors.New("the kubeconfig's server cannot be used")
 	firstConnectionGuard.Go(func() {
-		if m := c.members.byName.load(); m != nil {
+		if m := c.members.byName.Load(); m != nil {
 			failure = m.upstream.Own().Connect(ctx)
 		}
 	}, func() { result <- failure })

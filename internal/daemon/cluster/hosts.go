@@ -20,10 +20,12 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // hostDiscovery handles a cluster whose upstreams are other kuberelay hosts. It learns which hosts
@@ -31,7 +33,7 @@ import (
 type hostDiscovery struct {
 	cluster      *Cluster
 	upstreams    hosts.Upstreams // which upstreams are hosts
-	wake         signal          // a probe has new information for run
+	wake         wake.Signal     // a probe has new information for run
 	serverIsHost atomic.Bool     // the kubeconfig's server is a host, so API servers must not be discovered
 
 	responded     chan struct{} // closed when some probe has shown whether the upstreams are hosts
@@ -56,7 +58,7 @@ func (f *hostDiscovery) open() {
 				zap.Error(err))
 		}
 	}
-	hostList := hosts.NewService(seeds, c.cache.read(hostsFile, origin))
+	hostList := hosts.NewService(seeds, c.cache.LoadHosts(origin))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.origin != origin {
@@ -73,7 +75,7 @@ func (f *hostDiscovery) open() {
 func (f *hostDiscovery) members(e *auth.Endpoint) (advertised []hosts.Member, removed []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.origin != e.Origin || !verifiesCerts(e) {
+	if f.origin != e.Origin || !discovery.VerifiesCerts(e) {
 		return nil, nil
 	}
 	return f.hostList.Members(), f.hostList.Removed()
@@ -111,7 +113,7 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 		} else if !resolved.leaving || h.Leaving { // otherwise the address has left a name, but is still a host
 			continue
 		}
-		at := address{id: h.ID, leaving: h.Leaving}
+		at := discovery.Address{ID: h.ID, Leaving: h.Leaving}
 		m := newMember(e, withHost(e.URL, h.URL.Host), admin.SourceDiscovered, e.URL.Hostname(), at)
 		// A CA from the kubeconfig is trusted for any host name. But anybody can get a certificate from the
 		// system's CAs, so with those the certificate must have the name of the kubeconfig's server.
@@ -184,7 +186,7 @@ func (f *hostDiscovery) recordHostList(m *member, r health.Result, usable bool) 
 		f.respondedOnce.Do(func() { close(f.responded) })
 	}
 	if f.upstreams.Any() {
-		f.wake.send()
+		f.wake.Send()
 	}
 }
 
@@ -220,9 +222,9 @@ func (f *hostDiscovery) forget(id string) {
 func (f *hostDiscovery) run(ctx context.Context) {
 	c := f.cluster
 	serverIsHost := false
-	for sleep(ctx, f.wake, nil) {
+	for wake.Sleep(ctx, f.wake, nil) {
 		previous := c.members.all()
-		discovers := c.discovery.enabled() // even without it, hosts end the preference for the primary
+		discovers := c.discovery.Enabled() // even without it, hosts end the preference for the primary
 		if changed := discovers && f.updateList(); changed || serverIsHost != f.serverIsHost.Load() {
 			serverIsHost = f.serverIsHost.Load()
 			if err := c.members.update(); err != nil {
@@ -231,7 +233,7 @@ func (f *hostDiscovery) run(ctx context.Context) {
 			f.retireRemoved(previous)
 		}
 		if serverIsHost && discovers {
-			c.discovery.setResult(endpoints.Hosts)
+			c.discovery.SetResult(endpoints.Hosts)
 		}
 	}
 }
@@ -276,7 +278,7 @@ func (f *hostDiscovery) updateList() (changed bool) {
 	f.saved = memory
 	f.mu.Unlock()
 	if !bytes.Equal(memory, saved) {
-		c.cache.write(hostsFile, origin, memory)
+		c.cache.SaveHosts(origin, memory)
 	}
 	if changed {
 		var urls []string
@@ -293,7 +295,7 @@ const firstProbeWait = 3 * time.Second
 
 // areHosts reports whether some upstream is a host. At startup, it waits for the first probe response.
 func (f *hostDiscovery) areHosts(ctx context.Context) bool {
-	sleep(ctx, f.responded, time.After(firstProbeWait))
+	wake.Sleep(ctx, f.responded, time.After(firstProbeWait))
 	return f.upstreams.Any()
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -63,7 +64,7 @@ func (u *usage) run(ctx context.Context) {
 func (u *usage) awaitUnused(ctx context.Context) bool {
 	tick := time.Tick(idleCheckInterval)
 	for unused := time.Duration(0); unused < idleAfter; {
-		if !sleep(ctx, nil, tick) {
+		if !wake.Sleep(ctx, nil, tick) {
 			return false
 		}
 		unused += idleCheckInterval
@@ -95,7 +96,7 @@ func (u *usage) onRequest(ctx context.Context) {
 		wait, done := context.WithTimeout(ctx, wakeRefreshWait)
 		u.cluster.tasks.run(func(ctx context.Context) {
 			k.Refresh()
-			u.cluster.names.refreshStale(ctx)
+			u.cluster.names.RefreshStale(ctx)
 			done()
 		})
 		<-wait.Done()
@@ -118,7 +119,7 @@ func (u *usage) keepAlive(ctx context.Context) {
 		} else {
 			u.cluster.log.Debug("cannot keep a connection open", zap.Error(err))
 		}
-		if !again || !sleep(ctx, opened, time.After(keepAliveInterval)) {
+		if !again || !wake.Sleep(ctx, opened, time.After(keepAliveInterval)) {
 			return
 		}
 	}
@@ -149,7 +150,7 @@ func (u *usage) keepAliveOnce(ctx context.Context) (again bool, err error) {
 	defer attempt.Report(balancer.Neutral)
 	to := attempt.Value()
 	if !to.Connected() {
-		c.names.refreshStale(ctx)
+		c.names.RefreshStale(ctx)
 		if m := c.member(to.ID); m == nil || m.unlisted {
 			return false, errors.New("the server's name no longer has the address")
 		}
@@ -166,7 +167,7 @@ func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease 
 	c := u.cluster
 	h := http.Header{}
 	endpoint := c.kubeconfig.Endpoint()
-	discovers := c.discovery.useful()
+	discovers := c.usesDiscovery()
 	path := endpoints.Path
 	if discovers {
 		options := header.Options{DefaultUserAgent: c.route.UserAgent, SchemeHTTP: to.URL.Scheme == "http"}
@@ -186,7 +187,7 @@ func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease 
 	c.outage.end()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if discovers && err == nil && to.Origin == endpoint.Origin {
-		if err := c.discovery.apply(ctx, endpoint, resp.StatusCode, body); err != nil {
+		if err := c.discovery.Apply(ctx, endpoint, resp.StatusCode, body); err != nil {
 			c.log.Debug("cannot discover API servers", zap.Error(err))
 		}
 	}

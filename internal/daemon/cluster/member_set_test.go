@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 )
 
 func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
@@ -12,9 +14,10 @@ func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
 	c := buildWithServers(t, all)
 	id := all[0].Addr
 	before := c.member(id)
-	before.tests[storageTest].failed = true
-	before.tests[storageTest].pausedUntil = time.Now().Add(time.Hour)
-	c.pool.OpenBreaker(id, "it failed a test")
+	c.tests.Read(t.Context(), c.testServer(before), testread.StorageTest, time.Minute)
+	if c.tests.Testable(c.testServer(before), testread.StorageTest) {
+		t.Fatal("the lack of a credential has not paused the tests")
+	}
 
 	before.generation-- // as after a new client certificate
 	c.change(func(*config.Cluster) {})
@@ -22,10 +25,10 @@ func TestAFailedTestOutlivesTheConnectionsAsTheBreakerDoes(t *testing.T) {
 	if m.upstream == before.upstream {
 		t.Fatal("the connections were not replaced")
 	}
-	if !c.tests.heldOpen(m) {
-		t.Error("the failed test no longer holds the breaker open")
+	if c.testServer(m).State != c.testServer(before).State {
+		t.Error("a failed test would no longer hold the breaker open")
 	}
-	if !c.tests.testable(m, storageTest) {
+	if !c.tests.Testable(c.testServer(m), testread.StorageTest) {
 		t.Error("the refusal of the previous certificate still pauses the tests")
 	}
 }
@@ -43,9 +46,9 @@ func TestAnAddressThatLeavesANameStaysInUseIfItHasAnotherSource(t *testing.T) {
 		"its name is configured, too": {servers: []string{"https://localhost:1"}, leaving: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := withAddresses(t, map[string][]address{
-				"localhost:1": {{id: "127.0.0.1:1"}, {id: id, unlistedAt: time.Now(), leaving: true}},
-				"localhost:2": {{id: id}},
+			c := withAddresses(t, map[string][]discovery.Address{
+				"localhost:1": {{ID: "127.0.0.1:1"}, {ID: id, UnlistedAt: time.Now(), Leaving: true}},
+				"localhost:2": {{ID: id}},
 			}, func(o *Options) {
 				o.Config.Servers = test.servers
 				o.Config.Connection.Hosts = func() ([]string, error) { return test.hosts, nil }

@@ -49,13 +49,13 @@ func (c *Cluster) Observation(id string) (o gossip.Observation, ok bool) {
 // is used only for an upstream that this host has never probed.
 func (c *Cluster) ConsiderPeers(id string, seen gossip.Observation, majority gossip.State) {
 	if seen.Breaker == balancer.BreakerOpen.String() {
-		c.tests.suspect(id, seen.Node)
+		c.tests.Suspect(id, seen.Node)
 	}
 	peer := seen.Direct()
 	local := c.group.State(id)
 	reportedDown := peer == gossip.StateDown && local != health.Down
-	if m := c.member(id); reportedDown && m != nil && m.reportedBy.load() == "" {
-		m.reportedBy.store(seen.Node)
+	if m := c.member(id); reportedDown && m != nil && m.reportedBy.Load() == "" {
+		m.reportedBy.Store(seen.Node)
 	}
 	reportedUp := peer.Up() && local != health.Ready
 	if reportedDown || reportedUp {

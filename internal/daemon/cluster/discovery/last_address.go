@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -23,35 +24,38 @@ const (
 	lastAddressTimeout = 2 * time.Second
 )
 
-// lastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
+// LastAddresses caches the address at which each DNS name was last reached. kubectl resolves a name once
 // and keeps its connection. kuberelay opens many connections, and a slow or failing DNS server must not
 // delay them.
-type lastAddresses struct {
+type LastAddresses struct {
 	byName sync.Map // IP:port by host:port
 	// responded is when any of the cluster's servers last responded to a probe.
-	responded atomicValue[time.Time]
+	responded atomicvalue.Value[time.Time]
 }
 
 // timeoutAfter returns how long the last address is tried after a failed lookup. If only the name
 // server has failed, that is for as long as kubectl proxy would wait on its open connection.
-func (l *lastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
+func (l *LastAddresses) timeoutAfter(lookup *net.DNSError) time.Duration {
 	if lookup.IsNotFound {
 		return lastAddressTimeout
 	}
-	return max(lastAddressTimeout, time.Until(l.responded.load().Add(silence.Limit)))
+	return max(lastAddressTimeout, time.Until(l.responded.Load().Add(silence.Limit)))
 }
 
-// update replaces a name's last address if DNS no longer lists it.
-func (l *lastAddresses) update(name string, listed []string) {
+// NoteResponse records that one of the cluster's servers has responded to a probe.
+func (l *LastAddresses) NoteResponse() { l.responded.Store(time.Now()) }
+
+// Update replaces a name's last address if DNS no longer lists it.
+func (l *LastAddresses) Update(name string, listed []string) {
 	if last, ok := l.byName.Load(name); ok && len(listed) > 0 && !slices.Contains(listed, last.(string)) {
 		l.byName.CompareAndSwap(name, last, listed[0])
 	}
 }
 
-// wrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
+// WrapDial returns a dial func that also tries a name's last address if the dial by name is slow, or if the
 // name does not resolve. The address may have been reassigned, so the caller must verify the server's
 // certificate.
-func (l *lastAddresses) wrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
+func (l *LastAddresses) WrapDial(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, name string) (conn net.Conn, err error) {
 		if last, ok := l.byName.Load(name); ok {
 			conn, err = l.dialEither(ctx, dial, network, name, last.(string))
@@ -69,7 +73,7 @@ var lastAddressDialGuard = guard.At("connection to a name's last address")
 
 // dialEither races a dial by name against a delayed dial to the last address. If both fail, it returns the
 // error of the dial by name.
-func (l *lastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
+func (l *LastAddresses) dialEither(ctx context.Context, dial httpclient.DialFunc, network, name, last string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var other net.Conn

@@ -24,7 +24,8 @@ import (
 
 // A DNS name with several addresses becomes several upstreams, one for each address, so that each
 // address has its own health. Until one of those addresses works, the name is an upstream too, which
-// is dialled by name.
+// is dialled by name. This begins once the name has had two IPv4 or two IPv6 addresses. While only one of these
+// families works, the other is left out.
 
 const (
 	// resolveInterval is how often names are looked up.

@@ -104,7 +104,7 @@ func TestPromisedResetsSpareOtherListeners(t *testing.T) {
 	})
 }
 
-// docs/failover.md: "Beside many other probers", the resets can take 9 s. They still begin within 7 s if those
+// docs/known-limits.md: beside many other probers, the resets can take 9 s. They still begin within 7 s if those
 // probers' first check times out 2 to 3 s after the loss, as here. The server repeats that check's result for
 // up to 1 s after a stall.
 func TestPromisedEtcdTimesHoldBesideOtherProbers(t *testing.T) {

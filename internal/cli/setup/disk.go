@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/daemonuser"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
 
@@ -122,9 +123,12 @@ func (d *disk) failure() error {
 	return fmt.Errorf("%w: run this as root, and check the directory", cmp.Or(errors.Unwrap(d.err), d.err))
 }
 
-// secretsOwner returns the owner of the installation's secret files, who must also own new ones. It
-// returns nil if there are no such files.
-func secretsOwner(cfg *config.Configuration) *Owner {
+// secretsOwner returns the user who must own the new secrets of the configuration in file: the daemon's user, or
+// else the owner of the existing secrets. It returns nil if there are no such files.
+func secretsOwner(file string, cfg *config.Configuration) *Owner {
+	if u := daemonuser.Of(file); u != nil { // systemd leaves the secrets of LoadCredential= to root
+		return &Owner{UID: u.UID, GID: u.GID}
+	}
 	paths := tokenFiles(cfg)
 	for _, c := range hostCertificates(cfg) {
 		paths = append(paths, c.keyFile)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
@@ -63,6 +64,9 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 	if a.Stored, err = source.Credential(); err != nil {
 		return nil, err
 	}
+	if len(content.IsDNS1123Label(source.Namespace)) == 0 { // it is shown in a command
+		a.Namespace = source.Namespace
+	}
 	server, err := matchServer(a.old, a.cluster, source.Server)
 	if err != nil {
 		return nil, err
@@ -78,8 +82,12 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 // include leftovers of users who were removed earlier.
 func unusedUserCredentials(dir string, needed []string) (paths []string) {
 	stored, _ := fs.Glob(os.DirFS(dir), filepath.ToSlash(usercred.File("*", "*"))) // the pattern is valid
+	named := make(map[string]bool, len(needed)) // spares most files a comparison with every needed one
+	for _, path := range needed {
+		named[path] = true
+	}
 	for _, name := range stored {
-		if path := filepath.Join(dir, name); !containsFile(needed, path) {
+		if path := filepath.Join(dir, name); !named[path] && !containsFile(needed, path) {
 			paths = append(paths, path)
 		}
 	}

@@ -49,7 +49,8 @@ func (in *hostIncident) judgeClient(c *hostTraffic) {
 	in.report(verdict, c.name, fmt.Sprintf("%d of %d are good %s", good, due, lastBad))
 }
 
-// isLimit reports whether the client may stay at the broken host: see "When a host cannot serve" in docs/hosts.md.
+// isLimit reports whether the client may stay at the broken host: see "When a host cannot serve" in docs/hosts.md,
+// and "Several hosts" in docs/known-limits.md.
 func (in *hostIncident) isLimit(c *hostTraffic) bool {
 	if c.proxy != nil {
 		// Nothing shows the proxy which cluster its kubeconfig means.

@@ -41,9 +41,9 @@ func TestConnectionsByNameEndAtAnAddressOfAnotherCluster(t *testing.T) {
 		}
 	})
 	c.Start(t.Context())
-	c.names.lookup = n.lookup
+	c.names.Lookup = n.lookup
 	write := func() error {
-		resp, err := c.members.byName.load().upstream.Own().Do(t.Context(), &httpclient.Request{
+		resp, err := c.members.byName.Load().upstream.Own().Do(t.Context(), &httpclient.Request{
 			Method: http.MethodDelete, Target: "/api/v1/pods/p", Host: "localhost", Shareable: true,
 		})
 		if err == nil {

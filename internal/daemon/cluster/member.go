@@ -18,12 +18,16 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/openwork"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/testread"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/relay"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -34,7 +38,7 @@ type member struct {
 	name       string         // the host:port of url, which is the upstream's ID unless address is set
 	address    string         // IP:port, if the name has several addresses
 	unlisted   bool           // the address has left DNS or the list of hosts; not the opposite of listed
-	retained   bool           // it was discovered, but the cluster no longer lists it: see discovery_unlisted.go
+	retained   bool           // it was discovered, but the cluster no longer lists it: see standby.go
 	namedAgain bool           // see [verify.Address.NamedAgain]
 	advertised bool           // it is a kuberelay host that the kubeconfig does not name as its server
 	listed     bool           // the host is in the kubeconfig's list of hosts
@@ -49,7 +53,7 @@ type member struct {
 	probing    *atomic.Int32  // counts the requests on probe connections; shared by all members with this record
 
 	activity *passthrough.Activity // shared by all members with this ID, because the connections outlive them
-	tests    *[testKinds]testState // likewise, because the breaker outlives them; guarded by serverTests.mu
+	tests    *testread.State       // likewise, because the breaker outlives them
 	// nameActivity has the connections that were dialled by name. All members with this name share it.
 	nameActivity *passthrough.Activity
 	*memberState
@@ -63,9 +67,9 @@ type memberState struct {
 	dial     relay.Connect // opens a TCP connection over the member's route, for a probe
 	connect  relay.Connect // does the same for requests, if package verify allows it
 
-	anonymousTLS      *tls.Config            // see [Cluster.anonymousTLS]
-	refusesCredential atomic.Bool            // see [Cluster.setRefusesCredential]
-	reportedSince     atomicValue[time.Time] // when that last changed the reported state
+	anonymousTLS      *tls.Config                  // see [Cluster.anonymousTLS]
+	refusesCredential atomic.Bool                  // see [Cluster.setRefusesCredential]
+	reportedSince     atomicvalue.Value[time.Time] // when that last changed the reported state
 	credentialRetry   credentialRetry
 
 	initial   bool         // the member was added before any server was READY
@@ -73,21 +77,17 @@ type memberState struct {
 	responded atomic.Bool  // it has responded to a probe
 	restarts  atomic.Int64 // how many probes have failed in a way that suggests a stopped or starting process
 
-	lastProbe    atomicValue[health.Result]
-	latencies    atomicValue[[]time.Duration] // of the latest probes: see [member.latency]
-	probeSent    atomicValue[time.Time]       // zero unless a probe waits for its response
-	lastPassed   atomicValue[time.Time]       // when a probe last got a 2xx
-	probes       atomic.Int64                 // how many probes have ended
-	worked       atomic.Bool                  // some probe has passed, or found the server running but not ready
-	nodeVerified atomic.Bool                  // its certificate lacks the server name, and was accepted as a node's
-	markedUntil  atomicValue[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
-	movingWork   atomic.Bool                  // a task of [openWork.run] is running
-	testingQueue atomic.Bool                  // a task of [openWork.moveWatchesUnlessQueuing] is running
-	resetting    atomic.Bool                  // a task of [openWork.resetPassthrough] is running
-	dialTimedOut atomicValue[time.Time]       // when a request's dial timed out; zero if one has succeeded since
-	reportedBy   atomicValue[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
+	lastProbe    atomicvalue.Value[health.Result]
+	latencies    atomicvalue.Value[[]time.Duration] // of the latest probes: see [member.latency]
+	probeSent    atomicvalue.Value[time.Time]       // zero unless a probe waits for its response
+	probes       atomic.Int64                       // how many probes have ended
+	worked       atomic.Bool                        // some probe has passed, or found the server running but not ready
+	nodeVerified atomic.Bool                        // its certificate lacks the server name, and was accepted as a node's
+	markedUntil  atomicvalue.Value[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
+	dialTimedOut atomicvalue.Value[time.Time]       // when a request's dial timed out; zero if one has succeeded since
+	reportedBy   atomicvalue.Value[string]          // the first peer to report it DOWN before this host did; reset by a probe's response
 
-	kmsFailingSince atomicValue[time.Time] // zero unless its KMS check fails
+	work openwork.State
 
 	// Guarded by memberSet.mu.
 	announced    bool // the member's first state was logged
@@ -123,31 +123,31 @@ func (m *member) sameTLS(other *member) bool {
 
 // membersOf lists the upstreams by host:port. The addresses of the kubeconfig's server come first.
 func membersOf(
-	endpoint *auth.Endpoint, configured []string, addresses map[string][]address, discovered serverList,
+	endpoint *auth.Endpoint, configured []string, addresses map[string][]discovery.Address, discovered discovery.ServerList,
 ) (members map[string]*member, order []string, err error) {
-	if !verifiesCerts(endpoint) {
-		discovered = serverList{}
+	if !discovery.VerifiesCerts(endpoint) {
+		discovered = discovery.ServerList{}
 	}
 	members = make(map[string]*member)
-	add := func(u *url.URL, source, serverName string, at address) {
-		switch known := members[at.id]; {
+	add := func(u *url.URL, source, serverName string, at discovery.Address) {
+		switch known := members[at.ID]; {
 		case known == nil:
-			members[at.id] = newMember(endpoint, u, source, serverName, at)
-			order = append(order, at.id)
-		case source == admin.SourceFlag && known.leaving && !at.leaving:
-			members[at.id] = newMember(endpoint, u, source, serverName, at) // it has left only the other name
+			members[at.ID] = newMember(endpoint, u, source, serverName, at)
+			order = append(order, at.ID)
+		case source == admin.SourceFlag && known.leaving && !at.Leaving:
+			members[at.ID] = newMember(endpoint, u, source, serverName, at) // it has left only the other name
 		case source == admin.SourceFlag:
 			known.namedAgain = true
 		}
 	}
 	addNamed := func(u *url.URL, source string) {
 		name := upstream.HostPort(u)
-		if addresses[name] == nil || !direct(endpoint, u) {
-			add(u, source, u.Hostname(), address{id: name})
+		if addresses[name] == nil || !discovery.Direct(endpoint, u) {
+			add(u, source, u.Hostname(), discovery.Address{ID: name})
 			return
 		}
 		for _, a := range addresses[name] {
-			if !a.leaving || !slices.Contains(discovered.addresses, a.id) {
+			if !a.Leaving || !slices.Contains(discovered.Addresses, a.ID) {
 				add(u, source, u.Hostname(), a)
 			}
 		}
@@ -160,25 +160,25 @@ func membersOf(
 		}
 		addNamed(u, admin.SourceFlag)
 	}
-	for i, id := range discovered.all() {
+	for i, id := range discovered.All() {
 		// Require a certificate for the kubeconfig's server name. A certificate for the IP address alone
 		// does not identify an API server.
-		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), address{id: id})
-		members[id].perNode = discovered.primaryListed && members[id].source == admin.SourceDiscovered
-		members[id].retained = i >= len(discovered.addresses) && members[id].source == admin.SourceDiscovered
+		add(withHost(endpoint.URL, id), admin.SourceDiscovered, endpoint.URL.Hostname(), discovery.Address{ID: id})
+		members[id].perNode = discovered.PrimaryListed && members[id].source == admin.SourceDiscovered
+		members[id].retained = i >= len(discovered.Addresses) && members[id].source == admin.SourceDiscovered
 	}
 	return members, order, nil
 }
 
 // newMember returns the member for one address of the server at u.
-func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at address) *member {
+func newMember(endpoint *auth.Endpoint, u *url.URL, source, serverName string, at discovery.Address) *member {
 	m := &member{
-		source: source, url: u, name: upstream.HostPort(u), unlisted: !at.unlistedAt.IsZero(), leaving: at.leaving,
+		source: source, url: u, name: upstream.HostPort(u), unlisted: !at.UnlistedAt.IsZero(), leaving: at.Leaving,
 		generation: endpoint.Generation,
 	}
-	if at.id != m.name {
-		m.address = at.id
-		u = withHost(u, at.id)
+	if at.ID != m.name {
+		m.address = at.ID
+		u = withHost(u, at.ID)
 	}
 	m.key = gossip.UpstreamID(u.String(), endpoint.Authority)
 	if u.Scheme == "https" {
@@ -197,10 +197,6 @@ func withHost(u *url.URL, host string) *url.URL {
 	return &url.URL{Scheme: u.Scheme, Host: host, Path: u.Path, RawPath: u.RawPath}
 }
 
-// verifiesCerts reports whether the kubeconfig verifies server certificates. If it does not, discovered
-// addresses are not used, because any machine at such an address would get the credential.
-func verifiesCerts(e *auth.Endpoint) bool { return e.TLS != nil && !e.TLS.InsecureSkipVerify }
-
 // open creates the member's upstream and dial funcs. It opens no connection.
 func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error) {
 	dial := c.dialName
@@ -208,7 +204,7 @@ func (m *member) open(c *Cluster, id string, endpoint *auth.Endpoint) (err error
 		dial = c.dialThrough(id, m.through)
 	} else if m.proxy, err = endpoint.Proxy(&http.Request{URL: m.url, Header: http.Header{}}); m.proxy != nil {
 		dial, err = httpclient.ProxyDial(m.proxy, dial, endpoint.TLS)
-	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && verifiesCerts(endpoint) {
+	} else if m.address == "" && net.ParseIP(m.url.Hostname()) == nil && discovery.VerifiesCerts(endpoint) {
 		dial = c.dialNameOrLastAddress(m.name)
 	}
 	if err != nil {
@@ -252,9 +248,9 @@ func (m *member) recordTimeouts(dial httpclient.DialFunc) httpclient.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err == nil {
-			m.dialTimedOut.store(time.Time{})
+			m.dialTimedOut.Store(time.Time{})
 		} else if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-			m.dialTimedOut.store(time.Now())
+			m.dialTimedOut.Store(time.Now())
 		}
 		return conn, err
 	}

@@ -3,7 +3,9 @@ package cluster
 import (
 	"context"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // An operator removes servers by editing the configuration or the kubeconfig. Their open work then ends, because
@@ -45,11 +47,11 @@ func (r *memberSet) retireDropped(previous []location) {
 // discovered servers, and the addresses of a DNS name, only until they are found again.
 func (r *memberSet) retireAfterDiscovery(ctx context.Context, previous []location) {
 	c := r.cluster
-	waiting, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	waiting, cancel := context.WithTimeout(ctx, discovery.LookupTimeout)
 	defer cancel()
 	for {
 		changed := c.progress.next()
-		if c.discovery.result.load() == endpoints.Listed || !sleep(waiting, changed, nil) {
+		if c.discovery.Result() == endpoints.Listed || !wake.Sleep(waiting, changed, nil) {
 			break
 		}
 	}

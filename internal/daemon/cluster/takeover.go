@@ -60,7 +60,7 @@ func (c *Cluster) candidateOf(m *member) candidate {
 		running:      m.worksNow(),
 		standby:      m.onStandby(),
 		leaving:      m.leaving,
-		dialTimedOut: time.Since(m.dialTimedOut.load()) <= silence.SlowDial,
+		dialTimedOut: time.Since(m.dialTimedOut.Load()) <= silence.SlowDial,
 	}
 }
 
@@ -99,8 +99,8 @@ func (c *Cluster) otherTakesStreams(id string) bool {
 }
 
 // referencesFor applies [candidate.isReference].
-func (c *Cluster) referencesFor(m *member) []*member {
-	return c.othersThat(candidate.isReference, m.upstream.ID)
+func (c *Cluster) referencesFor(id string) []*member {
+	return c.othersThat(candidate.isReference, id)
 }
 
 // countsAsFailover applies [candidate.countsAsFailover].

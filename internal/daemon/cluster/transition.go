@@ -11,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // class returns the balancer's class for a health state. A server that refuses the probe's
@@ -50,11 +51,11 @@ func (c *Cluster) onTransition(t health.Transition) {
 	c.members.mu.Unlock()
 	forward.StateChanged(c.route, t.ID)
 	c.progress.send()
-	c.router.wake.send()
+	c.router.wake.Send()
 	if t.To == health.Ready {
 		c.everReady.Store(true)
 	} else {
-		c.names.wake.send()
+		c.names.Wake()
 	}
 	if m == nil {
 		c.logTransition(t, false, nil)
@@ -63,7 +64,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	if t.To == health.Down {
 		m.record.Invalidate(time.Now())
 	} else if t.From == health.Down { // it starts afresh, as its breaker does
-		c.tests.reset(m)
+		c.tests.Reset(c.testServer(m))
 		c.repaired(t.ID)
 	}
 	if t.To == health.Ready {
@@ -83,7 +84,7 @@ func (c *Cluster) onTransition(t health.Transition) {
 	} else {
 		c.hooks.Observed(m.key) // only the reason has changed
 	}
-	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.enabled() {
+	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.Enabled() {
 		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: "+
 			"name another one with --servers, or servers in the configuration",
 			zap.String("upstream", t.ID))
@@ -123,7 +124,7 @@ func (c *Cluster) closeUnusable(m *member, t health.Transition) {
 			m.upstream.Dismiss()
 		}
 		if t.Cause == health.Unproved && c.otherTakesRequests(t.ID) { // it may hang on everything but its probes
-			c.openWork.moveWaiting(t.ID, c.openWork.byHealth(t.ID, "cannot be verified"))
+			c.openWork.OnUnverified(t.ID)
 		}
 	}
 }
@@ -160,7 +161,7 @@ func (c *Cluster) abortWhenFinished(ctx context.Context, m *member) {
 	const interval = 500 * time.Millisecond // also lets the last response reach its client
 	for stopping := true; stopping; {
 		stopping = c.stoppingBehindLoadBalancer(m)
-		if !sleep(ctx, nil, time.After(interval)) || c.group.State(m.upstream.ID) != health.Down {
+		if !wake.Sleep(ctx, nil, time.After(interval)) || c.group.State(m.upstream.ID) != health.Down {
 			return
 		}
 	}
@@ -203,7 +204,7 @@ func (c *Cluster) logTransition(t health.Transition, first bool, m *member) {
 		fields = append(fields, zap.String("was", t.From.String()))
 	}
 	if m != nil && (t.To == health.Suspect || t.To == health.Down) {
-		if peer := m.reportedBy.load(); peer != "" {
+		if peer := m.reportedBy.Load(); peer != "" {
 			fields = append(fields, zap.String("reportedBy", peer))
 		}
 	}
@@ -217,10 +218,10 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		return
 	}
 	if r.Code != 0 {
-		m.reportedBy.store("")
+		m.reportedBy.Store("")
 	}
 	c.markProbed(id)
-	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.names.works(id) {
+	if r.Kind == health.Timeout || r.Kind == health.ConnectTimeout || c.works(id) {
 		c.adoptPassthrough(m)
 	}
 	c.recordForFailover(m, r)
@@ -234,19 +235,19 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 		m.upstream.CloseUnpinged()
 	}
 	if r.Kind == health.Unproved {
-		c.tests.testStorageIfDue(m)
+		c.tests.TestStorageIfDue(c.testServer(m))
 	}
 	if m.onStandby() {
 		return
 	}
 	if r.Code != 0 {
 		c.outage.end()
-		c.names.lastAddresses.responded.store(time.Now())
+		c.names.Last.NoteResponse()
 	} else if r.Unconnected {
 		c.outage.begin()
 	}
-	c.tests.onProbe(m, r.Kind == health.Pass)
-	c.openWork.onProbe(m, r)
+	c.tests.OnProbe(c.testServer(m), r.Kind == health.Pass)
+	c.openWork.OnProbe(c.workServer(m), r)
 	if r.Kind == health.Pass || r.Kind == health.NotReady || r.Kind == health.Credential {
 		m.responded.Store(true)
 		if r.Kind != health.Credential && !c.usage.gate.Resting() && c.group.Evidence(id).SlowToConnect() {

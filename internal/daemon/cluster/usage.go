@@ -8,11 +8,15 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/run/atomicvalue"
 	"github.com/kuberelay/kuberelay/internal/run/resting"
 )
 
 // recentUse is how long a server counts as used after it has responded to a request.
 const recentUse = 10 * time.Second
+
+// longWait is how long a request may wait for its response headers before a test of its server is due.
+const longWait = time.Second
 
 // usage tracks whether clients use a cluster and its servers. It controls idle mode: see idle.go.
 type usage struct {
@@ -23,10 +27,10 @@ type usage struct {
 	followsKubeconfig bool          // see [Options.followsKubeconfig]
 	rarelyProbed      bool          // see [Options.RarelyProbed]
 
-	used  atomic.Bool            // a request has begun since the last check
-	stale atomic.Bool            // idle mode has ended, and no attempt has begun since
-	woken atomicValue[time.Time] // when idle mode last ended
-	mu    sync.Mutex             // serialises setIdle
+	used  atomic.Bool                  // a request has begun since the last check
+	stale atomic.Bool                  // idle mode has ended, and no attempt has begun since
+	woken atomicvalue.Value[time.Time] // when idle mode last ended
+	mu    sync.Mutex                   // serialises setIdle
 
 	attempted atomic.Bool // an attempt has begun since the last call of stalledUpstreams
 	scanUntil time.Time   // stalledUpstreams scans the requests until this time; nothing else uses it
@@ -38,7 +42,7 @@ func (u *usage) markUsed() {
 		u.used.Store(true)
 	}
 	if u.gate.Resting() {
-		u.woken.store(time.Now())
+		u.woken.Store(time.Now())
 		u.stale.Store(true)
 		u.setIdle(false)
 	}
@@ -47,7 +51,7 @@ func (u *usage) markUsed() {
 // justWoken reports whether idle mode has ended less than a second ago: see [silence.Evidence.Woken].
 // It is always false if gate.Watched is set.
 func (u *usage) justWoken() bool {
-	woken := u.woken.load()
+	woken := u.woken.Load()
 	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < time.Second
 }
 
@@ -75,7 +79,7 @@ func (u *usage) stalledUpstreams(longer time.Duration) (ids []string) {
 	}
 	if ids = c.stalled(longer); len(ids) > 0 {
 		for _, id := range c.stalled(longWait) {
-			c.tests.suspect(id, "")
+			c.tests.Suspect(id, "")
 		}
 	}
 	if attempted || len(ids) > 0 {

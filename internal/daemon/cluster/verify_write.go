@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/net/silence"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
+	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
 
 // writeRetryPeriod is how long a write repeats identity checks that fail for a temporary reason.
@@ -41,7 +43,7 @@ func (c *Cluster) verifyWrite(ctx context.Context, m *member, remote net.Addr, o
 		default:
 			retry = time.After(min(time.Until(retryAt), time.Until(deadline)))
 		}
-		if !sleep(ctx, changed, retry) {
+		if !wake.Sleep(ctx, changed, retry) {
 			return ctx.Err()
 		}
 	}
@@ -58,8 +60,8 @@ func (c *Cluster) mayWrite(owner *member, remote net.Addr, opened time.Time) (ve
 		m = cmp.Or(m, c.member(remote.String()))
 	}
 	if m == nil || m.identity != owner.identity {
-		c.names.wake.send() // the next DNS lookup may find the address
-		return verify.Deny, time.Now().Add(minResolveInterval), errUnknownAddress
+		c.names.Wake() // the next DNS lookup may find the address
+		return verify.Deny, time.Now().Add(discovery.MinResolveInterval), errUnknownAddress
 	}
 	decision, retryAt, reason := m.record.MayWrite(opened, time.Now())
 	if decision == verify.StartCheck {

@@ -224,7 +224,12 @@ func (r *Rule) hasVerb(verb string) bool {
 }
 
 func (r *Rule) hasURL(url string) bool {
-	return slices.ContainsFunc(r.NonResourceURLs, func(mine string) bool { return intersectURL(mine, url) == url })
+	return slices.ContainsFunc(r.NonResourceURLs, func(mine string) bool {
+		if mine == every || mine == "/"+every {
+			return intersectURL(mine, url) == url && !mayNameGateway(url)
+		}
+		return intersectURL(mine, url) == url
+	})
 }
 
 // hasResource reports whether the rule covers a resource. Unlike RBAC, it understands pods/*.

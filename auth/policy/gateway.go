@@ -41,14 +41,17 @@ func (p *Policy) checkBehindGateway(d Decision) Decision {
 		if behind := p.decideByRules(&Request{Info: info, Upgrade: r.Upgrade}); !behind.Allowed {
 			return behind
 		}
+		if _, tail := cutProxyTail(rest); tail != "" {
+			break // the remaining paths are for the server behind the proxy
+		}
 	}
 	return d
 }
 
-// apiPaths returns each rest of a path that follows a prefix, and begins with /api/ or /apis/.
+// apiPaths returns each rest of a path that follows a prefix, and begins with /api/v1/ or /apis/.
 func apiPaths(path string) (rests []string) {
 	for i := 1; i < len(path); i++ {
-		if rest := path[i:]; strings.HasPrefix(rest, "/api/") || strings.HasPrefix(rest, "/apis/") {
+		if rest := path[i:]; strings.HasPrefix(rest, "/api/v1/") || strings.HasPrefix(rest, "/apis/") {
 			rests = append(rests, rest)
 		}
 	}
@@ -60,4 +63,14 @@ func (p *Policy) namesURL(path, verb string) bool {
 	bit := verbBit(verb)
 	names := func(u urlPattern) bool { return len(u.path) > len("/") && u.matches(path) }
 	return slices.ContainsFunc(p.rules, func(r rule) bool { return r.verbs&bit == bit && slices.ContainsFunc(r.urls, names) })
+}
+
+// mayNameGateway reports whether a URL of a rule may name a gateway's prefix, and so allow more than "*" does.
+// The paths of an API server itself do not.
+func mayNameGateway(url string) bool {
+	switch first, _, _ := strings.Cut(strings.TrimPrefix(url, "/"), "/"); first {
+	case every, "api", "apis", "openapi", "healthz", "livez", "readyz", "version", "logs":
+		return false
+	}
+	return strings.HasSuffix(url, every) || len(apiPaths(url)) > 0
 }

@@ -10,16 +10,19 @@ func TestAURLWildcardDoesNotBypassTheRulesForResources(t *testing.T) {
 	all := list("*")
 	pods := Rule{Verbs: list("get", "list"), APIGroups: list(""), Resources: list("pods", "pods/*"), Namespaces: list("shop")}
 	oneSecret := Rule{Verbs: list("list"), APIGroups: list(""), Resources: list("secrets"), ResourceNames: list("public")}
+	services := Rule{Verbs: all, APIGroups: list(""), Resources: list("services/proxy")}
 	for _, wildcard := range list("*", "/*") {
-		p := mustCompile(t, pods, oneSecret, Rule{Verbs: all, NonResourceURLs: list(wildcard)},
+		p := mustCompile(t, pods, oneSecret, services, Rule{Verbs: all, NonResourceURLs: list(wildcard)},
 			Rule{Verbs: list("get"), NonResourceURLs: list("/clusters/test/*")}).WithNamespaceList()
 		for line, want := range map[string]bool{
-			"GET /version":                 true,
-			"GET /openapi/v3/api/v1":       true,
-			"GET /openapi/v3/apis/apps/v1": true,
-			"GET /clusters/prod/apis":      true,
-			"GET /rapid/v1/secrets":        true,
-			"GET " + shop + "/pods":        true,
+			"GET /version":                                                  true,
+			"GET /openapi/v3/api/v1":                                        true,
+			"GET /openapi/v3/apis/apps/v1":                                  true,
+			"GET /clusters/prod/apis":                                       true,
+			"GET " + shop + "/pods/api/log":                                 true,
+			"GET " + shop + "/services/web:9090/proxy/api/v1/query":         true,
+			"GET /rapid/v1/secrets":                                         true,
+			"GET " + shop + "/pods":                                         true,
 			"GET " + shop + "/secrets?fieldSelector=metadata.name%3Dpublic": true,
 			"GET /clusters/test/api/v1/secrets":                             true,
 
@@ -58,6 +61,19 @@ func TestEachNestedPolicyChecksResourcesBehindAGatewayByItself(t *testing.T) {
 		}
 		if d := p.Decide(mustParse(t, "GET /clusters/prod/api/v1/secrets")); d.Allowed != want {
 			t.Errorf("within %q: allowed is %t: %s", url, d.Allowed, d.Reason())
+		}
+	}
+}
+
+func TestARuleThatNamesAPrefixGoesBeyondAWildcard(t *testing.T) {
+	with := func(url string) Config {
+		return Config{Rules: []Rule{{Verbs: list("get"), NonResourceURLs: list(url)}}}
+	}
+	for url, want := range map[string]bool{
+		"/clusters/prod/*": true, "/clusters/prod/api/v1/secrets": true, "/openapi/*": false, "/metrics": false, "/*": false,
+	} {
+		if got := with(url).Beyond(with("*"), 10); (len(got) > 0) != want {
+			t.Errorf("beyond the wildcard, %s allows %v", url, got)
 		}
 	}
 }

@@ -170,7 +170,9 @@ func (x *exchange) await(ctx context.Context, r *Request) (*http.Response, *upgr
 		err = fmt.Errorf("%w: 101 to a request without an upgrade", h1wire.ErrMalformed)
 	}
 	if err == nil && r.Echo != "" && !x.upgrade {
-		x.interimEcho.addTo(r, &x.resp)
+		if x.interimEcho.addTo(r, &x.resp) && x.resp.StatusCode >= http.StatusBadRequest {
+			x.single = true // the error may be a load balancer's own, which the upstream's response follows
+		}
 		ok, last := x.t.matchesRequest(r, &x.resp, &x.c.echoes)
 		x.single = x.single || last
 		if !ok {

@@ -75,3 +75,25 @@ func TestAnInterimResponseIdentifiesTheFinalOne(t *testing.T) {
 		}
 	}
 }
+
+func TestAConnectionIsNotReusedAfterAnErrorThatOnlyItsInterimResponseIdentifies(t *testing.T) {
+	for code, reused := range map[int]bool{http.StatusOK: true, http.StatusRequestTimeout: false} {
+		tr := newServer(t, func(w http.ResponseWriter, r *http.Request) {
+			respondAfterInterim(w, r)
+			w.Header().Set("Peer", r.RemoteAddr)
+			w.WriteHeader(code)
+		}).transport(t)
+		var peers []string
+		for _, id := range []string{"first", "second"} {
+			resp, err := tr.Do(t.Context(), shareable("GET", "/?code=103&interim="+id, id))
+			if err != nil {
+				t.Fatal(err)
+			}
+			peers = append(peers, resp.Header.Get("Peer"))
+			readAll(t, resp)
+		}
+		if (peers[0] == peers[1]) != reused {
+			t.Errorf("after a %d, the requests came from %q", code, peers)
+		}
+	}
+}

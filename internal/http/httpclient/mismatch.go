@@ -65,10 +65,12 @@ func (e *interimEcho) receive(t *Transport, r *Request, code int, header http.He
 
 // addTo gives the value to a final response that has none. A kuberelay in front of this one needs it there, since
 // not every interim response is passed on.
-func (e *interimEcho) addTo(r *Request, resp *http.Response) {
-	if len(*e) > 0 && len(resp.Header[r.Echo]) == 0 {
-		resp.Header[r.Echo] = *e
+func (e *interimEcho) addTo(r *Request, resp *http.Response) (added bool) {
+	if len(*e) == 0 || len(resp.Header[r.Echo]) > 0 {
+		return false
 	}
+	resp.Header[r.Echo] = *e
+	return true
 }
 
 // maxChosen is how many client-chosen values a connection remembers.

@@ -190,8 +190,8 @@ func TestSharedClientsNeverGetEachOthersToken(t *testing.T) {
 func TestSharedTokenFileRotates(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1)
+	r.File("broker", "rotated") // first, or a 401 to the check of impersonation could use up the forced refresh
 	r.Servers[0].RequireToken(testdaemon.Token, "rotated")
-	r.File("broker", "rotated")
 	got := r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": rotated"+testdaemon.Bearer(testdaemon.AliceToken))
 	if got.Code != 200 {
 		t.Fatalf("answer %d %s", got.Code, got.Body)

@@ -154,6 +154,9 @@ func clientFacingHost(l *config.Listener) string {
 	if len(l.Hosts) > 0 {
 		return l.Hosts[0]
 	}
+	if advertised, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
+		return advertised.Hostname()
+	}
 	host, _, err := net.SplitHostPort(l.Address)
 	if err != nil || host == "systemd" || host == "unix" {
 		return ""

@@ -305,6 +305,10 @@ var loopbackServer = regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|local
 // warnings returns what the operator has to do on the new host.
 func (b *bundle) warnings() (all []string) {
 	for _, path := range b.Needs {
+		if isFromSystemd(path) {
+			all = append(all, fmt.Sprintf("%s is not in the bundle: pass it to the new host's service with LoadCredential=", path))
+			continue
+		}
 		all = append(all, fmt.Sprintf("%s is not in the bundle: put the new host's own file at that path before you run kuberelay join", path))
 	}
 	for _, f := range b.Files {

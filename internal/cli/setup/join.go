@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
 )
@@ -119,8 +118,7 @@ func (b *bundle) checkNeededFiles(h *config.Host) error {
 	var missing []error
 	for _, path := range b.Needs {
 		path = string(h.Expand([]byte(path)))
-		// systemd provides its credentials only to the running service.
-		if _, err := os.Stat(path); err != nil && !strings.HasPrefix(path, "/run/credentials/") {
+		if _, err := os.Stat(path); err != nil && !isFromSystemd(path) {
 			missing = append(missing, fmt.Errorf("the configuration needs %q, which is not in the bundle: put this host's own file there, and run the command again", path))
 		}
 	}

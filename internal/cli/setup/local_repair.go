@@ -141,7 +141,8 @@ func (r *renewal) fixServer(k *localKubeconfig, name string, p *entryProblem) (c
 	}
 	entry := k.Clusters[name]
 	entry.Server = fresh.Server
-	delete(entry.Extensions, hosts.Extension) // further addresses of the earlier server
+	further, _ := hosts.FromKubeconfig(fresh) // kuberelay has just written them
+	hosts.ToKubeconfig(entry, further)
 	return "has the server " + entry.Server
 }
 

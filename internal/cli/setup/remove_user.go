@@ -68,7 +68,9 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 func (e *configEdit) removeClient(client int) {
 	own := e.old.Clients[client].Grants
 	others := &config.Configuration{Clients: slices.Delete(slices.Clone(e.old.Clients), client, client+1)}
-	only := func(uses func(config.Grant) bool) bool { return slices.ContainsFunc(own, uses) && !anyGrant(others, uses) }
+	only := func(uses func(config.Grant) bool) bool {
+		return slices.ContainsFunc(own, uses) && !anyGrant(others, uses)
+	}
 	e.root.removeItem("clients", client)
 	e.root.removeItems("credentials", func(i int) bool {
 		name := e.old.Credentials[i].Name

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -30,6 +31,12 @@ func tokenFiles(cfg *config.Configuration) (paths []string) {
 	return paths
 }
 
+// isFromSystemd reports whether systemd provides a file, read-only and only while the service runs.
+func isFromSystemd(path string) bool { return strings.HasPrefix(path, "/run/credentials/") }
+
+const renewAtSource = "systemd provides it, so write a new token to the file that LoadCredential= names, and restart kuberelay " +
+	"(docs/install.md#pass-secrets-as-systemd-credentials)"
+
 // warnOfTokens says which tokens expire, when there is no kubeconfig to renew them with.
 func (r *renewal) warnOfTokens() {
 	for i := range r.cfg.Clusters {
@@ -39,7 +46,10 @@ func (r *renewal) warnOfTokens() {
 	}
 	for _, path := range tokenFiles(r.cfg) {
 		current, _ := os.ReadFile(path) // kuberelay check reports a file that cannot be read
-		if c := claimsOf(string(current)); c.Expiry != 0 {
+		switch c := claimsOf(string(current)); {
+		case c.Expiry != 0 && isFromSystemd(path):
+			r.warn("%s %s, and is kept: %s", path, describeExpiry(c.expires()), renewAtSource)
+		case c.Expiry != 0:
 			r.warn("%s %s: to renew it too, add --kubeconfig with an administrator's kubeconfig",
 				path, describeExpiry(c.expires()))
 		}
@@ -86,6 +96,11 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 	r.servers = map[string]*api.Cluster{}
 	for _, path := range r.ownTokenFilesFirst(admin) {
 		written, same := r.clusterOfToken(admin, path)
+		if isFromSystemd(path) {
+			r.warn("%s is kept: %s", path, renewAtSource)
+			known = known || same
+			continue
+		}
 		current, err := os.ReadFile(path)
 		if written == nil && errors.Is(err, fs.ErrNotExist) {
 			r.warn("%s is missing, so its token is not renewed", path)

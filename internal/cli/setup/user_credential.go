@@ -82,7 +82,7 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 // include leftovers of users who were removed earlier.
 func unusedUserCredentials(dir string, needed []string) (paths []string) {
 	stored, _ := fs.Glob(os.DirFS(dir), filepath.ToSlash(usercred.File("*", "*"))) // the pattern is valid
-	named := make(map[string]bool, len(needed)) // spares most files a comparison with every needed one
+	named := make(map[string]bool, len(needed))                                    // spares most files a comparison with every needed one
 	for _, path := range needed {
 		named[path] = true
 	}

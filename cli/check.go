@@ -65,7 +65,7 @@ COMMAND --against-running`,
 			} else if err = needsSudo(c.config); err == nil {
 				err = daemonuser.Of(c.config).Do(func() error { return check(s, c.config, false) })
 			}
-			mayReload := err == nil || errors.Is(err, errOnlyCredentials)
+			mayReload := err == nil || errors.Is(err, errMayReload)
 			if !against || !mayReload {
 				return err
 			}
@@ -130,18 +130,25 @@ func check(s streams, file string, fileOnly bool) error {
 	return err
 }
 
-// errOnlyCredentials marks a failed check of a configuration that a reload may still accept.
-var errOnlyCredentials = errors.New("only credential files fail: a reload is refused if one of their entries is new or changed")
+// errMayReload marks a failed check of a configuration that a reload may still accept.
+var errMayReload = errors.New("a reload is refused if one of their entries is new or changed")
 
-// summarizeProblems counts the problems. If all are with the files of credentials, it also says what they block.
+// summarizeProblems counts the problems. If all are with files that a running daemon can do without, it also says
+// what they block.
 func summarizeProblems(file string, found strictyaml.Problems) error {
 	count := message.Count(len(found), "problem")
+	onlyCredentials := true
 	for _, problem := range found {
-		if !errors.As(problem, new(*unavailable.FileError)) {
+		if errors.As(problem, new(*unavailable.PartError)) {
+			onlyCredentials = false
+		} else if !errors.As(problem, new(*unavailable.FileError)) {
 			return fmt.Errorf("%s in %s", count, file)
 		}
 	}
-	summary := fmt.Errorf("%s in %s; %w", count, file, errOnlyCredentials)
+	if !onlyCredentials {
+		return fmt.Errorf("%s in %s; only files that it names fail: %w; a start would fail", count, file, errMayReload)
+	}
+	summary := fmt.Errorf("%s in %s; only credential files fail: %w", count, file, errMayReload)
 	cfg, err := config.LoadLenient(file)
 	if err == nil && credscope.CheckStart(cfg) != nil {
 		return fmt.Errorf("%w; a start would fail, because a shared credential or most credentials are unusable", summary)

@@ -172,9 +172,9 @@ func TestCheckSaysWhenCredentialsWouldStopAStart(t *testing.T) {
 	}
 }
 
-func TestCheckPreviewsAReloadDespiteABrokenCredential(t *testing.T) {
+func TestCheckPreviewsAReloadDespiteAnUnusableFile(t *testing.T) {
 	o := newOperated(t, admin.Status{}, nil)
-	for file, want := range map[string]bool{"/token}": true, "/kubeconfig}": false} {
+	for file, want := range map[string]bool{"/token}": true, "/kubeconfig}": true, "kind: Configuration": false} {
 		got, _ := checked(t, strings.NewReplacer(file, "/none}").Replace, "--against-running", "--control-socket="+o.socket)
 		if got.code != 1 || strings.Contains(got.stdout, "A reload changes") != want {
 			t.Errorf("%+v, want exit code 1, and the preview: %t", got, want)

@@ -32,6 +32,9 @@ func reloadIfRunning(ctx context.Context, s streams, file string) error {
 	}
 	fmt.Fprintln(s.err, "The running kuberelay has reloaded the configuration.")
 	status, _ := client.Status(ctx) // the reload has succeeded in any case
+	for _, f := range status.Files {
+		fmt.Fprintln(s.err, message.OneLine("warning: the "+f.What+" "+f.Path+" cannot be used: "+f.Error))
+	}
 	if status.Config != nil && len(status.Config.NeedRestart) > 0 {
 		fmt.Fprintf(s.err, "These changes wait for a restart: %s. To apply them: %s\n",
 			message.OneLine(strings.Join(status.Config.NeedRestart, ", ")), restartCommand(file))

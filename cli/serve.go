@@ -67,8 +67,7 @@ func runServe(s streams, file string) (err error) {
 		return err
 	}
 	defer func() { manager.died(err) }()
-	load := func() (*config.Configuration, error) { return loadServed(file) }
-	cfg, err := load()
+	cfg, err := loadServed(file, config.LoadLenient)
 	if err != nil {
 		if _, missing := os.Stat(file); errors.Is(missing, fs.ErrNotExist) {
 			return fmt.Errorf("%w; kuberelay init writes a first configuration", err)
@@ -91,7 +90,7 @@ func runServe(s streams, file string) (err error) {
 		options: daemon.Options{
 			Log: log, Level: level, Version: version(),
 			ConfigFile:        file,
-			Load:              load,
+			Load:              func() (*config.Configuration, error) { return loadServed(file, config.LoadForReload) },
 			Inherited:         inherited,
 			SigningKeyFileFor: signingKeyFile,
 			Tracing:           traces.forRequests(),
@@ -118,8 +117,8 @@ func runServe(s streams, file string) (err error) {
 
 // loadServed reads the configuration file. If it names no state file, systemd's
 // StateDirectory= provides a place for one.
-func loadServed(file string) (*config.Configuration, error) {
-	cfg, err := config.LoadLenient(file)
+func loadServed(file string, load func(string) (*config.Configuration, error)) (*config.Configuration, error) {
+	cfg, err := load(file)
 	if err != nil {
 		return nil, err
 	}

@@ -136,13 +136,13 @@ func (c *Configuration) Identities() []identify.Client {
 	return all
 }
 
-// validateIdentities checks how clients authenticate. Unless withFiles is true, Unix users and
-// issuers' certificates are assumed to be valid.
+// validateIdentities checks how clients authenticate. Unless withFiles is true, Unix users are
+// assumed to exist. It reads no CA file, so that an unusable one hides no other problem of its issuer's matches.
 func (c *Configuration) validateIdentities(withFiles bool, p *problems) {
 	clients := c.Identities()
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()
-	options := identify.Options{Issuers: slices.Clone(c.Issuers), OIDC: issuers}
+	options := identify.Options{Issuers: slices.Clone(c.Issuers), OIDC: issuers, AwaitCAFiles: true}
 	if !withFiles {
 		options.LookupUser = placeholders()
 		for i := range options.Issuers {
@@ -171,7 +171,8 @@ func (c *Configuration) AbsentUsers() []string {
 	issuers := identify.NewIssuers(nil)
 	defer issuers.Close()
 	users := identify.NewUsers()
-	d, err := identify.NewDirectory(c.Identities(), identify.Options{Issuers: c.Issuers, OIDC: issuers, Users: users})
+	options := identify.Options{Issuers: c.Issuers, OIDC: issuers, Users: users, AwaitCAFiles: true}
+	d, err := identify.NewDirectory(c.Identities(), options)
 	if err != nil {
 		return nil // Validate reports it
 	}

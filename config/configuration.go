@@ -46,8 +46,12 @@ type Configuration struct {
 	Credentials []auth.CredentialConfig `yaml:"credentials"`
 
 	// UnusableCredentials has the problems of credentials' files, by the credential's name. Only [LoadLenient]
-	// sets it.
+	// and [LoadForReload] set it.
 	UnusableCredentials map[string]error `yaml:"-" json:"-"`
+
+	// UnusableFiles has the problems with the files of clusters, issuers and the webhook. Only [LoadForReload]
+	// sets it. A daemon does not start with any, and reloads only if their entries are unchanged.
+	UnusableFiles []error `yaml:"-" json:"-"`
 
 	// FileHash is the SHA-256, in hex, of the bytes that [Load] or [LoadLenient] has parsed.
 	FileHash string `yaml:"-" json:"-"`

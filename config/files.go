@@ -112,10 +112,13 @@ func (c *Configuration) checkFiles(p *problems) {
 	for i := range c.Clusters {
 		field := fmt.Sprintf("clusters[%d]", i)
 		ref := c.Clusters[i].Kubeconfig
-		if p.addSecrets(field+".kubeconfig.path", auth.CredentialConfig{Kubeconfig: &ref}) {
-			c.Clusters[i].checkConnection(field, p)
+		var found problems
+		if found.addSecrets(field+".kubeconfig.path", auth.CredentialConfig{Kubeconfig: &ref}) {
+			c.Clusters[i].checkConnection(field, &found)
 		}
+		p.addOfPart("cluster "+c.Clusters[i].Name, c.Clusters[i], found)
 	}
+	c.checkIssuerFiles(p)
 	for i := range c.Credentials {
 		var found problems
 		checkCredential(fmt.Sprintf("credentials[%d]", i), c.Credentials[i], &found)
@@ -136,7 +139,9 @@ func (c *Configuration) checkFiles(p *problems) {
 	c.checkRelayFiles(p)
 	if filepath.IsAbs(c.Webhook.URLFile) {
 		_, err := c.Webhook.Address()
-		p.add("webhook.urlFile", err)
+		var found problems
+		found.add("webhook.urlFile", err)
+		p.addOfPart("the webhook", c.Webhook, found)
 	}
 	p.addWritten("audit.file", c.Audit.File)
 	if filepath.IsAbs(c.Recording.Directory) {
@@ -146,6 +151,14 @@ func (c *Configuration) checkFiles(p *problems) {
 	if filepath.IsAbs(c.Admin.ControlSocket) { // a user who replaced the socket could falsely confirm a revocation
 		p.add("admin.controlSocket", fileperm.Kept(c.Admin.ControlSocket))
 	}
+}
+
+// addOfPart records problems that affect only one cluster, one issuer or the webhook.
+func (p *problems) addOfPart(part string, entry any, found problems) {
+	for _, problem := range found {
+		problem.Err = &unavailable.PartError{Part: part, Entry: entry, Err: problem.Err}
+	}
+	*p = append(*p, found...)
 }
 
 // addWritten checks a file that kuberelay writes, and reports it if other users can modify or remove it.

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/auth/source"
 )
 
 // KubeconfigConnection returns the connection of a context of one kubeconfig
@@ -32,7 +35,7 @@ func (c *Cluster) checkConnection(field string, p *problems) {
 	}
 	k, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: c.Connection.Load, Files: c.Connection.Files, Name: c.Name})
 	if err != nil {
-		p.add(field+".kubeconfig", err)
+		p.add(field+".kubeconfig", c.withFileNames(err))
 		return
 	}
 	defer k.Close()
@@ -43,4 +46,18 @@ func (c *Cluster) checkConnection(field string, p *problems) {
 				"uses http, but the kubeconfig's server uses https: its credential is never sent over http"))
 		}
 	}
+}
+
+// withFileNames adds the kubeconfig and the files that it names to an error about their content, unless the error
+// names one already. client-go's errors do not.
+func (c *Cluster) withFileNames(cause error) error {
+	loaded, err := c.Connection.Load()
+	if err != nil {
+		return cause // Load's errors name the file
+	}
+	paths := append([]string{c.Kubeconfig.Path}, source.Files(loaded)...)
+	if slices.ContainsFunc(paths, func(path string) bool { return strings.Contains(cause.Error(), path) }) {
+		return cause
+	}
+	return fmt.Errorf("%w: check %s", cause, strings.Join(paths, ", "))
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/limit"
-	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -58,33 +57,6 @@ func DefaultConfiguration() Configuration {
 //
 // The error is [Problems]: all that were found, each with its path and line.
 func Load(path string) (*Configuration, error) { return loadWith(path) }
-
-// LoadLenient is [Load] for a daemon. If only the files of credentials have problems, it returns the configuration
-// with these in [Configuration.UnusableCredentials]. The daemon then decides whether it can do without them.
-func LoadLenient(path string) (*Configuration, error) {
-	var checked *Configuration
-	c, err := loadWith(path, func(c *Configuration, _ *problems) { checked = c })
-	found, ok := errors.AsType[strictyaml.Problems](err)
-	if !ok {
-		return c, err
-	}
-	unusable := make(map[string]error)
-	var blocking, ofCredentials strictyaml.Problems
-	for _, problem := range found {
-		file, ok := errors.AsType[*unavailable.FileError](problem)
-		if !ok {
-			blocking = append(blocking, problem)
-			continue
-		}
-		ofCredentials = append(ofCredentials, problem)
-		unusable[file.Credential] = errors.Join(unusable[file.Credential], problem)
-	}
-	if len(blocking) > 0 {
-		return nil, append(blocking, ofCredentials...) // the reason for the refusal comes first
-	}
-	checked.UnusableCredentials = unusable
-	return checked, nil
-}
 
 // loadWith is [Load] with more checks.
 func loadWith(path string, more ...func(*Configuration, *problems)) (*Configuration, error) {

@@ -17,8 +17,7 @@ func (c *Configuration) Validate() error {
 	return p.orNil()
 }
 
-// validate is like Validate. If withFiles is true, it also looks up users and reads the issuers'
-// certificates.
+// validate is like Validate. If withFiles is true, it also looks up users.
 func (c *Configuration) validate(withFiles bool, p *problems) {
 	if len(c.Clusters) == 0 {
 		p.add("clusters", errors.New("there must be at least one"))

@@ -34,7 +34,7 @@ type builder struct {
 func (r *reloader) generate(cfg *config.Configuration, old *generation, undo *cleanups) (*generation, error) {
 	next := &generation{
 		config: cfg, hash: cfg.Hash(), files: configdiff.ReadFiles(cfg),
-		issuerCAs: issuerCAs(cfg), credentials: make(map[string]*credential), shared: credscope.Shared(cfg),
+		issuerCAs: readIssuerCAs(cfg, old), credentials: make(map[string]*credential), shared: credscope.Shared(cfg),
 		byName: make(map[string]*cluster.Cluster), grantIndex: readiness.IndexGrants(cfg),
 	}
 	next.sections = cfg.SectionHashes()

@@ -38,6 +38,7 @@ func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 	}
 	a.Directory, err = identify.NewDirectory(g.config.Identities(), identify.Options{
 		Issuers: g.config.Issuers, Minter: cs.minter, OIDC: cs.issuers, Users: cs.users, Now: cs.now,
+		AwaitCAFiles: len(g.config.UnusableFiles) > 0, // the reload has checked them
 	})
 	if err != nil {
 		return a, err

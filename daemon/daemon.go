@@ -31,7 +31,8 @@ type Options struct {
 	// again with Load when it changes, and on request.
 	ConfigFile string
 	// Load reads the configuration file. Its error has one line for each problem. After an error, it is
-	// called every 5 s until it succeeds. With [config.LoadLenient], one client's credential blocks no reload.
+	// called every 5 s until it succeeds. With [config.LoadForReload], an unusable file of a cluster, a credential,
+	// an issuer or the webhook blocks only a reload that changes its entry.
 	Load func() (*config.Configuration, error)
 	// Inherited are sockets that were opened for the daemon. A listener or the relay uses one if its
 	// address is systemd:NAME or equals the socket's address. The daemon does not close them.

@@ -7,11 +7,6 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/cred/expiry"
-	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // certificates lists the certificates in use. If a file has changed but cannot be used, the list
@@ -35,8 +30,8 @@ func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 	for _, c := range g.clusters {
 		add(admin.CertificateClusterCA, c.Config().Name, c.AuthorityExpiry())
 	}
-	for _, path := range slices.Sorted(maps.Keys(g.issuerCAs)) {
-		add(admin.CertificateIssuerCA, path, g.issuerCAs[path])
+	for _, path := range slices.Sorted(maps.Keys(g.issuerCAs.expires)) {
+		add(admin.CertificateIssuerCA, path, g.issuerCAs.expires[path])
 	}
 	return all
 }
@@ -68,17 +63,6 @@ func (r *statusReporter) expiring() []admin.ExpiringStatus {
 		c := g.credentials[e.Name]
 		return e.Kind == "stored" && (c == nil || !c.status().ExpiresAt.Equal(e.ExpiresAt))
 	})
-}
-
-// issuerCAs returns when the CAs of OpenID Connect issuers expire, by file path. Like the CAs themselves,
-// the times are read once for each generation.
-func issuerCAs(c *config.Configuration) map[string]time.Time {
-	all := make(map[string]time.Time)
-	for _, path := range configdiff.IssuerCAFiles(c) {
-		text, _ := textfile.Read(path) // building the generation reports a file that cannot be read
-		all[path] = expiry.Last(pemcert.Parse(text))
-	}
-	return all
 }
 
 // crlExpiries returns when the certificate revocation lists expire, for each listener that has any.

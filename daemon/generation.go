@@ -20,11 +20,11 @@ import (
 // force: a reload builds the next one, which keeps the parts that have not changed.
 type generation struct {
 	config      *config.Configuration
-	hash        string               // of the sections that all hosts should share
-	sections    map[string]string    // the hash of each section that is compared with the peers'
-	changedAt   time.Time            // when one of the sections last changed
-	files       configdiff.Files     // the state of the named files when the generation was built
-	issuerCAs   map[string]time.Time // expiry times, by file path
+	hash        string            // of the sections that all hosts should share
+	sections    map[string]string // the hash of each section that is compared with the peers'
+	changedAt   time.Time         // when one of the sections last changed
+	files       configdiff.Files  // the state of the named files when the generation was built
+	issuerCAs   issuerCAs
 	clusters    []*cluster.Cluster
 	byName      map[string]*cluster.Cluster // the same clusters
 	grantIndex  readiness.GrantIndex

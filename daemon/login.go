@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -24,18 +23,19 @@ type loginService struct {
 
 	mu     sync.Mutex
 	of     *config.Configuration // the configuration that logins was computed from; guarded by mu
-	logins hosts.Logins          // cached, so that anonymous requests read no files; guarded by mu
+	logins hosts.Logins          // cached, so that anonymous requests scan no clients; guarded by mu
 }
 
 // Logins returns where people log in.
 func (e *loginService) Logins() hosts.Logins {
-	cfg := e.current.Load().config
+	g := e.current.Load()
+	cfg := g.config
 	e.mu.Lock()
 	of := e.of
 	logins := e.logins
 	e.mu.Unlock()
 	if of != cfg {
-		logins = loginsOf(cfg)
+		logins = loginsOf(cfg, g.issuerCAs)
 		e.mu.Lock()
 		e.of = cfg
 		e.logins = logins
@@ -46,7 +46,7 @@ func (e *loginService) Logins() hosts.Logins {
 
 // loginsOf returns the issuers at which people can log in. If any issuer authenticates people, issuers that
 // authenticate only individual clients, such as CI jobs, are left out.
-func loginsOf(cfg *config.Configuration) hosts.Logins {
+func loginsOf(cfg *config.Configuration, cas issuerCAs) hosts.Logins {
 	all := cfg.Logins()
 	offered := []hosts.Login{}
 	forPeople := slices.ContainsFunc(all, func(l config.Login) bool { return l.People })
@@ -59,9 +59,8 @@ func loginsOf(cfg *config.Configuration) hosts.Logins {
 			offered[i].Scopes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(offered[i].Scopes, l.Scopes))))
 			continue
 		}
-		ca, _ := os.ReadFile(l.CAFile) // the issuer's status reports a file that cannot be used
 		offered = append(offered, hosts.Login{
-			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: pemcert.Extract(ca),
+			Issuer: l.URL, ClientID: l.Audience, Scopes: l.Scopes, Authority: pemcert.Extract(cas.text[l.CAFile]),
 		})
 	}
 	return hosts.Logins{Logins: offered}

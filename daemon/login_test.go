@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"encoding/pem"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -13,10 +14,11 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
 )
 
 func TestPeopleAreOfferedTheirIssuerAndNoKey(t *testing.T) {
-	const certificate = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+	certificate := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pki.NewAuthority("corp").TLS().Certificate[0]}))
 	file := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(file, []byte("-----BEGIN PRIVATE KEY-----\nBBBB\n-----END PRIVATE KEY-----\n"+certificate), 0o600); err != nil {
 		t.Fatal(err)
@@ -30,7 +32,7 @@ func TestPeopleAreOfferedTheirIssuerAndNoKey(t *testing.T) {
 	}
 	want := []hosts.Login{{Issuer: "https://corp", ClientID: "k", Scopes: []string{"email", "groups"}, Authority: []byte(certificate)}}
 	e := &loginService{current: new(atomic.Pointer[generation]), peers: new(peering.Mesh)}
-	e.current.Store(&generation{config: cfg})
+	e.current.Store(&generation{config: cfg, issuerCAs: readIssuerCAs(cfg, nil)})
 	if diff := cmp.Diff(want, e.Logins().Logins); diff != "" {
 		t.Error(diff)
 	}

@@ -117,7 +117,11 @@ func (r *reloader) reload(ctx context.Context, force bool) (changed []string, er
 	if reopenErr != nil && cfg.Audit == old.config.Audit {
 		changed = append(changed, reopenErr.Error())
 	}
-	return append(changed, credscope.Problems(cfg)...), nil
+	unusable := credscope.Problems(cfg)
+	if len(unusable) > 0 {
+		r.log.Warn("the reload found unusable files, and applied the rest", zap.Strings("problems", unusable))
+	}
+	return append(changed, unusable...), nil
 }
 
 // loadError rejects a reload before anything was built. Its cause may go away without a change of the

@@ -26,6 +26,7 @@ type builder struct {
 	clients       []Client
 	issuers       []IssuerConfig
 	unusable      map[string]bool // the issuers with a problem, by name
+	awaitCAFiles  bool
 	lookupUser    func(string) (uint32, error)
 	owners        map[key]owner
 	peopleIssuers map[string]string // by client, the issuer whose tokens name the client's people

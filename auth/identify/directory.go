@@ -51,6 +51,10 @@ type Options struct {
 	// Issuers are the issuers that matches can refer to by name.
 	Issuers []IssuerConfig
 
+	// AwaitCAFiles accepts an issuer whose CA file cannot be used now. Each fetch of its JWKS fails until the
+	// file is usable.
+	AwaitCAFiles bool
+
 	// OIDC holds the issuers' keys. It outlives the Directory, so that they are not
 	// fetched again after a reload. Nil: the Directory has its own.
 	OIDC *Issuers
@@ -125,7 +129,7 @@ func NewDirectory(clients []Client, o Options) (*Directory, error) {
 	}
 	b := builder{
 		clients: clients, issuers: o.Issuers, unusable: make(map[string]bool), lookupUser: o.LookupUser,
-		owners: make(map[key]owner, len(clients)), peopleIssuers: make(map[string]string),
+		owners: make(map[key]owner, len(clients)), peopleIssuers: make(map[string]string), awaitCAFiles: o.AwaitCAFiles,
 		d: &Directory{
 			names:         make(map[string]int, len(clients)),
 			people:        make(map[string]*People),

@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 )
 
 // fetch gets the issuer's configuration (OpenID Connect Discovery 1.0 §4) and its JWKS (RFC 7517). Its
 // errors never quote a response body.
 func (i *Issuer) fetch(ctx context.Context) (*keySet, error) {
-	roots, err := readCAs(i.caFile) // again, since it may have changed
+	roots, _, err := pemcert.ReadIssuerCA(i.caFile) // again, since it may have changed
 	if err != nil {
 		return nil, fmt.Errorf("caFile %s: %w", i.caFile, err)
 	}

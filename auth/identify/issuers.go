@@ -2,14 +2,8 @@ package identify
 
 import (
 	"context"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
-
-	"github.com/kuberelay/kuberelay/internal/os/fileperm"
-	"github.com/kuberelay/kuberelay/internal/text/textfile"
 )
 
 // maxTokenCacheBytes bounds the cache of verified ID tokens, in bytes: enough for tens of thousands of people,
@@ -67,12 +61,8 @@ func (s *Issuers) begin() bool {
 	return true
 }
 
-// open returns the issuer, with its keys from earlier configurations. The CA file is only
-// checked: each fetch reads it again.
-func (s *Issuers) open(url, caFile string) (*Issuer, error) {
-	if _, err := readCAs(caFile); err != nil {
-		return nil, err
-	}
+// open returns the issuer, with its keys from earlier configurations. Each fetch reads the CA file.
+func (s *Issuers) open(url, caFile string) *Issuer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := issuerKey{url, caFile}
@@ -81,25 +71,5 @@ func (s *Issuers) open(url, caFile string) (*Issuer, error) {
 		i = &Issuer{url: url, caFile: caFile, all: s}
 		s.known[key] = i
 	}
-	return i, nil
-}
-
-// readCAs returns the certificates in a file. If file is empty, it returns nil, which stands for
-// the system's certificates.
-func readCAs(file string) (*x509.CertPool, error) {
-	if file == "" {
-		return nil, nil
-	}
-	pem, err := textfile.Read(file)
-	if err != nil {
-		return nil, fmt.Errorf("cannot be read: %w", fileperm.DeniedPublic(file, err))
-	}
-	if err := fileperm.Public(file); err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, errors.New(file + " has no certificate in PEM: want those with which the issuer's certificate is verified")
-	}
-	return pool, nil
+	return i
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/wildcard"
 )
@@ -76,8 +77,7 @@ func (b *builder) issuer(n int) {
 		}
 	}
 	problem("url", checkIssuer(i.URL))
-	_, err := readCAs(i.CAFile)
-	problem("caFile", err)
+	problem("caFile", b.checkCAFile(i.CAFile))
 	first := slices.IndexFunc(b.issuers, func(other IssuerConfig) bool { return other.URL == i.URL })
 	if b.issuers[first].CAFile != i.CAFile {
 		problem("caFile", fmt.Errorf("is %q here and %q for the same URL in issuers[%d]: an issuer has only one",
@@ -92,6 +92,14 @@ func (b *builder) issuer(n int) {
 	for m, name := range i.ManagedClaims {
 		problem(fmt.Sprintf("managedClaims[%d]", m), CheckClaim(name))
 	}
+}
+
+func (b *builder) checkCAFile(path string) error {
+	if b.awaitCAFiles {
+		return nil
+	}
+	_, _, err := pemcert.ReadIssuerCA(path)
+	return err
 }
 
 func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
@@ -115,11 +123,11 @@ func (b *builder) oidc(at owner, client string, m *OIDCMatch) {
 	}
 	known := b.d.issuers[issuer]
 	if known == nil {
-		opened, err := b.d.oidc.open(issuer, caFile)
-		if err != nil {
+		if err := b.checkCAFile(caFile); err != nil {
 			b.problem(at, "oidc.caFile", "%w", err)
 			return
 		}
+		opened := b.d.oidc.open(issuer, caFile)
 		known = newRules(opened, fmt.Sprintf("clients[%d].match[%d] (client %q)", at.client, at.match, client))
 		b.d.issuers[issuer] = known
 	}

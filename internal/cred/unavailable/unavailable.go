@@ -40,3 +40,14 @@ type FileError struct {
 
 func (e *FileError) Error() string { return e.Err.Error() }
 func (e *FileError) Unwrap() error { return e.Err }
+
+// PartError is a problem with the files of a cluster, an issuer or the webhook. It prevents a start, but a running
+// daemon survives it.
+type PartError struct {
+	Part  string // such as "cluster prod"
+	Entry any    // a config.Cluster, an identify.IssuerConfig or a webhook.Config
+	Err   error
+}
+
+func (e *PartError) Error() string { return e.Err.Error() }
+func (e *PartError) Unwrap() error { return e.Err }

@@ -1,4 +1,5 @@
-// Package credscope decides whom a broken credential affects, and so whether a daemon starts or reloads without it.
+// Package credscope decides whom a broken credential or file affects, and so whether a daemon starts or reloads
+// without it.
 package credscope
 
 import (

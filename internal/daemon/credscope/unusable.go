@@ -12,8 +12,12 @@ import (
 )
 
 // CheckStart returns an error if an unusable credential is shared, or if at least two are unusable and they are
-// the majority. Such a host could be ready, and draw clients that it cannot serve.
+// the majority. Such a host could be ready, and draw clients that it cannot serve. Any other unusable file is an
+// error too, because a start cannot tell a broken file from a mistyped entry.
 func CheckStart(cfg *config.Configuration) error {
+	if len(cfg.UnusableFiles) > 0 {
+		return errors.Join(cfg.UnusableFiles...)
+	}
 	if n := len(cfg.UnusableCredentials); n >= 2 && 2*n > len(cfg.Credentials) {
 		return refuse(cfg, "kuberelay does not start while most credentials are unusable",
 			func(auth.CredentialConfig) bool { return true })
@@ -23,12 +27,13 @@ func CheckStart(cfg *config.Configuration) error {
 		func(c auth.CredentialConfig) bool { return shared[c.Name] })
 }
 
-// CheckReload returns an error if the entry of an unusable credential is new or has changed, because the entry
-// may be the mistake. Refusing the reload would help no client of any other unusable credential.
+// CheckReload returns an error if the entry of an unusable file is new or has changed, because the entry
+// may be the mistake. Refusing the reload would help no client that needs any other unusable file.
 func CheckReload(running, next *config.Configuration) error {
-	return refuse(next, "a new or changed credential has to be usable", func(c auth.CredentialConfig) bool {
+	ofCredentials := refuse(next, "a new or changed credential has to be usable", func(c auth.CredentialConfig) bool {
 		return !slices.ContainsFunc(running.Credentials, func(old auth.CredentialConfig) bool { return reflect.DeepEqual(old, c) })
 	})
+	return errors.Join(refuseChangedParts(running, next), ofCredentials)
 }
 
 // refuse returns the problems of the unusable credentials to which a rule applies, followed by the rule.
@@ -47,12 +52,15 @@ func refuse(cfg *config.Configuration, rule string, applies func(auth.Credential
 	return fmt.Errorf("%w\n%s: %s", errors.Join(problems...), rule, message.List(names))
 }
 
-// Problems returns a line for each unusable credential, and another if they would stop the next start.
+// Problems returns a line for each unusable credential or file, and another if they would stop the next start.
 func Problems(cfg *config.Configuration) (lines []string) {
 	for _, c := range cfg.Credentials {
 		if err := cfg.UnusableCredentials[c.Name]; err != nil {
 			lines = append(lines, "credential "+c.Name+" is unusable: "+message.OneLine(err.Error()))
 		}
+	}
+	if len(cfg.UnusableFiles) > 0 {
+		return slices.Concat(lines, partProblems(cfg), []string{"a restart would fail until the files are fixed"})
 	}
 	if CheckStart(cfg) != nil {
 		lines = append(lines, "a restart would fail, because a shared credential or most credentials are unusable")

@@ -1,0 +1,44 @@
+package daemon
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/expiry"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+)
+
+// issuerCAs are the CAs of a generation's OpenID Connect issuers, by file path.
+type issuerCAs struct {
+	text    map[string][]byte
+	expires map[string]time.Time // only for issuers that a client has
+}
+
+// readIssuerCAs reads the CA files. An unusable one keeps its content from the old generation, which may be nil.
+func readIssuerCAs(c *config.Configuration, old *generation) issuerCAs {
+	all := issuerCAs{text: make(map[string][]byte), expires: make(map[string]time.Time)}
+	for _, path := range issuerCAFiles(c) {
+		_, text, err := pemcert.ReadIssuerCA(path) // the start or the reload reports the error
+		if err != nil && old != nil {
+			text = old.issuerCAs.text[path]
+		}
+		all.text[path] = text
+	}
+	for _, path := range configdiff.IssuerCAFiles(c) {
+		all.expires[path] = expiry.Last(pemcert.Parse(all.text[path]))
+	}
+	return all
+}
+
+// issuerCAFiles returns the CA files of all issuers, including those that no client has.
+func issuerCAFiles(c *config.Configuration) []string {
+	paths := configdiff.IssuerCAFiles(c)
+	for i := range c.Issuers {
+		if path := c.Issuers[i].CAFile; path != "" && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}

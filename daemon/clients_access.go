@@ -28,6 +28,7 @@ func (cs *clients) newAccess(g *generation) (a admission.Access, err error) {
 		Audit:     g.audit,
 		Shells:    cs.shells,
 	}
+	admission.CountRefusals(&a, &cs.counts)
 	for i := range g.config.Clients {
 		c := &g.config.Clients[i]
 		client, err := cs.newClient(g, c, policies)

@@ -41,6 +41,8 @@ type Access struct {
 	Audit *audit.Log
 	// Shells is notified of each exec and attach. It is required if any grant records exec sessions.
 	Shells *recording.Recorder
+
+	refusals *refusalCounts // see [CountRefusals]; if nil, each refusal has its own event
 }
 
 // Client holds the grants and limits of a client. If a client represents many people, each person also has

@@ -27,6 +27,8 @@ type Counts struct {
 	mu      sync.Mutex
 	byName  map[string]*Count // guarded by mu
 	pruneAt int               // the size of byName at which forget is called; guarded by mu
+
+	refusals refusalCounts
 }
 
 // Of returns the count of a client or person, and creates it with the given limits if necessary.
@@ -77,8 +79,9 @@ func (all *Counts) Limiters() map[string]*limit.Limiter {
 	return limiters
 }
 
-// Flush writes the audit events that summarise the requests over each client's limits.
+// Flush writes the audit events that summarise the requests over each client's limits, and repeated refusals.
 func (all *Counts) Flush() {
+	all.refusals.flush()
 	all.mu.Lock()
 	known := slices.Collect(maps.Values(all.byName))
 	all.mu.Unlock()

@@ -22,7 +22,7 @@ const (
 	annotationBytes       = "kuberelay/bytes-out"             // the bytes sent to the client, including the frames of an upgrade
 	annotationCloseReason = "kuberelay/close-reason"          // what ended the request: see [Events](#events)
 	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that passed the first check
-	annotationRequests    = "kuberelay/requests"              // how many requests a limit rejected within one second; they share one event
+	annotationRequests    = "kuberelay/requests"              // how many [refused requests](#repeated-refusals) of one second share this event
 )
 
 // Annotations of an upgrade.

@@ -73,6 +73,7 @@ type incoming struct {
 	cluster     string
 	prefix      string // /clusters/NAME, if the request's path began with that
 	err         error  // why the request is refused, if the response does not say so
+	charged     bool   // the client's rate limit has counted the request
 	annotations []audit.Annotation
 }
 
@@ -210,9 +211,9 @@ func (in *incoming) checkForm() (escaped string, ok bool) {
 	return escaped, true
 }
 
-// deny responds to a refused request, and writes its audit event.
+// deny responds to a refused request, and audits it.
 func (in *incoming) deny(reason string, a answer.Status) {
-	in.audit(a)
+	in.auditRefusal(reason, a)
 	in.refuse(reason, a)
 }
 

@@ -53,6 +53,7 @@ func (in *incoming) mayUseAnyCluster() bool {
 
 // charge counts the request towards the client's rate limit, or responds 429.
 func (in *incoming) charge(client *Client) bool {
+	in.charged = true
 	client.Seen.note(in.start)
 	if client.OnRequest != nil {
 		client.Seen.rememberCredentials(in.identity, in.access.Directory)

@@ -15,10 +15,7 @@ import (
 
 // denyOverLimit refuses a request that exceeds the client's rate limit, or its limit of open requests.
 func (in *incoming) denyOverLimit(client *Client, a answer.Status) {
-	shared := in.listener.Shared
-	n := client.Surplus.add(func() audit.Event { return in.event(a) }, func(e *audit.Event) {
-		_ = shared.Access.Load().Audit.Write(e) // the log counts and reports errors itself
-	})
+	n := in.auditSurplus(client.Surplus, a)
 	if n > surplusCloseAfter {
 		in.w.Header().Set("Connection", "close")
 	}
@@ -47,7 +44,7 @@ const (
 
 var surplusRecordGuard = guard.At("record of a client over its limits")
 
-// Surplus counts the requests that exceed a client's limits, and writes one audit event with their
+// Surplus counts refused requests, such as those over a client's limits, and writes one audit event with their
 // number for each second. A refusal costs the client almost nothing, so one event for each refusal
 // would let the client fill the audit log. The zero value is ready to use.
 type Surplus struct {

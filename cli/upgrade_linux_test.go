@@ -4,6 +4,7 @@ package cli
 
 import (
 	"crypto"
+	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"io/fs"
@@ -40,6 +41,11 @@ import (
 //	users add carol --credential-from=…
 //	users add dave --credential-from=…
 //	kubeconfig --client=carol >carol.kubeconfig
+//
+// Since v0.12.0 also, with two clients that were then deleted from the configuration:
+//
+//	revoke ci
+//	revoke staff/sso:erin=ops@example.org
 type released struct {
 	version, dir string
 	ca           string // what follows the @ in the names of its certificates
@@ -115,7 +121,7 @@ func (r released) client(h teamHost, kubeconfig string) *rest.Config {
 func TestADirectoryOfAnEarlierReleaseStillWorks(t *testing.T) {
 	for version, ca := range map[string]string{
 		"v0.5.0": "0e052842", "v0.6.0": "1e87110a", "v0.7.0": "8afe5c66", "v0.8.0": "fefe5c0b", "v0.9.0": "c5a2ffbe",
-		"v0.10.0": "159df091", "v0.11.0": "3169d49f",
+		"v0.10.0": "159df091", "v0.11.0": "3169d49f", "v0.12.0": "0b5d424b",
 	} {
 		t.Run(version, released{version, "testdata/" + version, ca}.stillWorks)
 	}
@@ -150,4 +156,43 @@ func (r released) stillWorks(t *testing.T) {
 
 	// Only ports.json says that staging had 8444 and 8002.
 	h.expect(0, `8445 \(listener kubectl-next\), 8003 `, "clusters add next --grants-like=prod "+emptyCluster(t, "next"))
+}
+
+// No revoked name is in the configuration, so only the records in the state file can refuse these credentials.
+func TestTheRevocationRecordsOfAnEarlierReleaseStillHold(t *testing.T) {
+	const revokedToken, otherToken = "not-the-secret-of-ci", "not-another-secret"
+	r := released{version: "v0.12.0", dir: "testdata/v0.12.0"}
+	h := r.install(t, fakeapi.New(t, fakeapi.Options{UID: "prod"}))
+	h.replaceIn("config.yaml", `- name: "bob"`, `- name: "robert"`)
+	h.replaceIn("config.yaml", `{user: "bob"}`, `{user: "robert"}`)
+	h.replaceIn("config.yaml", "\nclients:\n", fmt.Sprintf(`
+clients:
+- name: pipeline
+  match: [{tokenSHA256: "%x"}, {tokenSHA256: "%x"}]
+  grants: [{cluster: prod, credential: prod, policy: read-only}]
+`, sha256.Sum256([]byte(revokedToken)), sha256.Sum256([]byte(otherToken))))
+	h.start()
+
+	withToken := func(token string) *rest.Config {
+		c := rest.AnonymousClientConfig(r.client(h, "alice.kubeconfig"))
+		c.BearerToken = token
+		return c
+	}
+	for name, tc := range map[string]struct {
+		client *rest.Config
+		want   string
+	}{
+		"a recorded common name": {r.client(h, "bob.kubeconfig"), "^401 .*revoked"},
+		"another common name":    {r.client(h, "alice.kubeconfig"), "^200 "},
+		"a recorded token":       {withToken(revokedToken), "^401 .*revoked"},
+		"another token":          {withToken(otherToken), "^200 "},
+	} {
+		code, body := askWith(t, tc.client, http.MethodGet, "/version")
+		if got := fmt.Sprint(code, " ", body); !regexp.MustCompile(tc.want).MatchString(got) {
+			t.Errorf("%s: %s, want %s", name, got, tc.want)
+		}
+	}
+	// The status lists only the entries that this release understands.
+	h.awaitStatus(`bob +unixUser:bob\n`, true)
+	h.awaitStatus(`erin=ops@example.org +idToken:https://127.0.0.1:42887#email=erin%3Dops@example.org\n`, true)
 }

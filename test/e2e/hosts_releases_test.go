@@ -13,7 +13,8 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		t.Skip("builds another release: set KUBERELAY_E2E_LONG=1")
 	}
 	t.Parallel()
-	earlier := release(t, "v0.11.0")
+	earlier := release(t, "v0.12.0")
+	withoutLatency := release(t, "v0.11.0") // the last release that neither reports nor shows it
 	for name, programs := range map[string]struct {
 		proxy string
 		hosts []string
@@ -22,6 +23,7 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 		"an earlier proxy and mixed hosts": {earlier, []string{kuberelay, kuberelay, earlier}},
 		"earlier hosts":                    {kuberelay, []string{earlier, earlier, earlier}},
 		"mixed hosts":                      {kuberelay, []string{earlier, earlier, kuberelay}},
+		"hosts of three releases":          {kuberelay, []string{withoutLatency, earlier, kuberelay}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startService(t, newMeshNetwork(t, meshNodes))
@@ -40,7 +42,7 @@ func TestHostsAndProxiesOfTheLastRelease(t *testing.T) {
 			r.awaitAllReady(addresses(s.nodes...), learning)
 			r.await("only hosts that report their latency have one", time.Minute, func(all map[string]upstream) bool {
 				for i, n := range s.nodes {
-					want := programs.proxy == kuberelay && programs.hosts[i] == kuberelay
+					want := programs.proxy != withoutLatency && programs.hosts[i] != withoutLatency
 					if known := all[n.address].HostLatency > 0; known != want {
 						return false
 					}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.uber.org/zap"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/auth"
 )
@@ -44,5 +46,23 @@ func TestCachedServersAreNotUsedWithoutVerifiedCertificates(t *testing.T) {
 	e.TLS.InsecureSkipVerify = true
 	if got := ReadCache(cache.Directory, e); len(got.Listed) > 0 {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// v0.12.0 wrote these files after a reload had added two servers of other clusters. Their names depend on the kubeconfig.
+func TestTheCacheOfAnEarlierReleaseIsRead(t *testing.T) {
+	cache := Cache{Directory: "testdata/v0.12.0", Log: zap.NewNop()}
+	kubeconfig, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: func() (*rest.Config, error) {
+		return clientcmd.BuildConfigFromFlags("", filepath.Join(cache.Directory, "kubeconfig"))
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kubeconfig.Close()
+	e := kubeconfig.Endpoint()
+	got := fmt.Sprintf("UID %s, servers %s, excluded %s", cache.LoadUID(e.Origin), cache.Load(e).Addresses, cache.LoadExcluded(e.Origin))
+	const want = "UID prod, servers [127.0.0.1:38833], excluded [127.0.0.1:42087 127.0.0.1:46041]"
+	if got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -32,6 +32,9 @@ type ReloadStatus struct {
 	At    time.Time `json:"at,omitzero"`
 	OK    bool      `json:"ok"`
 	Error string    `json:"error,omitempty"` // one problem on each line
+
+	// NeedsRestart is true if only a restart applies the rejected file. It is absent after a success, and up to v0.12.0.
+	NeedsRestart *bool `json:"needsRestart,omitempty"`
 }
 
 // ClientStatus is one configured client.
@@ -59,6 +62,9 @@ type CredentialStatus struct {
 
 	// Unavailable is true while it is expired, unreadable or unobtainable.
 	Unavailable bool `json:"unavailable,omitempty"`
+
+	FileError     string `json:"fileError,omitempty"`     // why the next start would reject its files or its plugin
+	PreventsStart bool   `json:"preventsStart,omitempty"` // the next start would fail because of that
 }
 
 // DecisionsStatus says how many decisions the hosts store.

@@ -163,3 +163,16 @@ func TestRBACRunsThePluginsOfAPipedConfiguration(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestAUserIsRemovedWhileAKubeconfigIsUnusable(t *testing.T) {
+	h, loopback := newSingleMachine(t)
+	h.replaceIn("config.yaml", "127.0.0.1:", loopback+":")
+	stop := h.start()
+	write(t, h.path("prod.kubeconfig"), "a: [")
+	h.awaitStatus("is not a valid kubeconfig", true)
+	h.expect(1, `(?s)prod.kubeconfig is not a valid.*A reload changes`, "check --against-running")
+	h.expect(0, `has reloaded the configuration.\nwarning: the kubeconfig \S+/prod.kubeconfig`, "users remove alice")
+	h.expect(0, `(?s)prod.kubeconfig is not a valid.*a restart would fail.*alice: may no longer`, "reload")
+	stop()
+	h.expect(1, "prod.kubeconfig is not a valid", "serve")
+}

@@ -106,8 +106,15 @@ func (p *problems) addSocketPath(field, path string) {
 	}
 }
 
-// checkFiles checks the files that the configuration names: that they exist and
-// can be used, and that only their owner can read those with secrets.
+// CheckFiles checks the files that the configuration names, as [Load] does: that they exist and can be used, and that
+// only their owner can read those with secrets. To check single entries, call it on a Configuration that has only
+// those. It contacts nothing and runs no plugin. The error is [Problems].
+func (c *Configuration) CheckFiles() error {
+	var p problems
+	c.checkFiles(&p)
+	return p.orNil()
+}
+
 func (c *Configuration) checkFiles(p *problems) {
 	for i := range c.Clusters {
 		field := fmt.Sprintf("clusters[%d]", i)

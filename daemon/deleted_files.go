@@ -4,20 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/auth/source"
-	"github.com/kuberelay/kuberelay/config"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
+	"github.com/kuberelay/kuberelay/internal/daemon/nextstart"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/net/listen"
-	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/relay"
 )
@@ -30,8 +25,8 @@ type files struct {
 	relay     *relay.Relay
 	operators *operators
 
-	keeper      filestate.Keeper
-	kubeconfigs kubeconfigFiles
+	keeper    filestate.Keeper
+	nextStart nextstart.Checker
 }
 
 func newFiles(b *base, d *decisions, r *relay.Relay, o *operators) *files {
@@ -45,7 +40,6 @@ const auditFile = "audit log"
 
 // watch checks each of the files in use once a second, until ctx ends.
 func (f *files) watch(ctx context.Context) {
-	f.kubeconfigs = kubeconfigFiles{}
 	for {
 		f.keeper.Round(f.inUse(ctx))
 		if !f.pause(ctx) {
@@ -102,59 +96,7 @@ func (f *files) inUse(ctx context.Context) (all []filestate.Kept) {
 	for _, l := range g.listeners {
 		all = append(all, l.Files(ctx)...)
 	}
-	return slices.Concat(all, f.relay.Files(), f.named(g.config, f.options.ConfigFile))
-}
-
-// named lists the files that the configuration names. The daemon has read them already, but the
-// next start would fail without them. A missing credential or configuration file is no error here,
-// because its own status reports that.
-func (f *files) named(c *config.Configuration, file string) (all []filestate.Kept) {
-	listed := map[string]bool{"": true}
-	add := func(what, path string, check func(string) error) {
-		if !listed[path] {
-			listed[path] = true
-			all = append(all, filestate.Kept{What: what, Path: path, Keep: func() (bool, error) { return false, check(path) }})
-		}
-	}
-	for i := range c.Clusters {
-		ref := source.Kubeconfig(c.Clusters[i].Kubeconfig)
-		add("kubeconfig", ref.Path, func(string) error { return f.kubeconfigs.check(ref, false) })
-	}
-	for _, path := range c.Gossip.SecretKeyFiles {
-		add("gossip key", path, fileperm.ReadableSecret)
-	}
-	add("webhook URL", c.Webhook.URLFile, fileperm.ReadableSecret)
-	for _, path := range configdiff.IssuerCAFiles(c) {
-		add("issuer CA", path, fileperm.ReadablePublic)
-	}
-	for i := range c.Credentials {
-		add("credential", c.Credentials[i].TokenFile, ifPresent(fileperm.ReadableSecret))
-		if ref := c.Credentials[i].Kubeconfig; ref != nil {
-			add("credential", ref.Path,
-				ifPresent(func(string) error { return f.kubeconfigs.check(source.Kubeconfig(*ref), true) }))
-		}
-		if pair := c.Credentials[i].ClientCertificate; pair != nil {
-			add("credential", pair.KeyFile, ifPresent(fileperm.ReadableSecret))
-			add("credential", pair.CertFile, ifPresent(fileperm.ReadablePublic))
-		}
-	}
-	add("configuration", file, ifPresent(fileperm.ReadablePublic))
-	if c.Host != nil {
-		add("host file", c.Host.Path, fileperm.ReadablePublic)
-	}
-	return all
-}
-
-// ifPresent makes a check accept a file that does not exist, or that is a named pipe.
-func ifPresent(check func(string) error) func(string) error {
-	return func(path string) error {
-		info, err := os.Stat(path)
-		isPipe := err == nil && info.Mode().Type() == fs.ModeNamedPipe
-		if errors.Is(err, fs.ErrNotExist) || isPipe {
-			return nil
-		}
-		return check(path)
-	}
+	return slices.Concat(all, f.relay.Files(), f.nextStart.Check(g.config, f.options.ConfigFile))
 }
 
 // all returns the status of each file. Like failing and brokenSockets, it never blocks.

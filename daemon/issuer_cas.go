@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
@@ -19,7 +18,7 @@ type issuerCAs struct {
 // readIssuerCAs reads the CA files. An unusable one keeps its content from the old generation, which may be nil.
 func readIssuerCAs(c *config.Configuration, old *generation) issuerCAs {
 	all := issuerCAs{text: make(map[string][]byte), expires: make(map[string]time.Time)}
-	for _, path := range issuerCAFiles(c) {
+	for _, path := range configdiff.AllIssuerCAFiles(c) {
 		_, text, err := pemcert.ReadIssuerCA(path) // the start or the reload reports the error
 		if err != nil && old != nil {
 			text = old.issuerCAs.text[path]
@@ -30,15 +29,4 @@ func readIssuerCAs(c *config.Configuration, old *generation) issuerCAs {
 		all.expires[path] = expiry.Last(pemcert.Parse(all.text[path]))
 	}
 	return all
-}
-
-// issuerCAFiles returns the CA files of all issuers, including those that no client has.
-func issuerCAFiles(c *config.Configuration) []string {
-	paths := configdiff.IssuerCAFiles(c)
-	for i := range c.Issuers {
-		if path := c.Issuers[i].CAFile; path != "" && !slices.Contains(paths, path) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
 }

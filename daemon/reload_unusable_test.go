@@ -58,7 +58,7 @@ type installation struct {
 func newInstallation(t *testing.T) *installation {
 	in := &installation{t: t, dir: t.TempDir()}
 	for _, name := range []string{"prod", "test", "own", "corp", "spare", "ci"} {
-		_, _, err := pki.NewAuthority(name).Write(in.dir, name)
+		_, _, err := pki.NewAuthority(name, pki.Until(time.Now().AddDate(1, 0, 0))).Write(in.dir, name)
 		in.must(err)
 		in.write(name+".token", "a-token")
 		in.write(name+".kubeconfig", strings.ReplaceAll(kubeconfigWithFiles, "NAME", name))

@@ -1,11 +1,13 @@
 package daemon
 
 import (
+	"errors"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/gossip/wire"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/daemon/faults"
 	"github.com/kuberelay/kuberelay/internal/daemon/frontend"
@@ -125,6 +127,7 @@ func (r *statusReporter) report() admin.Status {
 		s.Listeners = append(s.Listeners, statusOf(l))
 	}
 	s.Credentials, _ = credentials()
+	s.Credentials = r.files.nextStart.Describe(s.Credentials)
 	s.Certificates = r.certificates()
 	s.Issuers = r.issuers()
 	if g.audit != nil {
@@ -195,6 +198,7 @@ func (r *reloadState) status(file, hash string) *admin.ConfigStatus {
 	s.LastReload = &admin.ReloadStatus{At: r.at, OK: r.err == nil}
 	if r.err != nil {
 		s.LastReload.Error = r.err.Error()
+		s.LastReload.NeedsRestart = new(errors.Is(r.err, configdiff.ErrNeedsRestart))
 	}
 	return s
 }

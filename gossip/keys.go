@@ -79,6 +79,13 @@ func loadKeys(files []string) ([]key, error) {
 	return keys, nil
 }
 
+// CheckKeyFiles returns the error, if any, that a start would return for the key files at paths. See
+// [Config.SecretKeyFiles].
+func CheckKeyFiles(paths ...string) error {
+	_, err := loadKeys(paths)
+	return errors.Unwrap(err) // without the field's name, because paths may be only a part of that field
+}
+
 func loadKey(path string) (key, error) {
 	text, err := fileperm.ReadSecret(path, maxKeyFile)
 	if err != nil {

@@ -67,6 +67,17 @@ func IssuerCAFiles(c *config.Configuration) (paths []string) {
 	return slices.Compact(paths)
 }
 
+// AllIssuerCAFiles returns the CA files of all issuers, including those that no client has.
+func AllIssuerCAFiles(c *config.Configuration) []string {
+	paths := IssuerCAFiles(c)
+	for i := range c.Issuers {
+		if path := c.Issuers[i].CAFile; path != "" && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
 // Since describes the files whose content has changed since old was read.
 func (f Files) Since(old Files) (changes []string) {
 	for _, path := range slices.Sorted(maps.Keys(f)) {

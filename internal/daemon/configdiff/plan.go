@@ -2,6 +2,7 @@ package configdiff
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -69,19 +70,21 @@ func (p Plan) WaitingLines() []string {
 	return []string{AboutWaiting + strings.Join(p.Waiting, ", ")}
 }
 
-// restartRemedy ends the error of a reload that only a restart can replace. The error reaches commands as text,
+// ErrNeedsRestart ends the error of a reload that only a restart can replace. The error reaches commands as text,
 // possibly from another release, so do not reword it.
-const restartRemedy = "restart kuberelay, or undo that change"
+var ErrNeedsRestart = errors.New("restart kuberelay, or undo that change")
 
-// NeedsRestart reports whether the error of a reload says that only a restart applies the configuration.
-func NeedsRestart(reloadError string) bool { return strings.Contains(reloadError, restartRemedy) }
+// NeedsRestart reports whether the error of another process's reload is [ErrNeedsRestart].
+func NeedsRestart(reloadError string) bool {
+	return strings.Contains(reloadError, ErrNeedsRestart.Error())
+}
 
 // rejection returns an error if a gossip section cannot replace the running one. Writing out the default label
 // or node name is no change.
 func rejection(r Running, next gossip.Config) error {
 	current := r.Config.Gossip
 	if current.Enabled() != next.Enabled() {
-		return fmt.Errorf("gossip cannot be enabled or disabled by a reload: %s", restartRemedy)
+		return fmt.Errorf("gossip cannot be enabled or disabled by a reload: %w", ErrNeedsRestart)
 	}
 	current.Label = cmp.Or(current.Label, gossip.DefaultLabel)
 	next.Label = cmp.Or(next.Label, gossip.DefaultLabel)
@@ -90,7 +93,7 @@ func rejection(r Running, next gossip.Config) error {
 	}
 	edits := editsOf(&config.Configuration{Gossip: current}, &config.Configuration{Gossip: next})
 	if fields := fieldsWith(rejected, edits); len(fields) > 0 {
-		return fmt.Errorf("a reload cannot change %s: %s", strings.Join(fields, ", "), restartRemedy)
+		return fmt.Errorf("a reload cannot change %s: %w", strings.Join(fields, ", "), ErrNeedsRestart)
 	}
 	return nil
 }

@@ -18,13 +18,18 @@ func CheckStart(cfg *config.Configuration) error {
 	if len(cfg.UnusableFiles) > 0 {
 		return errors.Join(cfg.UnusableFiles...)
 	}
-	if n := len(cfg.UnusableCredentials); n >= 2 && 2*n > len(cfg.Credentials) {
+	if TooMany(len(cfg.UnusableCredentials), cfg) {
 		return refuse(cfg, "kuberelay does not start while most credentials are unusable",
 			func(auth.CredentialConfig) bool { return true })
 	}
 	shared := Shared(cfg)
 	return refuse(cfg, "kuberelay does not start while a shared credential is unusable",
 		func(c auth.CredentialConfig) bool { return shared[c.Name] })
+}
+
+// TooMany reports whether a number of unusable credentials prevents a start, even if none is shared.
+func TooMany(unusable int, cfg *config.Configuration) bool {
+	return unusable >= 2 && 2*unusable > len(cfg.Credentials)
 }
 
 // CheckReload returns an error if the entry of an unusable file is new or has changed, because the entry

@@ -50,6 +50,7 @@ func Problems(s admin.Status, now time.Time) []Problem {
 		r.plainHTTP(s, c)
 	}
 	r.credentials(s)
+	r.credentialFiles(s)
 	r.records(s)
 	r.drains(s)
 	r.gossip(s)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
@@ -32,4 +33,25 @@ func preventsStart(c admin.ClusterStatus, u admin.UpstreamStatus) bool {
 
 func isConfigured(u admin.UpstreamStatus) bool {
 	return u.Source != admin.SourceDiscovered && !u.Unlisted && u.Through == ""
+}
+
+// credentialFiles adds the credentials whose files a restart would reject.
+func (r *report) credentialFiles(s admin.Status) {
+	const remedy = "restore or fix the file, then run kuberelay check; do not restart before that"
+	for _, c := range s.Credentials {
+		switch {
+		case c.PreventsStart:
+			r.add(Warning, "files", remedy, "the next start would fail without credential %s: %s", c.Name, c.FileError)
+		case c.FileError != "" && c.Error == "": // otherwise the credential is reported already
+			r.add(Warning, "files", remedy, "the next start would not serve the client of credential %s: %s", c.Name, c.FileError)
+		}
+	}
+}
+
+// needsRestart reports whether only a restart applies the file that a reload has rejected.
+func needsRestart(reload *admin.ReloadStatus) bool {
+	if reload.NeedsRestart == nil { // the status comes from v0.12.0 or earlier
+		return configdiff.NeedsRestart(reload.Error)
+	}
+	return *reload.NeedsRestart
 }

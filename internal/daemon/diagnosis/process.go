@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -31,7 +30,7 @@ func (r *report) process(s admin.Status) {
 	}
 	if reload := s.Config.LastReload; reload != nil && !reload.OK {
 		remedy := "correct it, then run kuberelay reload"
-		if configdiff.NeedsRestart(reload.Error) {
+		if needsRestart(reload) {
 			remedy = "to apply it, " + Restart
 		}
 		r.fail(Error, "in-force", remedy,

@@ -67,7 +67,7 @@ func (k *Keeper) Round(files []Kept) {
 		if restored {
 			reports[i].Restored++
 		}
-		if err != nil {
+		if reports[i].Err == nil { // the first check is that of the file's owner
 			reports[i].Err = err
 		}
 	}

@@ -204,3 +204,24 @@ func TestSharedImpersonationOfAKubeconfigIsAudited(t *testing.T) {
 		t.Errorf("event %+v", e)
 	}
 }
+
+func TestSharedRefusalsAreCountedAcrossAReloadAndWrittenAtAStop(t *testing.T) {
+	r := testdaemon.StartShared(t, 1)
+	ask := func(n int) {
+		for range n {
+			r.Ask(t, "GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost"+testdaemon.Bearer("replaced"))
+		}
+	}
+	ask(100)
+	r.Reload(func(cfg *config.Configuration) { testdaemon.ClientOf(cfg, "carol").Limits.Burst++ })
+	ask(5)
+	testdaemon.Stop(t, r.Daemon)
+	shared := 0
+	for _, e := range r.Events("") {
+		n, _ := strconv.Atoi(e.Annotations["kuberelay/requests"])
+		shared += n
+	}
+	if shared != 5 {
+		t.Errorf("%d requests share events, want 5", shared)
+	}
+}

@@ -119,8 +119,14 @@ func (r *Rule) beyond(others ruleIndex, most int) (parts []Right) {
 		p.sensitive++
 	}
 	for _, url := range r.NonResourceURLs {
-		add(url, strings.HasSuffix(url, every), expandVerbs(r.Verbs, urlVerbs), func(verb string) ([]string, bool) {
-			return nil, !others.allowsURL(verb, url)
+		verbs := expandVerbs(r.Verbs, urlVerbs)
+		allowsAll := func(verb string) bool { return mayNameGateway(url) && others.allowsURL(verb, "/"+every) }
+		add(url, strings.HasSuffix(url, every), verbs, func(verb string) ([]string, bool) {
+			return nil, !others.allowsURL(verb, url) && !allowsAll(verb)
+		})
+		// A rule for all URLs allows this one too, except for what [Policy.checkBehindGateway] refuses.
+		add("a gateway's resources at "+url+" without a rule for them", true, verbs, func(verb string) ([]string, bool) {
+			return nil, allowsAll(verb) && !others.allowsURL(verb, url)
 		})
 	}
 	for _, group := range r.APIGroups {

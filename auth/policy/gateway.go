@@ -69,7 +69,8 @@ func (p *Policy) namesURL(path, verb string) bool {
 // The paths of an API server itself do not.
 func mayNameGateway(url string) bool {
 	switch first, _, _ := strings.Cut(strings.TrimPrefix(url, "/"), "/"); first {
-	case every, "api", "apis", "openapi", "healthz", "livez", "readyz", "version", "logs":
+	case every, "api", "apis", "openapi", "healthz", "livez", "readyz", "version", "logs",
+		"metrics", "debug", "openid", ".well-known", "configz", "flagz", "statusz":
 		return false
 	}
 	return strings.HasSuffix(url, every) || len(apiPaths(url)) > 0

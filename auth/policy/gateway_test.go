@@ -71,9 +71,18 @@ func TestARuleThatNamesAPrefixGoesBeyondAWildcard(t *testing.T) {
 	}
 	for url, want := range map[string]bool{
 		"/clusters/prod/*": true, "/clusters/prod/api/v1/secrets": true, "/openapi/*": false, "/metrics": false, "/*": false,
+		"/metrics/*": false, "/debug/pprof/*": false, "/.well-known/*": false, "/openid/*": false,
 	} {
 		if got := with(url).Beyond(with("*"), 10); (len(got) > 0) != want {
 			t.Errorf("beyond the wildcard, %s allows %v", url, got)
+		}
+	}
+	for other, want := range map[string]string{
+		"*":        "get a gateway's resources at /custom/* without a rule for them",
+		"/version": "get /custom/*",
+	} {
+		if got := with("/custom/*").Beyond(with(other), 10); len(got) != 1 || got[0].What != want {
+			t.Errorf("beyond %s: %v, want %q", other, got, want)
 		}
 	}
 }

@@ -46,6 +46,8 @@ type Revoked struct {
 	Namesakes string `json:"namesakes,omitempty"`
 	// Unshared is how many of the recorded credentials did not fit into the message to the other hosts.
 	Unshared int `json:"unshared,omitempty"`
+	// Remaining is set only after a lift: see [Lifted].
+	Remaining string `json:"remaining,omitempty"`
 }
 
 // EndedShells are exec sessions whose connection was closed. Their processes in the pod may keep
@@ -60,6 +62,9 @@ type Lifted struct {
 	Unchanged bool   `json:"unchanged,omitempty"` // there was no revocation
 	Hosts     *Hosts `json:"hosts,omitempty"`     // nil without gossip
 	Also      string `json:"also,omitempty"`      // as in [Revoked]
+
+	// Remaining lists, one on each line, the revoked names that are known to still refuse a credential of Client.
+	Remaining string `json:"remaining,omitempty"`
 }
 
 type (
@@ -98,7 +103,7 @@ func (c *Control) revoke(ctx context.Context, r revokeRequest) (any, error) {
 
 func (c *Control) unrevoke(ctx context.Context, r unrevokeRequest) (any, error) {
 	done, err := c.applyRevocation(ctx, RevokeOrder{Client: r.Client, Lift: true})
-	return Lifted{done.Client, done.Unchanged, done.Hosts, done.Also}, err
+	return Lifted{done.Client, done.Unchanged, done.Hosts, done.Also, done.Remaining}, err
 }
 
 // applyRevocation revokes a client or lifts its revocation.

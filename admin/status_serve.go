@@ -50,6 +50,8 @@ type ClientStatus struct {
 	// Covers lists the credentials that the revocation of this name has recorded, separated by spaces. A token
 	// appears as its fingerprint in the audit log.
 	Covers string `json:"covers,omitempty"`
+	// RevokedAs is the revoked name that refuses this client, if its own name is not revoked.
+	RevokedAs string `json:"revokedAs,omitempty"`
 }
 
 // CredentialStatus is one configured credential, or that of a kubeconfig, without its secret.

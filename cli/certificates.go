@@ -163,7 +163,7 @@ func certificatesTable(all []issued.Certificate) string {
 
 // writeWorkingAgain lists the certificates that work again after a revocation was lifted, because a
 // stolen one may have been the reason for the revocation.
-func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string) error {
+func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted admin.Lifted) error {
 	cfg, file := c.configuration(cmd)
 	if cfg == nil {
 		return nil
@@ -172,18 +172,22 @@ func (c *control) writeWorkingAgain(cmd *cobra.Command, s streams, lifted string
 	if readErr != nil {
 		fmt.Fprintln(s.err, "warning: "+message.OneLine(readErr.Error()))
 	}
-	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.CoveredBy(lifted) })
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.CoveredBy(lifted.Client) })
 	recorded := len(all)
 	text := ""
 	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return !c.State.MayWork() })
-	client := revocable.Name(lifted).Client()
+	client := revocable.Name(lifted.Client).Client()
+	again := "again"
+	if lifted.Remaining != "" {
+		again = "again if none of those revocations applies"
+	}
 	switch _, err := commonNameOf(cfg, client); {
 	case len(all) > 0:
-		text = "\nThese certificates work again. If one was stolen, revoke it for good with kuberelay revoke NAME.\n" + certificatesTable(all)
+		text = "\nThese certificates work " + again + ". If one was stolen, revoke it for good with kuberelay revoke NAME.\n" + certificatesTable(all)
 	case recorded > 0:
 		text = "\nThis makes no certificate on record valid again on this host.\n"
 	case err == nil:
-		text = "\nAny certificate of this client works again, unless it is revoked by its own name. " + unrecordedHint(file) + "\n"
+		text = "\nAny certificate of this client works " + again + ", unless it is revoked by its own name. " + unrecordedHint(file) + "\n"
 	}
 	_, err := io.WriteString(s.out, text)
 	return err

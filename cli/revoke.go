@@ -151,16 +151,34 @@ func (c *control) liftRevocation(cmd *cobra.Command, s streams, client *admin.Cl
 		return err
 	}
 	text := "%s has access again, unless another revocation applies.%s\n"
+	if done.Remaining != "" {
+		text = "%s is no longer revoked by that name.%s\n"
+	}
 	if done.Unchanged {
 		text = "%s was not revoked; nothing changed. A token, certificate or uid is lifted by its own name: see kuberelay status.%s\n"
 	}
 	if _, err := fmt.Fprintf(s.out, text, displayName(done.Client), otherNamesNote(done.Also)); err != nil {
 		return err
 	}
-	if err := writeHosts(s, done.Hosts, describeApplied); err != nil || done.Unchanged {
+	err = writeHosts(s, done.Hosts, describeApplied)
+	fmt.Fprint(s.out, describeRemaining(done))
+	if err != nil || done.Unchanged {
 		return err
 	}
-	return c.writeWorkingAgain(cmd, s, done.Client)
+	return c.writeWorkingAgain(cmd, s, done)
+}
+
+// describeRemaining gives the command that lifts each revocation that still applies after a lift.
+func describeRemaining(l admin.Lifted) string {
+	if l.Remaining == "" {
+		return ""
+	}
+	var b strings.Builder
+	b.WriteString("Other revocations still refuse some or all of its credentials. If one is no longer needed for anybody, lift it:\n")
+	for name := range strings.SplitSeq(l.Remaining, "\n") {
+		fmt.Fprintf(&b, "  kuberelay revoke %s --lift\n", message.ShellWord(message.OneLine(name)))
+	}
+	return b.String()
 }
 
 // otherNamesNote returns a sentence that lists a user's other names, or "" if there are none.

@@ -114,14 +114,17 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool
 	return reloadIfRunning(ctx, s, r.Config)
 }
 
-// revokedNameWarnings warns if the user's name is revoked, because a revocation outlives a removed client.
+// revokedNameWarnings warns of each revocation that refuses the user, such as that of a removed client.
 func revokedNameWarnings(ctx context.Context, r *setup.AddedUser) (warnings []string) {
 	status, _ := statusOf(ctx, r.Configuration.Admin.ControlSocket) // only a running kuberelay can tell
-	for _, c := range status.Clients {
-		if c.Revoked && (c.Name == r.Client || c.Name == r.Name) {
-			warnings = append(warnings, fmt.Sprintf("the name %s is still revoked: to give the user access, "+
-				"run kuberelay revoke %[1]s --lift%s", message.ShellWord(c.Name), configFlag(message.ShellWord(r.Config))))
-		}
+	names, err := doctor.RevocationsOfClient(ctx, r.Configuration, status.Clients, r.Client)
+	if err != nil {
+		return []string{fmt.Sprintf("cannot tell whether the user is revoked: %v: see kuberelay status", err)}
+	}
+	for _, name := range names {
+		warnings = append(warnings, fmt.Sprintf("the name %s is still revoked, which refuses some or all of the user's credentials: "+
+			"if that is no longer needed for anybody, run kuberelay revoke %[1]s --lift%s",
+			message.ShellWord(name), configFlag(message.ShellWord(r.Config))))
 	}
 	return warnings
 }

@@ -253,6 +253,8 @@ func clientsOf(a *admission.Access) []admin.ClientStatus {
 			s.RevokedUntil = a.Revoked[name]
 			if name == c.Name {
 				s.Covers = a.Records[name].Text()
+			} else {
+				s.RevokedAs = name
 			}
 		}
 		clients = append(clients, s)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
@@ -55,15 +54,15 @@ func Token(ctx context.Context, o Options, token secret.String) []Finding {
 	if !slices.ContainsFunc(cfg.Listeners, accepts) {
 		f.fail("listeners", "add "+who.Method()+" to the identify of a listener", "no listener accepts it")
 	}
-	names := grantsOf(ctx, f, cfg, clients, &who)
-	d.revoked(ctx, f, cfg, slices.Concat(names, []string{who.Client}, who.Names(clients), who.Evidence()))
+	others := grantsOf(ctx, f, cfg, clients, &who)
+	d.revoked(ctx, f, cfg, clients, append(others, who))
 	return d.withConfigFlag(f.list)
 }
 
-// grantsOf adds the grants that apply to an identity. It returns the names of the clients to which it falls through.
+// grantsOf adds the grants that apply to an identity. It returns its identities in the clients to which it falls through.
 func grantsOf(
 	ctx context.Context, f *findings, cfg *config.Configuration, clients *identify.Directory, who *identify.Identity,
-) (others []string) {
+) (others []identify.Identity) {
 	before := len(f.list)
 	for i := range cfg.Clusters {
 		cluster := cfg.Clusters[i].Name
@@ -71,7 +70,7 @@ func grantsOf(
 		of := ""
 		if there.Client != who.Client {
 			of = " of client " + there.Client
-			others = append(others, there.Client)
+			others = append(others, there)
 		}
 		client := &cfg.Clients[slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == there.Client })]
 		for j := range client.Grants {
@@ -136,8 +135,8 @@ func granted(f *findings, g *config.Grant, of string, clients *identify.Director
 	f.ok("grant", "%s: as user %s, in %s", at, user, cmp.Or(strings.Join(groups, ", "), "no group"))
 }
 
-// revoked asks the running process whether an operator has revoked one of the names.
-func (d *doctor) revoked(ctx context.Context, f *findings, cfg *config.Configuration, names []string) {
+// revoked asks the running process for its revocations, and adds each that refuses one of the identities.
+func (d *doctor) revoked(ctx context.Context, f *findings, cfg *config.Configuration, clients *identify.Directory, all []identify.Identity) {
 	ctx, cancel := d.step(ctx)
 	defer cancel()
 	s, err := fetchStatus(ctx, cfg.Admin.ControlSocket)
@@ -146,11 +145,12 @@ func (d *doctor) revoked(ctx context.Context, f *findings, cfg *config.Configura
 			"no running process can be asked whether it is revoked")
 		return
 	}
-	isRevoked := func(c admin.ClientStatus) bool { return c.Revoked && slices.Contains(names, c.Name) }
-	if i := slices.IndexFunc(s.Clients, isRevoked); i >= 0 {
-		f.fail("revocation", "to admit it again, run kuberelay revoke --lift "+message.ShellWord(s.Clients[i].Name),
-			"an operator has revoked %s", s.Clients[i].Name)
-		return
+	names := revocationsOfIdentities(clients, s.Clients, all)
+	for _, name := range names {
+		f.fail("revocation", "to admit it again, run kuberelay revoke --lift "+message.ShellWord(name),
+			"an operator has revoked %s", name)
 	}
-	f.ok("revocation", "it is not revoked")
+	if len(names) == 0 {
+		f.ok("revocation", "it is not revoked")
+	}
 }

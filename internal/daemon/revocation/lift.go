@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/grant"
 	"github.com/kuberelay/kuberelay/internal/decision"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // Lift ends a revocation on behalf of the embedding program.
@@ -41,6 +44,21 @@ func (s *Service) lift(ctx context.Context, client string, may permit) (lifted b
 		return nil
 	})
 	return lifted, err
+}
+
+// remainingTimeout bounds the lookups of Unix users after a lift, which only improve its message.
+const remainingTimeout = 2 * time.Second
+
+// remaining returns the revocations that still refuse a credential of any of the lifted names. records are those
+// from before the lift.
+func (s *Service) remaining(ctx context.Context, lifted []string, records map[string]revocable.Record) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, remainingTimeout)
+	defer cancel()
+	for _, name := range lifted {
+		names = append(names, admission.RevocationsOfName(ctx, s.o.Access.Load(), name, records[name])...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // A permit checks that the operator may lift or shorten a revocation. It is called under the enforcer's

@@ -111,3 +111,18 @@ func TestLiftingAUserLeavesAClientThatHasRecordedTheirCredential(t *testing.T) {
 		t.Errorf("revoked are %q", got)
 	}
 }
+
+func TestALiftNamesTheRevocationsThatRemain(t *testing.T) {
+	const subject = "oidc:https://corp.example.org#ann"
+	s := newService(t, atIssuer("ann", "corp", "", nil))
+	for _, name := range []string{"ann", subject, "guest"} {
+		_, err := s.Revoke(name, time.Time{}, "")
+		wantError(t, err, "")
+	}
+	for _, unchanged := range []bool{false, true} {
+		done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "ann", Lift: true, Record: permitted})
+		if err != nil || done.Unchanged != unchanged || done.Remaining != subject || !s.refuses(subject) {
+			t.Errorf("%+v, %v, want %s to remain", done, err, subject)
+		}
+	}
+}

@@ -51,6 +51,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	resolver := s.newNameResolver(ctx)
 	names := resolver.resolve(typed, o.Lift)
 	before := s.active(typed)
+	records := s.o.Access.Load().Records
 	done, err := s.order(ctx, o, names[0])
 	client := s.o.Aliases().Client(typed)
 	if client != nil { // only now, so that a client's revocation never waits for the system's user database
@@ -67,6 +68,9 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 		err = errors.Join(err, failed)
 	}
 	done.Also = strings.Join(names[1:], ", ")
+	if o.Lift && err == nil {
+		done.Remaining = strings.Join(s.remaining(ctx, names, records), "\n")
+	}
 	if !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
 	}

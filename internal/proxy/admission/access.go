@@ -156,16 +156,6 @@ func (a *Access) client(i *identify.Identity) *Client {
 	return client.People.Of(i.Person)
 }
 
-// revoked reports whether the identity's client, person or credential is currently revoked. A person
-// who was revoked under one client is refused under every client.
-func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
-	if len(a.Revoked) == 0 {
-		return false
-	}
-	names := slices.Concat(i.Names(a.Directory), []string{i.Client}, i.Evidence(), a.RevokedPeople.Of(i))
-	return slices.ContainsFunc(names, func(name string) bool { return a.revokedName(name, now) })
-}
-
 // RevocationOf returns the revoked name that causes a client or CLIENT/PERSON to be refused: the name
 // itself, its client's name, the same person's name under another client, or a name whose record covers the
 // client. It returns "" if there is none.

@@ -149,6 +149,10 @@ func (s shared) auditComplete(tunnel []audit.Annotation) {
 	if cause := s.credentialError(r.Err()); cause != "" {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationUnavailable, Value: withoutPaths(cause)})
 	}
+	if s.ClosedBy == flight.CloseRevoked {
+		access := s.listener.Shared.Access.Load()
+		e.Annotations = append(e.Annotations, access.revocationsAnnotation(&s.Caller.Identity, e.Timestamp))
+	}
 	if peer != "" {
 		e.Annotations = append(e.Annotations, audit.Annotation{Key: annotationThrough, Value: peer})
 	}

@@ -22,6 +22,7 @@ const (
 	annotationBytes       = "kuberelay/bytes-out"             // the bytes sent to the client, including the frames of an upgrade
 	annotationCloseReason = "kuberelay/close-reason"          // what ended the request: see [Events](#events)
 	annotationCause       = "kuberelay/cause"                 // why kuberelay itself responded to a request that passed the first check
+	annotationRevocations = "kuberelay/revocations"           // the revoked names that refused or ended the request, separated by commas
 	annotationRequests    = "kuberelay/requests"              // how many [refused requests](#repeated-refusals) of one second share this event
 )
 

@@ -18,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/audit"
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 )
 
 // refusingListener refuses everybody: ann and bob are revoked, and eve has no grant. A client's tokens are
@@ -195,4 +196,19 @@ func TestRefusalsOfAnEvictedSourceAreWritten(t *testing.T) {
 			t.Errorf("%d sources, want %d", len(sources), maxRefusalSources)
 		}
 	})
+}
+
+func TestRefusalsNameEachRevocationInForce(t *testing.T) {
+	l := newRefusingListener(t)
+	a := l.access.Load()
+	token := a.Directory.NameOfToken("ann-1")
+	a.Revoked["deleted"] = time.Time{}
+	a.Revoked[token] = time.Unix(1, 0)
+	a.RevokedPeople = a.Directory.Revoked(map[string]revocable.Record{"deleted": revocable.Record(token)})
+	for i, c := range []struct{ token, want string }{{"ann-1", "ann, deleted"}, {"ann-2", "ann"}, {"eve-1", ""}} {
+		l.send(1, refusedCall{token: c.token})
+		if got := l.annotations()[i]["kuberelay/revocations"]; got != c.want {
+			t.Errorf("%s: the revocations are %q, want %q", c.token, got, c.want)
+		}
+	}
 }

@@ -97,6 +97,7 @@ func (in *incoming) verifyCredentials(accepted identify.Accepted) bool {
 func (in *incoming) clientUnless(revoked bool) (*Client, bool) {
 	client := in.access.client(in.identity)
 	if client == nil || revoked {
+		in.annotations = append(in.annotations, in.access.revocationsAnnotation(in.identity, in.start))
 		in.deny(admin.DeniedRevoked, answer.Unauthenticated(errRevoked))
 		return nil, false
 	}

@@ -41,6 +41,7 @@ func TestSharedRevocationEndsWaitingRequests(t *testing.T) {
 	if got := read.Receive("GET"); got.Code != 401 || got.Header.Get("Retry-After") != "" {
 		t.Errorf("a read that waits for its answer: %d %v", got.Code, got.Header)
 	}
+	r.AwaitEvent("ResponseComplete", func(e testdaemon.Event) bool { return e.Annotations["kuberelay/revocations"] == "alice" })
 
 	r.Servers[0].Down()
 	r.AwaitState(0, "DOWN")

@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+)
+
+// RevocationsOfClient returns the revocations in a status that refuse any credential of a client of cfg. The
+// running process need not have loaded cfg yet.
+func RevocationsOfClient(ctx context.Context, cfg *config.Configuration, status []admin.ClientStatus, client string) ([]string, error) {
+	if !slices.ContainsFunc(status, func(c admin.ClientStatus) bool { return c.Revoked }) {
+		return nil, nil
+	}
+	clients, done, err := clientDirectory(cfg)
+	defer done()
+	if err != nil {
+		return nil, err
+	}
+	access := accessOf(clients, status)
+	access.RevokedPeople.ResolveUsers(DefaultTimeout, func() {})
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
+	defer cancel()
+	return admission.RevocationsOfName(ctx, access, client, ""), nil
+}
+
+// revocationsOfIdentities returns the revocations in a status that refuse any of the identities.
+func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientStatus, all []identify.Identity) (names []string) {
+	access := accessOf(clients, status)
+	for i := range all {
+		names = append(names, admission.Revocations(access, &all[i], time.Now())...)
+		for _, c := range status { // only the process knows the later names of a revoked person's client
+			if all[i].Person != "" && c.RevokedAs != "" && c.Name == all[i].Name() {
+				names = append(names, c.RevokedAs)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// accessOf rebuilds the revocations of a running process, so that the listeners' own check can be applied.
+func accessOf(clients *identify.Directory, status []admin.ClientStatus) *admission.Access {
+	a := &admission.Access{Directory: clients, Revoked: make(map[string]time.Time), Records: make(map[string]revocable.Record)}
+	for _, c := range status {
+		if c.Revoked && c.RevokedAs == "" {
+			a.Revoked[c.Name] = c.RevokedUntil
+			a.Records[c.Name] = revocable.Record(c.Covers)
+		}
+	}
+	a.RevokedPeople = clients.Revoked(a.Records)
+	return a
+}

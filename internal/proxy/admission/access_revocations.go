@@ -1,0 +1,45 @@
+package admission
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kuberelay/kuberelay/audit"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/internal/cred/revocable"
+)
+
+// The exported functions of this file are not methods, because the methods of [Access] are public API.
+
+// Revocations returns the sorted names of the revocations that refuse an identity's client, person or credential.
+// A person who was revoked under one client is refused under every client.
+func Revocations(a *Access, i *identify.Identity, now time.Time) []string {
+	if len(a.Revoked) == 0 {
+		return nil
+	}
+	names := slices.Concat(i.Names(a.Directory), []string{i.Client}, i.Evidence(), a.RevokedPeople.Of(i))
+	names = slices.DeleteFunc(names, func(name string) bool { return !a.revokedName(name, now) })
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// RevocationsOfName is [Revocations] without a request: see [identify.RevokedPeople.Refusing].
+func RevocationsOfName(ctx context.Context, a *Access, name string, record revocable.Record) []string {
+	if len(a.Revoked) == 0 {
+		return nil
+	}
+	now := time.Now()
+	return a.RevokedPeople.Refusing(ctx, name, record, func(name string) bool { return a.revokedName(name, now) })
+}
+
+func (a *Access) revoked(i *identify.Identity, now time.Time) bool {
+	return len(Revocations(a, i, now)) > 0
+}
+
+// revocationsAnnotation names an identity's revocations for the audit log. The caller is never told, because they
+// may be other clients' names.
+func (a *Access) revocationsAnnotation(i *identify.Identity, now time.Time) audit.Annotation {
+	return audit.Annotation{Key: annotationRevocations, Value: strings.Join(Revocations(a, i, now), ", ")}
+}

@@ -40,7 +40,10 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 	} else if personal {
 		rest = &resting.Gate{Watched: true}
 	}
-	c.Connection.Load = f.pinned(c, func() string { return made.Report().UID }, rest)
+	c.Connection.Load = f.pinned(c, func() string {
+		uid, _ := made.UID()
+		return uid
+	}, rest)
 	made, err := cluster.New(cluster.Options{
 		Config: c, Log: f.log, Metrics: f.metrics, Series: &f.series, Version: f.options.Version,
 		Credential: f.options.kubeconfigCredential(name),

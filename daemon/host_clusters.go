@@ -21,13 +21,13 @@ var clusterUIDGuard = guard.At("UIDs of clusters")
 func (h *host) clusterHashes(g *generation) map[string]string {
 	hashes := make(map[string]string)
 	for _, c := range g.clusters {
-		r := c.Report()
-		if late := h.lateUIDs.Load(); late != nil && r.UIDHidden {
-			r.UID = (*late)[c]
+		uid, hidden := c.UID()
+		if late := h.lateUIDs.Load(); late != nil && hidden {
+			uid = (*late)[c]
 		}
-		if r.UID != "" {
-			sum := sha256.Sum256([]byte(r.UID))
-			hashes[r.Cluster] = string(sum[:8])
+		if uid != "" {
+			sum := sha256.Sum256([]byte(uid))
+			hashes[c.Config().Name] = string(sum[:8])
 		}
 	}
 	return hashes
@@ -49,7 +49,7 @@ func (h *host) readHiddenUIDs(ctx context.Context) {
 		clusters := h.current.Load().clusters
 		uids := make([]string, len(clusters))
 		for i, c := range clusters {
-			if c.Report().UIDHidden && h.hasPeers() {
+			if _, hidden := c.UID(); hidden && h.hasPeers() {
 				clusterUIDGuard.GoIn(&work, func() { uids[i] = readUID(ctx, c) })
 			}
 		}

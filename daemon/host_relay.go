@@ -40,8 +40,8 @@ func (h *host) throughPeers() *cluster.Relay {
 	}
 	return &cluster.Relay{
 		Dial: h.relay.Dial,
-		Peers: func(key string) (peers []relay.Peer) {
-			for _, p := range h.peers.Relays(key) {
+		Peers: func(key string, alsoMisconfigured bool) (peers []relay.Peer) {
+			for _, p := range h.peers.Relays(key, alsoMisconfigured) {
 				peers = append(peers, relay.Peer{Name: p.Name, Address: p.RelayAddress})
 			}
 			return peers

@@ -76,7 +76,7 @@ type Particulars struct {
 	RelayAddress string
 	// Started is when the process started, by its own clock. It is for display.
 	Started time.Time
-	// Drained is true while an operator has taken the node out of use. It is for display.
+	// Drained is true while an operator has taken the node out of use.
 	Drained bool
 	// Load is the node's load at the last exchange of all facts.
 	Load Load

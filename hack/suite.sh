@@ -105,6 +105,9 @@ long-incidents) ## A server stays broken for hours, on the simulated clock (5 mi
 host-incidents) ## One of three hosts cannot serve, on the simulated clock (2 min).
 	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestHostIncidents$' "$@" ./test/sim -args -all-incidents
 	;;
+refused-credential) ## The hosts' health checks lose their credential, on the simulated clock (1 min).
+	GOGC=400 go test -tags=slow -count=1 -timeout=1h -run='^TestRefusedCredential' "$@" ./test/sim -args -all-incidents
+	;;
 prometheus) ## The alert rules and the dashboard on a real Prometheus.
 	hack/prometheus.sh scrape
 	;;

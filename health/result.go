@@ -93,6 +93,8 @@ type Result struct {
 	// CredentialErr is set if the probe was sent unauthenticated because no credential could be
 	// obtained.
 	CredentialErr error
+	// Anonymous is true if the probe has deliberately omitted its credential. Only a [Prober] that does so sets it.
+	Anonymous bool
 	// Reconnected is true if the probe used a new connection, and so may have reached a different
 	// process than the previous probe.
 	Reconnected bool

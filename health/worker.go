@@ -49,8 +49,10 @@ type worker struct {
 	status       Status
 	lastResponse probeResponse // response to the latest probe; zero if there was none
 
-	etcd            etcdFailure
-	showedReadiness bool      // the latest response, apart from 403s during startupGrace, revealed the server's readiness
+	etcd etcdFailure
+	// showedReadiness says whether the latest response, apart from 403s during startupGrace, revealed the server's
+	// readiness. Probes with and without a credential have different permissions.
+	showedReadiness struct{ authenticated, anonymous bool }
 	forbiddenSince  time.Time // when those 403s began; zero if there are none
 
 	connectTime     time.Duration // see [silence.Evidence.Setup]

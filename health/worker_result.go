@@ -146,19 +146,23 @@ func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 // responds 403 until it has loaded its RBAC rules, but allowed the probe before its restart.
 func (w *worker) recordForbidden(r Result, now time.Time) {
 	stillFetching := errors.Is(r.CredentialErr, context.DeadlineExceeded)
+	showedReadiness := &w.showedReadiness.authenticated
+	if r.Anonymous {
+		showedReadiness = &w.showedReadiness.anonymous
+	}
 	switch {
 	case r.CredentialErr != nil && !stillFetching && r.Kind == Pass && r.Code == http.StatusForbidden:
-		w.showedReadiness = false // it always forbids probes without a credential, and further ones may follow
+		*showedReadiness = false // it always forbids probes without a credential, and further ones may follow
 		w.forbiddenSince = time.Time{}
 	case r.Code == 0, r.CredentialErr != nil:
 		w.forbiddenSince = time.Time{}
 	case r.Code != http.StatusForbidden:
-		w.showedReadiness = r.Host == nil && (r.Code/100 == 2 || len(r.FailedChecks) > 0)
+		*showedReadiness = r.Host == nil && (r.Code/100 == 2 || len(r.FailedChecks) > 0)
 		w.forbiddenSince = time.Time{}
-	case w.forbiddenSince.IsZero() && w.showedReadiness && (r.Reconnected || w.machine.state != Ready):
+	case w.forbiddenSince.IsZero() && *showedReadiness && (r.Reconnected || w.machine.state != Ready):
 		w.forbiddenSince = now
 	case now.Sub(w.forbiddenSince) >= startupGrace: // the permission was removed
-		w.showedReadiness = false
+		*showedReadiness = false
 		w.forbiddenSince = time.Time{}
 	}
 }

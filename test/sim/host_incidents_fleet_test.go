@@ -36,6 +36,7 @@ type fleetPlan struct {
 
 	prepare   func(f *fleet)                              // runs before the hosts start; may be nil
 	configure func(h *fleetHost, c *config.Configuration) // may be nil
+	options   func(o *daemon.Options)                     // changes those of each host; may be nil
 }
 
 // fleet is a stage on which each host has its own credentials, configuration and firewall.
@@ -52,6 +53,12 @@ type fleet struct {
 func onFleet(t *testing.T, p fleetPlan, test func(f *fleet)) {
 	t.Helper()
 	t.Parallel()
+	withFleet(t, p, test)
+}
+
+// withFleet is like onFleet, but one test may call it several times.
+func withFleet(t *testing.T, p fleetPlan, test func(f *fleet)) {
+	t.Helper()
 	var f *fleet
 	plan := stagePlan{
 		servers: cmp.Or(p.servers, 1), hosts: cmp.Or(p.hosts, 3), relaying: p.relaying, moreClients: 1, monitored: true,
@@ -86,6 +93,9 @@ func (f *fleet) setOptions(r *relay, o *daemon.Options) {
 	o.CacheDirectory = f.path(r.name() + "-cache")
 	if r.owner == "" {
 		o.Dial = f.hosts[r.n].firewall.filter(o.Dial)
+		if f.layout.options != nil {
+			f.layout.options(o)
+		}
 		return
 	}
 	dial := o.Dial

@@ -93,9 +93,9 @@ func TestAHiddenUIDIsRequestedAgain(t *testing.T) {
 	all := servers(t, 1)
 	all[0].Handle(kubeSystem, fakeapi.Status(403, "Forbidden", "no role yet", 0))
 	c := run(t, all, frequentProbes)
-	c.await("the UID is hidden", func() bool { return c.Report().UIDHidden })
+	c.await("the UID is hidden", func() bool { return c.Report(noPeer).UIDHidden })
 	all[0].Handle(kubeSystem)
-	c.await("the UID is known", func() bool { return c.Report().UID == "fakeapi" })
+	c.await("the UID is known", func() bool { return c.Report(noPeer).UID == "fakeapi" })
 }
 
 func TestCheckAliveDetectsADeadServer(t *testing.T) {

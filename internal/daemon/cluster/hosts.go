@@ -18,7 +18,6 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
@@ -266,7 +265,7 @@ func (f *hostDiscovery) updateList() (changed bool) {
 		s, _ := c.group.Status(m.ID)
 		member := c.member(m.ID)
 		probed := member != nil && member.probed.Load() // false while its verification awaits the primary
-		down := probed && !s.LastProbe.IsZero() && class(s.State, s.Cause) >= balancer.Down
+		down := probed && !s.LastProbe.IsZero() && !isUsable(s)
 		standings[m.ID] = hosts.Standing{Down: down, Away: s.State == health.Down, Busy: m.InFlight+m.Streams > 0}
 	}
 	f.mu.Lock()
@@ -314,23 +313,4 @@ func (f *hostDiscovery) get(ctx context.Context, path, accept string) (body []by
 		}
 	}
 	return get(ctx, path, accept)
-}
-
-// Report returns what this host tells its own clients about a cluster, without the list of hosts.
-func (c *Cluster) Report() hosts.Report {
-	r := hosts.Report{Cluster: c.name}
-	servers := c.activeServers()
-	r.UID, r.UIDHidden = c.identity.Load().UID()
-	r.Latency = c.meanLatency()
-	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.reported(s).State == health.Ready })
-	unprobed := !slices.ContainsFunc(servers, func(s health.Status) bool { return !s.LastProbe.IsZero() })
-	switch {
-	case c.pool.Eligible() == 0:
-		r.Problem = hosts.CutOff
-	case r.UID == "" && !r.UIDHidden && (ready || unprobed):
-		r.Problem = hosts.Unidentified
-	case !ready:
-		r.Problem = hosts.Degraded
-	}
-	return r
 }

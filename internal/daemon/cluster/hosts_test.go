@@ -145,13 +145,13 @@ func TestAHostReportsOnItsCluster(t *testing.T) {
 	api := servers(t, 1)
 	c := run(t, api, func(o *Options) { o.Config.HealthCheck.Interval = 100 * time.Millisecond })
 	c.await("a report with the UID", func() bool {
-		r := c.Report()
+		r := c.Report(noPeer)
 		return r.Cluster == "test" && r.UID != "" && r.Problem == ""
 	})
 	api[0].FailReadyz("etcd")
-	c.await("degraded", func() bool { return c.Report().Problem == hosts.Degraded })
+	c.await("degraded", func() bool { return c.Report(noPeer).Problem == hosts.Degraded })
 	api[0].Down()
-	c.await("cut off", func() bool { return c.Report().Problem == hosts.CutOff })
+	c.await("cut off", func() bool { return c.Report(noPeer).Problem == hosts.CutOff })
 }
 
 func TestARemovedHostIsNoUpstreamEvenIfItIsTheKubeconfigsServer(t *testing.T) {

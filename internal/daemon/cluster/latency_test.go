@@ -52,11 +52,11 @@ func TestAHostReportsTheMeanLatencyOfTheServersThatGetItsClients(t *testing.T) {
 			c.observeLatency(c.member(all[i].Addr), health.Result{Kind: health.Pass, Latency: time.Duration(ms) * time.Millisecond})
 		}
 	}
-	if got := time.Duration(c.Report().Latency); got != 20*time.Millisecond {
+	if got := time.Duration(c.Report(noPeer).Latency); got != 20*time.Millisecond {
 		t.Errorf("latency %v, want 20ms", got)
 	}
 	c.SetDrained(c.IDs())
-	if got := c.Report().Latency; got != 0 {
+	if got := c.Report(noPeer).Latency; got != 0 {
 		t.Errorf("without a server for its clients: latency %v, want none", got)
 	}
 }

@@ -52,6 +52,7 @@ func withoutClientCertificate(config *tls.Config) *tls.Config {
 
 // interpretAnonymous adjusts the result of a probe that has omitted the credential because of a failure.
 func interpretAnonymous(r health.Result, path string, failure verify.CredentialResult) health.Result {
+	r.Anonymous = true
 	turnedAway := r.Code < http.StatusInternalServerError && r.Code != http.StatusTooManyRequests
 	if r.Kind == health.NotReady && turnedAway { // as by a gateway that redirects to its login
 		r.Kind = health.Pass

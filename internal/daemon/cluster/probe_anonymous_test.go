@@ -80,8 +80,12 @@ func TestProbesOmitARefusedCertificateAndKeepReportingIt(t *testing.T) {
 	if line := c.readStatus().Failover; line != "failover between 2 addresses" {
 		t.Errorf("the status says %q", line)
 	}
-	if problem := c.Report().Problem; problem != hosts.Degraded || c.Ready() != nil {
-		t.Errorf("proxies are told %q, and the readiness is %v", problem, c.Ready())
+	if r := c.Report(noPeer); r.Problem != "" || !r.UIDHidden || c.Ready() != nil {
+		t.Errorf("proxies are told %+v, and the readiness is %v", r, c.Ready())
+	}
+	peerHasSecond := func(key string) bool { return key == c.Keys()[all[1].Addr] }
+	if problem := c.Report(peerHasSecond).Problem; problem != hosts.Degraded {
+		t.Errorf("beside a peer whose credential works, proxies are told %q", problem)
 	}
 }
 
@@ -168,7 +172,7 @@ func TestServersAreUsedWhileNoCredentialCanBeObtained(t *testing.T) {
 	if err := os.WriteFile(plugin.Command, nil, 0o600); err != nil { // has the kubeconfig read again
 		t.Fatal(err)
 	}
-	c.await("the UID is read", func() bool { return c.Report().UID == "fakeapi" && !c.identity.Load().CredentialFails() })
+	c.await("the UID is read", func() bool { return c.Report(noPeer).UID == "fakeapi" && !c.identity.Load().CredentialFails() })
 }
 
 func TestAnAddressOfAnotherClusterStaysExcludedAfterARestart(t *testing.T) {

@@ -91,6 +91,14 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	if !regular {
 		return r
 	}
+	_, omitsNext := m.record.OmitsCredential()
+	returned := r.Code != 0 && r.Kind != health.WrongCluster && c.group.State(t.ID) == health.Down
+	if returned && omitsNext && !anonymous {
+		// The server may still be starting, which only a probe without the credential can show.
+		r.Kind = health.Local
+		c.group.ProbeNow(t.ID)
+		return r
+	}
 	p.readVersion(ctx, sender, t, m, r)
 	if r.Kind == health.Pass {
 		c.setRefusesCredential(m, anonymous && failure == verify.CredentialRefused, r.Reason(path))

@@ -82,8 +82,14 @@ var routerGuard = guard.At("routes through peers")
 func (r *router) hasRoute() bool {
 	return slices.ContainsFunc(r.routes.Load(), func(route relayed) bool {
 		s, _ := r.cluster.group.Status(route.id())
-		return !route.leaving && (s.State < health.Down || s.LastProbe.IsZero())
+		return !route.leaving && (isUsable(s) || s.LastProbe.IsZero())
 	})
+}
+
+// usable reports whether a route may get requests.
+func (r *router) usable(route relayed) bool {
+	s, ok := r.cluster.group.Status(route.id())
+	return ok && isUsable(s)
 }
 
 // run keeps the routes up to date, until ctx ends.
@@ -141,7 +147,7 @@ func (r *router) updateRoutes(now time.Time) {
 	r.abortRefused(direct)
 	if slices.ContainsFunc(next, func(n relayed) bool { return !n.leaving }) {
 		for _, s := range c.group.Snapshot() {
-			if s.State >= health.Down {
+			if !isUsable(s) {
 				c.probeIfStale(s, downProbeInterval, now)
 			}
 		}
@@ -190,13 +196,16 @@ func (r *router) probeRoute(ctx context.Context, id string, m *member) (stop fun
 // offers it, because this host's own probes take precedence.
 func (r *router) choose(d directRoute, before []relayed) (routes []relayed) {
 	for _, old := range before {
-		works := old.server == d.status.ID && r.cluster.group.State(old.id()) < health.Down
+		works := old.server == d.status.ID && r.usable(old)
 		if works && !r.relay.Leaving(old.peer.Name) {
 			routes = append(routes, relayed{server: old.server, peer: old.peer})
 		}
 	}
 	working := len(routes)
-	for _, peer := range r.relay.Peers(d.key) {
+	// A peer whose credential is refused sees the server as MISCONFIGURED, and relays all the same. If this host
+	// sees that too, the cause is probably the server's certificate, which no peer can help with.
+	alsoMisconfigured := d.status.State != health.Misconfigured
+	for _, peer := range r.relay.Peers(d.key, alsoMisconfigured) {
 		next := relayed{server: d.status.ID, peer: peer}
 		if working >= peersPerServer || slices.ContainsFunc(routes, next.sameID) {
 			continue
@@ -227,7 +236,7 @@ func (r *router) apply(routes []relayed, left []string) {
 func (r *router) bestTo(server string) (peer string, best health.Status) {
 	for _, route := range r.routes.Load() {
 		s, ok := r.cluster.group.Status(route.id())
-		usable := ok && route.server == server && !route.leaving && s.State < health.Down
+		usable := ok && route.server == server && !route.leaving && isUsable(s)
 		if usable && (peer == "" || s.State < best.State) {
 			peer = route.peer.Name
 			best = s
@@ -256,7 +265,7 @@ func (r *router) report(direct []directRoute, routes []relayed) {
 	c := r.cluster
 	var through []string
 	for _, route := range routes {
-		if !route.leaving && c.group.State(route.id()) < health.Down {
+		if !route.leaving && r.usable(route) {
 			through = append(through, route.peer.Name)
 		}
 	}

@@ -34,7 +34,7 @@ func (p *fakePeers) connect(o *Options) {
 	o.Dial = p.firewall.Dial
 	o.Relay = &Relay{
 		Leaving: func(string) bool { return p.leaving.Load() },
-		Peers: func(string) (all []relay.Peer) {
+		Peers: func(string, bool) (all []relay.Peer) {
 			p.asked.Add(1)
 			for _, name := range *p.offered.Load() {
 				all = append(all, relay.Peer{Name: name})

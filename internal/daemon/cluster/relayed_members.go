@@ -16,8 +16,9 @@ import (
 // Relay is how a cluster reaches its servers through peers. The funcs are called without a
 // lock held.
 type Relay struct {
-	// Peers returns the peers that offer to relay to the server with the given gossip.UpstreamID.
-	Peers func(key string) []relay.Peer
+	// Peers returns the peers that offer to relay to the server with the given gossip.UpstreamID. Those that see
+	// it as MISCONFIGURED are included only on request.
+	Peers func(key string, alsoMisconfigured bool) []relay.Peer
 	// Leaving reports whether a peer has announced that it stops.
 	Leaving func(peer string) bool
 	// Dial opens a connection to a server through a peer: see [relay.Relay.Dial].

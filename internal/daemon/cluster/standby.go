@@ -31,7 +31,7 @@ func (c *Cluster) activeServers() []health.Status {
 func (c *Cluster) onlyRetainedLeft() bool {
 	return !slices.ContainsFunc(c.group.Snapshot(), func(s health.Status) bool {
 		m := c.member(s.ID)
-		return m != nil && !m.retained && class(s.State, s.Cause) < balancer.Down && !c.group.LastResort(s.ID)
+		return m != nil && !m.retained && isUsable(s) && !c.group.LastResort(s.ID)
 	})
 }
 

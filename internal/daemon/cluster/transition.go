@@ -35,6 +35,9 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 	return balancer.Down
 }
 
+// isUsable reports whether the balancer may choose a server with the given health.
+func isUsable(s health.Status) bool { return class(s.State, s.Cause) < balancer.Down }
+
 // onTransition applies a server's new state to the balancer, the connections and
 // the requests in flight, and reports it.
 func (c *Cluster) onTransition(t health.Transition) {

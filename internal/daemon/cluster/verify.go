@@ -27,6 +27,7 @@ type identity struct {
 	origin     string
 	url        string // of the kubeconfig's server
 	urlChanged bool   // an earlier kubeconfig had another URL
+	cachedUID  string // what an earlier process has saved for this origin; may be empty
 
 	// inheritedUID is cached only for an earlier origin with the same URL. It is cached for this one when a
 	// server confirms it, and not before: a new CA may also mean that the cluster was rebuilt.
@@ -44,8 +45,8 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 		return before
 	}
 	id := &identity{origin: e.Origin, url: e.URL.String()}
-	savedUID := c.cache.LoadUID(e.Origin)
-	excluded := c.cache.LoadExcluded(e.Origin)
+	id.cachedUID = c.cache.LoadUID(e.Origin)
+	savedUID := id.cachedUID
 	if before != nil {
 		id.urlChanged = before.urlChanged || before.url != id.url
 		if before.url == id.url && savedUID == "" { // only the CA or the egress proxy has changed
@@ -53,12 +54,12 @@ func (c *Cluster) identityOf(e *auth.Endpoint) *identity {
 			known, _ := before.UID()
 			savedUID = cmp.Or(known, id.inheritedUID)
 		}
-		if before.url == id.url {
-			excluded = append(excluded, before.Excluded()...)
-		}
 	}
 	id.Tracker = verify.NewTracker(savedUID, id.urlChanged)
-	id.Exclude(excluded)
+	id.Exclude(c.cache.LoadExcluded(e.Origin))
+	if before != nil && before.url == id.url {
+		id.Exclude(before.Excluded())
+	}
 	c.identity.Store(id)
 	return id
 }

@@ -269,8 +269,8 @@ func TestAConfiguredServerThatIsDownCountsAsASecondAddress(t *testing.T) {
 func TestFollowingARebuiltClusterIsLogged(t *testing.T) {
 	all := servers(t, 1)
 	c := run(t, all, frequentProbes)
-	c.await("the UID is known", func() bool { return c.Report().UID != "" })
-	before := c.Report().UID
+	c.await("the UID is known", func() bool { return c.Report(noPeer).UID != "" })
+	before := c.Report(noPeer).UID
 	all[0].Handle(kubeSystem, namespaceWith("other"))
 	all[0].CutConnections()
 	c.await("a warning with both UIDs", func() bool {
@@ -286,7 +286,7 @@ func TestServersOfAClusterThatHidesItsUIDAreUsed(t *testing.T) {
 	}
 	c := run(t, all)
 	c.awaitState(all[1].Addr, "READY")
-	if r := c.Report(); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
+	if r := c.Report(noPeer); c.write(all[1].Addr) != nil || !r.UIDHidden || r.Problem != "" {
 		t.Errorf("report %+v", r)
 	}
 }
@@ -340,7 +340,7 @@ func TestAHostThatDoesNotKnowItsClusterYetGetsNoRequest(t *testing.T) {
 
 func TestAHostSaysThatItDoesNotKnowItsClusterYet(t *testing.T) {
 	c := build(t, func() (*rest.Config, error) { return &rest.Config{Host: "https://127.0.0.1:1"}, nil })
-	if r := c.Report(); r.Problem != hosts.Unidentified {
+	if r := c.Report(noPeer); r.Problem != hosts.Unidentified {
 		t.Errorf("report %+v", r)
 	}
 }

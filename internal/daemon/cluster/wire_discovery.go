@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
-	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
@@ -41,7 +40,7 @@ func (c *Cluster) usesDiscovery() bool { return c.discovery.Useful() && !c.hosts
 func (c *Cluster) works(id string) bool {
 	s, _ := c.group.Status(id)
 	m := c.member(id)
-	return m != nil && m.responded.Load() && class(s.State, s.Cause) < balancer.Down
+	return m != nil && m.responded.Load() && isUsable(s)
 }
 
 // clusterSettings implements [discovery.Cluster].

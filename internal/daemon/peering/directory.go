@@ -75,16 +75,20 @@ func (d *directory) Peers() (peers []gossip.Peer, changed <-chan struct{}) {
 }
 
 // Relays returns the peers that can relay to the upstream whose [gossip.UpstreamID] is key, sorted by name.
-// Such a peer has a relay, is not leaving, and reaches the upstream directly.
-func (d *directory) Relays(key string) []gossip.Peer {
+// Such a peer has a relay, is not leaving, and reaches the upstream directly. One that sees it as MISCONFIGURED counts
+// only on request.
+func (d *directory) Relays(key string, alsoMisconfigured bool) []gossip.Peer {
 	if d == nil {
 		return nil
 	}
 	peers, _ := d.Peers()
-	seen := d.gossip.Observations(key)
+	reaches := make(map[string]bool)
+	for _, o := range d.gossip.Observations(key) {
+		state := o.Direct()
+		reaches[o.Node] = state.Up() || (alsoMisconfigured && state == gossip.StateMisconfigured)
+	}
 	return slices.DeleteFunc(slices.Clone(peers), func(p gossip.Peer) bool {
-		return p.RelayAddress == "" || p.Leaving ||
-			!slices.ContainsFunc(seen, func(o gossip.Observation) bool { return o.Node == p.Name && o.Direct().Up() })
+		return p.RelayAddress == "" || p.Leaving || !reaches[p.Name]
 	})
 }
 

@@ -33,12 +33,12 @@ func TestOnlyAPeerWithItsOwnRouteIsARelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.await("a's route", func() bool { seen := b.Observations(key); return len(seen) == 1 && seen[0].Via == via })
-		if relays := b.Relays(key); (len(relays) == 1) != (via == "") {
+		if relays := b.Relays(key, false); (len(relays) == 1) != (via == "") {
 			t.Errorf("through %q: relays %+v", via, relays)
 		}
 	}
 	a.AnnounceLeave()
-	b.await("a host that leaves is no relay", func() bool { return len(b.Relays(key)) == 0 })
+	b.await("a host that leaves is no relay", func() bool { return len(b.Relays(key, false)) == 0 })
 	a.Leave(t.Context())
 	b.await("a is gone", func() bool { peers, _ := b.Peers(); return len(peers) == 0 })
 }

@@ -279,8 +279,7 @@ func (c *Check) Finish(now time.Time) (Effects, error) {
 	if t.uid != "" && t.uid != oldUID {
 		e.PreviousUID = oldUID
 	}
-	// A sole address is never compared with a saved UID, so it only updates one that exists.
-	if t.uid != "" && t.uid != t.savedUID && !t.provisional && (!a.sole || t.savedUID != "") {
+	if t.uid != "" && t.uid != t.savedUID && !t.provisional {
 		e.SaveUID = true
 		t.savedUID = t.uid
 	}

@@ -151,7 +151,7 @@ func TestEffects(t *testing.T) {
 		"a provisional UID":          {failing(), 1, passes, prodUID, Effects{UID: "prod", ProbeOthers: true}},
 		"it is confirmed":            {failing().after(1, passes, prodUID), 0, passes, prodUID, Effects{UID: "prod", SaveUID: true}},
 		"it turns out to be hidden":  {failing().after(1, passes, prodUID), 0, passes, status403, Effects{ProbeOthers: true}},
-		"a sole address is rebuilt":  {track(server).verifyAll(), 0, reconnects, otherOne, Effects{UID: "other", PreviousUID: "prod", ProbeOthers: true}},
+		"a sole address is rebuilt":  {track(server).verifyAll(), 0, reconnects, otherOne, Effects{UID: "other", PreviousUID: "prod", SaveUID: true, ProbeOthers: true}},
 		"it had a saved UID":         {saved(track(server), "other"), 0, passes, prodUID, Effects{UID: "prod", SaveUID: true, ProbeOthers: true}},
 		"a verified address changes": {pair().verifyAll(), 1, reconnects, otherOne, Effects{UID: "prod", CloseIdle: true, SaveExcluded: true}},
 		"it becomes a loop":          {pair().verifyAll(), 1, Probe{Mismatch: errMismatch}, noReply, Effects{UID: "prod", CloseIdle: true}},

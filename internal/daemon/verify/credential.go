@@ -156,6 +156,9 @@ func (resp response) withholdsUID() bool {
 // failureEverywhere returns how the credential fails, or CredentialUntested if it may work at some address.
 func (t *Tracker) failureEverywhere() (failure CredentialResult) {
 	for _, r := range t.records {
+		if r.address.Unprobed { // what it has shown is out of date
+			continue
+		}
 		s := r.credential
 		if s.works && !r.down {
 			return CredentialUntested

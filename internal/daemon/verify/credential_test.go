@@ -153,3 +153,33 @@ func TestTheUIDIsStillReadIfOnlyProbesAreRefused(t *testing.T) {
 	want(t, "the credential fails", f.CredentialFails(), true)
 	want(t, "another cluster's server", f.state(1), Foreign)
 }
+
+func TestANameThatIsNoLongerProbedDoesNotHideARefusal(t *testing.T) {
+	f := accepted()
+	name := f.at[0].address
+	name.Unprobed = true
+	f.SetAddresses(map[*Record]Address{f.at[0]: name, f.at[1]: f.at[1].address}, f.now)
+	want(t, "the credential fails", f.twice(refuses, 1).CredentialFails(), true)
+}
+
+func TestTheNextProcessSendsNothingToAnAddressOfAnotherCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		probe  Probe
+		reply  reply
+		usable bool
+	}{
+		"it has returned another UID":        {accepts, otherOne, false},
+		"it has only refused the credential": {refuses, status401, true},
+	} {
+		last := accepted().restart(0).after(0, c.probe, c.reply).after(1, accepts, prodUID)
+		next := withSavedUID()
+		next.Exclude(last.Excluded())
+		next.twice(refuses, 0, 1)
+		decision, _ := next.at[0].MayDial(new(Dial), next.now)
+		want(t, name+": a connection is allowed", decision == Allow, c.usable)
+		want(t, name+": passthrough may use it", next.at[0].LacksOnlyCredential(), c.usable)
+
+		next.at[0].ResumeCredential(next.now)
+		want(t, name+": it returns the UID again", next.advance(time.Minute).after(0, accepts, prodUID).state(0), Verified)
+	}
+}

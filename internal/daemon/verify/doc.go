@@ -55,7 +55,8 @@
 //     response to a UID request that was sent after the connection was opened. The count restarts
 //     if an exempt address forbids the request to a new credential.
 //   - A response does not verify an address that was invalidated or removed after the request was sent.
-//   - A Foreign address stays Foreign until it returns the cluster's UID, or that UID changes.
+//   - A Foreign address stays Foreign until it returns the cluster's UID, or that UID changes. Even then, and in
+//     the next process, it is not exempt before it is Verified: see excluded.go.
 //
 // SECURITY.md lists the cases in which another cluster can still get a write. docs/adr/0026 has the
 // reasons for the design.

@@ -9,40 +9,71 @@ import (
 // accepted afterwards. The CA alone never verifies it. That holds for all routes to the address, and the caller saves
 // it for the next process. It ends when the address is verified with the credential.
 
+// exclusion is why an address is excluded. A higher value is stronger evidence.
+type exclusion uint8
+
+const (
+	notExcluded exclusion = iota
+	// deniedCredential leaves the address a fallback, because a server of this cluster may be misconfigured.
+	deniedCredential
+	// returnedOtherUID denies the address all requests.
+	returnedOtherUID
+)
+
+// Exclusions are the excluded addresses, each as its [Address.HostPort].
+type Exclusions struct {
+	All     []string
+	Foreign []string // those of All that have returned another UID
+}
+
 // Exclude restores the result of an earlier [Tracker.Excluded].
-func (t *Tracker) Exclude(hostPorts []string) {
+func (t *Tracker) Exclude(e Exclusions) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, hostPort := range hostPorts {
-		t.excluded[hostPort] = true
+	for _, hostPort := range e.All {
+		why := deniedCredential
+		if slices.Contains(e.Foreign, hostPort) {
+			why = returnedOtherUID
+		}
+		t.excluded[hostPort] = max(t.excluded[hostPort], why)
 		t.excludedChanged = true // they may come from another origin
 	}
 }
 
-// Excluded returns the sorted [Address.HostPort] of each current address that is excluded.
-func (t *Tracker) Excluded() (hostPorts []string) {
+// Excluded returns the current addresses that are excluded, sorted.
+func (t *Tracker) Excluded() Exclusions {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	var all, foreign []string
 	for _, r := range t.records {
 		if r.excluded() {
-			hostPorts = append(hostPorts, r.address.HostPort)
+			all = append(all, r.address.HostPort)
+		}
+		if r.exclusion() == returnedOtherUID {
+			foreign = append(foreign, r.address.HostPort)
 		}
 	}
-	slices.Sort(hostPorts)
-	return slices.Compact(hostPorts)
+	slices.Sort(all)
+	slices.Sort(foreign)
+	return Exclusions{All: slices.Compact(all), Foreign: slices.Compact(foreign)}
 }
 
-func (r *Record) excluded() bool { return r.tracker.excluded[r.address.HostPort] }
+func (r *Record) exclusion() exclusion { return r.tracker.excluded[r.address.HostPort] }
 
-func (r *Record) setExcluded(excluded bool) {
-	if r.excluded() == excluded {
-		return
+func (r *Record) excluded() bool { return r.exclusion() != notExcluded }
+
+// exclude never replaces the reason with a weaker one.
+func (r *Record) exclude(why exclusion) {
+	if why > r.exclusion() {
+		r.tracker.excluded[r.address.HostPort] = why
+		r.tracker.excludedChanged = true
 	}
-	r.tracker.excludedChanged = true
-	if excluded {
-		r.tracker.excluded[r.address.HostPort] = true
-	} else {
+}
+
+func (r *Record) endExclusion() {
+	if r.excluded() {
 		delete(r.tracker.excluded, r.address.HostPort)
+		r.tracker.excludedChanged = true
 	}
 }
 
@@ -50,7 +81,7 @@ func (r *Record) setExcluded(excluded bool) {
 func (t *Tracker) excludeDenied(now time.Time) {
 	for _, r := range t.records {
 		if r.credential.denied && r.state(now) != Verified {
-			r.setExcluded(true)
+			r.exclude(deniedCredential)
 		}
 	}
 }
@@ -63,9 +94,9 @@ func (c *Check) noteExclusion(now time.Time) (abort bool) {
 	case r.removed():
 		return false
 	case state == Foreign:
-		r.setExcluded(true)
+		r.exclude(returnedOtherUID)
 	case state == Verified && c.response.kind != noResponse:
-		r.setExcluded(false)
+		r.endExclusion()
 		r.credential.byCA = false
 	}
 	abort = r.excluded() && r.credential.byCA

@@ -115,7 +115,7 @@ func (r *Record) SetDown(down bool) {
 func (r *Record) LacksOnlyCredential() bool {
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	return r.noCredential && !r.foreign && !r.address.Retained
+	return r.noCredential && r.exclusion() != returnedOtherUID && !r.address.Retained
 }
 
 // cannotIdentify reports whether waiting for the address to return a UID is useless. The refusal of a host
@@ -138,6 +138,7 @@ type snapshot struct {
 	primaryPasses   bool // some primary address has not failed its latest probe, and gets the credential
 	otherVerified   bool // another address is Verified and not DOWN
 	namedTestServer bool // see [testServers]
+	wasForeign      bool // it is excluded for another UID, which it may have returned to an earlier process
 
 	primaryHasNoGrant bool // some primary address is a host without a grant for the client, and is not gone
 	noGrantAnywhere   bool // neither this address nor any other has such a grant
@@ -153,6 +154,7 @@ func (r *Record) snapshot(now time.Time) snapshot {
 	s.Primary = r.primary()
 	s.sole = s.Primary && !r.tracker.multiAddress
 	s.namedTestServer = s.Configured && r.testServer && r.tracker.allowsTestServers()
+	s.wasForeign = r.exclusion() == returnedOtherUID
 	s.noGrantAnywhere = r.noGrant && r.tracker.noGrantAnywhere()
 	for _, other := range r.tracker.records {
 		if !other.address.Unprobed {
@@ -177,7 +179,7 @@ func (s snapshot) exempt() bool {
 	if s.namedTestServer {
 		return true
 	}
-	if s.state == Foreign {
+	if s.state == Foreign || s.wasForeign {
 		return false
 	}
 	noneBetter := s.sole || !s.otherVerified

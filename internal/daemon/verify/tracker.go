@@ -30,15 +30,15 @@ type Tracker struct {
 	readWith     source.Identity // the credential that last read uid; zero if a host reported it
 
 	testServers     testServers
-	credentialFails bool            // see credential.go
-	excluded        map[string]bool // by [Address.HostPort]; see excluded.go
-	excludedChanged bool            // the caller has yet to save them
+	credentialFails bool                 // see credential.go
+	excluded        map[string]exclusion // by [Address.HostPort]; see excluded.go
+	excludedChanged bool                 // the caller has yet to save them
 }
 
 // NewTracker returns a tracker without addresses. savedUID may be empty. urlChanged is true if this
 // process has used a kubeconfig with another server URL before.
 func NewTracker(savedUID string, urlChanged bool) *Tracker {
-	return &Tracker{savedUID: savedUID, urlChanged: urlChanged, changed: make(chan struct{}), excluded: make(map[string]bool)}
+	return &Tracker{savedUID: savedUID, urlChanged: urlChanged, changed: make(chan struct{}), excluded: make(map[string]exclusion)}
 }
 
 // Address says where an address comes from.

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
@@ -37,7 +38,8 @@ const (
 	serversFile  = "servers" // one IP:port on each line
 	hostsFile    = "hosts"   // see hosts.Service.Memory
 	uidFile      = "cluster"
-	excludedFile = "excluded" // one host:port on each line: see verify.Tracker.Excluded
+	excludedFile = "excluded" // one host:port on each line: see [verify.Exclusions]
+	foreignFile  = "foreign"  // likewise; releases up to v0.12.0 neither read nor write it
 )
 
 // LoadUID returns the saved UID of the cluster with the given [auth.Endpoint.Origin], or "" if none
@@ -53,14 +55,18 @@ func (m Cache) LoadUID(origin string) string {
 // SaveUID saves what LoadUID returns.
 func (m Cache) SaveUID(origin, uid string) { m.write(uidFile, origin, []byte(uid+"\n")) }
 
-// LoadExcluded returns the addresses that were found to belong to another cluster, as host:port.
-func (m Cache) LoadExcluded(origin string) []string {
-	return strings.Fields(string(m.read(excludedFile, origin)))
+// LoadExcluded returns the addresses that belong to another cluster, or may do so.
+func (m Cache) LoadExcluded(origin string) verify.Exclusions {
+	return verify.Exclusions{
+		All:     strings.Fields(string(m.read(excludedFile, origin))),
+		Foreign: strings.Fields(string(m.read(foreignFile, origin))),
+	}
 }
 
 // SaveExcluded saves what LoadExcluded returns.
-func (m Cache) SaveExcluded(origin string, hostPorts []string) {
-	m.write(excludedFile, origin, []byte(strings.Join(hostPorts, "\n")+"\n"))
+func (m Cache) SaveExcluded(origin string, e verify.Exclusions) {
+	m.write(foreignFile, origin, []byte(strings.Join(e.Foreign, "\n")+"\n"))
+	m.write(excludedFile, origin, []byte(strings.Join(e.All, "\n")+"\n"))
 }
 
 // LoadHosts returns the saved [hosts.Service.Memory].

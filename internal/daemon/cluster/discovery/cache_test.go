@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
 func TestOnlyWholeAddressesOfADamagedFileAreUsed(t *testing.T) {
@@ -30,9 +31,9 @@ func TestOnlyWholeAddressesOfADamagedFileAreUsed(t *testing.T) {
 func TestEachClusterHasItsOwnCache(t *testing.T) {
 	cache := Cache{Directory: filepath.Join(t.TempDir(), "new"), Log: zap.NewNop()}
 	cache.SaveUID("one", "uid")
-	cache.SaveExcluded("one", []string{first, second})
+	cache.SaveExcluded("one", verify.Exclusions{All: []string{first, second}, Foreign: []string{second}})
 	cache.SaveHosts("one", []byte("hosts"))
-	for origin, want := range map[string]string{"one": "uid [192.0.2.1:443 192.0.2.2:443] hosts", "other": " [] "} {
+	for origin, want := range map[string]string{"one": "uid {[192.0.2.1:443 192.0.2.2:443] [192.0.2.2:443]} hosts", "other": " {[] []} "} {
 		if got := fmt.Sprintf("%s %s %s", cache.LoadUID(origin), cache.LoadExcluded(origin), cache.LoadHosts(origin)); got != want {
 			t.Errorf("%s has %q, want %q", origin, got, want)
 		}
@@ -60,7 +61,7 @@ func TestTheCacheOfAnEarlierReleaseIsRead(t *testing.T) {
 	}
 	defer kubeconfig.Close()
 	e := kubeconfig.Endpoint()
-	got := fmt.Sprintf("UID %s, servers %s, excluded %s", cache.LoadUID(e.Origin), cache.Load(e).Addresses, cache.LoadExcluded(e.Origin))
+	got := fmt.Sprintf("UID %s, servers %s, excluded %s", cache.LoadUID(e.Origin), cache.Load(e).Addresses, cache.LoadExcluded(e.Origin).All)
 	const want = "UID prod, servers [127.0.0.1:38833], excluded [127.0.0.1:42087 127.0.0.1:46041]"
 	if got != want {
 		t.Errorf("got %s, want %s", got, want)

@@ -128,6 +128,7 @@ type UpstreamStatus struct {
 	State       string    `json:"state"`              // the health check result: READY, SUSPECT, DEGRADED, DOWN or MISCONFIGURED
 	Since       time.Time `json:"since,omitzero"`     // when it entered that state
 	Reason      string    `json:"reason,omitempty"`   // why it is in that state
+	Cause       string    `json:"cause,omitempty"`    // the kind of reason, such as closed-port or host-drained; absent if nothing is wrong, and up to v0.12.0
 	Breaker     string    `json:"breaker"`            // its circuit breaker: closed while requests succeed, open after failures, half-open during a trial
 	Draining    bool      `json:"draining,omitempty"` // an operator has drained it
 	InFlight    int64     `json:"inFlight"`           // requests in flight, excluding streams

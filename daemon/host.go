@@ -129,7 +129,7 @@ func (h *host) report(listener, name string) (r hosts.Report) {
 	// CutOff takes precedence over Drained, because it also makes clients move their streams.
 	case r.Problem != hosts.CutOff && !h.drainedSince().IsZero():
 		r.Problem = hosts.Drained
-	case r.Problem == "" && h.auditFails(g):
+	case r.Problem.Cause().Serves() && h.auditFails(g):
 		r.Problem = hosts.NoAudit
 	}
 	return r

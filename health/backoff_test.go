@@ -11,7 +11,7 @@ func TestAServerThatRefusesTheCredentialIsProbedRarely(t *testing.T) {
 	m := newStateMachine(target("a", Suspect), DefaultConfig(), start)
 	probes := 0
 	for now := start; now.Sub(start) < 2*time.Minute; now = now.Add(m.nextDelay(now, 0)) {
-		m.sample(Credential, nil, "401", now, now, siblings{})
+		m.sample(Credential, nil, explanation{}, now, now, siblings{})
 		probes++
 	}
 	if probes > 10 {

@@ -44,11 +44,11 @@ func (m *stateMachine) changeMisconfiguration(cause ResultKind) {
 }
 
 // wrongCluster reports whether the target has belonged to another cluster, and has not passed a probe since.
-func (m *stateMachine) wrongCluster() bool { return m.wrongClusterReason != "" }
+func (m *stateMachine) wrongCluster() bool { return m.wrongClusterReason != explanation{} }
 
 // sampleWrongCluster applies a sample that does not clear [stateMachine.wrongCluster].
-func (m *stateMachine) sampleWrongCluster(kind ResultKind, reason string, now time.Time) {
-	reason = m.wrongClusterReason + "; now: " + reason
+func (m *stateMachine) sampleWrongCluster(kind ResultKind, reason explanation, now time.Time) {
+	reason = m.wrongClusterReason.followedBy("; now: " + reason.text)
 	switch kind {
 	case Local:
 	case NotReady, ShuttingDown, Certificate, Credential:

@@ -39,7 +39,7 @@ func classify(err error) (ResultKind, string) {
 		return Certificate, certificateReason(err, time.Now())
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return alertKind(op.Err)
+		return alertKind(op)
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		return Protocol, "does not speak TLS on this port"
@@ -86,17 +86,13 @@ var socketErrors = map[neterr.Kind]struct {
 	neterr.OutOfBuffers:       {Local, "this host has no socket buffer left"},
 }
 
-// alertKind classifies a TLS alert sent by the server. crypto/tls does not export
-// the alert's type, only its text.
-func alertKind(alert error) (ResultKind, string) {
-	text := alert.Error()
-	switch strings.TrimPrefix(text, "tls: ") {
-	case "bad certificate", "unsupported certificate", "revoked certificate", "expired certificate",
-		"unknown certificate", "unknown certificate authority", "certificate required", "access denied":
-		return Credential, errCredentialRefused.Error() +
-			": TLS alert \"" + oneLine(text) + "\" about the client certificate"
+// alertKind classifies a TLS alert sent by the server.
+func alertKind(alert *net.OpError) (ResultKind, string) {
+	text := oneLine(alert.Err.Error())
+	if neterr.IsClientCertificateAlert(alert) {
+		return Credential, errCredentialRefused.Error() + ": TLS alert \"" + text + "\" about the client certificate"
 	}
-	return Protocol, "TLS alert from the server: " + oneLine(text)
+	return Protocol, "TLS alert from the server: " + text
 }
 
 // certificateReason explains why a server's or an egress proxy's certificate does not verify, and

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // bubble runs f in a bubble, with a running group.
@@ -326,7 +328,7 @@ func TestStatusOfATarget(t *testing.T) {
 		b.until(2500 * ms)
 		want := Status{
 			ID: "a", URL: "https://a:6443/k8s", State: Degraded, Since: b.start.Add(2 * time.Second), Reason: "readyz check [etcd] failed",
-			Cause: NotReady, LastProbe: b.start.Add(2500 * ms), LastError: "readyz check [etcd] failed",
+			Cause: NotReady, Diagnosis: cause.NotReady, LastProbe: b.start.Add(2500 * ms), LastError: "readyz check [etcd] failed",
 			LastErrorAt: b.start.Add(2500 * ms),
 		}
 		got, ok := b.group.Status("a")

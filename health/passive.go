@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync/atomic"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 const (
@@ -21,13 +23,13 @@ const (
 // Refused, Unreachable, Unresolved, Reset and Timeout trigger a probe, and together count as one
 // failure until that probe ends. ShuttingDown marks the target DEGRADED immediately, and Certificate
 // marks it MISCONFIGURED. Pass is equivalent to [Group.ObservePass]. Other kinds only trigger a probe.
-func (g *Group) Observe(id string, o ResultKind) { g.observe(id, o, "") }
+func (g *Group) Observe(id string, o ResultKind) { g.observe(id, o, explanation{}) }
 
 // ObserveError classifies a request's error and reports it like [Group.Observe], with a reason that
 // describes the error. A nil error is a Pass.
 func (g *Group) ObserveError(id string, err error) {
 	kind, reason := classify(err)
-	g.observe(id, kind, reason)
+	g.observe(id, kind, explanation{diagnoseError(kind, err), reason})
 }
 
 // ObservePass records a successful client request at now, in Unix nanoseconds. It takes no lock, and
@@ -46,7 +48,7 @@ func (g *Group) ObserveAlive(id string, now int64) {
 	}
 }
 
-func (g *Group) observe(id string, o ResultKind, reason string) {
+func (g *Group) observe(id string, o ResultKind, reason explanation) {
 	w := g.targetSet.Load().byID[id]
 	if w == nil || o >= resultKinds {
 		return
@@ -58,7 +60,7 @@ func (g *Group) observe(id string, o ResultKind, reason string) {
 	w.post(func(in *inbox) {
 		if in.kinds&(1<<o) == 0 {
 			in.kinds |= 1 << o
-			in.reasons[o] = cmp.Or(reason, observedReasons[o])
+			in.reasons[o] = cmp.Or(reason, explanation{kindDiagnoses[o], observedReasons[o]})
 		}
 	})
 }
@@ -86,10 +88,10 @@ func inPassWindow(last *atomic.Int64, now time.Time) bool {
 
 // inbox collects input from other goroutines until the worker processes it.
 type inbox struct {
-	probe   bool                // an on-demand probe was requested
-	outlier bool                // the outlier detector has flagged the target
-	reasons [resultKinds]string // the first reason reported for each kind
-	kinds   uint32              // bit set of the observed kinds
+	probe   bool                     // an on-demand probe was requested
+	outlier bool                     // the outlier detector has flagged the target
+	reasons [resultKinds]explanation // the first reason reported for each kind
+	kinds   uint32                   // bit set of the observed kinds
 }
 
 // post updates the inbox under its lock, and wakes the worker.
@@ -132,7 +134,7 @@ func (w *worker) processInbox() bool {
 		repeated := kind == Timeout && now.Sub(w.requestTimeouts.latest) <= passWindow
 		in.probe = in.probe || !repeated
 		if w.acceptObservation(kind, now) {
-			w.status.LastError = in.reasons[kind]
+			w.status.LastError = in.reasons[kind].text
 			w.status.LastErrorAt = now
 			if kind == Timeout {
 				if !repeated {
@@ -149,7 +151,7 @@ func (w *worker) processInbox() bool {
 	}
 	if m := &w.machine; in.outlier && m.state == Ready && !w.currentOverdue().since.IsZero() {
 		m.successes = 0
-		m.setState(Suspect, Timeout, "no response to "+m.config.Path+" in time", now)
+		m.setState(Suspect, Timeout, explanation{cause.Timeout, "no response to " + m.config.Path + " in time"}, now)
 	}
 	if in.outlier || in.kinds != 0 {
 		w.publishAndNotify()

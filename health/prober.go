@@ -82,7 +82,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 			}
 		}
 		return Result{
-			Kind: kind, Err: &probeError{reason, res.err}, CredentialErr: res.credentialErr,
+			Kind: kind, Diagnosis: diagnoseError(kind, res.err), Err: &probeError{reason, res.err}, CredentialErr: res.credentialErr,
 			connectTime:   res.connectTime,
 			Unconnected:   res.phase > phaseIdle && res.phase < phaseResponse,
 			handshakeDone: res.phase >= phaseResponse && t.URL.Scheme == "https",
@@ -99,6 +99,7 @@ func (p *HTTPProber) Probe(ctx context.Context, t Target, path string, fresh boo
 	r.connectTime = res.connectTime
 	r.Host = hosts.ParseReport(res.body)
 	r.Revoked = hosts.IsRevocation(res.code, res.body)
+	r.Diagnosis = diagnoseResponse(r, t)
 	return r
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -76,6 +77,8 @@ func (k ResultKind) isUnanswered() bool { return k.isTimeout() || k == Unreachab
 // Result is the outcome of one probe.
 type Result struct {
 	Kind ResultKind
+	// Diagnosis says what is wrong, for operators. If it is empty, it follows from Kind.
+	Diagnosis cause.Cause
 	// Code is the HTTP status, or 0 if there was no response. A 429 makes the group back off.
 	Code int
 	// RetryAfter is the response's Retry-After delay, capped at one minute.

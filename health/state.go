@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // State is the health of one upstream. Lower values are healthier.
@@ -67,6 +69,8 @@ type Transition struct {
 	// Certificate or WrongCluster, the target must get no requests. After Credential, it may still
 	// accept the clients' own credentials.
 	Cause ResultKind
+	// Diagnosis is the typed form of Reason.
+	Diagnosis cause.Cause
 }
 
 // Status is a snapshot of a target's health.
@@ -79,6 +83,8 @@ type Status struct {
 	Since time.Time
 	// Reason explains the state in one line, based on the latest relevant sample.
 	Reason string
+	// Diagnosis is the typed form of Reason.
+	Diagnosis cause.Cause
 	// Cause is the kind of sample that explains the state. It stays WrongCluster until a probe passes, even
 	// if the target goes Down.
 	Cause ResultKind

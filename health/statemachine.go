@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 const (
@@ -47,7 +48,7 @@ type stateMachine struct {
 
 	state  State
 	since  time.Time
-	reason string
+	reason explanation
 	cause  ResultKind
 
 	transitioned    bool // the target has left its initial state
@@ -69,10 +70,10 @@ type stateMachine struct {
 	failingSince time.Time // start of the current series of failures; zero after a success
 	lastFailure  time.Time // start of the latest failed sample
 
-	lastProbe          ResultKind // kind of the latest probe's result, even if it is Local
-	unanswered         int        // consecutive probes that timed out or found no route, beside a serving sibling
-	unansweredSince    time.Time  // start of the first of those
-	wrongClusterReason string     // reason of the latest WrongCluster sample; empty after a Pass
+	lastProbe          ResultKind  // kind of the latest probe's result, even if it is Local
+	unanswered         int         // consecutive probes that timed out or found no route, beside a serving sibling
+	unansweredSince    time.Time   // start of the first of those
+	wrongClusterReason explanation // reason of the latest WrongCluster sample; empty after a Pass
 
 	transitions []Transition // not yet passed to OnTransition
 }
@@ -80,31 +81,33 @@ type stateMachine struct {
 func newStateMachine(t Target, c Config, now time.Time) stateMachine {
 	return stateMachine{
 		id: t.ID, config: c, state: t.Initial, trusted: t.Initial.usable(),
-		since: now, reason: "not probed yet", backoff: backoffFirst,
+		since: now, reason: explanation{cause.Unprobed, "not probed yet"}, backoff: backoffFirst,
 	}
 }
 
 // setState updates the reason, and queues a transition if the state changes.
-func (m *stateMachine) setState(to State, cause ResultKind, reason string, now time.Time) {
+func (m *stateMachine) setState(to State, kind ResultKind, reason explanation, now time.Time) {
 	m.reason = reason
 	if to == m.state {
 		return
 	}
-	m.queueTransition(to, cause)
+	m.queueTransition(to, kind)
 	m.state = to
 	m.since = now
-	m.setCause(cause)
+	m.setCause(kind)
 	m.transitioned = true
 	m.backoff = backoffFirst
 }
 
-func (m *stateMachine) queueTransition(to State, cause ResultKind) {
-	m.transitions = append(m.transitions, Transition{ID: m.id, From: m.state, To: to, Reason: m.reason, Cause: cause})
+func (m *stateMachine) queueTransition(to State, kind ResultKind) {
+	m.transitions = append(m.transitions, Transition{
+		ID: m.id, From: m.state, To: to, Reason: m.reason.text, Diagnosis: m.reason.diagnosis, Cause: kind,
+	})
 }
 
 // sample applies a probe result or a passive observation that began at started and ended at now.
 func (m *stateMachine) sample(
-	kind ResultKind, checks []string, reason string, started, now time.Time, others siblings,
+	kind ResultKind, checks []string, reason explanation, started, now time.Time, others siblings,
 ) {
 	m.count(kind, checks, started)
 	if kind.isTimeout() {
@@ -112,7 +115,7 @@ func (m *stateMachine) sample(
 	}
 	switch {
 	case kind == Pass:
-		m.wrongClusterReason = ""
+		m.wrongClusterReason = explanation{}
 	case kind == WrongCluster:
 		m.wrongClusterReason = reason
 	case m.wrongCluster():
@@ -139,7 +142,7 @@ func (m *stateMachine) sample(
 	default:
 		switch {
 		case m.failures >= m.config.UnhealthyThreshold && m.keepAsLastResort(kind, started, now, others):
-			m.setState(Degraded, kind, reason+lastResortSuffix, now)
+			m.setState(Degraded, kind, reason.followedBy(lastResortSuffix), now)
 		case m.failedRepeatedly():
 			m.setState(Down, kind, reason, now)
 		case m.state == Ready:
@@ -227,7 +230,7 @@ func (m *stateMachine) sampleLiveness(ok bool, reason string, now time.Time, oth
 			m.setState(Degraded, NotReady, m.reason, now)
 		}
 	case m.state == Degraded && m.livezFailures >= threshold && others.anyPasses(m.checks, m.notReadySince):
-		m.setState(Down, NotReady, m.reason+"; "+reason, now)
+		m.setState(Down, NotReady, m.reason.followedBy("; "+reason), now)
 	}
 }
 

@@ -19,10 +19,10 @@ func TestOnlyFailuresOfLivezInARowMakeAServerDown(t *testing.T) {
 			now = now.Add(time.Second)
 			others := siblings{usable: true, responses: []probeResponse{{kind: Pass, started: now}}}
 			if sample == 'p' {
-				m.sample(Pass, nil, "", now, now, others)
+				m.sample(Pass, nil, explanation{}, now, now, others)
 				continue
 			}
-			m.sample(NotReady, []string{"log"}, "", now, now, others)
+			m.sample(NotReady, []string{"log"}, explanation{}, now, now, others)
 			m.sampleLiveness(false, "", now, others)
 		}
 		if m.state != test.want {

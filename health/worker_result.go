@@ -1,12 +1,14 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -66,14 +68,17 @@ func (w *worker) handleLiveness(r Result, now time.Time) {
 
 // record stores a probe's result for the status and for other workers, and returns its description. r
 // is the result after adjustResult.
-func (w *worker) record(o probeOutcome, r Result) (reason string) {
-	reason = r.Reason(w.machine.config.Path)
-	if r.CredentialErr != nil {
-		reason += " (probed without a credential: none could be obtained)"
+func (w *worker) record(o probeOutcome, r Result) (reason explanation) {
+	reason = explanation{cmp.Or(r.Diagnosis, kindDiagnoses[r.Kind]), r.Reason(w.machine.config.Path)}
+	switch {
+	case errors.Is(r.CredentialErr, context.DeadlineExceeded):
+		reason.text += " (probed without a credential: fetching it takes longer)"
+	case r.CredentialErr != nil:
+		reason.text += " (probed without a credential: none could be obtained)"
 	}
 	w.status.LastProbe = w.started
 	if r.Kind != Pass && !r.inconclusive() {
-		w.status.LastError = reason
+		w.status.LastError = reason.text
 		w.status.LastErrorAt = w.started
 	}
 	readySince := w.started
@@ -97,7 +102,7 @@ func (w *worker) record(o probeOutcome, r Result) (reason string) {
 
 // sample feeds a probe's result to the state machine, and publishes the new
 // state.
-func (w *worker) sample(o probeOutcome, r Result, reason string, now time.Time) {
+func (w *worker) sample(o probeOutcome, r Result, reason explanation, now time.Time) {
 	if w.machine.timingOut() {
 		w.recoveredAt = now
 	}
@@ -125,15 +130,18 @@ func (w *worker) adjustResult(o probeOutcome, now time.Time) Result {
 		r.Kind = Local // a 429 shows that connections work, but not that the check has recovered
 	case r.Kind == Pass && !w.forbiddenSince.IsZero():
 		r.Kind = NotReady
+		r.Diagnosis = cause.Starting
 		r.FailedChecks = []string{authorizerCheck}
 		r.Err = fmt.Errorf("forbids %s, as an API server does while it starts", w.machine.config.Path)
 	case r.Kind == Timeout && inPassWindow(&w.lastEtcdSuccess, now),
 		(r.Kind == Unresolved || connectTimedOut) && w.requestsSucceed(now):
 		r.Kind = Pass
+		r.Diagnosis = cause.None
 		r.Err = nil
 		r.Note = "probe without response, but requests pass"
 	case r.Kind == Timeout && o.alive:
 		r.Kind = NotReady
+		r.Diagnosis = cause.Hanging
 		r.Err = fmt.Errorf("responds, but not to %s within %s", w.machine.config.Path, w.machine.config.Timeout)
 		if w.etcd.confirmed { // /readyz alternates between hanging and failing, but the problem is the same
 			r.FailedChecks = w.machine.checks

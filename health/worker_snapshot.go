@@ -54,7 +54,8 @@ func (w *worker) publish() {
 	s := w.status
 	s.State = m.state
 	s.Since = m.since
-	s.Reason = m.reason
+	s.Reason = m.reason.text
+	s.Diagnosis = m.reason.diagnosis
 	s.Cause = m.cause
 	s.Starting = m.notReady > 0 && m.starting(time.Now())
 	resp := w.lastResponse

@@ -32,7 +32,7 @@ func isRevocation(code int, body []byte, byCause bool) bool {
 	if message == RevokedMessage {
 		return true
 	}
-	hasCause := slices.Contains(causes, cause{"revoked"}) || slices.Contains(causes, cause{"revoked_certificate"})
+	hasCause := slices.Contains(causes, statusCause{"revoked"}) || slices.Contains(causes, statusCause{"revoked_certificate"})
 	return byCause && hasCause
 }
 
@@ -48,7 +48,7 @@ const (
 // refuse [Path] itself, with another cause.
 func IsDenial(code int, body []byte) bool {
 	_, causes := parseStatus(body)
-	return code == http.StatusForbidden && slices.Contains(causes, cause{DeniedCause})
+	return code == http.StatusForbidden && slices.Contains(causes, statusCause{DeniedCause})
 }
 
 // RefusedCredentialCause is the cause of a host's 502 for a request that the API server has not
@@ -58,16 +58,16 @@ const RefusedCredentialCause = "UpstreamCredential"
 // IsRefusedCredential reports whether a host's own response is a 502 with [RefusedCredentialCause].
 func IsRefusedCredential(code int, body []byte) bool {
 	_, causes := parseStatus(body)
-	return code == http.StatusBadGateway && slices.Contains(causes, cause{RefusedCredentialCause})
+	return code == http.StatusBadGateway && slices.Contains(causes, statusCause{RefusedCredentialCause})
 }
 
-type cause struct{ Reason string }
+type statusCause struct{ Reason string }
 
 // parseStatus reads a Kubernetes Status. Anything else has no message and no causes.
-func parseStatus(body []byte) (message string, causes []cause) {
+func parseStatus(body []byte) (message string, causes []statusCause) {
 	var status struct {
 		Message string
-		Details struct{ Causes []cause }
+		Details struct{ Causes []statusCause }
 	}
 	if json.Unmarshal(body, &status) != nil {
 		return "", nil

@@ -2,8 +2,11 @@ package hosts
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // Accept is the Accept field of every probe. A host responds to such a GET with a [Report], whatever the path
@@ -50,29 +53,34 @@ const (
 
 	RefusedCredential Problem = "credential"
 	NoCredential      Problem = "no-credential"
+	// ProbeCredential means that only the credential of the health checks is refused. v0.12.0 reports Degraded.
+	ProbeCredential Problem = "probe-credential"
 )
 
-var problems = map[Problem]string{
-	Stopping:     "the host is stopping",
-	Starting:     "the host has just started, and does not know its peers' revocations yet",
-	Drained:      "an operator has drained the host",
-	CutOff:       "the host cannot reach the cluster",
-	Degraded:     "none of the host's API servers is READY",
-	NoAudit:      "the host cannot write its audit log",
-	Unidentified: "the host does not know its cluster's UID yet",
-
-	// Package diagnosis recognizes these in the status: see TestHostsAreDiagnosedFromTheirReasons.
-	RefusedCredential: "the cluster refuses the credential that the host has for this client",
-	NoCredential:      "the host cannot obtain the credential that it uses for this client",
+var problemCauses = map[Problem]cause.Cause{
+	"":                cause.None,
+	Stopping:          cause.HostStopping,
+	Starting:          cause.HostStarting,
+	Drained:           cause.HostDrained,
+	CutOff:            cause.HostCutOff,
+	Degraded:          cause.HostDegraded,
+	NoAudit:           cause.HostNoAudit,
+	Unidentified:      cause.HostUnidentified,
+	RefusedCredential: cause.HostRefusedCredential,
+	NoCredential:      cause.HostNoCredential,
+	ProbeCredential:   cause.HostProbeCredential,
 }
 
-// Describe returns the problem as a sentence. A later release may have more problems.
-func (p Problem) Describe() string {
-	if text, known := problems[p]; known {
-		return text
+// Cause returns the problem's cause. A later release may have more problems.
+func (p Problem) Cause() cause.Cause {
+	if c, known := problemCauses[p]; known {
+		return c
 	}
-	return "the host is not ready"
+	return cause.HostNotReady
 }
+
+// Describe returns the problem as a sentence.
+func (p Problem) Describe() string { return cmp.Or(p.Cause(), cause.HostNotReady).Text() }
 
 // reportKind begins every report, so that other responses are not parsed.
 const reportKind = `{"kind":"HostReport",`

@@ -3,9 +3,6 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -20,7 +17,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
@@ -127,17 +123,12 @@ func addHosts(members map[string]*member, order []string, e *auth.Endpoint, adve
 	return order
 }
 
-// onProbe processes the result of a probe that began at the given time. It returns the result, adjusted if
-// the upstream is a host.
-func (f *hostDiscovery) onProbe(m *member, path string, began time.Time, r health.Result) health.Result {
+// onProbe records what a probe that began at the given time shows about a host.
+func (f *hostDiscovery) onProbe(m *member, began time.Time, r health.Result) {
 	c := f.cluster
 	id := m.upstream.ID
-	if m.upstream.Origin != c.kubeconfig.Endpoint().Origin {
-		return r
-	}
 	switch {
 	case r.Revoked:
-		r.Err = errors.New(hosts.RevokedMessage)
 		f.upstreams.Revoked(id)
 	case r.Host != nil, passedAuthentication(r):
 		first := r.Host != nil && !f.upstreams.Any()
@@ -147,15 +138,7 @@ func (f *hostDiscovery) onProbe(m *member, path string, began time.Time, r healt
 		}
 	case r.Kind == health.Certificate && m.advertised:
 		c.metrics.HostRefused(c.name, admin.HostCertificate)
-		if errors.As(r.Err, new(x509.HostnameError)) && len(c.kubeconfig.Endpoint().Authority) == 0 {
-			r.Err = fmt.Errorf("without certificate-authority in the kubeconfig, "+
-				"a learned host must also have the name of the kubeconfig's server: %w", r.Err)
-		}
 	}
-	if r.Host != nil {
-		return applyHostReport(r, path)
-	}
-	return r
 }
 
 // passedAuthentication reports whether a probe has passed, and was neither unauthenticated nor
@@ -187,25 +170,6 @@ func (f *hostDiscovery) recordHostList(m *member, r health.Result, usable bool) 
 	if f.upstreams.Any() {
 		f.wake.Send()
 	}
-}
-
-// applyHostReport makes a host that reports a problem DEGRADED, so that new requests go to other hosts.
-// Only a host that is cut off also fails /livez. If another host passes, the cut-off host then
-// becomes DOWN, and its streams move.
-func applyHostReport(r health.Result, path string) health.Result {
-	switch problem := r.Host.Problem; {
-	case problem == "", path == "/livez" && problem != hosts.CutOff:
-		r.Kind = health.Pass
-		r.Err = nil
-		if hosts.NoGrant(r.Host) {
-			r.Note = verify.ErrNoGrant.Error()
-		}
-	default:
-		r.Kind = health.NotReady
-		r.Err = errors.New(problem.Describe())
-		r.FailedChecks = []string{"host"}
-	}
-	return r
 }
 
 // forget is called when an upstream is removed.

@@ -43,9 +43,18 @@ func (f *hostDiscovery) explainNoGrant(m *member) error {
 	f.mu.Lock()
 	name := f.hostList.VerifiedCluster()
 	f.mu.Unlock()
-	err := fmt.Errorf("does not let this client use the cluster %q: give all hosts the same clients", name)
+	err := noGrantError{name}
 	if m.advertised {
 		return verify.ForeignError{Err: err}
 	}
 	return err
 }
+
+// noGrantError is [verify.ErrNoGrant] with the cluster's name.
+type noGrantError struct{ cluster string }
+
+func (e noGrantError) Error() string {
+	return fmt.Sprintf("does not let this client use the cluster %q: give all hosts the same clients", e.cluster)
+}
+
+func (noGrantError) Unwrap() error { return verify.ErrNoGrant }

@@ -57,24 +57,6 @@ func TestTheCertificateNameOfAnAdvertisedHost(t *testing.T) {
 	}
 }
 
-func TestALearnedHostWithoutTheServersNameIsToldWhy(t *testing.T) {
-	for _, ca := range [][]byte{nil, fakeapi.NewCA(t).PEM} {
-		c := build(t, func() (*rest.Config, error) {
-			return &rest.Config{Host: "https://127.0.0.1:1", TLSClientConfig: rest.TLSClientConfig{CAData: ca}}, nil
-		}, func(o *Options) {
-			o.Config.Discovery = config.Discovery{Mode: config.DiscoverEndpoints, Interval: time.Minute}
-			o.Config.Connection.Hosts = func() ([]string, error) { return []string{"https://127.0.0.1:2"}, nil }
-		})
-		misnamed := health.Result{
-			Kind: health.Certificate, Err: x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a.example.org"},
-		}
-		r := c.hosts.onProbe(c.member("127.0.0.1:2"), "/readyz", time.Now(), misnamed)
-		if strings.Contains(r.Err.Error(), "without certificate-authority") != (ca == nil) {
-			t.Errorf("with a CA: %t: %v", ca != nil, r.Err)
-		}
-	}
-}
-
 // serveReport makes a fake API server respond to probes as a host does.
 func serveReport(s *fakeapi.Server, r hosts.Report, list ...*fakeapi.Server) {
 	for _, h := range list {

@@ -12,7 +12,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/balancer"
-	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/apigroups"
@@ -194,23 +193,8 @@ func (u *usage) sendKeepAlive(ctx context.Context, to *upstream.Upstream, lease 
 	return resp.ProtoMajor == 2 && resp.StatusCode != http.StatusUnauthorized, err
 }
 
-// causedByIdle reports whether a probe's result may only reflect that the exec plugin does not run in idle
-// mode. Such a result must not change the server's state.
-func (u *usage) causedByIdle(id string, r health.Result) bool {
-	if !u.gate.Resting() {
-		return false
-	}
-	if _, fromFile := u.cluster.kubeconfig.Expiry(); fromFile {
-		return false
-	}
-	switch r.Kind {
-	case health.Credential:
-		return true
-	case health.Unproved:
-		return r.CredentialErr != nil
-	case health.Pass: // a server that refuses anonymous requests passes, whatever its health
-		return r.CredentialErr != nil && (r.Code != http.StatusOK || u.cluster.group.State(id) == health.Misconfigured)
-	default:
-		return false
-	}
+// pausesPlugin reports whether idle mode keeps the kubeconfig's exec plugin from running.
+func (u *usage) pausesPlugin() bool {
+	_, fromFile := u.cluster.kubeconfig.Expiry()
+	return u.gate.Resting() && !fromFile
 }

@@ -56,7 +56,7 @@ func TestAProbeThatLacksACredentialInIdleModeChangesNoState(t *testing.T) {
 		"the server refuses to connect": {health.Result{Kind: health.Refused, CredentialErr: lacks}, false},
 	} {
 		for _, on := range []bool{false, true} {
-			if c.usage.setIdle(on); c.usage.causedByIdle("127.0.0.1:1", test.result) != (on && test.want) {
+			if c.usage.setIdle(on); (probeFacts{pluginPaused: c.usage.pausesPlugin(), state: c.group.State("127.0.0.1:1")}).causedByIdle(test.result) != (on && test.want) {
 				t.Errorf("%s, idle %t: want %t", name, on, on && test.want)
 			}
 		}

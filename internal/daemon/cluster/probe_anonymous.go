@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/tls"
-	"net/http"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/backoff"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
@@ -25,11 +25,6 @@ const (
 	maxCredentialRetry   = 30 * time.Second
 	// credentialRetryTimeout includes the run of an exec plugin.
 	credentialRetryTimeout = 10 * time.Second
-)
-
-const (
-	refusedNote     = "API server refuses the probe's credential; health checks continue without it"
-	unavailableNote = " (probed without a credential: none could be obtained)"
 )
 
 // anonymousTLS is like probeTLS, but without the client certificate: a server refuses every request over a
@@ -48,24 +43,6 @@ func withoutClientCertificate(config *tls.Config) *tls.Config {
 	config = config.Clone()
 	config.GetClientCertificate = nil
 	return config
-}
-
-// interpretAnonymous adjusts the result of a probe that has omitted the credential because of a failure.
-func interpretAnonymous(r health.Result, path string, failure verify.CredentialResult) health.Result {
-	r.Anonymous = true
-	turnedAway := r.Code < http.StatusInternalServerError && r.Code != http.StatusTooManyRequests
-	if r.Kind == health.NotReady && turnedAway { // as by a gateway that redirects to its login
-		r.Kind = health.Pass
-	}
-	if r.Kind != health.Pass {
-		return r
-	}
-	if failure == verify.CredentialRefused {
-		r.Note = refusedNote
-	} else {
-		r.Note = r.Reason(path) + unavailableNote
-	}
-	return r
 }
 
 // credentialResult returns what a probe that has not omitted the credential shows of it. The only client of a
@@ -191,7 +168,10 @@ func (c *Cluster) reported(s health.Status) health.Status {
 	if m == nil {
 		return s
 	}
-	s.State = m.reportedState(s.State)
+	if state := m.reportedState(s.State); state != s.State {
+		s.State = state
+		s.Diagnosis = cause.ProbedAnonymously
+	}
 	if since := m.reportedSince.Load(); since.After(s.Since) {
 		s.Since = since
 	}
@@ -200,11 +180,13 @@ func (c *Cluster) reported(s health.Status) health.Status {
 
 // setRefusesCredential records whether a passed probe has omitted a refused credential. If the server stays READY,
 // no transition of the health checks reports that change.
-func (c *Cluster) setRefusesCredential(m *member, refuses bool, reason string) {
+func (c *Cluster) setRefusesCredential(m *member, refuses bool, r health.Result, path string) {
 	from := m.reportedState(health.Ready)
 	if m.refusesCredential.Swap(refuses) == refuses || c.group.State(m.upstream.ID) != health.Ready {
 		return
 	}
 	m.reportedSince.Store(time.Now())
-	c.reportTransition(m, health.Transition{ID: m.upstream.ID, From: from, To: m.reportedState(health.Ready), Reason: reason}, false)
+	c.reportTransition(m, health.Transition{
+		ID: m.upstream.ID, From: from, To: m.reportedState(health.Ready), Reason: r.Reason(path), Diagnosis: r.Diagnosis,
+	}, false)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
@@ -73,7 +74,7 @@ func TestProbesOmitARefusedCertificateAndKeepReportingIt(t *testing.T) {
 		}
 	}
 	for _, u := range c.readStatus().Upstreams {
-		if u.State != "MISCONFIGURED" || u.Reason != refusedNote || u.Version != "v1.34.1" {
+		if u.State != "MISCONFIGURED" || u.Cause != string(cause.ProbedAnonymously) || u.Version != "v1.34.1" {
 			t.Errorf("the status has %+v", u)
 		}
 	}
@@ -84,7 +85,7 @@ func TestProbesOmitARefusedCertificateAndKeepReportingIt(t *testing.T) {
 		t.Errorf("proxies are told %+v, and the readiness is %v", r, c.Ready())
 	}
 	peerHasSecond := func(key string) bool { return key == c.Keys()[all[1].Addr] }
-	if problem := c.Report(peerHasSecond).Problem; problem != hosts.Degraded {
+	if problem := c.Report(peerHasSecond).Problem; problem != hosts.ProbeCredential {
 		t.Errorf("beside a peer whose credential works, proxies are told %q", problem)
 	}
 }

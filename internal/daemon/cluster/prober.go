@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,8 +11,6 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
-	"github.com/kuberelay/kuberelay/internal/hosts"
-	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
 // pingWait is how long a server has to respond to an HTTP/2 ping when a probe cannot connect.
@@ -28,7 +25,7 @@ type prober struct {
 	storage   *health.HTTPProber // for requests that may hang, and so must not occupy the probes' connections
 }
 
-// Probe implements health.Prober.
+// Probe implements health.Prober. It gathers the facts, and probe_verdict.go decides.
 func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh bool) health.Result {
 	c := p.cluster
 	m := c.member(t.ID)
@@ -42,71 +39,84 @@ func (p *prober) Probe(ctx context.Context, t health.Target, path string, fresh 
 	if failing {
 		m.upstream.Heard(began) // sends a ping, whose response onlyConnectingFails looks for
 	}
-	stop := c.router.probeRoute(ctx, t.ID, m)
-	sender := p.http
-	failure, anonymous := m.record.OmitsCredential()
-	if anonymous {
-		sender = p.anonymous
-	}
-	r := p.send(ctx, sender, m, t, path, fresh)
-	if anonymous {
-		r = interpretAnonymous(r, path, failure)
-	}
-	if !m.retained {
-		r = c.hosts.onProbe(m, path, began, r)
-	}
-	stop()
-	switch {
-	case onlyConnectingFails(ctx, m, r, began):
-		r.Kind = health.Local // this says nothing about the server
-	case r.Kind == health.Credential && m.generation != c.kubeconfig.Endpoint().Generation:
-		r.Kind = health.Local // the refused client certificate has been replaced meanwhile
-		r.Err = errKubeconfigChanged
-	case r.Kind == health.ConnectTimeout && m.proxy != nil:
-		r.Err = errors.New("no connection through the egress proxy in time")
-	case m.proxy != nil && (r.Kind == health.Refused || r.Kind == health.Unreachable):
-		r.Err = fmt.Errorf("egress proxy %s: %w", m.proxy.Host, r.Err)
-	case r.Kind == health.Local && neterr.Of(r.Err) == neterr.NoLocalAddress && strings.HasPrefix(t.ID, "["):
-		r.Kind = health.Unreachable
-		r.Err = errors.New("this host has no IPv6 address")
-	}
-	liveness := path == "/livez" || path == "/livez/ping"
-	regular := !liveness || path == c.config.Load().HealthCheck.Path
-	credential := verify.CredentialOmitted
-	if !anonymous {
-		credential = c.credentialResult(r, probeRequestsOf(ctx))
-	}
-	r = p.verify(ctx, m, check, verify.Probe{
-		Result: r, Regular: regular, Mismatch: p.mismatch(m, r),
-		KnownHost: c.hosts.upstreams.Is(t.ID), ListedHost: c.isListedHost(m),
-		LastResort: m.retained && c.onlyRetainedLeft(),
-		Down:       c.group.State(t.ID) >= health.Down || c.group.LastResort(t.ID),
-		Credential: credential, CAIdentifies: c.caIdentifies(m),
-	})
-	if c.usage.causedByIdle(t.ID, r) {
-		r.Kind = health.Local
-		r.Err = errIdle
+	var facts probeFacts
+	facts.response = p.request(ctx, m, t, path, fresh, began)
+	omitted := facts.response.omitted
+	probe := p.describe(ctx, m, facts.response)
+	facts.identity = p.verify(ctx, m, check, probe)
+	facts.state = c.group.State(t.ID)
+	facts.pluginPaused = c.usage.pausesPlugin()
+	_, omits := m.record.OmitsCredential()
+	facts.omitsNext = omits && probe.Regular && omitted == verify.CredentialUntested
+
+	r := facts.verdict()
+	if errors.Is(r.Err, errIdle) || !probe.Regular {
 		return r
 	}
-	if !regular {
-		return r
-	}
-	_, omitsNext := m.record.OmitsCredential()
-	returned := r.Code != 0 && r.Kind != health.WrongCluster && c.group.State(t.ID) == health.Down
-	if returned && omitsNext && !anonymous {
-		// The server may still be starting, which only a probe without the credential can show.
-		r.Kind = health.Local
+	if facts.needsAnonymousProbe(r) {
 		c.group.ProbeNow(t.ID)
 		return r
 	}
-	p.readVersion(ctx, sender, t, m, r)
+	p.readVersion(ctx, p.sender(omitted), t, m, r)
 	if r.Kind == health.Pass {
-		c.setRefusesCredential(m, anonymous && failure == verify.CredentialRefused, r.Reason(path))
+		c.setRefusesCredential(m, omitted == verify.CredentialRefused, r, path)
 	}
-	if anonymous {
-		c.retryCredential(m, failure)
+	if omitted != verify.CredentialUntested {
+		c.retryCredential(m, omitted)
 	}
 	return r
+}
+
+// request sends the request of a probe that began at the given time, and returns what is known after it.
+func (p *prober) request(ctx context.Context, m *member, t health.Target, path string, fresh bool, began time.Time) responseFacts {
+	c := p.cluster
+	f := responseFacts{path: path, ipv6: strings.HasPrefix(t.ID, "[")}
+	if m.proxy != nil {
+		f.egressProxy = m.proxy.Host
+	}
+	stop := c.router.probeRoute(ctx, t.ID, m)
+	if failure, omits := m.record.OmitsCredential(); omits {
+		f.omitted = failure
+	}
+	f.raw = p.send(ctx, p.sender(f.omitted), m, t, path, fresh)
+	endpoint := c.kubeconfig.Endpoint()
+	f.mayBeHost = !m.retained && m.upstream.Origin == endpoint.Origin
+	if f.mayBeHost {
+		c.hosts.onProbe(m, began, f.authenticated())
+	}
+	stop()
+	f.viaHosts = c.viaHosts()
+	f.needsName = m.advertised && len(endpoint.Authority) == 0
+	f.kubeconfigChanged = m.generation != endpoint.Generation
+	f.onlyConnectingFails = onlyConnectingFails(ctx, m, f.raw, began)
+	return f
+}
+
+// sender returns the HTTP prober for a probe that omits the credential for the given reason, or for none.
+func (p *prober) sender(omitted verify.CredentialResult) *health.HTTPProber {
+	if omitted != verify.CredentialUntested {
+		return p.anonymous
+	}
+	return p.http
+}
+
+// describe returns what package verify needs to know about a probe.
+func (p *prober) describe(ctx context.Context, m *member, f responseFacts) verify.Probe {
+	c := p.cluster
+	id := m.upstream.ID
+	r := f.result()
+	liveness := f.path == "/livez" || f.path == "/livez/ping"
+	credential := verify.CredentialOmitted
+	if f.omitted == verify.CredentialUntested {
+		credential = c.credentialResult(r, probeRequestsOf(ctx))
+	}
+	return verify.Probe{
+		Result: r, Regular: !liveness || f.path == c.config.Load().HealthCheck.Path, Mismatch: p.mismatch(m, r),
+		KnownHost: c.hosts.upstreams.Is(id), ListedHost: c.isListedHost(m),
+		LastResort: m.retained && c.onlyRetainedLeft(),
+		Down:       c.group.State(id) >= health.Down || c.group.LastResort(id),
+		Credential: credential, CAIdentifies: c.caIdentifies(m),
+	}
 }
 
 // send sends a probe's request. probeSent leaves out the identity check that follows, which can wait in a queue.
@@ -124,9 +134,9 @@ var processMayHaveEnded = []health.ResultKind{
 	health.Refused, health.Unreachable, health.ConnectTimeout, health.Certificate, health.Protocol,
 }
 
-// verify completes the identity check that goes with a probe. It returns the probe's result, turned into
-// a failure if the member must not get requests.
-func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, probe verify.Probe) health.Result {
+// verify completes the identity check that goes with a probe. It closes the connections to an address of another
+// cluster.
+func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, probe verify.Probe) identityFacts {
 	c := p.cluster
 	r := probe.Result
 	if slices.Contains(processMayHaveEnded, r.Kind) {
@@ -150,34 +160,22 @@ func (p *prober) verify(ctx context.Context, m *member, check *verify.Check, pro
 		err = c.hosts.explainNoGrant(m)
 	}
 	c.hosts.recordHostList(m, r, err == nil)
-	if throttled && r.Kind == health.Pass && err != nil && !errors.Is(err, verify.ErrAwaitingPrimary) && !c.hasOtherVerified(m) {
-		r.Code = http.StatusTooManyRequests // slows down the probes of all servers, which the failure would speed up
-	}
-	current := c.member(m.upstream.ID)
-	replaced := current != nil && current.record != m.record // the kubeconfig changed during the probe
-	_, omits := m.record.OmitsCredential()
-	outdated := probe.Credential == verify.CredentialOmitted && !omits // the credential is in use again
-	switch {
-	case errors.As(err, new(verify.ForeignError)):
+	if errors.As(err, new(verify.ForeignError)) {
 		if r.Host != nil {
 			c.metrics.HostRefused(c.name, admin.HostCluster)
 		}
 		c.closeForeign(m) // no transition follows a probe of /livez, or one for a write
-		r.Kind = health.WrongCluster
-		r.Err = err
-	case err == nil || r.Kind != health.Pass:
-		return r
-	case errors.Is(err, verify.ErrAwaitingPrimary), replaced, outdated:
-		r.Kind = health.Local // this says nothing about the address
-		r.Err = err
-	case !c.personal && m.record.LacksOnlyCredential():
-		r.Kind = health.Credential // it stays in the pool for passthrough listeners
-		r.Err = err
-	default:
-		r.Kind = health.Unproved
-		r.Err = err
 	}
-	return r
+	current := c.member(m.upstream.ID)
+	replaced := current != nil && current.record != m.record
+	_, omits := m.record.OmitsCredential()
+	return identityFacts{
+		err:                 err,
+		throttled:           throttled && !c.hasOtherVerified(m),
+		outdated:            replaced || (probe.Credential == verify.CredentialOmitted && !omits),
+		lacksOnlyCredential: m.record.LacksOnlyCredential(),
+		personal:            c.personal,
+	}
 }
 
 // onlyConnectingFails reports whether a probe could not connect, although the server has responded on an
@@ -211,7 +209,7 @@ func (p *prober) closeConnections(id string) {
 func (p *prober) mismatch(m *member, r health.Result) error {
 	switch {
 	case r.Code == http.StatusLoopDetected:
-		return verify.ForeignError{Err: errors.New(hosts.LoopMessage)}
+		return verify.ForeignError{Err: verify.ErrLoop}
 	case r.Host != nil && m.source == admin.SourceDiscovered && !m.advertised:
 		return verify.ForeignError{Err: errors.New("was discovered as an API server, but is a kuberelay host")}
 	case r.Host != nil:

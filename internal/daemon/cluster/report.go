@@ -31,7 +31,7 @@ func (c *Cluster) Report(readyAtPeer func(key string) bool) hosts.Report {
 	case !ready && c.anyServer(readyAtPeer):
 		// Only the credential of the health checks is refused. Hosts usually share it, and if all of them reported
 		// that, proxies would neither learn of other hosts nor leave a drained one.
-		r.Problem = hosts.Degraded
+		r.Problem = hosts.ProbeCredential
 	}
 	return r
 }

@@ -35,7 +35,7 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		metrics := c.metrics.Upstream(c.name, m.ID)
 		u := admin.UpstreamStatus{
 			ID: m.ID, URL: st.URL, State: st.State.String(), Since: st.Since,
-			Reason: st.Reason, Breaker: m.Breaker.String(), Failing: c.failing(m.ID),
+			Reason: st.Reason, Cause: string(st.Diagnosis), Breaker: m.Breaker.String(), Failing: c.failing(m.ID),
 			InFlight: m.InFlight, Streams: m.Streams, Weight: math.Round(m.Weight*100) / 100,
 			LastProbe: st.LastProbe, LastError: st.LastError, LastErrorAt: st.LastErrorAt,
 			Latency: metrics.Latency(), Clients: m.Clients, Requests: metrics.Requests(),

@@ -411,7 +411,8 @@ func TestAProbeThatOutlivesItsKubeconfigDoesNotCountAgainstTheServer(t *testing.
 		t.Fatalf("the member was not replaced: %v", err)
 	}
 	passed := health.Result{Kind: health.Pass, Code: http.StatusOK, CredentialErr: errKubeconfigChanged}
-	if r := c.prober.verify(t.Context(), old, check, verify.Probe{Result: passed, Regular: true}); r.Kind != health.Local {
+	identity := c.prober.verify(t.Context(), old, check, verify.Probe{Result: passed, Regular: true})
+	if r := identity.apply(passed, verify.CredentialUntested); r.Kind != health.Local {
 		t.Errorf("the probe's result is %v (%v), want one that says nothing about the server", r.Kind, r.Err)
 	}
 }

@@ -23,7 +23,7 @@ const (
 	primaryGrace = 4 * time.Second
 )
 
-// ErrNoCredential is why a server has shown no UID. Package diagnosis recognizes its text in a status.
+// ErrNoCredential is why a server has shown no UID. Releases up to v0.12.0 recognize its text in a status.
 var ErrNoCredential = errors.New("the probe has no credential that the server accepts")
 
 // Check is one attempt to verify an address. It belongs to one goroutine, which calls in this order:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
@@ -16,9 +17,7 @@ import (
 var ErrNoGrant = errors.New("the host has no grant for this client")
 
 // ErrPrimaryHasNoGrant denies requests to the other addresses while such a host is primary, and no UID is known.
-// Package diagnosis recognizes its text in the status, so do not reword it: see TestHostsAreDiagnosedFromTheirReasons.
-var ErrPrimaryHasNoGrant = errors.New(
-	"not used while the kubeconfig's server responds: that host has no grant for this client, and so names no cluster")
+var ErrPrimaryHasNoGrant = errors.New(cause.PrimaryNoGrant.Text())
 
 // noteGrant records what a probe shows of the client's grant. The last report stands while probes fail.
 func (r *Record) noteGrant(p Probe) {

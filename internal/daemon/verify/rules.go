@@ -9,6 +9,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // response is what one check has found out about the cluster behind an address.
@@ -36,13 +37,10 @@ const (
 
 // ErrAwaitingPrimary denies requests to an address while there is no UID to compare it with, and a
 // primary address may still return one.
-//
-// Do not reword it: the text is an upstream's reason in the status, where the commands of other releases
-// recognize it. TestAServerThatAwaitsThePrimaryIsDiagnosedFromTheStatus in package cluster pins both sides.
-var ErrAwaitingPrimary = errors.New("not used until the kubeconfig's server has shown which cluster this is")
+var ErrAwaitingPrimary = errors.New(cause.AwaitsPrimary.Text())
 
-// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID. Do not reword it
-// either: package diagnosis recognizes the text.
+// ErrOtherUID is wrapped by the error for an address that returns another cluster's UID. Do not reword it: the
+// commands of releases up to v0.12.0 recognize the text in the status.
 var ErrOtherUID = errors.New("belongs to another cluster")
 
 // ForeignError says why an address certainly does not belong to the cluster.

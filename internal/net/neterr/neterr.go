@@ -12,6 +12,7 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -112,4 +113,19 @@ func IsCertificate(err error) bool {
 		errors.As(err, new(x509.HostnameError)) ||
 		errors.As(err, new(x509.SystemRootsError)) ||
 		errors.As(err, new(x509.CertificateInvalidError))
+}
+
+// IsClientCertificateAlert reports whether a server has sent a TLS alert about the client certificate. crypto/tls
+// does not export an alert's type, only its text.
+func IsClientCertificateAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "remote error" {
+		return false
+	}
+	switch strings.TrimPrefix(op.Err.Error(), "tls: ") {
+	case "bad certificate", "unsupported certificate", "revoked certificate", "expired certificate",
+		"unknown certificate", "unknown certificate authority", "certificate required", "access denied":
+		return true
+	}
+	return false
 }

@@ -62,7 +62,8 @@ func (in *incoming) serveHosts(escaped string) {
 	default:
 		report := shared.Report(cluster)
 		report.List = shared.List()
-		if report.Problem == "" || report.Problem == hosts.Degraded { // the health checks may use the same credential
+		ofHealthChecks := report.Problem == hosts.Degraded || report.Problem == hosts.ProbeCredential
+		if report.Problem == "" || ofHealthChecks { // they may use the same credential
 			report.Problem = cmp.Or(client.credentialProblem(cluster), report.Problem)
 		}
 		if report.Problem == hosts.NoCredential { // the proxy will send no request that could fetch it

@@ -1,0 +1,175 @@
+package cause
+
+// entry is a row of the table.
+type entry struct {
+	severity   Severity
+	unanswered bool
+	// text is an upstream's reason in the status. The commands of releases up to v0.12.0 recognize some of these
+	// texts, so do not reword them.
+	text string
+
+	remedy   string
+	operator string // replaces remedy under kuberelay serve; may be empty
+	viaHosts string // replaces both for a kuberelay host; may be empty
+}
+
+// Remedies that several causes share.
+const (
+	askAboutHost     = "ask kuberelay's operator to check that host"
+	askAboutGrants   = "ask kuberelay's operator to give all hosts the same clients and grants"
+	askAboutToken    = "ask kuberelay's operator to repair the hosts' credential"
+	seeServerLog     = "see the API server's own log"
+	waitForIt        = "wait: kuberelay uses it again once it is ready"
+	compareServers   = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
+	renewKubeconfig  = "renew the credential in the cluster's kubeconfig, or log in again"
+	renewAsOperator  = "renew the credential: if init or join wrote it, run kuberelay renew --kubeconfig=KUBECONFIG; see docs/operate.md#what-expires-or-grows"
+	repairKubeconfig = "renew the credential in the cluster's kubeconfig, or repair its exec plugin; kuberelay doctor shows the error"
+	repairCredential = "repair its exec plugin, or the credential that requests it; kuberelay doctor shows the error"
+)
+
+// unknown is the row of a cause from a later release.
+var unknown = entry{remedy: "check that server: kuberelay keeps probing it", viaHosts: askAboutHost}
+
+var table = map[Cause]entry{
+	None: {severity: Normal},
+
+	Unprobed:   {unanswered: true, remedy: "wait for its first health check"},
+	Unresolved: {unanswered: true, remedy: "check the name, and this host's resolver (/etc/resolv.conf, resolvectl)"},
+	ClosedPort: {
+		unanswered: true,
+		remedy:     "check that server: nothing listens there, so is the process running, and is the port correct?",
+		viaHosts:   askAboutHost + ": nothing listens there",
+	},
+	NoRoute: {unanswered: true, remedy: "this host has no route to it: check its routes, VPN and firewall"},
+	ConnectTimeout: {
+		unanswered: true,
+		remedy:     "no packets come back: is the machine up, and does a firewall block this host?",
+		viaHosts:   "no packets come back: check your network and VPN, and then " + askAboutHost,
+	},
+	Timeout: {
+		unanswered: true,
+		remedy: "check etcd, and the server's load: it accepts connections but does not respond. " +
+			"Or something in between drops large packets (MTU)",
+		viaHosts: askAboutHost + ": it accepts connections but does not respond",
+	},
+	Reset: {unanswered: true, remedy: seeServerLog + ", and check any load balancer in front of it", viaHosts: askAboutHost},
+	EgressProxy: {
+		unanswered: true,
+		remedy:     "check the egress proxy in proxy-url or HTTPS_PROXY, and that it can reach the server",
+	},
+	LocalFailure: {unanswered: true, remedy: "check this host's limits on open files and ports"},
+	Private:      {severity: Normal, unanswered: true, text: "is not used, which is normal behind a load balancer"},
+
+	NotTLS:     {remedy: "check the port in the server's URL, and whether it expects https"},
+	Protocol:   {remedy: "check the server's URL, and the TLS settings of anything in front of it", viaHosts: askAboutHost},
+	ExpectsTLS: {remedy: "if its port expects TLS, write the server's URL with https:// instead of http://"},
+	CertificateExpired: {
+		remedy:   "renew the server's certificates (kubeadm certs renew all), and check both clocks",
+		viaHosts: "check your clock, and then ask kuberelay's operator to renew that host's certificate",
+	},
+	CertificateName: {remedy: "use a name that its certificate has, or set that as tls-server-name in the kubeconfig"},
+	CertificateCA: {
+		remedy:   "check the kubeconfig's server and certificate-authority: that CA must have signed the servers' certificates",
+		viaHosts: "ask kuberelay's operator for a kubeconfig with the hosts' current CA",
+	},
+
+	NotReady:      {remedy: seeServerLog, viaHosts: askAboutHost},
+	Etcd:          {remedy: seeServerLog + ", and check etcd", viaHosts: askAboutHost},
+	KMS:           {remedy: seeServerLog + ", and check its KMS plugin", viaHosts: askAboutHost},
+	Hanging:       {remedy: "check etcd, and the load on the API servers", viaHosts: askAboutHost},
+	Starting:      {remedy: waitForIt},
+	ShuttingDown:  {remedy: waitForIt},
+	FailsRequests: {remedy: "see that server's log, and compare its flags and files with those of the others", viaHosts: askAboutHost},
+
+	Unauthorized: {
+		remedy: renewKubeconfig, operator: renewAsOperator,
+		viaHosts: "log in again, or ask kuberelay's operator for a new kubeconfig",
+	},
+	UnauthorizedHere: {remedy: "another server accepts the credential: " + compareServers, viaHosts: askAboutHost},
+	ProbedAnonymously: {
+		severity: Warning, text: "API server refuses the probe's credential; health checks continue without it",
+		remedy: renewAsOperator,
+	},
+	NoCredential: {remedy: repairKubeconfig},
+	Forbidden: {
+		text:   "a gateway forbids every request with an error page of its own, so it does not accept the credential",
+		remedy: renewKubeconfig + "; otherwise ask the gateway's operator for access",
+	},
+	Revoked: {
+		text:   "an operator has revoked the client, or the credential that it presents",
+		remedy: "ask kuberelay's operator to lift the revocation, or for a new credential",
+	},
+	NoGrant: {remedy: askAboutGrants},
+
+	OtherCluster: {
+		remedy:   "remove it where you have named it, or check whether the address was reassigned; after a rebuild of the cluster, restart kuberelay",
+		viaHosts: "ask kuberelay's operator why that host serves another cluster; after a rebuild of the cluster, restart kuberelay",
+	},
+	Loop:      {remedy: "use a kubeconfig that points to the cluster, and not to this kuberelay"},
+	Mislisted: {remedy: "check whether the address was reassigned", viaHosts: askAboutHost},
+	AwaitsPrimary: {
+		text:   "not used until the kubeconfig's server has shown which cluster this is",
+		remedy: "check the kubeconfig's server",
+	},
+	PrimaryNoGrant: {
+		text:   "not used while the kubeconfig's server responds: that host has no grant for this client, and so names no cluster",
+		remedy: askAboutGrants,
+	},
+	Unverified: {
+		remedy:   "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system",
+		viaHosts: askAboutHost,
+	},
+
+	HostStopping: {text: "the host is stopping", remedy: waitForIt},
+	HostStarting: {
+		severity: Warning, text: "the host has just started, and does not know its peers' revocations yet", remedy: waitForIt,
+	},
+	HostDrained: {
+		severity: Warning, text: "an operator has drained the host",
+		remedy: "none is needed here: after its maintenance, kuberelay's operator undrains it",
+	},
+	HostCutOff:       {text: "the host cannot reach the cluster", remedy: askAboutHost},
+	HostDegraded:     {text: "none of the host's API servers is READY", remedy: "ask kuberelay's operator to check the cluster"},
+	HostNoAudit:      {text: "the host cannot write its audit log", remedy: askAboutHost},
+	HostUnidentified: {text: "the host does not know its cluster's UID yet", remedy: waitForIt},
+	HostProbeCredential: {
+		severity: Warning, text: "the cluster refuses the credential of the host's health checks", remedy: askAboutToken,
+	},
+	HostRefusedCredential: {text: "the cluster refuses the credential that the host has for this client", remedy: askAboutToken},
+	HostNoCredential:      {text: "the host cannot obtain the credential that it uses for this client", remedy: askAboutToken},
+	HostNotReady:          {text: "the host is not ready", remedy: askAboutHost},
+
+	CredentialRefused: {
+		text: "its clients' requests fail", remedy: renewKubeconfig, operator: renewAsOperator,
+		viaHosts: "log in again, or ask kuberelay's operator for a new kubeconfig",
+	},
+	CredentialUnreadable: {
+		severity: Warning, text: "is missing, unreadable or invalid, so its clients get 503",
+		remedy: "restore or fix its file, then run kuberelay check",
+	},
+	CredentialNotFetched: {severity: Warning, text: "the last refresh failed, so its clients get 503", remedy: repairCredential},
+	CredentialNotRenewed: {severity: Warning, text: "the last refresh failed", remedy: repairCredential},
+	CredentialDisputed:   {severity: Warning, remedy: compareServers},
+	MissingRoles:         {text: "it may not impersonate its users", remedy: "apply the roles that kuberelay rbac prints"},
+	ImpersonationIgnored: {
+		severity: Warning, remedy: "give each user a credential of their own: see docs/identity.md#gateways-that-drop-impersonation",
+	},
+	KubeconfigUnavailable: {text: "requests that need it get 503", remedy: "log in again, or " + repairKubeconfig},
+	ProbeCredentialRefused: {
+		severity: Warning, text: "no client uses it, and health checks continue without it", remedy: renewAsOperator,
+	},
+	ProbeCredentialUnavailable: {
+		severity: Warning, text: "no client uses it, and health checks continue without it", remedy: repairKubeconfig,
+	},
+
+	LostUpstream: {
+		remedy: "restore the failed API servers. If one is gone for good, remove it where you have named it. " +
+			"A discovered one is dropped after 24 hours, or under serve with kuberelay drain",
+		viaHosts: "ask kuberelay's operator to restore the failed hosts, or to remove one that is gone for good",
+	},
+	OnlyKnownServer: {
+		text:     "no other API server is known, and the cluster's others are discovered through this one",
+		remedy:   "until it is back, name another one with --servers=URL",
+		operator: "until it is back, name another one under servers in the configuration",
+	},
+}

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // The kinds of certificate. Each comment also says, after the semicolon, what [CertificateStatus.Name] holds.
@@ -26,9 +28,9 @@ type CertificateStatus struct {
 
 // expiries reads the certificates and credentials at each scrape.
 type expiries struct {
-	certificate, fromFile, refused, unavailable *prometheus.Desc
-	certificates                                func() []CertificateStatus
-	credentials                                 func() []CredentialStatus
+	certificate, fromFile, refused, unavailable, probesRefused *prometheus.Desc
+	certificates                                               func() []CertificateStatus
+	credentials                                                func() []CredentialStatus
 }
 
 // Expiries exports what the functions return at each scrape.
@@ -44,6 +46,9 @@ func (m *Metrics) Expiries(certificates func() []CertificateStatus, credentials 
 			[]string{"credential"}, nil),
 		unavailable: prometheus.NewDesc("kuberelay_credential_unavailable",
 			"1 while a credential is expired, unreadable or unobtainable, else 0.", []string{"credential"}, nil),
+		probesRefused: prometheus.NewDesc("kuberelay_probe_credential_refused",
+			"1 while health checks pass without their rejected credential, and no client uses that credential. Absent otherwise.",
+			[]string{"cluster"}, nil),
 		certificates: certificates, credentials: credentials,
 	})
 }
@@ -54,6 +59,7 @@ func (e *expiries) Describe(to chan<- *prometheus.Desc) {
 	to <- e.fromFile
 	to <- e.refused
 	to <- e.unavailable
+	to <- e.probesRefused
 }
 
 // Collect implements [prometheus.Collector].
@@ -67,6 +73,9 @@ func (e *expiries) Collect(to chan<- prometheus.Metric) {
 		to <- boolGauge(e.unavailable, c.Unavailable, label(c.Name))
 		if c.FromFile {
 			to <- prometheus.MustNewConstMetric(e.fromFile, prometheus.GaugeValue, 1, label(c.Name))
+		}
+		if cause.Cause(c.Cause) == cause.ProbeCredentialRefused {
+			to <- boolGauge(e.probesRefused, true, label(c.Cluster))
 		}
 	}
 }

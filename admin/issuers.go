@@ -16,7 +16,7 @@ type IssuerStatus struct {
 	FetchedAt time.Time `json:"fetchedAt,omitzero"` // when the keys were last fetched
 	ExpiresAt time.Time `json:"expiresAt,omitzero"` // when the cached keys expire unless a fetch succeeds
 	Error     string    `json:"error,omitempty"`    // why the last fetch failed
-	Cause     string    `json:"cause,omitempty"`    // the kind of error, if it is known: url
+	Cause     string    `json:"cause,omitempty"`    // the kind of error, if it is known: url or certificate
 }
 
 // issuers reads the issuers' state at each scrape.

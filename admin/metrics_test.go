@@ -36,7 +36,10 @@ func filled() *Metrics {
 		func() []CertificateStatus {
 			return []CertificateStatus{{Kind: CertificateListener, Name: "default", ExpiresAt: time.Unix(1800000000, 0)}}
 		},
-		func() []CredentialStatus { return []CredentialStatus{{Name: "prod", FromFile: true}, {Name: "plugin"}} },
+		func() []CredentialStatus {
+			probes := CredentialStatus{Name: "kubeconfig/prod", Cluster: "prod", Cause: "probe-credential-refused"}
+			return []CredentialStatus{{Name: "prod", FromFile: true}, {Name: "plugin"}, probes}
+		},
 	)
 	m.Revocations(func() map[string]time.Time { return map[string]time.Time{"default": time.Unix(1800000000, 0)} })
 	m.Connections(func() map[string]Connections {
@@ -71,6 +74,7 @@ func TestEveryMetricOfTheContractExists(t *testing.T) {
 	for name, labels := range map[string]string{ // labels in alphabetical order
 		"kuberelay_requests_total":                               "client,cluster,code,group,listener,resource,verb",
 		"kuberelay_request_duration_seconds":                     "cluster,listener,verb",
+		"kuberelay_probe_credential_refused":                     "cluster",
 		"kuberelay_requests_in_flight":                           "cluster",
 		"kuberelay_streams":                                      "kind",
 		"kuberelay_upstream_requests_total":                      "cluster,outcome,upstream",

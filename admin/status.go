@@ -16,6 +16,7 @@ type Status struct {
 	UptimeSeconds int64            `json:"uptimeSeconds"`
 	Draining      bool             `json:"draining,omitempty"` // the process is stopping
 	Stalled       []StallStatus    `json:"stalled,omitempty"`  // parts of the process that are stuck
+	Headline      Headline         `json:"headline,omitzero"`  // the first line of the status page
 	Problems      []Problem        `json:"problems"`           // what the rest of the status shows to be wrong, the most severe first
 	Clusters      []ClusterStatus  `json:"clusters"`
 	Listeners     []ListenerStatus `json:"listeners"`
@@ -60,6 +61,12 @@ type Status struct {
 	Events []Event `json:"events"` // the last 200, the latest first
 }
 
+// Headline sums up a status.
+type Headline struct {
+	Level string `json:"level"` // good, warn, error, or bad if a cluster is not ready
+	Text  string `json:"text"`  // whether the clusters are served, and have failover
+}
+
 // Problem is something that an operator should look at.
 type Problem struct {
 	Severity string `json:"severity"` // error if kuberelay status exits with 3 for it, warning if it does so with --strict, and otherwise notice
@@ -99,6 +106,8 @@ type ClusterStatus struct {
 	// Failover says in a sentence between how many servers requests can fail over, or why there is
 	// only one and what to do. It is empty until that is known, and while no server works.
 	Failover string `json:"failover,omitempty"`
+	// HasFailover says the same for programs. It is absent while Failover is empty, and up to v0.12.0.
+	HasFailover *bool `json:"hasFailover,omitempty"`
 	// ViaHosts is true if the upstreams are kuberelay hosts instead of API servers.
 	ViaHosts bool `json:"viaHosts,omitempty"`
 }
@@ -143,6 +152,7 @@ type UpstreamStatus struct {
 
 	Name       string `json:"name,omitempty"`       // host:port of the DNS name of which ID is one of several addresses
 	Unlisted   bool   `json:"unlisted,omitempty"`   // the DNS name or the cluster no longer lists this address
+	Alias      bool   `json:"alias,omitempty"`      // it is a load balancer in front of other upstreams, or a second address of one
 	Version    string `json:"version,omitempty"`    // as last read from /version, such as v1.34.3
 	APIVersion string `json:"apiVersion,omitempty"` // the version whose API it serves, such as 1.34; older if it emulates one
 

@@ -59,7 +59,9 @@ type CredentialStatus struct {
 	Name      string    `json:"name"`
 	ExpiresAt time.Time `json:"expiresAt,omitzero"` // absent if it never expires, or if that is unknown
 	Error     string    `json:"error,omitempty"`    // why it cannot be obtained or renewed, or is not accepted
-	Refused   bool      `json:"refused,omitempty"`  // a cluster does not accept it; Error names the clusters
+	Cause     string    `json:"cause,omitempty"`    // the kind of error, such as credential-refused; absent up to v0.12.0
+	Cluster   string    `json:"cluster,omitempty"`  // the cluster whose kubeconfig has it; absent for a configured credential
+	Refused   bool      `json:"refused,omitempty"`  // a cluster refuses clients' requests with it; Error names the clusters
 	FromFile  bool      `json:"fromFile,omitempty"` // it expires, and kuberelay does not renew it
 
 	// Unavailable is true while it is expired, unreadable or unobtainable.

@@ -30,7 +30,7 @@ type RecordingStatus struct {
 	FreeBytes int64  `json:"freeBytes"`          // the free space on the file system; negative if it is unknown
 	Blocks    bool   `json:"blocks"`             // exec sessions are refused while they cannot be recorded
 	Error     string `json:"error,omitempty"`    // why exec sessions cannot be recorded
-	Cause     string `json:"cause,omitempty"`    // the kind of error, if it is known: missing, locked or quota
+	Cause     string `json:"cause,omitempty"`    // the kind of error, if it is known: missing, locked, quota or space
 }
 
 // tidyShells is the part of tidy that concerns exec sessions.

@@ -96,14 +96,19 @@ func (c *Credential) Lease(ctx context.Context) (*Lease, error) { return c.keepe
 // Err returns an [*UnavailableError] if no usable credential is held, because it has expired, its files cannot
 // be read, or its last fetch has failed. It takes no lock, fetches nothing, and
 // returns nil if a fetch is merely due.
-func (c *Credential) Err() error {
-	s := c.keeper.snapshot.Load()
+func (c *Credential) Err() error { return c.keeper.currentErr() }
+
+// Err is [Credential.Err] for the kubeconfig's user.
+func (k *Kubeconfig) Err() error { return k.currentErr() }
+
+func (k *keeper) currentErr() error {
+	s := k.snapshot.Load()
 	now := time.Now()
 	if s.lease != nil && s.lease.validity.Usable(now) {
 		return nil
 	}
 	if err := cmp.Or(s.cannotFetch(now), s.fetchErr); err != nil {
-		return c.keeper.unavailable(s.source, err)
+		return k.unavailable(s.source, err)
 	}
 	return nil
 }

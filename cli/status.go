@@ -41,7 +41,9 @@ The exit code is 4 if kuberelay does not respond, 3 if there is an ERROR, and
 otherwise 0. These are errors:
 
   - Requests are failing.
-  - A cluster has no ready API server, or rejects a credential.
+  - A cluster has no API server or host that can serve requests.
+  - A cluster rejects a credential that clients use.
+  - The kubeconfig's credential cannot be obtained, and clients use it.
   - Something that users need, such as a certificate, has expired.
   - No undrained host is left.
   - The last reload failed.

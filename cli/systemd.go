@@ -13,8 +13,8 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/daemon"
-	"github.com/kuberelay/kuberelay/health"
 	sdnotify "github.com/kuberelay/kuberelay/internal/cli/sdnotify"
+	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 	"github.com/kuberelay/kuberelay/internal/run/stall"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -113,16 +113,8 @@ func (p liveness) summary() string {
 		return "Stalled: " + err.Error()
 	}
 	s := p.daemon.Status()
-	var ready, all int
-	for _, c := range s.Clusters {
-		for _, u := range c.Upstreams {
-			all++
-			if u.State == health.Ready.String() {
-				ready++
-			}
-		}
-	}
-	text := fmt.Sprintf("%d/%d API servers ready", ready, all)
+	ready, all, noun := diagnosis.CountServers(s.Clusters)
+	text := fmt.Sprintf("%d/%d %ss ready", ready, all, noun)
 	if len(s.Clusters) > 1 {
 		text += fmt.Sprintf(" in %d clusters", len(s.Clusters))
 	}

@@ -117,7 +117,7 @@ func (g *generation) disagreement(credential string) string {
 	for _, c := range g.clusters {
 		if accepting, refusing := forward.Dispute(c.Route(), g.credentials[credential].live); refusing != nil {
 			return "the API servers of cluster " + c.Config().Name + " disagree: accepted by " + message.List(accepting) +
-				", but not by " + message.List(refusing) + "; compare their service account keys and client CAs"
+				", but not by " + message.List(refusing)
 		}
 	}
 	return ""

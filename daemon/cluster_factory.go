@@ -23,6 +23,7 @@ import (
 type clusterFactory struct {
 	*base
 	host     *host
+	clients  *clients
 	store    *decision.Store
 	enforcer *enforce.Enforcer
 	series   cluster.SeriesOwners
@@ -64,7 +65,8 @@ func (f *clusterFactory) newCluster(c config.Cluster, whole *config.Configuratio
 					return cluster.SharesCA(made, other)
 				})
 			},
-			Stalled: f.registry.Stalled,
+			CredentialRefused: func() { f.clients.doubtCredential(name) },
+			Stalled:           f.registry.Stalled,
 			Abandon: func(upstream string) int {
 				return f.registry.End(f.life.ctx, at(upstream), flight.Abandon)
 			},

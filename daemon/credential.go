@@ -13,6 +13,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
@@ -50,14 +51,17 @@ func (c *credential) status() admin.CredentialStatus {
 	}
 	err := c.live.Err()
 	s.Unavailable = err != nil
+	why := cause.None
 	switch {
 	case unavailable.ReasonOf(err) == unavailable.Unreadable:
-		s.Error = string(unavailable.Unreadable) + ", so its clients get 503"
+		why = cause.CredentialUnreadable
 	case err != nil && unavailable.ReasonOf(err) == unavailable.NotFetched:
-		s.Error = "the last refresh failed, so its clients get 503; the log says why"
+		why = cause.CredentialNotFetched
 	case c.failing.Load():
-		s.Error = "the last refresh failed; the log says why"
+		why = cause.CredentialNotRenewed
 	}
+	s.Cause = string(why)
+	s.Error = why.Text()
 	return s
 }
 

@@ -1,12 +1,12 @@
 package daemon
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // certificates lists the certificates in use. If a file has changed but cannot be used, the list
@@ -36,19 +36,21 @@ func (r *statusReporter) certificates() (all []admin.CertificateStatus) {
 	return all
 }
 
-// credentials lists the configured credentials, followed by each cluster's kubeconfig credential if it is
-// read from a file and has an expiry.
+// credentials lists the configured credentials, followed by those of the clusters' kubeconfigs that fail or expire.
 func (r *statusReporter) credentials() (all []admin.CredentialStatus) {
 	g := r.current.Load()
 	for _, c := range g.config.Credentials {
 		s := r.clients.refusals.Describe(g.credentials[c.Name].status())
-		s.Error = cmp.Or(s.Error, g.disagreement(c.Name))
+		if disagreement := g.disagreement(c.Name); s.Error == "" && disagreement != "" {
+			s.Cause = string(cause.CredentialDisputed)
+			s.Error = disagreement
+		}
 		all = append(all, s)
 	}
 	for _, c := range g.clusters {
 		name := r.options.kubeconfigCredential(c.Config().Name)
-		if at, fromFile := c.CredentialExpiry(); fromFile && !at.IsZero() && g.credentials[name] == nil {
-			all = append(all, admin.CredentialStatus{Name: name, ExpiresAt: at, FromFile: true, Unavailable: time.Now().After(at)})
+		if s, worthListing := kubeconfigCredentialStatus(g.config, c, name); worthListing && g.credentials[name] == nil {
+			all = append(all, s)
 		}
 	}
 	return all

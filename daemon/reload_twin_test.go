@@ -196,7 +196,8 @@ func (w *twin) look() map[string]string {
 	kept := make(map[string]string)
 	own := strings.NewReplacer(w.files["OWN"], "$OWN")
 	for key, value := range seen {
-		if !ofHistory.MatchString(key) && !strings.HasPrefix(key, "status.problems.in-force") { // that names a rejected reload
+		namesRejectedReload := strings.HasPrefix(key, "status.problems.in-force") || strings.HasPrefix(key, "status.headline")
+		if !ofHistory.MatchString(key) && !namesRejectedReload {
 			kept[own.Replace(key)] = own.Replace(value)
 		}
 	}

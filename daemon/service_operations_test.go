@@ -96,7 +96,7 @@ func TestAHostWhoseCredentialIsRefusedIsLeftUntilItIsAcceptedAgain(t *testing.T)
 		t.Error("the first write has not gone to the other host")
 	}
 	awaitHost(p, used, "DEGRADED", "refuses the credential")
-	if err, status := used.Daemon.Ready(), used.Daemon.Status().Credentials[0]; err == nil || !status.Refused || status.Error != "refused by cluster test: replace it" {
+	if err, status := used.Daemon.Ready(), used.Daemon.Status().Credentials[0]; err == nil || !status.Refused || status.Cause != "credential-refused" {
 		t.Errorf("ready: %v; status %+v", err, status)
 	}
 	used.Await("the log says so", func() bool { return used.Logs.FilterMessage("this host is not ready").Len() > 0 })
@@ -146,6 +146,9 @@ func TestAPeerThatCannotSaveADecisionSaysSo(t *testing.T) {
 	a := s.plan("a", 1)
 	operator := s.operated(a)
 	b := s.plan("b", 1)
+	if err := os.Symlink("nowhere", filepath.Join(s.dir, "missing")); err != nil { // the cache would create the directory
+		t.Fatal(err)
+	}
 	b.config.StateFile = filepath.Join(s.dir, "missing", "state.json")
 	s.start(b)
 	testdaemon.AwaitStatus(t, a.Daemon, "a sees b", sees(1))

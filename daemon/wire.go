@@ -29,7 +29,7 @@ func (d *Daemon) build(cfg *config.Configuration, undo *cleanups) (err error) {
 	undo.add("gossip", d.host.peers.Stop)
 	d.reloader = newReloader(d.base, d.host, enforcer, factories{
 		clients:  d.clients,
-		clusters: &clusterFactory{base: d.base, host: d.host, store: store, enforcer: enforcer},
+		clusters: &clusterFactory{base: d.base, host: d.host, clients: d.clients, store: store, enforcer: enforcer},
 		listeners: &listenerFactory{
 			base: d.base, host: d.host, clients: d.clients, decisions: d.decisions,
 			passed: passthrough.NewMetrics(d.metrics.Registry()),

@@ -35,6 +35,9 @@ mesh) ## Hosts that gossip are partitioned (root, 15 min).
 hosts) ## Hosts are killed, upgraded and cut off under load (root, 5 min).
 	long -parallel=1 -run=^TestHosts "$@" .
 	;;
+verdicts) ## status, the page and doctor against what a client gets (3 min).
+	long -parallel=8 "$@" ./verdicts
+	;;
 operator) ## The doctor's advice; earlier releases; key rotation (root, 7 min).
 	long -p=1 "$@" ./operator ./releases
 	;;

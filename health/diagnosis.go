@@ -41,7 +41,7 @@ var kindDiagnoses = [resultKinds]cause.Cause{
 
 // diagnoseError returns the diagnosis of a sample that has failed with an error.
 func diagnoseError(kind ResultKind, err error) cause.Cause {
-	if kind == Certificate || kind == Protocol { // these have several causes
+	if kind == Certificate || kind == Credential || kind == Protocol { // these have several causes
 		return cause.OfError(err)
 	}
 	return kindDiagnoses[kind]

@@ -1,8 +1,6 @@
 // The page's texts: times and the verdict. Nothing here touches the
 // document.
 
-import { servers } from './routes.js';
-
 const units = [[86400 * 365, 'y'], [86400, 'd'], [3600, 'h'], [60, 'min'], [1, 's']];
 
 // span formats a number of seconds with one unit: 42 s, 3 min, 2 h.
@@ -65,24 +63,9 @@ export const breakers = {
   open: 'bad',
 };
 
-const named = 3; // clusters in one sentence
-
-// verdict is the level and one sentence about everything.
+// verdict is the level and one sentence about everything. A program that embeds the admin server may set neither.
 export function verdict(s) {
-  const down = s.clusters.filter(c => !c.ready);
-  if (down.length > 0) {
-    const why = down.slice(0, named).map(c => `cluster ${c.name}: ${c.reason || 'no API server is usable'}`);
-    if (down.length > named) why.push(`and ${plural(down.length - named, 'other cluster')}`);
-    return { level: 'bad', text: why.join('; ') };
-  }
-  const errors = s.problems.filter(p => p.severity === 'error').length;
-  if (errors > 0) return { level: 'error', text: `${plural(errors, 'error')}, listed below` };
-  const upstreams = s.clusters.flatMap(servers);
-  const ready = upstreams.filter(u => u.state === 'READY' && !u.draining);
-  const noun = s.clusters.some(c => c.viaHosts) ? 'upstream' : 'API server';
-  const text = `${ready.length} of ${plural(upstreams.length, noun)} ready, ` +
-    `${s.clusters.length === 1 ? 'the cluster is' : `all ${s.clusters.length} clusters are`} served`;
-  return { level: s.problems.length > 0 ? 'warn' : 'good', text };
+  return s.headline ?? { level: s.clusters.every(c => c.ready) ? 'good' : 'bad', text: '' };
 }
 
 // expiry says when a credential expires.

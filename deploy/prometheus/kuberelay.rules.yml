@@ -127,7 +127,7 @@ groups:
       runbook_url: https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayallhostsdrained
   # The known clusters, without those that some undrained host serves. It needs no requests.
   # Other alerts page instead if all hosts are gone or drained, and for a full disk, an expired
-  # certificate or an issuer without keys.
+  # certificate or an issuer without keys. A host serves if only its health checks' credential is refused.
   - alert: KuberelayClusterUnavailable
     expr: |
       (
@@ -138,7 +138,7 @@ groups:
       and on () last_over_time(kuberelay_upstream_state{state="READY"}[2m])
       unless
       count by (job, cluster) (
-        last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT"}[2m]) == 1
+        (last_over_time(kuberelay_upstream_state{state=~"READY|SUSPECT"}[2m]) == 1 or last_over_time(kuberelay_probe_credential_refused[2m]) == 1)
         unless on (job, instance) last_over_time(kuberelay_host_drained[2m]) == 1
         unless on (job, instance, cluster) (
           last_over_time(kuberelay_host_can_serve[2m]) == 0

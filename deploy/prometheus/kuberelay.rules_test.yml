@@ -185,6 +185,34 @@ tests:
         description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
         runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
   - {eval_time: 20m, alertname: KuberelayNoRedundancy, exp_alerts: []}
+- name: all servers are MISCONFIGURED, which pages unless only the health checks' credential is refused
+  interval: 1m
+  input_series:
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="only-probes", upstream="10.0.0.11:6443", state="READY"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="only-probes", upstream="10.0.0.11:6443", state="MISCONFIGURED"}', values: '1x20'}
+  - {series: 'kuberelay_probe_credential_refused{job="kuberelay", instance="bastion-1:9801", cluster="only-probes"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="only-probes"}', values: '1x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="also-clients", upstream="10.0.0.11:6443", state="READY"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="also-clients", upstream="10.0.0.11:6443", state="MISCONFIGURED"}', values: '1x20'}
+  - {series: 'kuberelay_probe_credential_refused{job="kuberelay", instance="bastion-1:9801", cluster="also-clients"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="also-clients"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="certificate", upstream="10.0.0.11:6443", state="READY"}', values: '0x20'}
+  - {series: 'kuberelay_upstream_state{job="kuberelay", instance="bastion-1:9801", cluster="certificate", upstream="10.0.0.11:6443", state="MISCONFIGURED"}', values: '1x20'}
+  - {series: 'kuberelay_host_can_serve{job="kuberelay", instance="bastion-1:9801", cluster="certificate"}', values: '1x20'}
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: KuberelayClusterUnavailable
+    exp_alerts:
+    - exp_labels: {job: "kuberelay", cluster: "also-clients", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster also-clients."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
+    - exp_labels: {job: "kuberelay", cluster: "certificate", severity: "critical"}
+      exp_annotations:
+        summary: "No host can serve cluster certificate."
+        description: "For 2 minutes, each host has been down, drained, without a ready API server, or unable to use its credential or files. kuberelay status says which."
+        runbook_url: "https://github.com/kuberelay/kuberelay/blob/main/docs/runbooks.md#kuberelayclusterunavailable"
 - name: one API server is degraded, and the other is only suspect
   interval: 1m
   input_series:

@@ -48,6 +48,8 @@ const (
 // The upstream does not accept the kubeconfig's credential.
 const (
 	Unauthorized Cause = "unauthorized"
+	// ClientCertificate is a TLS alert about the client certificate, or about its absence.
+	ClientCertificate Cause = "client-certificate"
 	// UnauthorizedHere replaces Unauthorized if another API server accepts the credential.
 	UnauthorizedHere Cause = "unauthorized-here"
 	// ProbedAnonymously replaces Unauthorized if the server passes health checks without the credential.
@@ -95,6 +97,7 @@ const (
 	KubeconfigUnavailable Cause = "kubeconfig-unavailable"
 
 	ProbeCredentialRefused     Cause = "probe-credential-refused"
+	ProbeCredentialNeeded      Cause = "probe-credential-needed"
 	ProbeCredentialUnavailable Cause = "probe-credential-unavailable"
 )
 
@@ -149,4 +152,18 @@ func (c Cause) Remedy(r Reader) string {
 		return entry.operator
 	}
 	return entry.remedy
+}
+
+// Main returns the cause that best explains why none of a cluster's upstreams serves: the first one that comes
+// from a response, or else the first. It returns None if there are no causes.
+func Main(causes []Cause) Cause {
+	for _, c := range causes {
+		if !c.Unanswered() && c != AwaitsPrimary {
+			return c
+		}
+	}
+	if len(causes) == 0 {
+		return None
+	}
+	return causes[0]
 }

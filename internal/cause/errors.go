@@ -19,7 +19,7 @@ func OfError(err error) Cause {
 	case neterr.IsCertificate(err):
 		return ofCertificate(err)
 	case neterr.IsClientCertificateAlert(err):
-		return Unauthorized
+		return ClientCertificate
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return NotTLS
 	case errors.As(err, new(*net.DNSError)):

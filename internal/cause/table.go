@@ -48,8 +48,8 @@ var table = map[Cause]entry{
 	},
 	Timeout: {
 		unanswered: true,
-		remedy: "check etcd, and the server's load: it accepts connections but does not respond. " +
-			"Or something in between drops large packets (MTU)",
+		remedy: "check etcd, and the server's load: it may be frozen or overloaded, " +
+			"or something in between drops large packets (MTU)",
 		viaHosts: askAboutHost + ": it accepts connections but does not respond",
 	},
 	Reset: {unanswered: true, remedy: seeServerLog + ", and check any load balancer in front of it", viaHosts: askAboutHost},
@@ -58,18 +58,18 @@ var table = map[Cause]entry{
 		remedy:     "check the egress proxy in proxy-url or HTTPS_PROXY, and that it can reach the server",
 	},
 	LocalFailure: {unanswered: true, remedy: "check this host's limits on open files and ports"},
-	Private:      {severity: Normal, unanswered: true, text: "is not used, which is normal behind a load balancer"},
+	Private:      {severity: Normal, unanswered: true, text: "not used, which is normal behind a load balancer"},
 
-	NotTLS:     {remedy: "check the port in the server's URL, and whether it expects https"},
+	NotTLS:     {remedy: "check the server's URL: is it the API server's port, and https?", viaHosts: "check the port in the host's URL"},
 	Protocol:   {remedy: "check the server's URL, and the TLS settings of anything in front of it", viaHosts: askAboutHost},
 	ExpectsTLS: {remedy: "if its port expects TLS, write the server's URL with https:// instead of http://"},
 	CertificateExpired: {
-		remedy:   "renew the server's certificates (kubeadm certs renew all), and check both clocks",
+		remedy:   "renew it on the server (kubeadm certs renew all), and check both clocks",
 		viaHosts: "check your clock, and then ask kuberelay's operator to renew that host's certificate",
 	},
-	CertificateName: {remedy: "use a name that its certificate has, or set that as tls-server-name in the kubeconfig"},
+	CertificateName: {remedy: "use one of its names, or set that as tls-server-name in the kubeconfig"},
 	CertificateCA: {
-		remedy:   "check the kubeconfig's server and certificate-authority: that CA must have signed the servers' certificates",
+		remedy:   "check the kubeconfig's server and certificate-authority: is it a server of this cluster? That CA must have signed the servers' certificates",
 		viaHosts: "ask kuberelay's operator for a kubeconfig with the hosts' current CA",
 	},
 
@@ -85,7 +85,8 @@ var table = map[Cause]entry{
 		remedy: renewKubeconfig, operator: renewAsOperator,
 		viaHosts: "log in again, or ask kuberelay's operator for a new kubeconfig",
 	},
-	UnauthorizedHere: {remedy: "another server accepts the credential: " + compareServers, viaHosts: askAboutHost},
+	ClientCertificate: {remedy: "give the kubeconfig a client certificate that the server accepts: compare its CA and expiry"},
+	UnauthorizedHere:  {remedy: "another server accepts the credential: " + compareServers, viaHosts: askAboutHost},
 	ProbedAnonymously: {
 		severity: Warning, text: "API server refuses the probe's credential; health checks continue without it",
 		remedy: renewAsOperator,
@@ -154,10 +155,11 @@ var table = map[Cause]entry{
 	ImpersonationIgnored: {
 		severity: Warning, remedy: "give each user a credential of their own: see docs/identity.md#gateways-that-drop-impersonation",
 	},
-	KubeconfigUnavailable: {text: "requests that need it get 503", remedy: "log in again, or " + repairKubeconfig},
+	KubeconfigUnavailable: {text: "requests that need it get 503", remedy: "log in again, or repair the kubeconfig's user; kuberelay doctor shows the error"},
 	ProbeCredentialRefused: {
 		severity: Warning, text: "no client uses it, and health checks continue without it", remedy: renewAsOperator,
 	},
+	ProbeCredentialNeeded: {text: "the API servers cannot be verified without it", remedy: renewAsOperator},
 	ProbeCredentialUnavailable: {
 		severity: Warning, text: "no client uses it, and health checks continue without it", remedy: repairKubeconfig,
 	},
@@ -169,7 +171,7 @@ var table = map[Cause]entry{
 	},
 	OnlyKnownServer: {
 		text:     "no other API server is known, and the cluster's others are discovered through this one",
-		remedy:   "until it is back, name another one with --servers=URL",
+		remedy:   "until it is back, name another one: --servers=URL",
 		operator: "until it is back, name another one under servers in the configuration",
 	},
 }

@@ -5,13 +5,14 @@ import (
 	"errors"
 )
 
-// Causes with which attempts are cancelled. Package forward uses them to classify an attempt's outcome.
+// Causes with which attempts are cancelled. Package forward uses them to classify an attempt's outcome. Clients read
+// their texts, which say "server" because an upstream may be a kuberelay host.
 var (
 	// ErrAbandoned cancels an attempt so that its request goes to another
 	// upstream.
-	ErrAbandoned = errors.New("the API server stopped answering")
+	ErrAbandoned = errors.New("the server stopped answering")
 	// ErrCut cancels everything at an upstream that is DOWN.
-	ErrCut = errors.New("the API server is down")
+	ErrCut = errors.New("the server is down")
 	// ErrStopping ends what is in flight when kuberelay stops.
 	ErrStopping = errors.New("kuberelay is shutting down")
 )

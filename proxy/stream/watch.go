@@ -13,13 +13,13 @@ import (
 // caused the error.
 var (
 	// ErrMismatch means that the next API server does not continue where the previous one ended.
-	ErrMismatch = errors.New("the next API server does not continue the stream")
+	ErrMismatch = errors.New("the next server does not continue the stream")
 	// ErrRefused means that the next API server responded with an ERROR event, as it does when its history
 	// does not reach back to the last version. See [Watch.Refusal].
-	ErrRefused = errors.New("the next API server cannot continue the watch")
+	ErrRefused = errors.New("the next server cannot continue the watch")
 	// ErrPlain means that the parameters which kuberelay added have changed the response. The next
 	// query is the client's original one.
-	ErrPlain = errors.New("the API server has to be sent the client's own query")
+	ErrPlain = errors.New("the server has to be sent the client's own query")
 )
 
 // longWatch is the shortest timeout that an API server chooses for a watch whose client sets none.

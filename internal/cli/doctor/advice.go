@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
@@ -44,6 +45,11 @@ func (d *doctor) withConfigFlag(found []Finding) []Finding {
 	return found
 }
 
+// remedy returns the remedy for a cause at one of a cluster's servers.
+func (d *doctor) remedy(s *clusterState, why cause.Cause) string {
+	return why.Remedy(cause.Reader{Operator: d.options.File != "", ViaHosts: s.viaHosts})
+}
+
 // setting chooses between the advice for a command line, and that for a configuration file.
 func (d *doctor) setting(withFlags, withFile string) string {
 	if d.options.File == "" {
@@ -54,12 +60,12 @@ func (d *doctor) setting(withFlags, withFile string) string {
 
 // compareWith is the advice if a server refuses a credential that another one accepts.
 func compareWith(accepting *server) string {
-	return accepting.id + " accepts it: compare the two servers' authentication flags, keys and clocks"
+	return accepting.id + " accepts it: " + cause.CredentialDisputed.Remedy(cause.Reader{})
 }
 
 // unlessServersDisagree precedes the advice to renew a credential that was tried at only one address. That may be a
 // load balancer's, and a refused credential discovers no other.
-const unlessServersDisagree = "if some requests with it succeed, compare the API servers' authentication flags, keys and clocks; otherwise "
+var unlessServersDisagree = "if some requests with it succeed, " + cause.CredentialDisputed.Remedy(cause.Reader{}) + "; otherwise "
 
 // unit returns the packaged unit that reads the configuration; "" if there is none.
 func (d *doctor) unit() string {

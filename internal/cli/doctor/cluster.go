@@ -19,6 +19,7 @@ import (
 	"github.com/kuberelay/kuberelay/auth/header"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
@@ -54,11 +55,10 @@ type server struct {
 	failing    bool   // it has failed its health check, or a read
 	discovered bool   // known only through discovery
 	perNode    bool   // it may have a certificate of its own: see [endpoints.AcceptNodeCertificate]
-	responds   bool   // it has sent a response, or at least a certificate
-	wrongName  bool   // its certificate is for another name
 	named      bool   // the user has listed it in addition to the kubeconfig's server
 	namedAgain bool   // see [verify.Address.NamedAgain]
 
+	cause  cause.Cause    // what its examination has found
 	health *health.Result // nil unless it was probed
 	uid    string
 	noUID  health.IdentityError // why uid is empty
@@ -107,39 +107,37 @@ func (d *doctor) cluster(ctx context.Context, c config.Cluster) ([]Finding, *clu
 	}
 	s.cached = d.readCache(s)
 	examine := func(target *server) []Finding { return d.server(ctx, s, target) }
-	list := bySubject(slices.Concat(f.list, inParallel(servers, examine), s.verify(servers)))
+	list := bySubject(slices.Concat(f.list, inParallel(servers, examine), d.verify(s, servers)))
 	s.responsive = responding(servers)
 	if len(s.responsive) == 0 || s.responsive[0].failing {
 		cached := s.discovered(slices.Concat(s.cached.Listed, s.cached.Unlisted), s.cached.PerNode, servers)
 		servers = append(servers, cached...)
-		list = bySubject(slices.Concat(list, inParallel(cached, examine), s.verify(servers)))
+		list = bySubject(slices.Concat(list, inParallel(cached, examine), d.verify(s, servers)))
 		s.responsive = responding(servers)
 	}
 	f.list = nil
 	noCredential := s.lease == nil && d.options.Fallback == "" // refusals would say nothing about the user
 	if len(s.responsive) == 0 || noCredential {
-		return blameRefusingServers(list, servers), s
+		return s.blameRefusingServers(list, servers), s
 	}
 	more := d.discovery(ctx, f, s, servers)
 	ofMore := inParallel(more, examine)
-	if arePrivate(more) {
-		ofMore = slices.DeleteFunc(ofMore, func(f Finding) bool { return f.Verdict == OK })
-		for i := range ofMore {
-			ofMore[i].Verdict = OK
-			ofMore[i].Do = ""
-			ofMore[i].Text = "is not used, which is normal behind a load balancer: " + ofMore[i].Text
-		}
-	}
 	unlisted := s.discovered(s.cached.Unlisted, s.cached.PerNode, slices.Concat(servers, more))
+	ofUnlisted := inParallel(unlisted, examine)
 	servers = slices.Concat(servers, more, unlisted)
-	ofMore = bySubject(slices.Concat(ofMore, inParallel(unlisted, examine), s.verify(servers)))
+	unverified := d.verify(s, servers)
+	d.gatherFailover(ctx, s, servers)
+	if s.failover.ArePrivate() {
+		ofMore = asPrivate(ofMore)
+	}
+	ofMore = bySubject(slices.Concat(ofMore, ofUnlisted, unverified))
 	s.further = slices.DeleteFunc(responding(slices.Concat(more, unlisted)), func(target *server) bool { return !target.verified })
-	d.failover(ctx, f, s, servers)
+	d.reportFailover(f, s)
 	if !d.serversOnly {
 		d.groups(ctx, f, s)
 		d.progress(ctx, f, s)
 	}
-	return blameRefusingServers(slices.Concat(list, f.list, ofMore), servers), s
+	return s.blameRefusingServers(slices.Concat(list, f.list, ofMore), servers), s
 }
 
 // kubeconfig examines the connection and its user's credential.

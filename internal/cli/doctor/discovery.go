@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
@@ -15,7 +16,14 @@ import (
 // discovery looks for more API servers, and returns those that are not configured. If it finds
 // none, the check "failover" says why.
 func (d *doctor) discovery(ctx context.Context, f *findings, s *clusterState, known []*server) (more []*server) {
-	if s.failover.Discovery, s.failover.Listed = d.listServers(ctx, f, s); s.failover.Discovery != endpoints.Listed {
+	s.failover.Discovery, s.failover.Listed = d.listServers(ctx, f, s)
+	switch s.failover.Discovery {
+	case endpoints.Listed:
+	case endpoints.Forbidden, endpoints.Failed: // the daemon keeps the servers that it has cached
+		s.failover.Listed = s.cached.Listed
+		s.failover.PrimaryListed = s.cached.PerNode
+		return s.discovered(s.cached.Listed, s.cached.PerNode, known)
+	default:
 		return nil
 	}
 	addresses := s.failover.Listed
@@ -30,6 +38,7 @@ func (d *doctor) discovery(ctx context.Context, f *findings, s *clusterState, kn
 			s.endpoint.URL.Host, message.Count(len(addresses), "API server"))
 		return nil
 	}
+	s.failover.PrimaryListed = primaryListed
 	named := fmt.Sprintf("the cluster has %s: %s", message.Count(len(addresses), "API server"), strings.Join(addresses, ", "))
 	if d.stateless && len(known) == 1 && len(addresses) > 1 && primaryListed {
 		f.warn("discovery", "set stateFile, beside which they are remembered, or add another one to servers",
@@ -61,7 +70,7 @@ func (d *doctor) listServers(ctx context.Context, f *findings, s *clusterState) 
 		f.ok("discovery", "%s is a kuberelay, which chooses among the API servers itself", s.endpoint.URL.Host)
 		return endpoints.Hosts, nil
 	case a.code == http.StatusForbidden:
-		f.ok("discovery", "the kubeconfig's user may not list endpointslices (403): only the servers that are named are used")
+		f.ok("discovery", "the kubeconfig's user may not list endpointslices (403): only named and cached servers are used")
 		return endpoints.Forbidden, nil
 	case a.code != http.StatusOK:
 		f.warn("discovery", do, "cannot discover the cluster's API servers: HTTP status %d", a.code)
@@ -86,15 +95,19 @@ func (d *doctor) groups(ctx context.Context, f *findings, s *clusterState) {
 	const effect = ": without the list, metrics name no groups and resources"
 	switch {
 	case err != nil:
-		f.warn("api-groups", "see the API server's own log"+effect, "%v", err)
+		f.warn("api-groups", d.remedy(s, cause.OfError(err))+effect, "%v", err)
 	case a.refusal() != nil:
 		f.fail("api-groups", askOperator, "%s", a.refusal())
+	case a.ownFailure() != nil:
+		f.fail("api-groups", askOperator, "%s", a.ownFailure())
 	case a.code == http.StatusUnauthorized:
 		f.warn("api-groups", "give the kubeconfig a credential that the cluster accepts"+effect,
 			"the cluster does not authenticate the request for them (%d)", a.code)
 	case a.code == http.StatusForbidden:
 		f.warn("api-groups", "bind the kubeconfig's user to the ClusterRole system:discovery"+effect,
 			"the kubeconfig's user may not list them (%d)", a.code)
+	case a.code >= http.StatusInternalServerError:
+		f.warn("api-groups", d.remedy(s, cause.NotReady)+effect, "the request for them fails (%d)", a.code)
 	case json.Unmarshal(a.body, &list) != nil || len(list.Groups) == 0:
 		f.warn("api-groups", "is it an API server? If so, see its log", "the response to /apis is not a list of groups (%d)", a.code)
 	default:

@@ -90,6 +90,7 @@ func Run(ctx context.Context, o Options) []Finding {
 	defer closeAll(states)
 	credentials := d.credentials(ctx, cfg, states)
 	found = slices.Concat(found, clusters, credentials, <-host)
+	ofProcess = append(ofProcess, d.failoverOfProcess(clusters)...)
 	ofProcess = append(ofProcess, d.statusFindings(d.withoutReportedExpiries(d.running))...)
 	found = withoutContradiction(append(found, bySubject(ofProcess)...))
 	d.compareNetworkPaths(found, states)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
@@ -25,33 +26,49 @@ func Failover(ctx context.Context, o Options, connection config.Connection) stri
 		return ""
 	}
 	s.kubeconfig.Close()
-	line, _ := s.failover.Describe()
-	return line
+	return s.failover.Verdict().Line
 }
 
-// failover reports whether the examined servers give failover. It warns of lost redundancy, but not of a
-// cluster that never had any.
-func (d *doctor) failover(ctx context.Context, f *findings, s *clusterState, examined []*server) {
+// gatherFailover completes the facts that decide whether the examined servers give failover.
+func (d *doctor) gatherFailover(ctx context.Context, s *clusterState, examined []*server) {
 	s.failover.Flags = d.options.File == ""
 	if found := s.failover.Discovery; (found == endpoints.Forbidden || found == endpoints.Failed) && s.isKuberelay(ctx) {
 		s.failover.Discovery = endpoints.Hosts
 	}
 	for _, target := range examined {
-		address := endpoints.Address{
-			ID: target.id, Discovered: target.discovered, Works: target.ready, WrongName: target.wrongName,
-		}
-		reachable := !target.discovered || target.perNode || slices.Contains(s.cached.Unlisted, target.id)
-		address.Expected = reachable && !target.wrongName
-		s.failover.Addresses = append(s.failover.Addresses, address)
+		s.failover.Addresses = append(s.failover.Addresses, endpoints.Address{
+			ID: target.id, Discovered: target.discovered, Cause: target.cause, Avoided: !target.ready,
+			Responded: slices.Contains(s.cached.Unlisted, target.id), // only a server that has worked is kept
+		})
 	}
 	s.failover.Listed = slices.Concat(s.failover.Listed, s.cached.Unlisted)
-	line, _ := s.failover.Describe()
-	if usable, total := s.failover.Redundancy(); usable < total {
-		f.warn("failover", "restore the failed API servers. If one is gone for good, remove it where you have "+
-			"named it. A discovered one is dropped after 24 hours, or under serve with kuberelay drain", "%s", line)
-		return
+}
+
+// reportFailover warns of lost redundancy, but not of a cluster that never had any.
+func (d *doctor) reportFailover(f *findings, s *clusterState) {
+	viaHosts := s.failover.Discovery == endpoints.Hosts
+	remedy := cause.LostUpstream.Remedy(cause.Reader{ViaHosts: viaHosts})
+	switch v := s.failover.Verdict(); {
+	case v.Line == "":
+		f.fail("failover", remedy, "no %s of the cluster is usable", hosts.UpstreamNoun(viaHosts))
+	case v.Lost:
+		f.warn("failover", remedy, "%s", v.Line)
+	default:
+		f.ok("failover", "%s", v.Line)
 	}
-	f.ok("failover", "%s", line)
+}
+
+// failoverOfProcess names each cluster that has failover in the running process, although doctor could not examine
+// it, as when the credential for health checks is refused.
+func (d *doctor) failoverOfProcess(found []Finding) []Finding {
+	f := &findings{of: "process"}
+	for _, c := range d.running.Clusters {
+		examined := slices.ContainsFunc(found, func(f Finding) bool { return f.Check == "failover" && f.Of == ClusterHeading(c.Name) })
+		if !examined && c.HasFailover != nil && *c.HasFailover {
+			f.ok("failover", "cluster %s has %s", c.Name, c.Failover)
+		}
+	}
+	return f.list
 }
 
 // isKuberelay reports whether the server is a kuberelay, which chooses among the API servers itself.
@@ -62,8 +79,13 @@ func (s *clusterState) isKuberelay(ctx context.Context) bool {
 	return err == nil && hosts.ParseReport(a.body) != nil
 }
 
-// arePrivate reports whether the discovered servers can be reached only through the kubeconfig's
-// server, as is normal on a managed cluster.
-func arePrivate(discovered []*server) bool {
-	return !slices.ContainsFunc(discovered, func(s *server) bool { return s.perNode || s.responds })
+// asPrivate turns the findings about private addresses into one for each, which needs no action.
+func asPrivate(found []Finding) []Finding {
+	found = slices.DeleteFunc(found, func(f Finding) bool { return f.Verdict == OK })
+	for i := range found {
+		found[i].Verdict = OK
+		found[i].Do = ""
+		found[i].Text = "is " + cause.Private.Text() + ": " + found[i].Text
+	}
+	return found
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/net/neterr"
 )
 
@@ -29,7 +30,9 @@ func (d *doctor) gossip(ctx context.Context, bind string, peers []string) []Find
 		}
 		f := &findings{of: "peer " + peer}
 		if host, _, _ := net.SplitHostPort(address); d.name(ctx, f, host) {
-			d.connect(ctx, f, address)
+			if err := d.connect(ctx, f, address); err != nil {
+				f.fail("tcp", cause.OfError(err).Remedy(cause.Reader{}), "%v", err)
+			}
 		}
 		for i := range f.list {
 			if f.list[i].Verdict == Failed { // one live peer is enough

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -11,7 +12,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/health"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 )
 
@@ -39,22 +40,24 @@ func (s *clusterState) probe(ctx context.Context, target *server, path string) {
 	target.uid = uid
 }
 
-// reportProbe reports a probe's result, and whether the server can be examined further. renew is the advice if it
-// refuses the credential.
-func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused *refusal, renew string) bool {
+// reportProbe reports a probe's result, and whether the server can be examined further.
+func (d *doctor) reportProbe(f *findings, s *clusterState, target *server, path string, refused *refusal) bool {
+	r := target.health
 	switch check := strings.TrimPrefix(path, "/"); {
 	case refused != nil: // only this path is refused: see [checkAccess]
 		f.warn(check, "ask kuberelay's operator to allow "+path+": until then, any host that responds counts as ready", "%s", refused)
 	case r.Kind == health.Credential:
-		f.fail(check, renew, refusedAtReadyz)
+		target.cause = cause.Unauthorized
+		// With a configuration file, doctor knows the command that renews this credential.
+		renew := d.howToRenewCredential(cause.Unauthorized.Remedy(cause.Reader{ViaHosts: s.viaHosts}), s.config.Kubeconfig.Path)
+		f.fail(check, renew, "the server refuses the credential of the kubeconfig's user (401)")
 	case r.Code == 0:
-		f.fail(check, "see the API server's own log", "no response: %v", r.Err)
+		d.report(f, s, target, check, r.Diagnosis, "no response: %v", r.Err)
 	case r.Kind != health.Pass && r.Host != nil:
-		f.fail(check, "ask kuberelay's operator to check that host", "the server is not ready (%d): %s", r.Code, r.Host.Problem.Describe())
+		d.report(f, s, target, check, r.Diagnosis, "the host is not ready (%d): %s", r.Code, r.Host.Problem.Describe())
 	case r.Kind != health.Pass:
-		failed := strings.Join(r.FailedChecks, ", ")
-		f.fail(check, diagnosis.ServerRemedy(failed),
-			"the server is not ready (%d)%s", r.Code, strings.TrimSuffix(": "+failed, ": "))
+		failed := strings.TrimSuffix(": "+strings.Join(r.FailedChecks, ", "), ": ")
+		d.report(f, s, target, check, r.Diagnosis, "the server is not ready (%d)%s", r.Code, failed)
 	case r.Note == "":
 		f.ok(check, "is ready")
 	case r.Code == http.StatusUnauthorized: // the probe has no credential, and no role changes a 401
@@ -72,7 +75,7 @@ func (d *doctor) reportProbe(f *findings, path string, r *health.Result, refused
 
 // reportRead reports a ready server that has failed the read of the cluster's UID, as the daemon's test reads do.
 // It returns true if the server has served that read, or has refused it with a 401, 403 or 404.
-func reportRead(f *findings, target *server) bool {
+func (d *doctor) reportRead(f *findings, s *clusterState, target *server) bool {
 	e := &target.noUID
 	if target.uid != "" || e.Withheld || e.Unauthenticated {
 		return true
@@ -80,23 +83,29 @@ func reportRead(f *findings, target *server) bool {
 	if e.Throttled {
 		f.warn("requests", "check its load, and API Priority and Fairness", "the server is ready, but throttles requests: %v", e)
 	} else {
-		f.fail("requests", diagnosis.ServerRemedy(""), "the server is ready, but fails requests: %v", e)
+		d.report(f, s, target, "requests", cause.FailsRequests, "the server is ready, but fails requests: %v", e)
 	}
 	return false
 }
 
-const refusedAtReadyz = "the server refuses the credential of the kubeconfig's user (401)"
-
 // blameRefusingServers changes the advice for servers that refuse the kubeconfig's credential, if another
 // server accepts it, or may do so.
-func blameRefusingServers(found []Finding, servers []*server) []Finding {
-	accepting := slices.IndexFunc(servers, func(s *server) bool {
-		return s.health != nil && s.health.Kind == health.Pass && s.url.Scheme == "https" &&
-			!s.noUID.Unauthenticated // a gateway may respond to the probe itself
+func (s *clusterState) blameRefusingServers(found []Finding, servers []*server) []Finding {
+	if s.viaHosts {
+		return found // the user can compare no hosts
+	}
+	accepting := slices.IndexFunc(servers, func(other *server) bool {
+		return other.health != nil && other.health.Kind == health.Pass && other.url.Scheme == "https" &&
+			!other.noUID.Unauthenticated // a gateway may respond to the probe itself
 	})
+	refusing := make(map[string]bool) // by heading
+	for _, target := range servers {
+		refusing[serverHeading(s.config.Name, target.id)] = target.health != nil && target.health.Kind == health.Credential
+	}
+	probeCheck := strings.TrimPrefix(s.probePath(), "/")
 	for i := range found {
 		switch f := &found[i]; {
-		case f.Text != refusedAtReadyz:
+		case !refusing[f.Of] || f.Check != probeCheck:
 			continue
 		case accepting >= 0:
 			f.Do = compareWith(servers[accepting])
@@ -107,9 +116,11 @@ func blameRefusingServers(found []Finding, servers []*server) []Finding {
 	return found
 }
 
+func (s *clusterState) probePath() string { return cmp.Or(s.config.HealthCheck.Path, "/readyz") }
+
 // verify applies the cluster identity check to the examined servers. It warns of each
 // one that the daemon would not use, and no longer counts it as ready.
-func (s *clusterState) verify(servers []*server) (found []Finding) {
+func (d *doctor) verify(s *clusterState, servers []*server) (found []Finding) {
 	tracker := verify.NewTracker(s.cached.UID, false)
 	now := time.Now()
 	addresses := map[*verify.Record]verify.Address{}
@@ -142,17 +153,11 @@ func (s *clusterState) verify(servers []*server) (found []Finding) {
 		target.verified = err == nil
 		// The daemon would ask the kubeconfig's server again.
 		if err != nil && target.ready && !errors.Is(err, verify.ErrAwaitingPrimary) {
-			do := "check that it is an API server of this cluster, and lets the kubeconfig's user get the namespace kube-system"
-			switch {
-			case errors.Is(err, verify.ErrNoGrant), errors.Is(err, verify.ErrPrimaryHasNoGrant):
-				do = "ask kuberelay's operator to give all hosts the same clients and grants"
-			case errors.Is(err, verify.ErrOtherUID):
-				do = "remove it where you have named it, or check whether the address was reassigned"
-			}
+			target.cause = verify.CauseOf(err)
 			target.ready = false
 			found = append(found, Finding{
 				Of: serverHeading(s.config.Name, target.id), Check: "servers", Verdict: Warning,
-				Text: "is not used: " + err.Error(), Do: do,
+				Text: "is not used: " + err.Error(), Do: d.remedy(s, target.cause),
 			})
 		}
 	}

@@ -37,7 +37,7 @@ func (d *doctor) issuers(ctx context.Context, cfg *config.Configuration) []Findi
 func issuerFindings(s identify.IssuerState) []Finding {
 	f := &findings{of: issuerHeading(s.URL)}
 	if s.Err != nil {
-		f.fail("keys", diagnosis.IssuerRemedy(oidcclient.Cause(s.Err), s.Err.Error()), "%v", s.Err)
+		f.fail("keys", diagnosis.IssuerRemedy(oidcclient.Cause(s.Err)), "%v", s.Err)
 		return f.list
 	}
 	f.ok("discovery", "it responds, and has exactly this name")

@@ -3,7 +3,6 @@
 package doctor
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -44,7 +43,9 @@ func TestIssuersAreExamined(t *testing.T) {
 			t.Errorf("%s: %s, want %s", got.Of, text, want)
 		}
 	}
-	if got := issuerFindings(identify.IssuerState{Err: errors.New("x509: unknown authority")}); !strings.Contains(got[0].Do, "caFile") {
+	team := f.withTeam(i, i.URL)
+	write(t, f.path("issuer.crt"), string(fakeapi.NewCA(t).PEM))
+	if got := first(t, f.examine(team...), "keys"); !strings.Contains(got.Do, "caFile") {
 		t.Errorf("an unknown authority: %v", got)
 	}
 }

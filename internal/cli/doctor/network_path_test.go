@@ -25,7 +25,7 @@ func TestAdviceNamesTheNetworkPathIfOnlyDoctorReachesAServer(t *testing.T) {
 	}
 	f.ok("keys", "1 key")
 	d.compareNetworkPaths(f.list, map[string]*clusterState{"prod": reached, "gone": {}, "refusing": reached})
-	for i, want := range []string{"doctor can, through the proxy http://proxy:3128:", "unchanged", "unchanged", "doctor can, without a proxy"} {
+	for i, want := range []string{"doctor can, without a proxy", "doctor can, through the proxy http://proxy:3128:", "unchanged", "unchanged"} {
 		if !strings.Contains(f.list[i].Do, want) {
 			t.Errorf("%+v, want %q", f.list[i], want)
 		}

@@ -17,12 +17,11 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
-	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
 	"github.com/kuberelay/kuberelay/internal/http/httpclient"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
-	"github.com/kuberelay/kuberelay/internal/net/neterr"
 	"github.com/kuberelay/kuberelay/proxy/upstream"
 )
 
@@ -53,6 +52,7 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	host := target.url.Hostname()
 	via, err := s.endpoint.Proxy(&http.Request{URL: target.url, Header: http.Header{}})
 	if err != nil {
+		target.cause = cause.EgressProxy
 		f.fail("egress-proxy", "correct proxy-url in the kubeconfig, or HTTPS_PROXY and NO_PROXY", "%v", err)
 		return
 	}
@@ -64,50 +64,65 @@ func (d *doctor) steps(ctx context.Context, f *findings, s *clusterState, target
 	if target.address != "" {
 		f.ok("dns", "is one of the addresses of %s", host)
 	} else if !d.name(ctx, f, host) {
+		target.cause = cause.Unresolved
 		return
 	}
-	if !d.connect(ctx, f, dialed) {
+	if err := d.connect(ctx, f, dialed); err != nil {
+		why := cause.OfError(err)
+		if via != nil {
+			why = cause.EgressProxy
+		}
+		d.report(f, s, target, "tcp", why, "%v", err)
 		direct := via == nil && !s.viaHosts
 		fromKubeconfig := !target.discovered && target.address == "" && d.options.Fallback == ""
 		onlyKnown := len(s.config.Servers) == 0 && len(s.cached.Listed) == 0
 		if direct && fromKubeconfig && onlyKnown && s.config.Discovery.Mode == config.DiscoverEndpoints {
-			f.warn("servers", "until it is back, name another one: "+d.setting("--servers=URL", "servers in the configuration"),
-				"no other API server is named or cached: the others are discovered through this one")
+			f.warn("servers", d.remedy(s, cause.OnlyKnownServer), "%s", cause.OnlyKnownServer.Text())
 		}
 		return
 	}
 	if via != nil && !d.tunnel(ctx, f, s, target) {
+		target.cause = cause.EgressProxy
 		return
 	}
 	sent := d.now()
-	path := s.config.HealthCheck.Path
-	if path == "" {
-		path = "/readyz"
-	}
+	path := s.probePath()
 	a, err := s.requestAt(ctx, target, nil, http.MethodGet, path, nil)
-	target.responds = err == nil || errors.As(err, new(*tls.CertificateVerificationError))
-	target.wrongName = errors.As(err, new(x509.HostnameError))
 	if err != nil {
-		d.reportRequestError(f, target, err)
+		d.reportRequestError(f, s, target, err)
 		return
 	}
 	if a.wantsTLS() {
-		f.fail("tls", diagnosis.UseHTTPS, "%s expects TLS, but is sent plain HTTP", target.id)
+		d.report(f, s, target, "tls", cause.ExpectsTLS, "%s expects TLS, but is sent plain HTTP", target.id)
 		return
 	}
 	if a.tls != nil {
 		d.certificate(f, s, target, a.tls)
 	}
 	d.clock(f, a.date, sent, d.now())
-	renew := d.howToRenewCredential("renew the credential of the kubeconfig's user", s.config.Kubeconfig.Path)
-	if checkAccess(f, a) {
-		s.probe(ctx, target, path)
-		target.ready = d.reportProbe(f, path, target.health, a.refusal(), renew)
-		target.failing = target.health.Kind != health.Pass
-		if target.ready && !target.failing {
-			target.failing = !reportRead(f, target)
-		}
+	if !checkAccess(f, target, a) {
+		return
 	}
+	s.probe(ctx, target, path)
+	if s.gatewayForbidsAll(ctx, target) {
+		d.report(f, s, target, "access", cause.Forbidden, "%s", cause.Forbidden.Text())
+		return
+	}
+	target.ready = d.reportProbe(f, s, target, path, a.refusal())
+	target.failing = target.health.Kind != health.Pass
+	if target.ready && !target.failing {
+		target.failing = !d.reportRead(f, s, target)
+	}
+}
+
+// report records the cause that a check has found at a server, with the table's severity and remedy.
+func (d *doctor) report(f *findings, s *clusterState, target *server, check string, why cause.Cause, format string, args ...any) {
+	target.cause = why
+	add := f.fail
+	if why.Severity() != cause.Error {
+		add = f.warn
+	}
+	add(check, d.remedy(s, why), format, args...)
 }
 
 // addresses returns the IP:port addresses of a server's name if it resolves to several; each is examined
@@ -163,7 +178,7 @@ func (d *doctor) name(ctx context.Context, f *findings, host string) bool {
 	defer cancel()
 	addresses, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {
-		f.fail("dns", "check the name, and this host's resolver (/etc/resolv.conf, resolvectl)",
+		f.fail("dns", cause.Unresolved.Remedy(cause.Reader{}),
 			"%s cannot be resolved: %v", host, err)
 		return false
 	}
@@ -172,71 +187,45 @@ func (d *doctor) name(ctx context.Context, f *findings, host string) bool {
 	return true
 }
 
-// connect opens a TCP connection.
-func (d *doctor) connect(ctx context.Context, f *findings, address string) bool {
+// connect opens a TCP connection. The caller reports an error.
+func (d *doctor) connect(ctx context.Context, f *findings, address string) error {
 	ctx, cancel := d.step(ctx)
 	defer cancel()
 	begin := d.now()
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
-		do := "check the address and the network"
-		switch {
-		case neterr.Of(err) == neterr.Refused:
-			do = "nothing listens there: is the process running, and is the port correct?"
-		case timedOut(err):
-			do = "no packets come back: is the host up, and does a firewall block this host?"
-		case neterr.Of(err) == neterr.NetworkUnreachable, neterr.Of(err) == neterr.HostUnreachable:
-			do = "this host has no route to it: check its routes, VPN and firewall"
-		}
-		f.fail("tcp", do, "%v", err)
-		return false
+		return err
 	}
 	took := d.now().Sub(begin)
 	c.Close()
 	f.ok("tcp", "%s responds after %v", address, took.Round(100*time.Microsecond))
-	return true
-}
-
-func timedOut(err error) bool {
-	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return true
-	}
-	return errors.Is(err, context.DeadlineExceeded)
+	return nil
 }
 
 // reportRequestError explains a request that failed although a TCP connection could be opened.
-func (d *doctor) reportRequestError(f *findings, target *server, err error) {
+func (d *doctor) reportRequestError(f *findings, s *clusterState, target *server, err error) {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		f.fail("tls", "renew it (kubeadm certs renew all), and check both clocks",
-			"the certificate of %s is not valid now: %v", target.id, err)
-		return
+	switch why := cause.OfError(err); why {
+	case cause.CertificateExpired:
+		d.report(f, s, target, "tls", why, "the certificate of %s is not valid now: %v", target.id, err)
+	case cause.CertificateName:
+		name, _ := errors.AsType[x509.HostnameError](err)
+		d.report(f, s, target, "tls", why, "the certificate of %s is for another name (%s): %v", target.id, names(name.Certificate), err)
+	case cause.CertificateCA:
+		d.report(f, s, target, "tls", why, "the certificate of %s cannot be verified: %v", target.id, err)
+	case cause.NotTLS:
+		d.report(f, s, target, "tls", why, "%s does not speak TLS: %v", target.id, err)
+	case cause.ClientCertificate:
+		d.report(f, s, target, "tls", why, "%s demands a client certificate that it accepts: %v", target.id, err)
+	case cause.Protocol:
+		d.report(f, s, target, "tls", why, "%s: %v", target.id, err)
+	case cause.Timeout:
+		d.report(f, s, target, "readyz", why, "no response: %v (if the network is only slow, raise --timeout)", err)
+	default:
+		d.report(f, s, target, "readyz", why, "no response: %v", err)
 	}
-	if name, ok := errors.AsType[x509.HostnameError](err); ok {
-		f.fail("tls", fmt.Sprintf("use one of its names (%s), or set it as tls-server-name in the kubeconfig", names(name.Certificate)),
-			"the certificate of %s is for another name: %v", target.id, err)
-		return
-	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		f.fail("tls", "is it a server of this cluster? The kubeconfig's certificate-authority must be the one that signed it",
-			"the certificate of %s cannot be verified: %v", target.id, err)
-		return
-	}
-	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		f.fail("tls", "is it the API server's port, and https?", "%s does not speak TLS: %v", target.id, err)
-		return
-	}
-	if strings.Contains(err.Error(), "tls: ") {
-		f.fail("tls", "the server may refuse the client certificate: compare its CA and expiry", "%s: %v", target.id, err)
-		return
-	}
-	do := "see the API server's own log"
-	if timedOut(err) {
-		do = "it accepts connections but does not respond: it may be frozen or overloaded, or something in between drops large packets (MTU). If the network is only slow, raise --timeout"
-	}
-	f.fail("readyz", do, "no response: %v", err)
 }
 
 // certificate examines the server's certificate, which has been verified.

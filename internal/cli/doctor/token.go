@@ -93,7 +93,7 @@ func refused(f *findings, check string, err error) {
 		switch cause := r.Err.Error(); {
 		case r.Reason == identify.ReasonIssuerUnavailable:
 			what = cause
-			do = diagnosis.IssuerRemedy(oidcclient.Cause(r.Err), cause)
+			do = diagnosis.IssuerRemedy(oidcclient.Cause(r.Err))
 		case revocable.Name(cause).IsCredential(): // the cause begins with the token's identity
 			what = strings.TrimSuffix(cause, "; "+do)
 		}

@@ -1,19 +1,29 @@
 package oidcclient
 
-import "errors"
+import (
+	"errors"
 
-// CauseURL is the [Cause] of an error that was marked by [WrongURL].
-const CauseURL = "url"
+	"github.com/kuberelay/kuberelay/internal/net/neterr"
+)
+
+// The results of [Cause]. They are part of the status API.
+const (
+	CauseURL         = "url"         // the error was marked by [WrongURL]
+	CauseCertificate = "certificate" // the issuer's certificate does not verify
+)
 
 type wrongURLError struct{ error }
 
 // WrongURL marks err as caused by a configured URL that is not the issuer's. The message is unchanged.
 func WrongURL(err error) error { return wrongURLError{err} }
 
-// Cause classifies a failed request to an issuer for the status API. It returns [CauseURL] or "".
+// Cause classifies a failed request to an issuer for the status API. It returns "" for other errors.
 func Cause(err error) string {
 	if errors.As(err, new(wrongURLError)) {
 		return CauseURL
+	}
+	if neterr.IsCertificate(err) {
+		return CauseCertificate
 	}
 	return ""
 }

@@ -94,6 +94,8 @@ type Hooks struct {
 	Observed func(key string)
 	// SharesCA reports whether [SharesCA] is true for this cluster and another configured one.
 	SharesCA func() bool
+	// CredentialRefused is called when probes begin to omit a refused credential. It may be nil.
+	CredentialRefused func()
 
 	// Stalled returns the upstreams, of any cluster, at which a request has been waiting for response
 	// headers for longer than the given duration.

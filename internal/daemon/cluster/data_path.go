@@ -149,7 +149,7 @@ func (c *Cluster) explainOutage(now time.Time) (why string, wait, retry bool) {
 	mayRecover := everReady || unprobed || c.router.relay != nil
 	wait = !misconfigured && mayRecover && !isLongOutage(servers, now)
 	retry = !misconfigured && !c.outage.outlasts(restartWindow, now)
-	return strings.TrimPrefix(reasons(c.group.Snapshot()), "; ") + c.failoverHint(), wait, retry
+	return strings.TrimPrefix(reasons(c.group.Snapshot()), "; ") + c.outageRemedy(servers) + c.failoverHint(), wait, retry
 }
 
 // isLongOutage reports whether all servers have been unusable for longer than [holdWindow]. An open

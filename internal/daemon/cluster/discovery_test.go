@@ -111,7 +111,7 @@ func TestAStartWhileTheOnlyKnownServerIsDownAsksForAnother(t *testing.T) {
 	all := servers(t, 2)
 	all[0].Down()
 	advised := func(c *cluster) bool {
-		return c.logs.FilterMessageSnippet("name another one with --servers").Len() > 0
+		return c.logs.FilterMessageSnippet("name another one").Len() > 0
 	}
 	c := run(t, all[:1], discovers)
 	c.await("the log asks for another server", func() bool { return advised(c) })

@@ -1,19 +1,19 @@
 package cluster
 
 import (
-	"crypto/x509"
-	"errors"
 	"sync/atomic"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
 // failoverLog decides when to log the failover summary, a line that says whether the cluster has failover.
 // The summary describes the cluster's topology, so it is not repeated when a server fails or recovers.
 type failoverLog struct {
-	due    atomic.Bool // discovery has a new result, or a server has worked for the first time
+	due    atomic.Bool // discovery has a new result, or a server serves for the first time
 	logged atomic.Pointer[string]
 }
 
@@ -22,7 +22,8 @@ func (c *Cluster) logFailover() {
 	if !c.failover.due.Load() {
 		return
 	}
-	line, available := c.describeFailover((*member).worksNow)
+	v := c.failoverVerdict(func(*member, *endpoints.Address) {})
+	line := v.Line
 	if line == "" {
 		return
 	}
@@ -30,7 +31,7 @@ func (c *Cluster) logFailover() {
 	if last := c.failover.logged.Swap(&line); last == nil || *last != line {
 		c.log.Info(line)
 	}
-	if available {
+	if v.Available {
 		c.explainSticky()
 	}
 }
@@ -38,25 +39,40 @@ func (c *Cluster) logFailover() {
 // failoverHint returns a suffix for the message of a 503, which says why there was no other server to try.
 // It is empty if the user has disabled discovery, or if the upstreams are hosts.
 func (c *Cluster) failoverHint() string {
-	line, available := c.describeFailover(func(m *member) bool { return m.worked.Load() })
+	v := c.failoverVerdict(func(m *member, a *endpoints.Address) {
+		if m.worked.Load() { // the hint is about the time before the outage
+			a.Cause = cause.None
+			a.Avoided = false
+		}
+	})
 	result := c.discovery.Result()
-	if available || line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
+	if v.Available || v.Line == "" || result == endpoints.Disabled || result == endpoints.Hosts {
 		return ""
 	}
-	return "; " + line
+	return "; " + v.Line
 }
 
-// describeFailover returns the failover summary, and whether failover is available. works decides which
-// members count as working. The line is empty until discovery and the first probes have finished.
-func (c *Cluster) describeFailover(works func(*member) bool) (line string, available bool) {
-	f := endpoints.Failover{
-		Discovery: c.discovery.Result(), Listed: c.discovery.Found().All(), Flags: c.personal,
+// failoverVerdict returns the zero value until discovery and the first probes have finished.
+func (c *Cluster) failoverVerdict(adjust func(*member, *endpoints.Address)) endpoints.Verdict {
+	f, complete := c.failoverFacts(adjust)
+	if !complete {
+		return endpoints.Verdict{}
+	}
+	return f.Verdict()
+}
+
+// failoverFacts describes each member by its latest probe, and then calls adjust.
+func (c *Cluster) failoverFacts(adjust func(*member, *endpoints.Address)) (f endpoints.Failover, complete bool) {
+	found := c.discovery.Found()
+	f = endpoints.Failover{
+		Discovery: c.discovery.Result(), Listed: found.All(), PrimaryListed: found.PrimaryListed, Flags: c.personal,
 	}
 	if f.Discovery == endpoints.Pending && c.identity.Load().CredentialFails() {
 		f.Discovery = endpoints.Failed
 	}
-	if f.Discovery == endpoints.Pending {
-		return "", false
+	complete = f.Discovery != endpoints.Pending
+	if c.viaHosts() {
+		f.Discovery = endpoints.Hosts
 	}
 	for id, m := range c.members.all() {
 		// Skip a DNS name whose addresses are members themselves, so that no server counts twice.
@@ -64,20 +80,32 @@ func (c *Cluster) describeFailover(works func(*member) bool) (line string, avail
 			continue
 		}
 		if !m.worked.Load() && m.probes.Load() < 2 { // a first probe may just have been slow
-			return "", false
+			complete = false
 		}
-		f.Addresses = append(f.Addresses, endpoints.Address{
-			ID: id, Discovered: m.source == admin.SourceDiscovered, Works: works(m), Expected: m.worked.Load(),
-			WrongName: errors.As(m.lastProbe.Load().Err, new(x509.HostnameError)),
-		})
+		a := endpoints.Address{
+			ID: id, Discovered: m.source == admin.SourceDiscovered, Cause: m.latestCause(),
+			Avoided: m.onStandby(), Responded: m.worked.Load() || m.responded.Load(),
+		}
+		adjust(m, &a)
+		f.Addresses = append(f.Addresses, a)
 	}
-	return f.Describe()
+	return f, complete
+}
+
+// asInStatus adjusts an address to the state and the breaker that the status shows beside the failover summary.
+func (c *Cluster) asInStatus(m *member, a *endpoints.Address) {
+	s, _ := c.group.Status(m.upstream.ID)
+	a.Cause = s.Diagnosis
+	a.Avoided = a.Avoided || !isUsable(s) || c.breaker(m) != balancer.BreakerClosed
 }
 
 // recordForFailover records a probe's result for the failover summary.
 func (c *Cluster) recordForFailover(m *member, r health.Result) {
 	m.lastProbe.Store(r)
-	if m.worksNow() && !m.worked.Swap(true) {
+	if m.worksNow() {
+		m.worked.Store(true)
+	}
+	if m.latestCause().Serves() && !m.served.Swap(true) {
 		c.failover.due.Store(true)
 	}
 	m.probes.Add(1)
@@ -91,4 +119,13 @@ func (m *member) worksNow() bool {
 		return !m.onStandby()
 	}
 	return kind == health.Pass
+}
+
+// latestCause returns the cause of the latest conclusive probe.
+func (m *member) latestCause() cause.Cause {
+	r := m.lastProbe.Load()
+	if r.Kind == health.Unprobed {
+		return cause.Unprobed
+	}
+	return r.Diagnosis
 }

@@ -13,9 +13,9 @@ func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
 		"list on endpointslices": func(all []*fakeapi.Server) {
 			all[0].Handle(endpointSlices, fakeapi.Text(403, ""))
 		},
-		"--tls-server-name=":     func(all []*fakeapi.Server) { all[1].SetCertificate(fakeapi.OnlyServiceName) },
-		"unreachable or failing": func(all []*fakeapi.Server) { all[1].Down() },
-		"lists one API server":   func(all []*fakeapi.Server) { all[0].SetEndpoints(all[1].Addr) },
+		"--tls-server-name=":   func(all []*fakeapi.Server) { all[1].SetCertificate(fakeapi.OnlyServiceName) },
+		"1 of 2 API servers":   func(all []*fakeapi.Server) { all[1].Down() },
+		"lists one API server": func(all []*fakeapi.Server) { all[0].SetEndpoints(all[1].Addr) },
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

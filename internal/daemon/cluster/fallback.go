@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"syscall"
@@ -172,7 +173,17 @@ func (c *Cluster) Connect(ctx context.Context) error {
 		case slices.ContainsFunc(servers, responds):
 			return nil
 		case !failed.IsZero() && (time.Since(failed) > connectProbeWait || !slices.ContainsFunc(servers, undecided)):
-			return c.noneUsable(servers)
+			return c.connectError(servers)
 		}
 	}
+}
+
+// connectError is the error of [Cluster.Connect].
+func (c *Cluster) connectError(servers []health.Status) error {
+	remedy := c.outageRemedy(servers)
+	unanswered := slices.ContainsFunc(servers, func(s health.Status) bool { return s.Diagnosis.Unanswered() })
+	if hint := c.onlyKnownServerHint(); hint != "" && unanswered {
+		remedy += "; " + hint
+	}
+	return fmt.Errorf("%w%s", c.noneUsable(servers), remedy)
 }

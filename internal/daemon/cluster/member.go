@@ -82,6 +82,7 @@ type memberState struct {
 	probeSent    atomicvalue.Value[time.Time]       // zero unless a probe waits for its response
 	probes       atomic.Int64                       // how many probes have ended
 	worked       atomic.Bool                        // some probe has passed, or found the server running but not ready
+	served       atomic.Bool                        // some probe has found that it serves requests
 	nodeVerified atomic.Bool                        // its certificate lacks the server name, and was accepted as a node's
 	markedUntil  atomicvalue.Value[time.Time]       // the end of its mark, at the last call of [Cluster.reportFailing]
 	dialTimedOut atomicvalue.Value[time.Time]       // when a request's dial timed out; zero if one has succeeded since

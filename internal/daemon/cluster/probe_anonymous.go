@@ -143,6 +143,9 @@ func (c *Cluster) onCredentialChange(e verify.Effects) {
 	switch {
 	case e.CredentialFails == verify.CredentialRefused:
 		c.log.Warn("no API server accepts the credential for health checks"+consequence, zap.String("credential", c.credential))
+		if c.hooks.CredentialRefused != nil {
+			c.hooks.CredentialRefused()
+		}
 	case e.CredentialFails == verify.CredentialUnavailable:
 		c.log.Warn("cannot obtain the credential for health checks"+consequence, zap.String("credential", c.credential))
 	case e.CredentialWorks:

@@ -8,7 +8,9 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
 
 // Status begins to gather the cluster's status, and returns a func that waits for it. If gathering
@@ -22,7 +24,11 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 		Name: c.name, Policy: string(c.pool.Config().Policy), Ready: c.pool.Eligible() > 0,
 		APIVersion: c.pool.Version().String(), ViaHosts: c.viaHosts(),
 	}
-	s.Failover, _ = c.describeFailover(c.countsAsFailover)
+	failover, complete := c.failoverFacts(c.asInStatus)
+	if v := failover.Verdict(); complete && v.Line != "" {
+		s.Failover = v.Line
+		s.HasFailover = &v.Available
+	}
 	if !s.Ready {
 		s.Reason = c.noneUsable(c.group.Snapshot()).Error()
 	}
@@ -45,9 +51,24 @@ func (c *Cluster) readStatus() admin.ClusterStatus {
 			u.BreakerCause = c.pool.BreakerCause(m.ID)
 		}
 		c.addMemberStatus(&u)
+		addLayout(&u, failover)
 		s.Upstreams = append(s.Upstreams, u)
 	}
 	return s
+}
+
+// addLayout fills in what the cluster's list of API servers shows about an upstream.
+func addLayout(u *admin.UpstreamStatus, f endpoints.Failover) {
+	for _, a := range f.Addresses {
+		if a.ID != u.ID {
+			continue
+		}
+		u.Alias = f.IsAlias(a)
+		if a.Discovered && f.ArePrivate() {
+			u.Cause = string(cause.Private)
+			u.Reason = cause.Private.Text() + ": " + u.Reason
+		}
+	}
 }
 
 // addMemberStatus fills in the status fields that come from the member.
@@ -80,6 +101,34 @@ func (c *Cluster) Ready() error {
 // noneUsable returns the error for a cluster that has no usable upstream.
 func (c *Cluster) noneUsable(servers []health.Status) error {
 	return fmt.Errorf("no %s is usable%s", c.upstreamNoun(), reasons(servers))
+}
+
+// remedy returns the remedy for a cause at one of the cluster's upstreams.
+func (c *Cluster) remedy(why cause.Cause) string {
+	return why.Remedy(cause.Reader{Operator: !c.personal, ViaHosts: c.viaHosts()})
+}
+
+// outageRemedy returns a suffix for an error that lists unusable servers. It is empty under kuberelay serve, whose
+// clients cannot act on it.
+func (c *Cluster) outageRemedy(servers []health.Status) string {
+	var causes []cause.Cause
+	for _, s := range servers {
+		causes = append(causes, s.Diagnosis)
+	}
+	why := cause.Main(causes)
+	if !c.personal || why.Serves() || why == cause.Unprobed {
+		return ""
+	}
+	return "; " + c.remedy(why)
+}
+
+// onlyKnownServerHint returns a sentence if kuberelay has never reached the cluster, and knows no other server.
+// Otherwise it returns "".
+func (c *Cluster) onlyKnownServerHint() string {
+	if len(c.members.all()) > 1 || c.everReady.Load() || !c.discovery.Enabled() || c.viaHosts() {
+		return ""
+	}
+	return cause.OnlyKnownServer.Text() + "; " + c.remedy(cause.OnlyKnownServer)
 }
 
 // upstreamNoun returns what messages call an upstream of the cluster.

@@ -15,7 +15,6 @@ import (
 type candidate struct {
 	// From the member and its health checks, which can be read without a lock.
 	ready        bool // its state is READY
-	running      bool // see [member.worksNow]
 	standby      bool // see [member.onStandby]
 	leaving      bool // it is about to be removed
 	dialTimedOut bool // a request's dial has just timed out
@@ -49,15 +48,10 @@ func (s candidate) isReference() bool {
 	return s.serves() && !s.drained && s.breaker == balancer.BreakerClosed && !s.sameServer
 }
 
-// countsAsFailover is for the status, which says whether the cluster has further servers. It does not use serves:
-// a server that is briefly not ready still counts, as does one that is drained or paused. An open breaker can last.
-func (s candidate) countsAsFailover() bool { return s.running && s.breaker == balancer.BreakerClosed }
-
 // candidateOf leaves out the fields from the pool.
 func (c *Cluster) candidateOf(m *member) candidate {
 	return candidate{
 		ready:        c.group.State(m.upstream.ID) == health.Ready,
-		running:      m.worksNow(),
 		standby:      m.onStandby(),
 		leaving:      m.leaving,
 		dialTimedOut: time.Since(m.dialTimedOut.Load()) <= silence.SlowDial,
@@ -101,11 +95,4 @@ func (c *Cluster) otherTakesStreams(id string) bool {
 // referencesFor applies [candidate.isReference].
 func (c *Cluster) referencesFor(id string) []*member {
 	return c.othersThat(candidate.isReference, id)
-}
-
-// countsAsFailover applies [candidate.countsAsFailover].
-func (c *Cluster) countsAsFailover(m *member) bool {
-	s := c.candidateOf(m)
-	s.breaker = c.breaker(m)
-	return s.countsAsFailover()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/balancer"
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/internal/run/wake"
 )
@@ -17,7 +18,7 @@ import (
 // class returns the balancer's class for a health state. A server that refuses the probe's
 // credential remains a last resort, because it still serves clients that send their own credential,
 // and its response tells other clients what is wrong.
-func class(s health.State, cause health.ResultKind) balancer.Class {
+func class(s health.State, kind health.ResultKind) balancer.Class {
 	switch s {
 	case health.Ready:
 		return balancer.Ready
@@ -26,7 +27,7 @@ func class(s health.State, cause health.ResultKind) balancer.Class {
 	case health.Degraded:
 		return balancer.Degraded
 	case health.Misconfigured:
-		if cause == health.Credential {
+		if kind == health.Credential {
 			return balancer.Degraded
 		}
 		return balancer.Misconfigured
@@ -45,7 +46,6 @@ func (c *Cluster) onTransition(t health.Transition) {
 	c.pool.SetClass(t.ID, c.member(t.ID).class(t.To, t.Cause))
 	m := c.members.all()[t.ID]
 	first := m != nil && !m.announced
-	alone := m != nil && len(c.members.all()) == 1
 	if m != nil {
 		m.announced = true
 		m.assumed = false
@@ -87,10 +87,8 @@ func (c *Cluster) onTransition(t health.Transition) {
 	} else {
 		c.hooks.Observed(m.key) // only the reason has changed
 	}
-	if alone && t.To == health.Down && !c.everReady.Load() && c.discovery.Enabled() {
-		c.log.Warn("no other API server is known, and the cluster's others are discovered through this one: "+
-			"name another one with --servers, or servers in the configuration",
-			zap.String("upstream", t.ID))
+	if hint := c.onlyKnownServerHint(); hint != "" && t.To == health.Down {
+		c.log.Warn(hint, zap.String("upstream", t.ID))
 	}
 	c.closeUnusable(m, t)
 }
@@ -211,7 +209,14 @@ func (c *Cluster) logTransition(t health.Transition, first bool, m *member) {
 			fields = append(fields, zap.String("reportedBy", peer))
 		}
 	}
-	c.log.Log(level, c.upstreamNoun()+" is "+t.To.String(), append(fields, zap.String("reason", t.Reason))...)
+	fields = append(fields, zap.String("reason", t.Reason))
+	if t.Diagnosis != cause.None {
+		fields = append(fields, zap.String("cause", string(t.Diagnosis)))
+	}
+	if level == zap.WarnLevel {
+		fields = append(fields, zap.String("remedy", c.remedy(t.Diagnosis)))
+	}
+	c.log.Log(level, c.upstreamNoun()+" is "+t.To.String(), fields...)
 }
 
 // onProbe applies a probe's result to the member, the outage and the circuit breaker.
@@ -288,10 +293,10 @@ func (c *Cluster) onBreaker(id string, from, to balancer.BreakerState) {
 	text := "the breaker is " + to.String() + ", was " + from.String()
 	fields := []zap.Field{zap.String("upstream", id), zap.String("was", from.String())}
 	if from == balancer.BreakerClosed {
-		cause := c.pool.BreakerCause(id)
+		why := c.pool.BreakerCause(id)
 		level = zap.WarnLevel
-		text += ": " + cause
-		fields = append(fields, zap.String("cause", cause))
+		text += ": " + why
+		fields = append(fields, zap.String("cause", why))
 	} else if to == balancer.BreakerClosed {
 		level = zap.InfoLevel
 	}

@@ -71,7 +71,16 @@ func (r resolvedCluster) MoveWatches(id string) {
 type discoveredCluster struct{ clusterSettings }
 
 func (d discoveredCluster) AwaitFirstProbe(ctx context.Context) { d.c.hosts.areHosts(ctx) }
-func (d discoveredCluster) ServerIsHost() bool                  { return d.c.hosts.serverIsHost.Load() }
+
+// ServerIsHost also counts another of the kubeconfig's hosts, which may respond first.
+func (d discoveredCluster) ServerIsHost() bool {
+	for id, m := range d.c.members.all() {
+		if m.advertised && d.c.hosts.upstreams.Is(id) {
+			return true
+		}
+	}
+	return d.c.hosts.serverIsHost.Load()
+}
 
 func (d discoveredCluster) Get(ctx context.Context, path, accept string) (body []byte, status int, err error) {
 	return d.c.route.Get(ctx, path, accept)

@@ -73,6 +73,7 @@ func (w movingCluster) Server(id string) *openwork.Server { return w.c.workServe
 func (w movingCluster) OtherTakesStreams(id string) bool  { return w.c.otherTakesStreams(id) }
 func (w movingCluster) OnlyOlderBeside(id string) bool    { return w.c.pool.OnlyOlderBeside(id) }
 func (w movingCluster) HasPassthrough(id string) bool     { return w.c.hasPassthrough(id) }
+func (w movingCluster) Noun() string                      { return w.c.upstreamNoun() }
 func (w movingCluster) ProbePath() string                 { return w.c.config.Load().HealthCheck.Path }
 
 func (w movingCluster) References(id string) (others []*openwork.Server) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/run/guard"
 )
 
@@ -66,7 +67,10 @@ func (w Watched) Refused(ctx context.Context, l *auth.Lease) (*auth.Lease, error
 func (w Watched) Unwrap() *auth.Credential { return w.Credential }
 
 // Doubt marks the credential as suspect, so that the monitor checks it.
-func (w Watched) Doubt() { w.monitor.suspect.Store(w.use, time.Time{}) }
+func (w Watched) Doubt() { w.monitor.Doubt(w.use) }
+
+// Doubt is [Watched.Doubt] for a credential that no request has used.
+func (m *Monitor) Doubt(use Use) { m.suspect.Store(use, time.Time{}) }
 
 // IsRefused reports whether [Monitor.Err] has an error for the credential.
 func (w Watched) IsRefused(impersonates bool) bool { return w.monitor.Err(w.use, impersonates) != nil }
@@ -84,28 +88,33 @@ func (m *Monitor) Err(use Use, impersonates bool) error {
 	if _, refused := slices.BinarySearchFunc(m.all(), use, compare); !refused {
 		return nil
 	}
-	if !impersonates && m.advice(use) == missingRoles {
+	if m.cause(use) != cause.MissingRoles {
+		return fmt.Errorf("cluster %s refuses the credential %s", use.Cluster, use.Credential)
+	}
+	if !impersonates {
 		return nil
 	}
-	return fmt.Errorf("cluster %s refuses the credential %s%s", use.Cluster, use.Credential, m.advice(use))
+	return fmt.Errorf("cluster %s refuses the credential %s: %s", use.Cluster, use.Credential, explain(cause.MissingRoles))
 }
 
-// missingRoles is the end of a message about a credential that may impersonate nobody.
-const missingRoles = ": it may not impersonate its users: apply the roles that kuberelay rbac prints"
-
-// advice returns [missingRoles] if that is why a credential is refused, and otherwise "".
-func (m *Monitor) advice(use Use) string {
+// cause returns why a credential is refused.
+func (m *Monitor) cause(use Use) cause.Cause {
 	if roleless, _ := m.roleless.Load(use); roleless == any(true) {
-		return missingRoles
+		return cause.MissingRoles
 	}
-	return ""
+	return cause.CredentialRefused
+}
+
+func explain(why cause.Cause) string {
+	return why.Text() + ": " + why.Remedy(cause.Reader{Operator: true})
 }
 
 // Describe adds to the status of a credential which clusters refuse it.
 func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
 	for key := range m.ignored.Range {
 		if use := key.(Use); use.Credential == s.Name {
-			s.Error = "cluster " + use.Cluster + " ignores impersonation: run kuberelay doctor"
+			s.Cause = string(cause.ImpersonationIgnored)
+			s.Error = "cluster " + use.Cluster + " ignores impersonation"
 		}
 	}
 	var clusters []string
@@ -115,9 +124,10 @@ func (m *Monitor) Describe(s admin.CredentialStatus) admin.CredentialStatus {
 		}
 	}
 	if len(clusters) > 0 {
+		why := m.cause(Use{s.Name, clusters[0]})
 		s.Refused = true
-		advice := cmp.Or(m.advice(Use{s.Name, clusters[0]}), ": replace it")
-		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + advice
+		s.Cause = string(why)
+		s.Error = "refused by cluster " + strings.Join(clusters, ", ") + "; " + why.Text()
 	}
 	return s
 }
@@ -199,11 +209,10 @@ func (m *Monitor) check(ctx context.Context, o Options, use Use) {
 	text := " is no longer refused"
 	if refused {
 		text = " is refused"
-		log.Error("the cluster refuses the credential, so its clients' requests fail" +
-			cmp.Or(m.advice(use), ": replace the credential"))
+		log.Error("the cluster refuses the credential; " + explain(m.cause(use)))
 		if o.Next != nil {
 			if next := o.Next(use.Cluster); next != "" {
-				m.suspect.Store(Use{next, use.Cluster}, time.Time{})
+				m.Doubt(Use{next, use.Cluster})
 			}
 		}
 	} else {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/auth"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
@@ -122,7 +123,7 @@ func TestMissingRolesAreARefusalWithItsOwnAdvice(t *testing.T) {
 		Check:      func(context.Context, Use) (bool, error) { return false, nil },
 		LacksRoles: func(context.Context, Use) (bool, error) { return true, nil },
 	}, prod)
-	if s := m.Describe(admin.CredentialStatus{Name: "broker"}); s.Error != "refused by cluster prod"+missingRoles || m.Err(prod, true) == nil || m.Err(prod, false) != nil || m.Err(Use{"broker", "staging"}, true) != nil {
+	if s := m.Describe(admin.CredentialStatus{Name: "broker"}); s.Cause != string(cause.MissingRoles) || m.Err(prod, true) == nil || m.Err(prod, false) != nil || m.Err(Use{"broker", "staging"}, true) != nil {
 		t.Errorf("%+v, %v", s, m.Err(prod, true))
 	}
 }

@@ -9,33 +9,24 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
-// cluster adds the problems of a cluster and its API servers.
+// cluster adds the problems of a cluster and its upstreams.
 func (r *report) cluster(c admin.ClusterStatus) {
-	has := func(state string) bool {
-		return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
+	var causes []cause.Cause
+	for _, u := range c.Upstreams {
+		causes = append(causes, causeOf(u))
 	}
-	upstreams := hosts.UpstreamNoun(c.ViaHosts) + "s"
+	remedy := r.remedy(cmp.Or(cause.Main(causes), unrecognized), c)
 	if !c.Ready {
-		remedy := "check its " + upstreams + ", and the network between them and this host"
-		if has("MISCONFIGURED") { // such a server responds, so the network to it works
-			remedy = "check the kubeconfig's server and CA, and the " + upstreams + "' certificates"
-			if slices.ContainsFunc(c.Upstreams, refusesProbeCredential) {
-				remedy = renewKubeconfig
-			}
-			if has("DOWN") {
-				remedy += "; for those that are DOWN, check the server and the network"
-			}
-		}
 		r.fail(Error, "served", remedy, "cluster %s is not ready: %s", c.Name, c.Reason)
 		r.setSubject(c.Name)
 		return
 	}
-	if has("DEGRADED") && !has("READY") && !has("SUSPECT") {
-		r.add(Error, "upstreams", degradedRemedy(c), "cluster %s has only DEGRADED %s left", c.Name, upstreams)
+	if state := lastResortState(c); state != "" {
+		r.add(Error, "upstreams", remedy, "cluster %s has only %s %ss left", c.Name, state, hosts.UpstreamNoun(c.ViaHosts))
 	}
 	if c.Failing {
 		r.add(Error, "requests", "read the error that a client gets, and see docs/runbooks.md#kuberelayerrorratiohigh",
@@ -46,19 +37,50 @@ func (r *report) cluster(c admin.ClusterStatus) {
 	}
 }
 
-// upstream adds the problem of an API server, if it has one.
+func causeOf(u admin.UpstreamStatus) cause.Cause { return cause.Cause(u.Cause) }
+
+// mayServe gives a SUSPECT upstream the benefit of the doubt: it has failed at most once.
+func mayServe(u admin.UpstreamStatus) bool {
+	return u.State == "READY" || u.State == "SUSPECT" || (u.State != "DOWN" && causeOf(u).Serves())
+}
+
+// lastResortState returns the state of the upstreams that get a cluster's requests although they cannot serve them.
+// It returns "" if some upstream may serve.
+func lastResortState(c admin.ClusterStatus) string {
+	switch {
+	case slices.ContainsFunc(c.Upstreams, mayServe):
+		return ""
+	case hasState(c, "DEGRADED"):
+		return "DEGRADED"
+	case hasState(c, "MISCONFIGURED"):
+		return "MISCONFIGURED"
+	}
+	return ""
+}
+
+func hasState(c admin.ClusterStatus, state string) bool {
+	return slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool { return u.State == state })
+}
+
+// upstream adds the problem of an upstream, if it has one.
 func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
+	why := causeOf(u)
+	if why == cause.Unauthorized && hasState(c, "READY") {
+		why = cause.UnauthorizedHere
+	}
 	var facts []string
 	severity := Notice
-	remedy := compareWithOthers
+	remedy := r.remedy(cause.FailsRequests, c)
 	switch {
-	case awaitsPrimary(u.Reason):
+	case why == cause.Private:
+		return
+	case why == cause.AwaitsPrimary, why == cause.PrimaryNoGrant:
 		severity = Warning
-		remedy = notReadyRemedy(c, u)
+		remedy = r.remedy(why, c)
 		facts = []string{"is " + u.Reason}
 	case u.State != "READY":
 		severity = Warning
-		remedy = notReadyRemedy(c, u)
+		remedy = r.remedy(why, c)
 		facts = []string{strings.TrimSuffix("is "+u.State+": "+u.Reason, ": ")}
 	case u.Failing != nil:
 		facts = []string{fmt.Sprintf("returned %d for %s, which another server served", u.Failing.Code, u.Failing.Kind)}
@@ -82,18 +104,6 @@ func (r *report) upstream(c admin.ClusterStatus, u admin.UpstreamStatus) {
 		r.add(severity, "upstreams", remedy, "%s %s of cluster %s %s",
 			hosts.UpstreamNoun(c.ViaHosts), u.ID, c.Name, strings.Join(facts, "; "))
 	}
-}
-
-// lacksCredential reports whether an upstream is a host whose credential for this proxy does not work.
-func lacksCredential(u admin.UpstreamStatus) bool {
-	return u.Reason == hosts.NoCredential.Describe() || u.Reason == hosts.RefusedCredential.Describe()
-}
-
-// awaitsPrimary reports whether a server is unused only because of the kubeconfig's server. The status has only the
-// text of the error, to which package health may append a remark.
-func awaitsPrimary(reason string) bool {
-	return strings.HasPrefix(reason, verify.ErrAwaitingPrimary.Error()) ||
-		strings.HasPrefix(reason, verify.ErrPrimaryHasNoGrant.Error())
 }
 
 // onlyOlderBeside reports whether a server has the version in use, and the other READY ones have older versions.

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/oidcclient"
 )
@@ -12,10 +13,17 @@ import (
 func (r *report) credentials(s admin.Status) {
 	const renew = "renew it: see docs/operate.md#what-expires-or-grows"
 	for _, c := range s.Credentials {
+		expired := c.FromFile && r.now.After(c.ExpiresAt) // kuberelay renews the others when they are needed
+		why := cause.Cause(c.Cause)
 		if c.Error != "" {
-			r.fail(errorIf(c.Refused), "credentials", "for details, "+SeeLog, "credential %s: %s", c.Name, c.Error)
+			remedy := r.remedy(why, clusterNamed(s, c.Cluster))
+			add := r.fail
+			if why == cause.ProbeCredentialRefused { // doctor's own probes fail with it
+				add = r.add
+			}
+			add(errorIf(why.Severity() == cause.Error), "credentials", remedy, "credential %s: %s", c.Name, c.Error)
 		}
-		if c.FromFile && r.now.After(c.ExpiresAt) { // kuberelay renews the others when they are needed
+		if expired && (c.Cluster == "" || c.Error == "") { // the error of a kubeconfig's credential says so itself
 			r.add(Error, "expiry", renew, "credential %s has expired", c.Name)
 		}
 	}
@@ -38,19 +46,29 @@ func (r *report) credentials(s admin.Status) {
 			effect = "will be refused in " + r.distance(i.ExpiresAt)
 		}
 		if i.Error != "" {
-			r.fail(errorIf(refused), "issuers", IssuerRemedy(i.Cause, i.Error),
+			r.fail(errorIf(refused), "issuers", IssuerRemedy(i.Cause),
 				"issuer %s: its tokens %s, because its keys cannot be fetched: %s", i.URL, effect, i.Error)
 			r.setSubject(i.URL)
 		}
 	}
 }
 
-// IssuerRemedy says what to do about a failed fetch of an issuer's JWKS. See [admin.IssuerStatus].
-func IssuerRemedy(cause, err string) string {
-	switch {
-	case cause == oidcclient.CauseURL:
+// clusterNamed returns the zero value if there is no such cluster.
+func clusterNamed(s admin.Status, name string) admin.ClusterStatus {
+	for _, c := range s.Clusters {
+		if c.Name == name {
+			return c
+		}
+	}
+	return admin.ClusterStatus{}
+}
+
+// IssuerRemedy says what to do about a failed fetch of an issuer's JWKS. why is an [admin.IssuerStatus.Cause].
+func IssuerRemedy(why string) string {
+	switch why {
+	case oidcclient.CauseURL:
 		return "correct the issuer's URL in the configuration: it is the iss claim of its tokens"
-	case strings.Contains(err, "x509:"):
+	case oidcclient.CauseCertificate:
 		return "set the issuer's caFile to the CA that signed its certificate"
 	}
 	return "check that the issuer is up, and that this host can reach it; behind a proxy, set HTTPS_PROXY for kuberelay"

@@ -1,6 +1,8 @@
 // Package diagnosis turns the status of a process into problems. kuberelay status, kuberelay doctor and the
 // status page all show the result of [Problems].
 //
+// The severity and remedy of an upstream or a credential come from the table in package cause.
+//
 // The commands call it themselves, so that they also work with a process of an earlier release. Scripts rely on
 // their exit codes, so a problem keeps its severity, its check's name, and whether it fails doctor.
 package diagnosis
@@ -14,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
@@ -38,20 +41,23 @@ type Problem struct {
 	Of          string // doctor's heading
 	Subject     string // the name of the cluster that is not ready, or the URL of the issuer that fails; otherwise ""
 	FailsDoctor bool   // otherwise doctor warns
+
+	stillServes bool // it is an error that fails no request
 }
 
-// Problems returns what is wrong with a process, the most severe first.
+// Problems returns what is wrong with a process, the most severe first. A cause comes before its symptoms.
 func Problems(s admin.Status, now time.Time) []Problem {
-	r := report{now: now, of: "process"}
+	s = withCauses(s)
+	r := report{now: now, of: "process", operator: s.Config != nil}
 	r.process(s)
+	r.credentials(s)
+	r.records(s)
 	for _, c := range s.Clusters {
 		r.cluster(c)
 		r.nextStart(c)
 		r.plainHTTP(s, c)
 	}
-	r.credentials(s)
 	r.credentialFiles(s)
-	r.records(s)
 	r.drains(s)
 	r.gossip(s)
 	r.relay(s)
@@ -60,10 +66,12 @@ func Problems(s admin.Status, now time.Time) []Problem {
 	return r.found
 }
 
-// WithProblems returns s with its field Problems set.
+// WithProblems returns s with its fields Problems and Headline set.
 func WithProblems(s admin.Status, now time.Time) admin.Status {
+	problems := Problems(s, now)
+	s.Headline = headline(withCauses(s), problems)
 	s.Problems = []admin.Problem{}
-	for _, p := range Problems(s, now) {
+	for _, p := range problems {
 		s.Problems = append(s.Problems, p.Problem)
 	}
 	return s
@@ -71,9 +79,10 @@ func WithProblems(s admin.Status, now time.Time) admin.Status {
 
 // report collects problems.
 type report struct {
-	now   time.Time
-	of    string // for the problems that are added next
-	found []Problem
+	now      time.Time
+	operator bool   // see [cause.Reader]
+	of       string // for the problems that are added next
+	found    []Problem
 }
 
 // add adds a problem of which doctor warns.
@@ -91,6 +100,14 @@ func (r *report) fail(severity, check, remedy, format string, args ...any) {
 
 // setSubject sets the Subject of the problem that was added last.
 func (r *report) setSubject(subject string) { r.found[len(r.found)-1].Subject = subject }
+
+// setStillServes marks the error that was added last as one that fails no request.
+func (r *report) setStillServes() { r.found[len(r.found)-1].stillServes = true }
+
+// remedy returns the remedy for a cause in a cluster.
+func (r *report) remedy(why cause.Cause, c admin.ClusterStatus) string {
+	return why.Remedy(cause.Reader{Operator: r.operator, ViaHosts: c.ViaHosts})
+}
 
 // distance formats the time between now and t.
 func (r *report) distance(t time.Time) string { return duration.HumanDuration(r.now.Sub(t).Abs()) }

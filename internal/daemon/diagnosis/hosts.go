@@ -32,6 +32,7 @@ func (r *report) drains(s admin.Status) {
 		}
 		r.add(severity, "drained", "after its maintenance, run kuberelay hosts undrain",
 			"this host was drained %s ago, %s", r.distance(s.DrainedSince), effect)
+		r.setStillServes()
 	}
 	for _, p := range s.Peers {
 		r.of = "peer " + p.Name

@@ -2,11 +2,9 @@ package diagnosis
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
-	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
-	"github.com/kuberelay/kuberelay/internal/daemon/verify"
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
 // nextStart adds the API servers because of which a restart would fail.
@@ -22,7 +20,7 @@ func (r *report) nextStart(c admin.ClusterStatus) {
 // preventsStart reports whether a configured server belongs to another cluster than a configured one that is in use.
 // A reload accepts that, but a start does not, unless the kubeconfig's server is the only configured one.
 func preventsStart(c admin.ClusterStatus, u admin.UpstreamStatus) bool {
-	if !isConfigured(u) || !strings.Contains(u.Reason, verify.ErrOtherUID.Error()) {
+	if !isConfigured(u) || causeOf(u) != cause.OtherCluster {
 		return false
 	}
 	hasServers := slices.ContainsFunc(c.Upstreams, func(other admin.UpstreamStatus) bool { return other.Source == admin.SourceFlag })
@@ -46,12 +44,4 @@ func (r *report) credentialFiles(s admin.Status) {
 			r.add(Warning, "files", remedy, "the next start would not serve the client of credential %s: %s", c.Name, c.FileError)
 		}
 	}
-}
-
-// needsRestart reports whether only a restart applies the file that a reload has rejected.
-func needsRestart(reload *admin.ReloadStatus) bool {
-	if reload.NeedsRestart == nil { // the status comes from v0.12.0 or earlier
-		return configdiff.NeedsRestart(reload.Error)
-	}
-	return *reload.NeedsRestart
 }

@@ -1,12 +1,17 @@
 package diagnosis
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/internal/recording"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
+
+// filesOfRequests are the values of [admin.FileStatus.What] whose failure can fail requests. A running process keeps
+// the last content of the others.
+var filesOfRequests = []string{"socket", "audit log", "credential", "recording directory"}
 
 // process adds the problems of the process itself, and of its configuration.
 func (r *report) process(s admin.Status) {
@@ -24,6 +29,9 @@ func (r *report) process(s admin.Status) {
 	for _, f := range s.Files {
 		r.fail(Error, "files", "remove the cause: kuberelay tries again every second; do not restart it before",
 			"the %s %s cannot be used: %s", f.What, f.Path, f.Error)
+		if !slices.Contains(filesOfRequests, f.What) {
+			r.setStillServes()
+		}
 	}
 	if s.Config == nil {
 		return
@@ -35,6 +43,7 @@ func (r *report) process(s admin.Status) {
 		}
 		r.fail(Error, "in-force", remedy,
 			"the last reload was refused %s ago, so the previous configuration stays in effect", r.distance(reload.At))
+		r.setStillServes()
 		for line := range strings.Lines(reload.Error) {
 			r.found[len(r.found)-1].Cause += "\n" + message.OneLine(line)
 		}
@@ -79,14 +88,14 @@ func (r *report) records(s admin.Status) {
 }
 
 func recordingRemedy(s *admin.RecordingStatus) string {
-	switch {
-	case s.Cause == recording.CauseMissing:
+	switch s.Cause {
+	case recording.CauseMissing:
 		return "put the directory back, or mount its disk"
-	case s.Cause == recording.CauseQuota:
+	case recording.CauseQuota:
 		return "raise recording.maxTotalBytes, or lower recording.minAge, which protects young recordings, and reload"
-	case s.Cause == recording.CauseLocked:
+	case recording.CauseLocked:
 		return "stop the other process, or give each its own recording.directory"
-	case strings.Contains(s.Error, "no space"), strings.Contains(s.Error, "quota exceeded"):
+	case recording.CauseSpace:
 		return "free some space on its disk, or lower recording.maxTotalBytes or maxAge, and reload"
 	}
 	return "let kuberelay's user write the directory, and check its disk"

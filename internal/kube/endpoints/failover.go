@@ -3,6 +3,9 @@ package endpoints
 import (
 	"fmt"
 	"slices"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 // Discovery is the result of looking for a cluster's API servers.
@@ -20,62 +23,99 @@ const (
 	Hosts                        // the kubeconfig's server is a kuberelay host
 )
 
-// Address is what a probe has shown about one of a cluster's addresses.
+// Address is what probes have shown about one of a cluster's addresses.
 type Address struct {
-	ID         string // host:port
-	Discovered bool   // neither the kubeconfig nor the configuration names it
-	Works      bool
-	Expected   bool // it has worked before, so its failure counts as lost redundancy
-	WrongName  bool // its certificate is for another name
+	ID         string      // host:port
+	Discovered bool        // neither the kubeconfig nor the configuration names it
+	Cause      cause.Cause // of its latest probe
+	Avoided    bool        // it gets no requests whatever its cause, as while its breaker is open
+	Responded  bool        // it has responded to some earlier probe
 }
 
-// Failover has the facts that decide whether a cluster gets failover.
+func (a Address) works() bool     { return a.Cause.Serves() && !a.Avoided }
+func (a Address) wrongName() bool { return a.Cause == cause.CertificateName }
+
+// Failover has the facts that decide whether a cluster gets failover. The daemon and doctor only gather them.
 type Failover struct {
 	Discovery Discovery
 	Listed    []string // the addresses that the cluster lists, or has listed and not replaced
 	Addresses []Address
 	// Flags makes the remedies name flags of kuberelay proxy instead of configuration fields.
 	Flags bool
+	// PrimaryListed is true if the kubeconfig's server is one of the listed servers, and so no load balancer.
+	PrimaryListed bool
 }
 
-// LostRedundancy begins the line for a cluster that had several API servers, and has one left.
-const LostRedundancy = "no failover: 1 of "
+// Verdict says whether a cluster has failover.
+type Verdict struct {
+	// Line says so in words, and otherwise why not and what to do. It is empty if no address works.
+	Line      string
+	Available bool
+	// Lost is true if a server has failed that the cluster should have. Failover may still be available.
+	Lost bool
+}
 
-// Describe says in one line whether there is failover, and otherwise why not and what to do. Every
-// command and the status page use this line. It is empty if no address works.
-func (f Failover) Describe() (line string, available bool) {
-	working := f.count(func(a Address) bool { return a.Works })
-	named := f.count(func(a Address) bool { return a.Works && !a.Discovered })
+// Verdict decides whether there is failover.
+func (f Failover) Verdict() Verdict {
+	usable, total := f.redundancy()
+	v := Verdict{Lost: usable < total}
+	working := f.count(Address.works)
+	named := f.count(func(a Address) bool { return a.works() && !a.Discovered })
 	// An address that is not listed is a load balancer, or a second way to a listed server.
-	servers := f.count(func(a Address) bool { return a.Works && slices.Contains(f.Listed, a.ID) })
+	servers := f.count(func(a Address) bool { return a.works() && f.lists(a) })
+	noun := hosts.UpstreamNoun(f.Discovery == Hosts)
 	switch {
 	case working == 0:
-		return "", false
 	case working > 1 && f.Discovery == Hosts:
-		return fmt.Sprintf("failover between %d kuberelay hosts", working), true
+		v.Line = fmt.Sprintf("failover between %d kuberelay hosts", working)
+		v.Available = true
 	case servers > 1:
-		return fmt.Sprintf("failover between %d API servers", servers), true
+		v.Line = fmt.Sprintf("failover between %d API servers", servers)
+		v.Available = true
 	case named > 1:
-		return fmt.Sprintf("failover between %d addresses", working), true
+		v.Line = fmt.Sprintf("failover between %d addresses", working)
+		v.Available = true
+	case usable == 1 && total > 1:
+		v.Line = fmt.Sprintf("no failover: 1 of %d %ss is usable. The next failure is an outage", total, noun)
+	default:
+		reason, remedy := f.explain()
+		v.Line = "no failover: one address only, because " + reason + ". " + remedy
 	}
-	if usable, total := f.Redundancy(); usable == 1 && total > 1 {
-		return fmt.Sprintf(LostRedundancy+"%d API servers is usable. The next failure is an outage", total), false
-	}
-	reason, remedy := f.explain()
-	return "no failover: one address only, because " + reason + ". " + remedy, false
+	return v
 }
 
-// Redundancy returns how many API servers are usable, and how many should be. It counts the listed
-// servers, or the named ones if those are more.
-func (f Failover) Redundancy() (usable, total int) {
+// ArePrivate reports whether the discovered servers can be reached only through the kubeconfig's server, as is normal
+// on a managed cluster: that server is not among them, and none of them has ever responded.
+func (f Failover) ArePrivate() bool {
+	responding := f.count(func(a Address) bool { return a.Discovered && (a.Responded || !a.Cause.Unanswered()) })
+	return f.Discovery != Hosts && !f.PrimaryListed && responding == 0
+}
+
+// IsAlias reports whether an address is a load balancer in front of listed servers that kuberelay also reaches
+// directly, or a second address of one of them.
+func (f Failover) IsAlias(a Address) bool {
+	reachesListed := f.count(func(other Address) bool { return f.lists(other) && f.expects(other) }) > 0
+	return reachesListed && !f.lists(a)
+}
+
+func (f Failover) lists(a Address) bool { return slices.Contains(f.Listed, a.ID) }
+
+// expects reports whether an address should work, so that its failure is a loss.
+func (f Failover) expects(a Address) bool {
+	private := a.Discovered && f.ArePrivate()
+	return !private && (!a.wrongName() || a.Responded)
+}
+
+// redundancy returns how many servers are usable, and how many should be. Of API servers, it counts the listed
+// ones, or the named ones if those are more.
+func (f Failover) redundancy() (usable, total int) {
 	if f.Discovery == Hosts {
-		return 0, 0
+		return f.count(Address.works), len(f.Addresses)
 	}
-	listed := func(a Address) bool { return slices.Contains(f.Listed, a.ID) }
 	named := func(a Address) bool { return !a.Discovered }
-	for _, counts := range []func(Address) bool{listed, named} {
-		if n := f.count(func(a Address) bool { return counts(a) && (a.Works || a.Expected) }); n > total {
-			usable = f.count(func(a Address) bool { return counts(a) && a.Works })
+	for _, counts := range []func(Address) bool{f.lists, named} {
+		if n := f.count(func(a Address) bool { return counts(a) && f.expects(a) }); n > total {
+			usable = f.count(func(a Address) bool { return counts(a) && a.works() })
 			total = n
 		}
 	}
@@ -90,13 +130,13 @@ func (f Failover) explain() (reason, remedy string) {
 		nameServers = "give kuberelay proxy or run the other servers with --servers"
 		setName += ", or give kuberelay proxy or run --tls-server-name=" + serviceName
 	}
-	failing := f.count(func(a Address) bool { return !a.Works })
+	failing := f.count(func(a Address) bool { return !a.works() })
 	switch {
 	case f.Discovery == Hosts:
 		return "no other kuberelay host is available", "That host still fails over between the API servers that it knows"
-	case f.count(func(a Address) bool { return a.WrongName }) > 0:
+	case f.count(Address.wrongName) > 0:
 		return "the certificates of the other API servers are for other names", otherwise + setName
-	case f.count(func(a Address) bool { return !a.Works && !a.Discovered }) > 0:
+	case f.count(func(a Address) bool { return !a.works() && !a.Discovered }) > 0:
 		return "the other addresses are failing", "The checks of kuberelay doctor show why"
 	case f.Discovery == Listed && len(f.Listed) == 1:
 		return "the cluster lists one API server", otherwise + "failover takes a second API server"

@@ -3,44 +3,73 @@ package endpoints
 import (
 	"strings"
 	"testing"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 )
 
-func TestDescribeFailover(t *testing.T) {
-	own, nodes := Address{ID: "own", Works: true}, []string{"a", "b"}
-	a, b := Address{ID: "a", Discovered: true, Works: true}, Address{ID: "b", Discovered: true, Works: true}
-	for want, f := range map[string]Failover{
-		"failover between 2 API servers":     {Listed, nodes, []Address{own, a, b}, true},
-		"failover between 2 addresses":       {Forbidden, nil, []Address{own, {ID: "flag", Works: true}}, true},
-		"failover between 2 kuberelay hosts": {Hosts, nil, []Address{own, a}, true},
-		"no other kuberelay host":            {Hosts, nil, []Address{own}, true},
-		"lists one API server":               {Listed, nodes[:1], []Address{own, a}, true},
-		"unreachable or failing":             {Listed, nodes, []Address{own, {ID: "a", Discovered: true}}, true},
-		"--tls-server-name=":                 {Listed, nodes, []Address{own, b, {ID: "a", WrongName: true}}, true},
-		"the other addresses are failing":    {Disabled, nil, []Address{own, {ID: "flag"}}, true},
-		"discovery is off":                   {Disabled, nil, []Address{own}, true},
-		"verifies the server's certificate":  {Insecure, nil, []Address{own}, true},
-		"--servers, or grant it list":        {Forbidden, nil, []Address{own}, true},
-		"clusters[].servers":                 {Failed, nil, []Address{own}, false},
-		"up to that proxy":                   {BehindProxy, nil, []Address{own}, true},
+func TestTheVerdictOnFailover(t *testing.T) {
+	type addresses = []Address
+	nodes := []string{"a", "b"}
+	own := Address{ID: "own"}
+	a := Address{ID: "a", Discovered: true}
+	b := Address{ID: "b", Discovered: true}
+	with := func(a Address, why cause.Cause) Address {
+		a.Cause = why
+		return a
+	}
+	for name, c := range map[string]struct {
+		facts Failover
+		line  string
+		lost  bool
+	}{
+		"two servers":       {Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, a, b}}, "failover between 2 API servers", false},
+		"two named ones":    {Failover{Discovery: Forbidden, Addresses: addresses{own, {ID: "flag"}}}, "failover between 2 addresses", false},
+		"two hosts":         {Failover{Discovery: Hosts, Addresses: addresses{own, a}}, "failover between 2 kuberelay hosts", false},
+		"one is drained":    {Failover{Discovery: Hosts, Addresses: addresses{own, with(a, cause.HostDrained)}}, "failover between 2", false},
+		"one is dead":       {Failover{Discovery: Hosts, Addresses: addresses{own, with(a, cause.ClosedPort)}}, "1 of 2 kuberelay hosts", true},
+		"one host":          {Failover{Discovery: Hosts, Addresses: addresses{own}}, "no other kuberelay host", false},
+		"one listed server": {Failover{Discovery: Listed, Listed: nodes[:1], Addresses: addresses{own, a}}, "lists one API server", false},
+		"private addresses": {
+			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, with(a, cause.ConnectTimeout), with(b, cause.NoRoute)}},
+			"unreachable or failing", false,
+		},
+		"a dead server behind a load balancer": {
+			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, a, with(b, cause.ClosedPort)}}, "1 of 2 API servers", true,
+		},
+		"a dead second node": {
+			Failover{Discovery: Listed, Listed: nodes, PrimaryListed: true, Addresses: addresses{{ID: "a"}, with(b, cause.ClosedPort)}},
+			"1 of 2 API servers", true,
+		},
+		"a server that is not ready": {
+			Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, a, with(b, cause.NotReady)}}, "1 of 2 API servers", true,
+		},
+		"an open breaker":     {Failover{Discovery: Disabled, Addresses: addresses{own, {ID: "flag", Avoided: true}}}, "1 of 2", true},
+		"other names":         {Failover{Discovery: Listed, Listed: nodes, Addresses: addresses{own, b, with(a, cause.CertificateName)}}, "tls-server-name", false},
+		"no discovery":        {Failover{Discovery: Disabled, Addresses: addresses{own}}, "discovery is off", false},
+		"no verified TLS":     {Failover{Discovery: Insecure, Addresses: addresses{own}}, "verifies the server's certificate", false},
+		"no permission":       {Failover{Discovery: Forbidden, Addresses: addresses{own}, Flags: true}, "--servers, or grant it list", false},
+		"a failed lookup":     {Failover{Discovery: Failed, Addresses: addresses{own}}, "clusters[].servers", false},
+		"an own proxy before": {Failover{Discovery: BehindProxy, Addresses: addresses{own}}, "up to that proxy", false},
 	} {
-		line, available := f.Describe()
-		if !strings.Contains(line, want) || available != strings.HasPrefix(want, "failover") || available == strings.HasPrefix(line, "no failover") {
-			t.Errorf("%q (available: %t), want %q", line, available, want)
+		v := c.facts.Verdict()
+		available := strings.HasPrefix(c.line, "failover")
+		if !strings.Contains(v.Line, c.line) || v.Lost != c.lost || v.Available != available || available == strings.HasPrefix(v.Line, "no failover") {
+			t.Errorf("%s: got %+v, want %q, lost: %t", name, v, c.line, c.lost)
 		}
 	}
-	if line, _ := (Failover{Addresses: []Address{{ID: "own"}}}).Describe(); line != "" {
-		t.Errorf("%q, although no address works", line)
+	if v := (Failover{Addresses: addresses{with(own, cause.NotReady)}}).Verdict(); v.Line != "" {
+		t.Errorf("%q, although no address works", v.Line)
 	}
 }
 
 // autostart and its proxy print these lines too, and autostart has no such flags.
 func TestARemedyNamesTheCommandsThatTakeItsFlag(t *testing.T) {
-	own := Address{ID: "own", Works: true}
+	own := Address{ID: "own"}
 	for want, addresses := range map[string][]Address{
 		"kuberelay proxy or run the other servers with --servers":             {own},
-		"in the kubeconfig, or give kuberelay proxy or run --tls-server-name": {own, {ID: "a", WrongName: true}},
+		"in the kubeconfig, or give kuberelay proxy or run --tls-server-name": {own, {ID: "a", Cause: cause.CertificateName}},
 	} {
-		if line, _ := (Failover{Discovery: Failed, Addresses: addresses, Flags: true}).Describe(); !strings.Contains(line, want) {
+		if line := (Failover{Discovery: Failed, Addresses: addresses, Flags: true}).Verdict().Line; !strings.Contains(line, want) {
 			t.Errorf("%q, want %q", line, want)
 		}
 	}

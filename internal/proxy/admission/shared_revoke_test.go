@@ -4,6 +4,7 @@ package admission_test
 
 import (
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -137,7 +138,12 @@ func TestSharedRevocationEndsAnUpload(t *testing.T) {
 // learns that a restart will lift it.
 func TestSharedRevocationAppliesEvenIfItCannotBeSaved(t *testing.T) {
 	t.Parallel()
-	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) { cfg.StateFile = r.Path("state/state.json") })
+	r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {
+		if err := os.Symlink("nowhere", r.Path("state")); err != nil { // the cache would create a missing directory
+			t.Fatal(err)
+		}
+		cfg.StateFile = r.Path("state/state.json")
+	})
 	r.Servers[0].Watch(testdaemon.Pods, nil)
 	w := r.Watch(testdaemon.AliceToken)
 	if _, err := r.Daemon.Revoke("alice", time.Time{}, "stolen"); err == nil {

@@ -49,7 +49,7 @@ const (
 func BadGateway(detail string) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError,
-		Cause: CauseLost, Message: "the API server's response was lost and the request may have been processed: " + detail,
+		Cause: CauseLost, Message: "the server's response was lost and the request may have been processed: " + detail,
 	}
 }
 
@@ -57,7 +57,7 @@ func BadGateway(detail string) Status {
 func Timeout(detail string) Status {
 	return Status{
 		Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
-		Cause: CauseTimeout, Message: "the API server did not respond in time and the request may have been processed: " + detail,
+		Cause: CauseTimeout, Message: "the server did not respond in time and the request may have been processed: " + detail,
 	}
 }
 
@@ -138,7 +138,7 @@ func Ended(e *flight.EndedError) Status {
 func NoUpgrade(code int) Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamUpgrade",
-		Message: fmt.Sprintf("the API server responded to the upgrade with status %d", code),
+		Message: fmt.Sprintf("the server responded to the upgrade with status %d", code),
 	}
 }
 
@@ -146,7 +146,7 @@ func NoUpgrade(code int) Status {
 func Redirect() Status {
 	return Status{
 		Code: http.StatusBadGateway, Reason: metav1.StatusReasonInternalError, Cause: "UpstreamRedirect",
-		Message: "the API server redirects to another server, and kuberelay does not pass that on",
+		Message: "the server redirects to another server, and kuberelay does not pass that on",
 	}
 }
 

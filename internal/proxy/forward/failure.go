@@ -24,7 +24,7 @@ func (x *exchange) finalFailure() *Failure {
 	var refused *Failure
 	switch {
 	case x.retry.rejectedBySecondary(&x.attempt): // 503, after which clients retry a read
-		refused = &Failure{Answer: answer.NoUpstream(errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
+		refused = &Failure{Answer: x.Cluster.noUpstream(errRejectedBySecondary.Error()), Cause: errRejectedBySecondary}
 	case o == outcomeUnauthorized:
 		refused = x.Sender.RefusedCredential()
 	case err == nil:

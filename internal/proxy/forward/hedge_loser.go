@@ -41,7 +41,7 @@ type hedgeLoser struct {
 }
 
 var (
-	errHedgeLost    = errors.New("another API server has answered")
+	errHedgeLost    = errors.New("another server has answered")
 	hedgeLoserGuard = guard.At("overtaken read")
 )
 

@@ -21,7 +21,7 @@ import (
 
 // ErrRetryAfter means that kuberelay did not send one of its own requests, because the upstream is
 // paused.
-var ErrRetryAfter = errors.New("the API server has answered with Retry-After, and that time has not passed")
+var ErrRetryAfter = errors.New("the server has answered with Retry-After, and that time has not passed")
 
 // RetryAfter returns how long a 429 or 503 asks the client to wait, or 0 for other responses. Like
 // client-go, it understands only a number of seconds.

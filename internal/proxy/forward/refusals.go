@@ -117,6 +117,17 @@ func (r *refusals) note(with Credentials, lease *auth.Lease, sent time.Time, sta
 	}
 }
 
+// LastRefusal returns when a request with the kubeconfig's credential got a 401. It returns the zero time if a later
+// one has been accepted.
+func LastRefusal(c *Cluster) time.Time {
+	if check := c.refusals.find(nil); check != nil {
+		if last := check.latest.Load(); last != nil {
+			return last.at
+		}
+	}
+	return time.Time{}
+}
+
 // dispute returns a credential's check and its result if the servers disagree, and otherwise nil.
 func (r *refusals) dispute(credential *auth.Credential) (*credentialCheck, *acceptance) {
 	if check := r.find(credential); check != nil {

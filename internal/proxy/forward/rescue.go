@@ -14,7 +14,7 @@ import (
 // than this is not sent again.
 const rescueTimeout = 2 * time.Second
 
-var errRescueTimeout = errors.New("the second API server does not respond in time")
+var errRescueTimeout = errors.New("the second server does not respond in time")
 
 // rescue sends a read that has got a server error to other servers, for as long as package steering asks
 // for that and the limits on retries allow it. Unlike a retry, it keeps the first response until there is a

@@ -19,7 +19,7 @@ import (
 
 // errRejectedBySecondary is the cause of the 503 that replaces a secondary's 4xx.
 var errRejectedBySecondary = errors.New(
-	"the client's API server is unavailable for this request, and another one refuses it but may lag behind")
+	"the client's server is unavailable for this request, and another one refuses it but may lag behind")
 
 func (r *Request) sticky() bool { return r.Cluster.Pool.Config().Policy == balancer.PolicySticky }
 

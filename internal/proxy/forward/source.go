@@ -26,7 +26,7 @@ const (
 
 var (
 	// ErrSilent is the cause of an attempt that has exceeded [ResumeTimeout].
-	ErrSilent = errors.New("the API server does not accept the stream in time")
+	ErrSilent = errors.New("the server does not accept the stream in time")
 	// ErrOtherCluster keeps a stream from being resumed at an API server where its resource
 	// versions may mean nothing.
 	ErrOtherCluster = errors.New("the kubeconfig may lead to another cluster now")

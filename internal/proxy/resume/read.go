@@ -21,7 +21,7 @@ const bufferSize = 8 << 10
 var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 
 // errEndedEarly means that a response ended cleanly although the stream is not over.
-var errEndedEarly = errors.New("the API server ended the stream before its time")
+var errEndedEarly = errors.New("the server ended the stream before its time")
 
 // reader copies the bodies of a stream's responses to the client, and knows the client's position
 // in the stream.

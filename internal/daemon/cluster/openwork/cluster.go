@@ -32,6 +32,8 @@ type Cluster interface {
 	HasStreams(id string) bool
 	// Busy reports whether a server has either, or any other request.
 	Busy(id string) bool
+	// Noun returns what messages call a server.
+	Noun() string
 	// ProbePath returns the path of the regular probes.
 	ProbePath() string
 	// RunTask runs a task in the background, if the cluster is running. It recovers from the task's panics.

@@ -103,6 +103,7 @@ func (c *fakeCluster) Server(id string) *Server {
 }
 
 func (c *fakeCluster) References(string) []*Server        { return []*Server{c.Server("b")} }
+func (c *fakeCluster) Noun() string                       { return "API server" }
 func (c *fakeCluster) OtherTakesStreams(string) bool      { return !c.otherTakesNothing }
 func (c *fakeCluster) OnlyOlderBeside(string) bool        { return c.onlyOlder }
 func (c *fakeCluster) HasPassthrough(string) bool         { return !c.idle }

@@ -59,7 +59,7 @@ type State struct {
 
 // fault is why work leaves a server.
 type fault struct {
-	summary string // follows the words "API server"
+	summary string // follows [Cluster.Noun]
 	reason  string // the evidence
 }
 
@@ -260,7 +260,7 @@ func (w *Mover) moveWatches(ctx context.Context, id string, f fault) {
 }
 
 func (w *Mover) endStreams(ctx context.Context, id string, f fault) (ended int) {
-	ended = w.Hooks.EndStale(ctx, id, "the API server "+f.summary)
+	ended = w.Hooks.EndStale(ctx, id, "the "+w.Cluster.Noun()+" "+f.summary)
 	if ended > 0 {
 		w.log(id, f, "closing its passthrough connections and remaining watches", zap.Int("streams", ended))
 	}
@@ -288,5 +288,5 @@ func (w *Mover) logMoved(id string, f fault, action, kind string, n int) {
 }
 
 func (w *Mover) log(id string, f fault, action string, count zap.Field) {
-	w.Log.Info("API server "+f.summary+"; "+action, zap.String("upstream", id), count, zap.String("reason", f.reason))
+	w.Log.Info(w.Cluster.Noun()+" "+f.summary+"; "+action, zap.String("upstream", id), count, zap.String("reason", f.reason))
 }

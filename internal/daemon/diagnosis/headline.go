@@ -1,0 +1,109 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/relay/route"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+// namedInHeadline is how many clusters a headline names.
+const namedInHeadline = 3
+
+// headline sums up a status and its problems.
+func headline(s admin.Status, problems []Problem) admin.Headline {
+	if text := outages(s.Clusters); text != "" {
+		return admin.Headline{Level: "bad", Text: text}
+	}
+	errors := slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return p.Severity != Error })
+	listed := message.Count(len(errors), "error") + ", listed below"
+	switch {
+	case slices.ContainsFunc(errors, func(p Problem) bool { return !p.stillServes }):
+		return admin.Headline{Level: "error", Text: listed}
+	case len(errors) > 0:
+		return admin.Headline{Level: "error", Text: listed + "; " + served(s.Clusters)}
+	case len(problems) > 0:
+		return admin.Headline{Level: "warn", Text: served(s.Clusters)}
+	}
+	return admin.Headline{Level: "good", Text: served(s.Clusters)}
+}
+
+// outages names the clusters that are not ready. It returns "" if there are none.
+func outages(clusters []admin.ClusterStatus) string {
+	var all []string
+	for _, c := range clusters {
+		if !c.Ready {
+			all = append(all, "cluster "+c.Name+": "+c.Reason)
+		}
+	}
+	if more := len(all) - namedInHeadline; more > 0 {
+		all = append(all[:namedInHeadline], "and "+message.Count(more, "other cluster"))
+	}
+	return strings.Join(all, "; ")
+}
+
+// served describes clusters that are all served.
+func served(clusters []admin.ClusterStatus) string {
+	ready, total, noun := CountServers(clusters)
+	text := fmt.Sprintf("%d of %s ready, ", ready, message.Count(total, noun))
+	if len(clusters) == 1 {
+		text += "the cluster is served"
+	} else {
+		text += fmt.Sprintf("all %d clusters are served", len(clusters))
+	}
+	with := 0
+	without := 0
+	for _, c := range clusters {
+		switch {
+		case c.HasFailover == nil:
+		case *c.HasFailover:
+			with++
+		default:
+			without++
+		}
+	}
+	switch {
+	case without > 0 && without == len(clusters):
+		return text + ", without failover"
+	case without > 0:
+		return fmt.Sprintf("%s, %d without failover", text, without)
+	case with > 0 && with == len(clusters):
+		return text + ", with failover"
+	}
+	return text
+}
+
+// CountServers returns how many of the clusters' servers are READY and undrained, how many there are, and what they
+// are called. It counts no load balancer beside its servers, no route through a peer, and no private address.
+func CountServers(clusters []admin.ClusterStatus) (ready, total int, noun string) {
+	viaHosts := 0
+	for _, c := range clusters {
+		if c.ViaHosts {
+			viaHosts++
+		}
+		for _, u := range c.Upstreams {
+			if u.Alias || u.Through != "" || causeOf(u) == cause.Private {
+				continue
+			}
+			total++
+			if !u.Draining && isReadyByAnyRoute(c, u) {
+				ready++
+			}
+		}
+	}
+	if viaHosts > 0 && viaHosts < len(clusters) {
+		return ready, total, "upstream"
+	}
+	return ready, total, hosts.UpstreamNoun(viaHosts > 0)
+}
+
+func isReadyByAnyRoute(c admin.ClusterStatus, server admin.UpstreamStatus) bool {
+	return server.State == "READY" || slices.ContainsFunc(c.Upstreams, func(u admin.UpstreamStatus) bool {
+		return u.State == "READY" && u.Through != "" && u.ID == route.ID(server.ID, u.Through)
+	})
+}

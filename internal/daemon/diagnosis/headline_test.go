@@ -1,0 +1,45 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/internal/cause"
+)
+
+func TestTheHeadline(t *testing.T) {
+	type upstreams = []admin.UpstreamStatus
+	ready := admin.UpstreamStatus{State: "READY"}
+	cluster := func(failover bool, all upstreams) admin.ClusterStatus {
+		return admin.ClusterStatus{Name: "prod", Ready: true, HasFailover: &failover, Upstreams: all}
+	}
+	status := func(clusters ...admin.ClusterStatus) admin.Status { return admin.Status{Clusters: clusters} }
+	two := cluster(true, upstreams{ready, ready})
+	ofHosts := two
+	ofHosts.ViaHosts = true
+	refusedReload := status(two)
+	refusedReload.Config = &admin.ConfigStatus{LastReload: new(admin.ReloadStatus)}
+	refusedCredential := status(two)
+	refusedCredential.Credentials = []admin.CredentialStatus{{Error: "refused", Cause: string(cause.CredentialRefused)}}
+	relayed := upstreams{{ID: "a", State: "DOWN"}, {ID: "a through b", Through: "b", State: "READY"}}
+
+	for want, s := range map[string]admin.Status{
+		"good: 2 of 2 API servers ready, the cluster is served, with failover": status(
+			cluster(true, upstreams{{State: "READY", Alias: true}, ready, ready})),
+		"good: 1 of 1 API server ready, the cluster is served, without failover": status(
+			cluster(false, upstreams{ready, {State: "DOWN", Cause: string(cause.Private)}})),
+		"warn: 1 of 1 API server ready, the cluster is served, without failover":      status(cluster(false, relayed)),
+		"good: 2 of 2 kuberelay hosts ready, the cluster is served, with failover":    status(ofHosts),
+		"good: 3 of 3 upstreams ready, all 2 clusters are served, 1 without failover": status(ofHosts, cluster(false, upstreams{ready})),
+
+		"error: 1 error, listed below; 2 of 2 API servers ready, the cluster is served, with failover": refusedReload,
+
+		"error: 1 error, listed below": refusedCredential,
+		"bad: cluster prod: down":      status(two, admin.ClusterStatus{Name: "prod", Reason: "down"}),
+	} {
+		if got := WithProblems(s, time.Now()).Headline; got.Level+": "+got.Text != want {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,4 @@
+// Package verdicts compares what kuberelay status, the status page and kuberelay doctor say with what a client gets.
+// It runs real processes in front of fake API servers. KUBERELAY_E2E_LONG=1 runs all situations, also with the last
+// release.
+package verdicts

@@ -116,7 +116,7 @@ func (h *host) report(listener, name string) (r hosts.Report) {
 	g := h.current.Load()
 	h.notice.Probed()
 	if c := g.cluster(name); c != nil {
-		r = c.Report(func(key string) bool { return h.peers.ReadyAtPeer(listener, key) })
+		r = c.Report(h.peers.Alternatives(listener))
 	}
 	r.Removed = h.peers.RemovedURLs(listener)
 	switch {

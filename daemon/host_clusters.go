@@ -25,6 +25,9 @@ func (h *host) clusterHashes(g *generation) map[string]string {
 		if late := h.lateUIDs.Load(); late != nil && hidden {
 			uid = (*late)[c]
 		}
+		if uid == "" {
+			uid = c.CachedUID()
+		}
 		if uid != "" {
 			sum := sha256.Sum256([]byte(uid))
 			hashes[c.Config().Name] = string(sum[:8])

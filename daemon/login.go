@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
@@ -23,6 +24,7 @@ type loginService struct {
 
 	mu     sync.Mutex
 	of     *config.Configuration // the configuration that logins was computed from; guarded by mu
+	at     time.Time             // when that was; guarded by mu
 	logins hosts.Logins          // cached, so that anonymous requests scan no clients; guarded by mu
 }
 
@@ -31,13 +33,14 @@ func (e *loginService) Logins() hosts.Logins {
 	g := e.current.Load()
 	cfg := g.config
 	e.mu.Lock()
-	of := e.of
+	current := e.of == cfg && time.Since(e.at) < filePoll // an issuer's CA file may change without a reload
 	logins := e.logins
 	e.mu.Unlock()
-	if of != cfg {
-		logins = loginsOf(cfg, g.issuerCAs)
+	if !current {
+		logins = loginsOf(cfg, readIssuerCAs(cfg, g))
 		e.mu.Lock()
 		e.of = cfg
+		e.at = time.Now()
 		e.logins = logins
 		e.mu.Unlock()
 	}

@@ -36,6 +36,14 @@ func TestPeopleAreOfferedTheirIssuerAndNoKey(t *testing.T) {
 	if diff := cmp.Diff(want, e.Logins().Logins); diff != "" {
 		t.Error(diff)
 	}
+	renewed := pki.NewAuthority("renewed").PEM
+	if err := os.WriteFile(file, renewed, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	e.at = e.at.Add(-filePoll)
+	if got := e.Logins().Logins[0].Authority; string(got) != string(renewed) {
+		t.Errorf("after the file has changed, the CA is %s", got)
+	}
 	e.current.Store(&generation{config: &config.Configuration{Issuers: cfg.Issuers, Clients: cfg.Clients[:1]}})
 	if diff := cmp.Diff([]hosts.Login{{Issuer: "https://ci", ClientID: "k"}}, e.Logins().Logins); diff != "" {
 		t.Errorf("after a reload without people:\n%s", diff)

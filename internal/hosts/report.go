@@ -24,6 +24,8 @@ type Report struct {
 	Cluster string `json:"cluster,omitempty"`
 	// UID is the UID of the cluster's kube-system namespace, if the host knows it.
 	UID string `json:"uid,omitempty"`
+	// UIDCached says that the host has not read the UID since its start. The cluster may have been rebuilt since.
+	UIDCached bool `json:"uidCached,omitempty"`
 	// UIDHidden says that the cluster does not let the host read the UID. Earlier releases do not set it.
 	UIDHidden bool    `json:"uidHidden,omitempty"`
 	Problem   Problem `json:"problem,omitempty"`

@@ -10,6 +10,8 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
+	"github.com/kuberelay/kuberelay/internal/daemon/verify"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
@@ -132,4 +134,20 @@ func TestANameIsDialledAtAnAddressThatHadAPortalsCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	conn.Close()
+}
+
+func TestAfterARestartANameStillSkipsAnAddressOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	all, user := refusingCertificates(t)
+	id := all[0].Addr
+	directory := t.TempDir()
+	cached := func(o *Options) { o.Directory = directory }
+	origin := run(t, all, user, cached).Origin()
+	discovery.Cache{Directory: directory}.SaveExcluded(origin, verify.Exclusions{All: []string{id}, Foreign: []string{id}})
+
+	c := run(t, all, user, cached)
+	_, port, _ := strings.Cut(id, ":")
+	if conn, err := c.dialName(t.Context(), "tcp4", "localhost:"+port); !errors.Is(err, errWrongCluster) {
+		t.Errorf("by a name: %v, %v", conn, err)
+	}
 }

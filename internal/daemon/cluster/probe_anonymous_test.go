@@ -84,7 +84,7 @@ func TestProbesOmitARefusedCertificateAndKeepReportingIt(t *testing.T) {
 	if r := c.Report(noPeer); r.Problem != "" || !r.UIDHidden || c.Ready() != nil {
 		t.Errorf("proxies are told %+v, and the readiness is %v", r, c.Ready())
 	}
-	peerHasSecond := func(key string) bool { return key == c.Keys()[all[1].Addr] }
+	peerHasSecond := gossipShows{ready: c.Keys()[all[1].Addr]}
 	if problem := c.Report(peerHasSecond).Problem; problem != hosts.ProbeCredential {
 		t.Errorf("beside a peer whose credential works, proxies are told %q", problem)
 	}

@@ -12,11 +12,27 @@ import (
 // server has responded to that credential.
 func (c *Cluster) UID() (uid string, hidden bool) { return c.identity.Load().UID() }
 
-// Report returns what this host tells its own clients about a cluster, without the list of hosts. readyAtPeer reports
-// whether a peer that could take those clients sees the server with the given [gossip.UpstreamID] as READY.
-func (c *Cluster) Report(readyAtPeer func(key string) bool) hosts.Report {
+// Peers says what gossip shows of the peers that could take a listener's clients.
+type Peers interface {
+	// SeeReady reports whether one of them sees the server with the given [gossip.UpstreamID] as READY.
+	SeeReady(key string) bool
+	// KnowUID reports whether one of them knows the UID of its cluster with the given name.
+	KnowUID(cluster string) bool
+}
+
+// Report returns what this host tells its own clients about a cluster, without the list of hosts.
+func (c *Cluster) Report(peers Peers) hosts.Report {
 	r := hosts.Report{Cluster: c.name, Latency: c.meanLatency()}
-	r.UID, r.UIDHidden = c.reportedUID()
+	r.UID, r.UIDHidden = c.UID()
+	if r.UID == "" && !r.UIDHidden && c.identity.Load().CredentialFails() {
+		// This host has started without a working credential. Proxies send no writes to one that names no cluster.
+		r.UID = c.CachedUID()
+		r.UIDCached = r.UID != ""
+		r.UIDHidden = r.UID == ""
+		if r.UIDHidden && peers.KnowUID(c.name) {
+			r.Problem = hosts.ProbeCredential // otherwise a new proxy would conclude that the cluster hides its UID
+		}
+	}
 	servers := c.activeServers()
 	passes := slices.ContainsFunc(servers, func(s health.Status) bool { return s.State == health.Ready })
 	ready := slices.ContainsFunc(servers, func(s health.Status) bool { return c.reported(s).State == health.Ready })
@@ -28,7 +44,7 @@ func (c *Cluster) Report(readyAtPeer func(key string) bool) hosts.Report {
 		r.Problem = hosts.Unidentified
 	case !passes:
 		r.Problem = hosts.Degraded
-	case !ready && c.anyServer(readyAtPeer):
+	case !ready && c.anyServer(peers.SeeReady):
 		// Only the credential of the health checks is refused. Hosts usually share it, and if all of them reported
 		// that, proxies would neither learn of other hosts nor leave a drained one.
 		r.Problem = hosts.ProbeCredential
@@ -36,18 +52,14 @@ func (c *Cluster) Report(readyAtPeer func(key string) bool) hosts.Report {
 	return r
 }
 
-// reportedUID is like [Cluster.UID]. But a host that has started without a working credential reports what it has
-// saved for the same URL and CA, so that proxies go on sending it writes.
-func (c *Cluster) reportedUID() (uid string, hidden bool) {
+// CachedUID returns the UID that an earlier process has saved for the same URL and CA, if the credential does not work
+// and that CA identifies the cluster. Otherwise it returns "".
+func (c *Cluster) CachedUID() string {
 	id := c.identity.Load()
-	uid, hidden = id.UID()
-	if uid != "" || hidden || !id.CredentialFails() {
-		return uid, hidden
+	if !id.CredentialFails() || !discovery.VerifiesCerts(c.kubeconfig.Endpoint()) || c.hooks.SharesCA() {
+		return ""
 	}
-	if discovery.VerifiesCerts(c.kubeconfig.Endpoint()) && !c.hooks.SharesCA() {
-		uid = id.cachedUID
-	}
-	return uid, uid == ""
+	return id.cachedUID
 }
 
 // anyServer reports whether is returns true for the key of some upstream.

@@ -5,11 +5,20 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/kuberelay/kuberelay/health"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 )
 
-// noPeer is the argument of [Cluster.Report] for a host without gossip.
-func noPeer(string) bool { return false }
+// gossipShows implements [Peers].
+type gossipShows struct {
+	ready   string // the key of the server that one sees as READY
+	knowUID bool
+}
+
+func (p gossipShows) SeeReady(key string) bool { return key == p.ready }
+func (p gossipShows) KnowUID(string) bool      { return p.knowUID }
+
+var noPeer gossipShows
 
 func TestWhichUIDAHostReportsWithARefusedCredential(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -33,11 +42,12 @@ func TestWhichUIDAHostReportsWithARefusedCredential(t *testing.T) {
 
 			restarted := run(t, all, user, c.edit, cached)
 			restarted.await("the credential is omitted", restarted.identity.Load().CredentialFails)
-			if r := restarted.Report(noPeer); r.UID != c.want || r.UIDHidden != (c.want == "") {
+			if r := restarted.Report(noPeer); r.UID != c.want || r.UIDHidden != (c.want == "") || r.UIDCached == r.UIDHidden {
 				t.Errorf("proxies are told %+v, want the UID %q", r, c.want)
 			}
-			if uid, hidden := restarted.UID(); uid != "" || hidden {
-				t.Errorf("peers are told the UID %q, hidden: %t", uid, hidden)
+			restarted.await("a probe passes", func() bool { return restarted.group.State(all[0].Addr) == health.Ready })
+			if r := restarted.Report(gossipShows{knowUID: true}); (r.Problem == "") != (c.want != "") {
+				t.Errorf("beside a peer that knows the UID, proxies are told %+v", r)
 			}
 		})
 	}

@@ -19,18 +19,32 @@ func (d *directory) HasReadyPeer(cluster string) bool {
 	return slices.ContainsFunc(peers, func(p gossip.Peer) bool { return !p.Leaving && d.gossip.IsReady(p.Name, cluster) })
 }
 
-// ReadyAtPeer reports whether a peer that could take a listener's clients sees an upstream as READY. key is the
-// upstream's [gossip.UpstreamID]. Without gossip, the result is false.
-func (d *directory) ReadyAtPeer(listener, key string) bool {
-	peers, _ := d.Peers()
-	for _, p := range peers {
-		if p.Leaving || p.Drained || p.Services[listener] == "" {
-			continue
-		}
-		seesReady := func(o gossip.Observation) bool { return o.Node == p.Name && o.State == gossip.StateReady }
-		if slices.ContainsFunc(d.gossip.Observations(key), seesReady) {
-			return true
-		}
-	}
-	return false
+// Alternatives are the peers that could take a listener's clients: they serve it, and are neither drained nor leaving.
+// It implements [cluster.Peers].
+type Alternatives struct {
+	directory *directory // nil without gossip
+	listener  string
+}
+
+// Alternatives returns those of a listener.
+func (d *directory) Alternatives(listener string) Alternatives { return Alternatives{d, listener} }
+
+// SeeReady implements [cluster.Peers].
+func (a Alternatives) SeeReady(key string) bool {
+	return a.any(func(peer string) bool {
+		seesReady := func(o gossip.Observation) bool { return o.Node == peer && o.State == gossip.StateReady }
+		return slices.ContainsFunc(a.directory.gossip.Observations(key), seesReady)
+	})
+}
+
+// KnowUID implements [cluster.Peers].
+func (a Alternatives) KnowUID(cluster string) bool {
+	return a.any(func(peer string) bool { return a.directory.gossip.ConfigurationOf(peer).Clusters[cluster] != "" })
+}
+
+func (a Alternatives) any(holds func(peer string) bool) bool {
+	peers, _ := a.directory.Peers()
+	return slices.ContainsFunc(peers, func(p gossip.Peer) bool {
+		return !p.Leaving && !p.Drained && p.Services[a.listener] != "" && holds(p.Name)
+	})
 }

@@ -143,7 +143,7 @@ func (r *Record) readReport(report *hosts.Report, now time.Time) response {
 	}
 	switch {
 	case report.UID != "":
-		return response{kind: hasUID, uid: report.UID, hostReport: true}
+		return response{kind: hasUID, uid: report.UID, hostReport: true, cached: report.UIDCached}
 	case hosts.NoGrant(report):
 		return response{kind: noGrant, hostReport: true}
 	case report.UIDHidden, now.Sub(r.emptySince) >= emptyReportGrace:

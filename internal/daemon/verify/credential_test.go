@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/health"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 )
 
 func withCredential(r health.Result, result CredentialResult) Probe {
@@ -182,4 +183,13 @@ func TestTheNextProcessSendsNothingToAnAddressOfAnotherCluster(t *testing.T) {
 		next.at[0].ResumeCredential(next.now)
 		want(t, name+": it returns the UID again", next.advance(time.Minute).after(0, accepts, prodUID).state(0), Verified)
 	}
+}
+
+func TestAUIDThatAHostHasOnlyCachedGivesWayToTheOneThatItReads(t *testing.T) {
+	cached := reports(hosts.Report{Cluster: "prod", UID: "before-the-rebuild", UIDCached: true})
+	read := reports(hosts.Report{Cluster: "prod", UID: "prod"})
+	f := track(server, configured).after(0, cached, noReply).after(1, cached, noReply)
+	want(t, "with the cached UID", [2]State{f.state(0), f.state(1)}, [2]State{Verified, Verified})
+	f.after(0, read, noReply).after(1, read, noReply)
+	want(t, "with the UID that both have read", [2]State{f.state(0), f.state(1)}, [2]State{Verified, Verified})
 }

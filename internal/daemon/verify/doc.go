@@ -35,7 +35,7 @@
 // another address defines it by returning the UID that an earlier process saved. Without a saved UID, the
 // first one that any address returns is used provisionally, until a primary address responds. A primary
 // address also fails if it passes its probes, but has failed the UID request for 4 s; even the saved UID is
-// provisional then. Any other known UID changes only if the cluster has never had more than one address:
+// provisional then. So is a UID that a host has only cached. Any other known UID changes only if the cluster has never had more than one address:
 // such a cluster may be rebuilt without a restart of kuberelay.
 //
 // A starting server forbids everything. So if an address has hidden the UID and forbids its probes too, it can be

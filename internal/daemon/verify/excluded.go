@@ -58,6 +58,13 @@ func (t *Tracker) Excluded() Exclusions {
 	return Exclusions{All: slices.Compact(all), Foreign: slices.Compact(foreign)}
 }
 
+// ReturnedOtherUID reports whether the address is excluded for another UID, possibly since an earlier process.
+func (r *Record) ReturnedOtherUID() bool {
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	return r.exclusion() == returnedOtherUID
+}
+
 func (r *Record) exclusion() exclusion { return r.tracker.excluded[r.address.HostPort] }
 
 func (r *Record) excluded() bool { return r.exclusion() != notExcluded }

@@ -21,6 +21,7 @@ type response struct {
 	noCredential        bool            // kuberelay has no credential that the address accepts
 	generic, kubernetes bool            // see [health.IdentityError]
 	hostReport          bool            // it is a host's report; a host reads the UID with its own credential
+	cached              bool            // see [hosts.Report.UIDCached]
 	listedHost          bool            // see [Probe.ListedHost]
 	ready               bool            // the probe passed; otherwise a 403 means little, as a starting server forbids everything
 }
@@ -146,7 +147,7 @@ func (t *Tracker) replacesPrimary(a snapshot) bool {
 func (t *Tracker) learnUID(resp response, a snapshot) error {
 	switch {
 	case t.definesUID(a), a.sole, a.Primary && t.uid == "":
-		t.setUID(resp.uid, false)
+		t.setUID(resp.uid, resp.cached)
 	case t.replacesPrimary(a) && t.savedUID != "" && resp.uid != t.savedUID:
 		return otherUID(resp.uid, t.savedUID)
 	case t.replacesPrimary(a):

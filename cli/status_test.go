@@ -67,7 +67,7 @@ const fullTable = `kuberelay v1.2.3 on bastion-1, up 3h
 configuration /etc/kuberelay/config.yaml, loaded 120m ago
 
 WARNING: credential eks: exec plugin: exit code 1
-  → repair its exec plugin, or the credential that requests it; kuberelay doctor shows the error
+  → restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error
 WARNING: API server 10.0.0.12:6443 of cluster prod is DOWN: connection refused [31m
   → check that server: kuberelay keeps probing it
 WARNING: peer bastion-2 has a different configuration; it does not say in which section
@@ -222,8 +222,10 @@ func TestStatusGivesALongReasonOnce(t *testing.T) {
 		t.Errorf("%+v, want the reason once in each of two separate outputs", r)
 	}
 
-	mixed := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{{State: "MISCONFIGURED"}, {State: "DOWN"}}}}}
-	if got := statusTable(mixed, now, false); !strings.Contains(got, "certificates") || !strings.Contains(got, "network") {
+	mixed := admin.Status{Clusters: []admin.ClusterStatus{{Name: "prod", Upstreams: []admin.UpstreamStatus{
+		{State: "MISCONFIGURED", Cause: "certificate-ca"}, {State: "DOWN", Cause: "no-route"},
+	}}}}
+	if got := statusTable(mixed, now, false); !strings.Contains(got, "certificates") || !strings.Contains(got, "firewall") {
 		t.Errorf("want advice for both servers:\n%s", got)
 	}
 

@@ -40,6 +40,8 @@ func kubeconfigCredentialStatus(cfg *config.Configuration, c *cluster.Cluster, n
 
 func kubeconfigCredentialCause(state cluster.CredentialState, isUnavailable, usedByClients bool) cause.Cause {
 	switch {
+	case state.Stale:
+		return cause.KubeconfigUntried
 	case usedByClients && isUnavailable:
 		return cause.KubeconfigUnavailable
 	case usedByClients:

@@ -88,7 +88,7 @@ func get(ctx context.Context, client *http.Client, url string) ([]byte, http.Hea
 	r.Header.Set("Accept", "application/json, application/jwk-set+json")
 	resp, err := client.Do(r)
 	if err != nil { // the error may quote the status line, or a certificate's names
-		return nil, nil, errors.New(printableText(err.Error(), 400))
+		return nil, nil, oidcclient.Reworded(err, printableText(err.Error(), 400))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {

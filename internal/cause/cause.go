@@ -95,6 +95,7 @@ const (
 	MissingRoles          Cause = "missing-roles"
 	ImpersonationIgnored  Cause = "impersonation-ignored"
 	KubeconfigUnavailable Cause = "kubeconfig-unavailable"
+	KubeconfigUntried     Cause = "kubeconfig-untried"
 
 	ProbeCredentialRefused     Cause = "probe-credential-refused"
 	ProbeCredentialNeeded      Cause = "probe-credential-needed"

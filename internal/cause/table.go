@@ -22,9 +22,10 @@ const (
 	waitForIt        = "wait: kuberelay uses it again once it is ready"
 	compareServers   = "compare the API servers' authentication flags, service account keys, client CAs and clocks"
 	renewKubeconfig  = "renew the credential in the cluster's kubeconfig, or log in again"
-	renewAsOperator  = "renew the credential: if init or join wrote it, run kuberelay renew --kubeconfig=KUBECONFIG; see docs/operate.md#what-expires-or-grows"
+	renewAsOperator  = "renew the credential: replace its file, or if init wrote it, run kuberelay renew --kubeconfig=KUBECONFIG"
 	repairKubeconfig = "renew the credential in the cluster's kubeconfig, or repair its exec plugin; kuberelay doctor shows the error"
-	repairCredential = "repair its exec plugin, or the credential that requests it; kuberelay doctor shows the error"
+	logInAgain       = "log in again, or repair the kubeconfig's user, and then send a request; its 503 says how to run a plugin by hand"
+	repairCredential = "restore its file, or repair its exec plugin or the credential that requests it; kuberelay doctor shows the error"
 )
 
 // unknown is the row of a cause from a later release.
@@ -155,13 +156,14 @@ var table = map[Cause]entry{
 	ImpersonationIgnored: {
 		severity: Warning, remedy: "give each user a credential of their own: see docs/identity.md#gateways-that-drop-impersonation",
 	},
-	KubeconfigUnavailable: {text: "requests that need it get 503", remedy: "log in again, or repair the kubeconfig's user; kuberelay doctor shows the error"},
+	KubeconfigUnavailable: {text: "requests get 503 until an attempt succeeds", remedy: logInAgain},
+	KubeconfigUntried:     {severity: Warning, text: "that was minutes ago, and no request has tried since", remedy: logInAgain},
 	ProbeCredentialRefused: {
-		severity: Warning, text: "no client uses it, and health checks continue without it", remedy: renewAsOperator,
+		severity: Warning, text: "health checks continue without it", remedy: renewAsOperator,
 	},
 	ProbeCredentialNeeded: {text: "the API servers cannot be verified without it", remedy: renewAsOperator},
 	ProbeCredentialUnavailable: {
-		severity: Warning, text: "no client uses it, and health checks continue without it", remedy: repairKubeconfig,
+		severity: Warning, text: "health checks continue without it", remedy: repairKubeconfig,
 	},
 
 	LostUpstream: {

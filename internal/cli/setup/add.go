@@ -285,6 +285,9 @@ func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) err
 		if err != nil {
 			return fmt.Errorf("cannot read a file that the configuration names: %w", err)
 		}
+		if len(bytes.TrimSpace(content)) == 0 && containsFile(verbatimFiles(cfg), path) {
+			return fmt.Errorf("%s is empty, and would replace the other host's copy: restore it first, for example from that host", path)
+		}
 		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
 			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
 		}

@@ -238,6 +238,10 @@ func TestAddRefusesAndChangesNothing(t *testing.T) {
 	single := must(newHost(t).run(t))
 	leaky := filepath.Join(h.Layout.Config, "leaky.yaml")
 	write(t, leaky, h.files(t)[first.Config]+fmt.Sprintf("webhook: {urlFile: %q}\n", first.AuthorityKey))
+	emptied := filepath.Join(h.Layout.Config, "emptied.yaml")
+	emptyFile := filepath.Join(h.Layout.Config, "webhook.url")
+	write(t, emptyFile, "\n")
+	write(t, emptied, h.files(t)[first.Config]+fmt.Sprintf("webhook: {urlFile: %q}\n", emptyFile))
 	before := h.files(t)
 	for want, o := range map[string]AddOptions{
 		"the name bastion-2 is taken":          {Name: "bastion-2"},
@@ -253,6 +257,7 @@ func TestAddRefusesAndChangesNothing(t *testing.T) {
 		"kuberelay init --host=NAME":           {Name: "bastion-3", Config: single.Config},
 		"cannot read the configuration":        {Name: "bastion-3", Config: first.Config + ".missing"},
 		"never put into a bundle":              {Name: "bastion-3", Config: leaky},
+		"webhook.url is empty":                 {Name: "bastion-3", Config: emptied},
 		"broken pipe":                          {Name: "bastion-3", Print: func([]byte) error { return errors.New("broken pipe") }},
 	} {
 		if o.Config == "" {

@@ -27,3 +27,14 @@ func Cause(err error) string {
 	}
 	return ""
 }
+
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.err }
+
+// Reworded returns err with another message, and the same [Cause].
+func Reworded(err error, text string) error { return rewordedError{text, err} }

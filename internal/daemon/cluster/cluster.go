@@ -157,7 +157,8 @@ type Cluster struct {
 	started   atomicvalue.Value[time.Time]
 	progress  broadcast // sent after each probe, change of state and discovery
 
-	mismatchLog logthrottle.Throttle // rate-limits onMismatch
+	fetchFailed atomicvalue.Value[time.Time] // when a fetch of the kubeconfig's credential last failed
+	mismatchLog logthrottle.Throttle         // rate-limits onMismatch
 
 	route  *forward.Cluster
 	usage  usage
@@ -175,7 +176,7 @@ func New(o Options) (*Cluster, error) {
 	}
 	c.config.Store(&o.Config)
 	var err error
-	if c.kubeconfig, err = openKubeconfig(o, c.log); err != nil {
+	if c.kubeconfig, err = c.openKubeconfig(o); err != nil {
 		return nil, err
 	}
 	c.wireDiscovery(&o)
@@ -243,18 +244,18 @@ func New(o Options) (*Cluster, error) {
 	return c, nil
 }
 
-func openKubeconfig(o Options, log *zap.Logger) (*auth.Kubeconfig, error) {
+func (c *Cluster) openKubeconfig(o Options) (*auth.Kubeconfig, error) {
 	return auth.OpenKubeconfig(auth.KubeconfigOptions{
 		Load:      o.Config.Connection.Load,
 		Files:     o.Config.Connection.Files,
-		Log:       log,
+		Log:       c.log,
 		Name:      o.Credential,
 		UserAgent: auth.UserAgent(o.Version),
 		Trusted:   o.Config.Kubeconfig.Path != "", // a kubeconfig from a flag belongs to the user
 		Follow:    o.followsKubeconfig(),
 		Rest:      o.Rest,
 		Login:     o.Config.Connection.Login,
-		OnRefresh: o.Metrics.CredentialRefresh,
+		OnRefresh: c.onRefresh,
 	})
 }
 

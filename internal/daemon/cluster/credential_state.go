@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
 	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+	"github.com/kuberelay/kuberelay/internal/cred/unavailable"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 )
 
@@ -18,19 +21,22 @@ func (c *Cluster) AuthorityExpiry() time.Time {
 // a file.
 func (c *Cluster) CredentialExpiry() (at time.Time, fromFile bool) { return c.kubeconfig.Expiry() }
 
-// refusalShownFor is how long a request's 401 counts for the status, unless a later request succeeds.
-const refusalShownFor = 2 * time.Minute
+// failureShownFor is how long a request's 401 or a failed fetch counts as current, unless a success follows.
+const failureShownFor = 2 * time.Minute
 
 // CredentialState is what is known about the kubeconfig's credential.
 type CredentialState struct {
 	Err     error // why it cannot be obtained
+	Stale   bool  // Err is that of an old fetch, which only a client's request repeats
 	Refused bool  // the cluster refuses it, and no upstream accepts it
 	Omitted bool  // some upstream passes its probes without it
 }
 
-// CredentialState uses what probes and requests have met. It sends nothing.
+// CredentialState uses what probes and requests have met. It waits for nothing.
 func (c *Cluster) CredentialState() CredentialState {
 	state := CredentialState{Err: c.kubeconfig.Err()}
+	notFetched := state.Err != nil && unavailable.ReasonOf(state.Err) == unavailable.NotFetched
+	state.Stale = notFetched && c.personal && time.Since(c.fetchFailed.Load()) >= failureShownFor
 	refusing := false
 	accepting := false
 	for _, s := range c.activeServers() {
@@ -48,7 +54,27 @@ func (c *Cluster) CredentialState() CredentialState {
 	if refusing {
 		state.Refused = !accepting
 	} else if accepting { // a gateway may respond to the probes itself
-		state.Refused = time.Since(forward.LastRefusal(c.route)) < refusalShownFor
+		state.Refused = c.requestWasRefused()
 	}
 	return state
+}
+
+// requestWasRefused reports whether the latest request has recently got a 401 for the credential that is still in use.
+func (c *Cluster) requestWasRefused() bool {
+	refused, at := forward.LastRefusal(c.route)
+	if time.Since(at) >= failureShownFor {
+		return false
+	}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel() // the status waits for no plugin
+	current, _ := c.kubeconfig.Lease(auth.Unattended(ended))
+	return identityOfLease(current) == identityOfLease(refused)
+}
+
+// onRefresh implements [auth.KubeconfigOptions.OnRefresh].
+func (c *Cluster) onRefresh(credential, result string) {
+	if result != "ok" {
+		c.fetchFailed.Store(time.Now())
+	}
+	c.metrics.CredentialRefresh(credential, result)
 }

@@ -32,11 +32,14 @@ func probeRequestsOf(ctx context.Context) *probeRequests {
 }
 
 // credential returns a digest of the lease, which is zero if there is none.
-func (r *probeRequests) credential() source.Identity {
-	if r.lease == nil {
+func (r *probeRequests) credential() source.Identity { return identityOfLease(r.lease) }
+
+// identityOfLease returns the zero value for nil.
+func identityOfLease(l *auth.Lease) source.Identity {
+	if l == nil {
 		return source.Identity{}
 	}
-	return source.Identify(r.lease.Authorization().Reveal(), source.CertificateDER(r.lease.Certificate()))
+	return source.Identify(l.Authorization().Reveal(), source.CertificateDER(l.Certificate()))
 }
 
 // probeContext returns the context for requests over a member's probe connections. The caller calls

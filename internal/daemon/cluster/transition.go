@@ -266,6 +266,9 @@ func (c *Cluster) onProbe(id string, r health.Result) {
 
 // onTrouble implements [health.Options.OnTrouble]. Probes that omit the credential hide that failure, but do not end it.
 func (c *Cluster) onTrouble(trouble string) {
+	if trouble != "" && c.hosts.upstreams.Revoker() != "" {
+		return // no traffic is sent, and each host's transition names the revocation
+	}
 	if trouble != "" || !c.identity.Load().CredentialFails() {
 		c.logTrouble(trouble)
 	}

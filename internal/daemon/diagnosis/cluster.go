@@ -15,11 +15,7 @@ import (
 
 // cluster adds the problems of a cluster and its upstreams.
 func (r *report) cluster(c admin.ClusterStatus) {
-	var causes []cause.Cause
-	for _, u := range c.Upstreams {
-		causes = append(causes, causeOf(u))
-	}
-	remedy := r.remedy(cmp.Or(cause.Main(causes), unrecognized), c)
+	remedy := r.outageRemedy(c)
 	if !c.Ready {
 		r.fail(Error, "served", remedy, "cluster %s is not ready: %s", c.Name, c.Reason)
 		r.setSubject(c.Name)
@@ -35,6 +31,21 @@ func (r *report) cluster(c admin.ClusterStatus) {
 	for _, u := range c.Upstreams {
 		r.upstream(c, u)
 	}
+}
+
+// outageRemedy is the remedy for a cluster in which no upstream serves.
+func (r *report) outageRemedy(c admin.ClusterStatus) string {
+	var causes []cause.Cause
+	for _, u := range c.Upstreams {
+		causes = append(causes, causeOf(u))
+	}
+	main := cmp.Or(cause.Main(causes), unrecognized)
+	remedy := r.remedy(main, c)
+	silent := slices.IndexFunc(causes, func(why cause.Cause) bool { return why.Unanswered() && why != cause.Private })
+	if silent >= 0 && !main.Unanswered() {
+		remedy += "; for " + c.Upstreams[silent].ID + ": " + r.remedy(causes[silent], c)
+	}
+	return remedy
 }
 
 func causeOf(u admin.UpstreamStatus) cause.Cause { return cause.Cause(u.Cause) }

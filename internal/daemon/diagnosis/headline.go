@@ -22,15 +22,16 @@ func headline(s admin.Status, problems []Problem) admin.Headline {
 	}
 	errors := slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return p.Severity != Error })
 	listed := message.Count(len(errors), "error") + ", listed below"
+	summary := served(s.Clusters) + unserved(s.Credentials)
 	switch {
 	case slices.ContainsFunc(errors, func(p Problem) bool { return !p.stillServes }):
 		return admin.Headline{Level: "error", Text: listed}
 	case len(errors) > 0:
-		return admin.Headline{Level: "error", Text: listed + "; " + served(s.Clusters)}
+		return admin.Headline{Level: "error", Text: listed + "; " + summary}
 	case len(problems) > 0:
-		return admin.Headline{Level: "warn", Text: served(s.Clusters)}
+		return admin.Headline{Level: "warn", Text: summary}
 	}
-	return admin.Headline{Level: "good", Text: served(s.Clusters)}
+	return admin.Headline{Level: "good", Text: summary}
 }
 
 // outages names the clusters that are not ready. It returns "" if there are none.
@@ -76,6 +77,23 @@ func served(clusters []admin.ClusterStatus) string {
 		return text + ", with failover"
 	}
 	return text
+}
+
+// unserved qualifies [served] if some clients lack their credential. That is only a warning, because it may be one user's.
+func unserved(credentials []admin.CredentialStatus) string {
+	var names []string
+	for _, c := range credentials {
+		if c.Unavailable && c.Cluster == "" {
+			names = append(names, c.Name)
+		}
+	}
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return "; but the clients of credential " + names[0] + " get 503"
+	}
+	return fmt.Sprintf("; but the clients of %d credentials get 503", len(names))
 }
 
 // CountServers returns how many of the clusters' servers are READY and undrained, how many there are, and what they

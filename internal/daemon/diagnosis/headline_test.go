@@ -22,6 +22,8 @@ func TestTheHeadline(t *testing.T) {
 	refusedReload.Config = &admin.ConfigStatus{LastReload: new(admin.ReloadStatus)}
 	refusedCredential := status(two)
 	refusedCredential.Credentials = []admin.CredentialStatus{{Error: "refused", Cause: string(cause.CredentialRefused)}}
+	unreadable := status(two)
+	unreadable.Credentials = []admin.CredentialStatus{{Name: "ann", Error: "gone", Cause: string(cause.CredentialUnreadable), Unavailable: true}}
 	relayed := upstreams{{ID: "a", State: "DOWN"}, {ID: "a through b", Through: "b", State: "READY"}}
 
 	for want, s := range map[string]admin.Status{
@@ -34,6 +36,8 @@ func TestTheHeadline(t *testing.T) {
 		"good: 3 of 3 upstreams ready, all 2 clusters are served, 1 without failover": status(ofHosts, cluster(false, upstreams{ready})),
 
 		"error: 1 error, listed below; 2 of 2 API servers ready, the cluster is served, with failover": refusedReload,
+
+		"warn: 2 of 2 API servers ready, the cluster is served, with failover; but the clients of credential ann get 503": unreadable,
 
 		"error: 1 error, listed below": refusedCredential,
 		"bad: cluster prod: down":      status(two, admin.ClusterStatus{Name: "prod", Reason: "down"}),

@@ -48,6 +48,7 @@ func configured(c Credentials) *auth.Credential {
 
 type refusal struct {
 	lease *auth.Lease // nil if a renewed lease was refused too, so that the next one is no more promising
+	last  *auth.Lease // the one that was refused
 	at    time.Time
 }
 
@@ -106,10 +107,11 @@ func (r *refusals) expected(with Credentials, lease *auth.Lease) bool {
 func (r *refusals) note(with Credentials, lease *auth.Lease, sent time.Time, status int) {
 	if status == http.StatusUnauthorized {
 		check := r.of(configured(with))
+		next := &refusal{lease: lease, last: lease, at: time.Now()}
 		if last := check.latest.Load(); last != nil && last.lease != lease {
-			lease = nil
+			next.lease = nil
 		}
-		check.latest.Store(&refusal{lease, time.Now()})
+		check.latest.Store(next)
 	} else if check := r.find(configured(with)); check != nil && status != 0 && !Transient(status) {
 		if last := check.latest.Load(); last != nil && !sent.Before(last.at) {
 			check.latest.Store(nil)
@@ -117,15 +119,15 @@ func (r *refusals) note(with Credentials, lease *auth.Lease, sent time.Time, sta
 	}
 }
 
-// LastRefusal returns when a request with the kubeconfig's credential got a 401. It returns the zero time if a later
-// one has been accepted.
-func LastRefusal(c *Cluster) time.Time {
+// LastRefusal returns the lease of the kubeconfig's credential with which a request has last got a 401, and when that
+// was. Both are zero if a later request has been accepted.
+func LastRefusal(c *Cluster) (*auth.Lease, time.Time) {
 	if check := c.refusals.find(nil); check != nil {
-		if last := check.latest.Load(); last != nil {
-			return last.at
+		if latest := check.latest.Load(); latest != nil {
+			return latest.last, latest.at
 		}
 	}
-	return time.Time{}
+	return nil, time.Time{}
 }
 
 // dispute returns a credential's check and its result if the servers disagree, and otherwise nil.

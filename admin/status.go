@@ -16,7 +16,7 @@ type Status struct {
 	UptimeSeconds int64            `json:"uptimeSeconds"`
 	Draining      bool             `json:"draining,omitempty"` // the process is stopping
 	Stalled       []StallStatus    `json:"stalled,omitempty"`  // parts of the process that are stuck
-	Headline      Headline         `json:"headline,omitzero"`  // the first line of the status page
+	Summary       string           `json:"summary,omitempty"`  // whether the clusters are served, and have failover; absent if an error may fail their requests
 	Problems      []Problem        `json:"problems"`           // what the rest of the status shows to be wrong, the most severe first
 	Clusters      []ClusterStatus  `json:"clusters"`
 	Listeners     []ListenerStatus `json:"listeners"`
@@ -59,12 +59,6 @@ type Status struct {
 	Decisions DecisionsStatus `json:"decisions,omitzero"` // revocations, drains, access requests and removals of hosts
 
 	Events []Event `json:"events"` // the last 200, the latest first
-}
-
-// Headline sums up a status.
-type Headline struct {
-	Level string `json:"level"` // good, warn, error, or bad if a cluster is not ready
-	Text  string `json:"text"`  // whether the clusters are served, and have failover
 }
 
 // Problem is something that an operator should look at.

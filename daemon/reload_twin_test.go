@@ -196,8 +196,7 @@ func (w *twin) look() map[string]string {
 	kept := make(map[string]string)
 	own := strings.NewReplacer(w.files["OWN"], "$OWN")
 	for key, value := range seen {
-		namesRejectedReload := strings.HasPrefix(key, "status.problems.in-force") || strings.HasPrefix(key, "status.headline")
-		if !ofHistory.MatchString(key) && !namesRejectedReload {
+		if !ofHistory.MatchString(key) && !strings.HasPrefix(key, "status.problems.in-force") { // that names a rejected reload
 			kept[own.Replace(key)] = own.Replace(value)
 		}
 	}

@@ -63,9 +63,13 @@ export const breakers = {
   open: 'bad',
 };
 
-// verdict is the level and one sentence about everything. A program that embeds the admin server may set neither.
+// verdict is the level and one sentence about everything. The daemon has drawn all conclusions.
 export function verdict(s) {
-  return s.headline ?? { level: s.clusters.every(c => c.ready) ? 'good' : 'bad', text: '' };
+  const summary = s.summary ?? '';
+  if (s.clusters.some(c => !c.ready)) return { level: 'bad', text: summary };
+  const errors = s.problems.filter(p => p.severity === 'error').length;
+  if (errors > 0) return { level: 'error', text: `${plural(errors, 'error')}, listed below` + (summary && `; ${summary}`) };
+  return { level: s.problems.length > 0 ? 'warn' : 'good', text: summary };
 }
 
 // expiry says when a credential expires.

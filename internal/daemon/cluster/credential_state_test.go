@@ -31,7 +31,7 @@ func TestARequestsRefusalIsReportedUntilTheCredentialChanges(t *testing.T) {
 		t.Fatal("the credential counts as refused before any request")
 	}
 	all[0].RequireToken("new")
-	if _, code, err := c.route.Get(t.Context(), "/api", "application/json"); code != http.StatusUnauthorized {
+	if code, err := c.route.Authenticate(t.Context(), c.kubeconfig); code != http.StatusUnauthorized {
 		t.Fatalf("the request got %d, %v", code, err)
 	}
 	c.await("the token is blamed", func() bool { return c.CredentialState().Refused })

@@ -66,10 +66,10 @@ func Problems(s admin.Status, now time.Time) []Problem {
 	return r.found
 }
 
-// WithProblems returns s with its fields Problems and Headline set.
+// WithProblems returns s with its fields Problems and Summary set.
 func WithProblems(s admin.Status, now time.Time) admin.Status {
 	problems := Problems(s, now)
-	s.Headline = headline(withCauses(s), problems)
+	s.Summary = summary(withCauses(s), problems)
 	s.Problems = []admin.Problem{}
 	for _, p := range problems {
 		s.Problems = append(s.Problems, p.Problem)

@@ -36,9 +36,9 @@ func (w *world) headline(string) (verdict, error) {
 		return verdict{}, err
 	}
 	defer resp.Body.Close()
-	var status struct{ Headline struct{ Text string } }
+	var status struct{ Summary string }
 	err = json.NewDecoder(resp.Body).Decode(&status)
-	text := status.Headline.Text
+	text := status.Summary
 	served := strings.Contains(text, "the cluster is served")
 	if served && !strings.HasSuffix(text, " failover") {
 		return verdict{}, fmt.Errorf("the headline says nothing about failover: %s", text)

@@ -12,26 +12,19 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// namedInHeadline is how many clusters a headline names.
-const namedInHeadline = 3
+// namedInSummary is how many clusters a summary names.
+const namedInSummary = 3
 
-// headline sums up a status and its problems.
-func headline(s admin.Status, problems []Problem) admin.Headline {
+// summary returns [admin.Status.Summary].
+func summary(s admin.Status, problems []Problem) string {
 	if text := outages(s.Clusters); text != "" {
-		return admin.Headline{Level: "bad", Text: text}
+		return text
 	}
-	errors := slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return p.Severity != Error })
-	listed := message.Count(len(errors), "error") + ", listed below"
-	summary := served(s.Clusters) + unserved(s.Credentials)
-	switch {
-	case slices.ContainsFunc(errors, func(p Problem) bool { return !p.stillServes }):
-		return admin.Headline{Level: "error", Text: listed}
-	case len(errors) > 0:
-		return admin.Headline{Level: "error", Text: listed + "; " + summary}
-	case len(problems) > 0:
-		return admin.Headline{Level: "warn", Text: summary}
+	failsRequests := func(p Problem) bool { return p.Severity == Error && !p.stillServes }
+	if slices.ContainsFunc(problems, failsRequests) {
+		return ""
 	}
-	return admin.Headline{Level: "good", Text: summary}
+	return served(s.Clusters) + unserved(s.Credentials)
 }
 
 // outages names the clusters that are not ready. It returns "" if there are none.
@@ -42,8 +35,8 @@ func outages(clusters []admin.ClusterStatus) string {
 			all = append(all, "cluster "+c.Name+": "+c.Reason)
 		}
 	}
-	if more := len(all) - namedInHeadline; more > 0 {
-		all = append(all[:namedInHeadline], "and "+message.Count(more, "other cluster"))
+	if more := len(all) - namedInSummary; more > 0 {
+		all = append(all[:namedInSummary], "and "+message.Count(more, "other cluster"))
 	}
 	return strings.Join(all, "; ")
 }

@@ -98,9 +98,9 @@ linters:
       - path: ^admin/handler\.go$
         linters: [gosec]
         text: G705 # The answer is plain text, and browsers are told not to sniff it.
-      - path: ^internal/hosts/report\.go$
+      - path: ^internal/(hosts/report|cause/(cause|table))\.go$
         linters: [gosec]
-        text: G101 # A sentence about a credential.
+        text: G101 # Names of faults of a credential, and sentences about them.
       - path: ^internal/net/rawio/calls_linux\.go$
         linters: [gosec]
         text: G103 # A system call takes its buffer as a pointer.

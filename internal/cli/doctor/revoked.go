@@ -33,10 +33,10 @@ func RevocationsOfClient(ctx context.Context, cfg *config.Configuration, status 
 // revocationsOfIdentities returns the revocations in a status that refuse any of the identities.
 func revocationsOfIdentities(clients *identify.Directory, status []admin.ClientStatus, all []identify.Identity) (names []string) {
 	access := accessOf(clients, status)
-	for i := range all {
-		names = append(names, admission.Revocations(access, &all[i], time.Now())...)
+	for _, id := range all {
+		names = append(names, admission.Revocations(access, &id, time.Now())...)
 		for _, c := range status { // only the process knows the later names of a revoked person's client
-			if all[i].Person != "" && c.RevokedAs != "" && c.Name == all[i].Name() {
+			if id.Person != "" && c.RevokedAs != "" && c.Name == id.Name() {
 				names = append(names, c.RevokedAs)
 			}
 		}

@@ -31,7 +31,7 @@ func TestTheSummary(t *testing.T) {
 			cluster(true, upstreams{{State: "READY", Alias: true}, ready, ready})),
 		"1 of 1 API server ready, the cluster is served, without failover": status(
 			cluster(false, upstreams{ready, {State: "DOWN", Cause: string(cause.Private)}})),
-		"2 of 2 API servers ready, the cluster is served, without failover": status(cluster(false, relayed)),
+		"2 of 2 API servers ready, the cluster is served, without failover":     status(cluster(false, relayed)),
 		"2 of 2 kuberelay hosts ready, the cluster is served, with failover":    status(ofHosts),
 		"3 of 3 upstreams ready, all 2 clusters are served, 1 without failover": status(ofHosts, cluster(false, upstreams{ready})),
 
@@ -39,8 +39,8 @@ func TestTheSummary(t *testing.T) {
 
 		"2 of 2 API servers ready, the cluster is served, with failover; but the clients of credential ann get 503": unreadable,
 
-		"": refusedCredential,
-		"cluster prod: down":      status(two, admin.ClusterStatus{Name: "prod", Reason: "down"}),
+		"":                   refusedCredential,
+		"cluster prod: down": status(two, admin.ClusterStatus{Name: "prod", Reason: "down"}),
 	} {
 		if got := WithProblems(s, time.Now()).Summary; got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -653,7 +653,12 @@ func TestManyAtOnceGetTheirOwnAnswers(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if st := tr.Stats(); st.Open != st.Idle {
-		t.Errorf("connections are lost: %+v", st)
+	// A dial can outlast its request. Its connection is open shortly before it is idle, and a lost one never is.
+	deadline := time.Now().Add(patience)
+	for st := tr.Stats(); st.Open != st.Idle; st = tr.Stats() {
+		if time.Now().After(deadline) {
+			t.Fatalf("connections are lost: %+v", st)
+		}
+		runtime.Gosched()
 	}
 }

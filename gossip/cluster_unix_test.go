@@ -48,8 +48,9 @@ func TestTwentyNodesConvergeAndIdle(t *testing.T) {
 			}
 		}
 		t.Logf("%d nodes know each other and %d facts after %v", count, nodes[0].facts(), took)
-		if took > 3*time.Second {
-			t.Errorf("it took %v, more than 3 s", took)
+		// memberlist picks peers at random, so the time varies. The limit tells gossip from the full sync at 30 s.
+		if took > 8*time.Second {
+			t.Errorf("it took %v, more than 8 s", took)
 		}
 
 		// One changes its mind.

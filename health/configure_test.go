@@ -1,6 +1,7 @@
 package health
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -15,12 +16,21 @@ func TestConfigureKeepsStatesAndTakesEffectAtOnce(t *testing.T) {
 		b.until(time.Minute)
 		b.take()
 		before := b.group.Snapshot()
+		// Configure starts probes, whose results must not arrive before the comparison.
+		compared := make(chan struct{})
+		held := func(context.Context, string) Result {
+			<-compared
+			return Result{Kind: Pass, Code: 200}
+		}
+		b.prober.set("a", held)
+		b.prober.set("b", held)
 		b.group.Configure(Config{Path: "/livez", Interval: 10 * time.Second, HealthyThreshold: 1})
 		for i, s := range b.group.Snapshot() {
 			if s != before[i] {
 				t.Errorf("%+v, want what it was: %+v", s, before[i])
 			}
 		}
+		close(compared)
 		b.until(81 * time.Second)
 		want := []time.Duration{60 * time.Second, 70 * time.Second, 80 * time.Second}
 		if diff := cmp.Diff(want, b.prober.times("a", "/livez")); diff != "" {

@@ -2,6 +2,7 @@ package neterr
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -24,7 +25,9 @@ func TestIsClientCertificateAlert(t *testing.T) {
 			server.TLS = c.server
 			server.StartTLS()
 			defer server.Close()
-			conn, err := tls.Dial("tcp", server.Listener.Addr().String(), &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13})
+			roots := x509.NewCertPool()
+			roots.AddCert(server.Certificate())
+			conn, err := tls.Dial("tcp", server.Listener.Addr().String(), &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13})
 			if err == nil {
 				defer conn.Close()
 				_, err = conn.Read(make([]byte, 1))

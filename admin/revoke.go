@@ -46,6 +46,11 @@ type Revoked struct {
 	Namesakes string `json:"namesakes,omitempty"`
 	// Unshared is how many of the recorded credentials did not fit into the message to the other hosts.
 	Unshared int `json:"unshared,omitempty"`
+	// Omitted lists the former credentials of a removed client that were not recorded, because other clients
+	// match them now. Each line has a credential, a space, and that client.
+	Omitted string `json:"omitted,omitempty"`
+	// UnixUser is the account that a revoked uid belongs to on this host, if that is known.
+	UnixUser string `json:"unixUser,omitempty"`
 	// Remaining is set only after a lift: see [Lifted].
 	Remaining string `json:"remaining,omitempty"`
 }

@@ -371,12 +371,12 @@ Other hosts reach this one at %s. Next:
 func localKubeconfig(ctx context.Context) func(*config.Configuration) ([]byte, error) {
 	return func(c *config.Configuration) ([]byte, error) {
 		c = socketunit.Resolve(ctx, c)
-		w := &kubeconfigOptions{listener: "kubectl", command: "kuberelay"}
+		w := &kubeconfigOptions{listener: setup.LocalListener, command: "kuberelay"}
 		l, err := listenerOf(c, w.listener)
 		if err != nil {
 			return nil, err
 		}
-		if host, port, _ := net.SplitHostPort(l.Address); host == "" {
+		if host, port, _ := net.SplitHostPort(l.Address); port != "" && (host == "" || net.ParseIP(host).IsUnspecified()) {
 			w.server = net.JoinHostPort("127.0.0.1", port) // the host's name may lead to a router
 		}
 		k, _, err := w.kubeconfig(ctx, c)

@@ -37,12 +37,21 @@ func (w *kubeconfigOptions) listenerFor(
 		if u, err := w.url(own); err == nil {
 			return own, *u
 		}
-	} else if port := portOf(own); portOf(l) == base.Port() && port != "" && port != "0" {
-		// This needs --server to have l's own port. Otherwise ports are translated, and the other
-		// listener's external port is unknown.
-		return own, url.URL{Scheme: base.Scheme, Host: net.JoinHostPort(base.Hostname(), port)}
+		return l, *base
 	}
-	return l, *base
+	// --server must have l's own port. Otherwise ports are translated, and the other listener's external
+	// port is unknown.
+	port := ""
+	switch {
+	case isLoopback(base.Host) && boundPort(l) == base.Port(): // no router lies in between
+		port = boundPort(own)
+	case portOf(l) == base.Port():
+		port = portOf(own)
+	}
+	if port == "" || port == "0" {
+		return l, *base
+	}
+	return own, url.URL{Scheme: base.Scheme, Host: net.JoinHostPort(base.Hostname(), port)}
 }
 
 // portOf returns the port at which clients reach a listener; "" if the configuration does not say.
@@ -50,6 +59,11 @@ func portOf(l *config.Listener) string {
 	if u, err := hosts.ParseURL(l.AdvertiseURL); err == nil {
 		return cmp.Or(u.Port(), "443")
 	}
+	return boundPort(l)
+}
+
+// boundPort returns the port of a listener's address; "" if it has none.
+func boundPort(l *config.Listener) string {
 	if socketunit.IsNamed(*l) {
 		return ""
 	}

@@ -13,8 +13,9 @@ import (
 
 const renewLong = `Renew the certificates and tokens that "kuberelay init" or "kuberelay join"
 wrote on this host. Run this command as root. The running process picks up the
-new files within seconds, without a reload. Users' kubeconfigs stay valid unless
-you replace the certificate authority (CA).
+new files within seconds, without a reload. Only a token from systemd's
+LoadCredential= needs a restart. Users' kubeconfigs stay valid unless you
+replace the certificate authority (CA).
 
 On the host that has the CA key, the command issues new certificates for the
 host's current names. With --kubeconfig, it also requests a new token from the
@@ -40,10 +41,13 @@ kubeconfig, so the command lists the issued certificates. In a terminal, it asks
 for confirmation before it creates a CA. If it is interrupted, run it again.
 
 The command also repairs the entries of the local users' kubeconfig that can no
-longer work, as after you replace a listener's certificate or change its port.
+longer work, as after you replace a listener's certificate or change its port,
+and adds the context of each cluster that is granted to a Unix user.
 
 Certificates issued by other CAs, and tokens of service accounts that are not
-kuberelay's, are not renewed. If a step fails, no file is replaced.`
+kuberelay's, are not renewed. If kuberelay cannot replace its own token or the
+CAs of the --kubeconfig's cluster, it renews the rest, says what is left, and
+exits with 1. If any other step fails, no file is replaced.`
 
 func newRenew(s streams) *cobra.Command {
 	var o setup.RenewOptions
@@ -129,6 +133,9 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 		text += afterNewAuthority(o.Config)
 	}
 	writeOutcome(s, r.Warnings, text)
+	if len(r.Failures) > 0 {
+		return errors.New("not everything was renewed:\n  " + strings.Join(r.Failures, "\n  "))
+	}
 	if !o.WithConfig {
 		return nil
 	}

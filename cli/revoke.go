@@ -104,6 +104,8 @@ COMMAND alice --lift`,
 				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return describeEndedRequests(h.Ended) })
 				fmt.Fprint(s.out, describeEndedSessions(done))
 				fmt.Fprint(s.out, describeNamesakes(done))
+				fmt.Fprint(s.out, describeOmitted(done))
+				fmt.Fprint(s.out, describeUID(done))
 				fmt.Fprint(s.err, describeUnshared(done))
 				if other := message.OneLine(done.Similar); other != "" {
 					err = errors.Join(err,
@@ -257,6 +259,38 @@ func describeNamesakes(r admin.Revoked) string {
 		fmt.Fprintf(&b, "  kuberelay revoke %s\n", message.ShellWord(message.OneLine(name)))
 	}
 	return b.String()
+}
+
+// describeOmitted gives the command that revokes each credential that a removed client has lost to another.
+func describeOmitted(r admin.Revoked) string {
+	if r.Omitted == "" {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "These former credentials of %s now belong to other clients, so they are not recorded. If it still holds one, also run:\n", r.Client)
+	for line := range strings.SplitSeq(r.Omitted, "\n") {
+		credential, client, _ := strings.Cut(message.OneLine(line), " ")
+		fmt.Fprintf(&b, "  kuberelay revoke %s    # %s\n", message.ShellWord(client), credential)
+	}
+	return b.String()
+}
+
+// describeUID says whom a revoked uid refuses. Hosts may give the same uid to different accounts.
+func describeUID(r admin.Revoked) string {
+	if revocable.Name(r.Client).Kind() != revocable.UID {
+		return ""
+	}
+	text := ""
+	name := "NAME"
+	if r.UnixUser != "" {
+		name = message.ShellWord(message.OneLine(r.UnixUser))
+		text = fmt.Sprintf("On this host, %s is the user %s.\n", r.Client, name)
+	}
+	if r.Hosts != nil {
+		text += "Every host refuses that number, whoever has it there. If your hosts' uids differ, revoke the user by name instead, " +
+			"as in kuberelay revoke " + name + ", and lift this revocation.\n"
+	}
+	return text
 }
 
 // describeUnshared warns of a record that is too long for gossip.

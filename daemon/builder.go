@@ -152,13 +152,13 @@ func (b *builder) addAccess() (err error) {
 	return err
 }
 
-// addListeners keeps an old listener if its address is still configured.
+// addListeners keeps an old listener if its address is still configured, and its sockets are still its own.
 func (b *builder) addListeners() error {
 	for _, c := range b.next.config.Listeners {
 		l := b.old.listener(c, b.next.listeners)
-		kept := l != nil
+		kept := l != nil && !b.listeners.losesSocket(b.next.config, l)
 		if !kept {
-			l = b.listeners.newListener(c)
+			l = b.listeners.newListener(b.next.config, c)
 			b.undo.add("listener "+c.Name, l.Close)
 		}
 		s, err := b.listeners.newService(b.next, c, l)

@@ -60,7 +60,9 @@ func (h *host) startRelay() {
 	}
 	h.relay.Serve(h.life.ctx, func() (net.Listener, error) {
 		options := listen.Options{MaxConnections: -1} // the relay has its own limits
-		sockets, err := h.options.Inherited.Listen(h.life.ctx, h.initial.Gossip.Relay.BindAddress, options)
+		address := h.initial.Gossip.Relay.BindAddress
+		inherited := listen.SocketsFor(h.life.ctx, h.options.Inherited, address, addressesOf(h.initial))
+		sockets, err := inherited.Listen(h.life.ctx, address, options)
 		if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -17,6 +18,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/daemon/observe"
 	"github.com/kuberelay/kuberelay/internal/daemon/readiness"
 	"github.com/kuberelay/kuberelay/internal/hosts"
+	"github.com/kuberelay/kuberelay/internal/net/listen"
 	"github.com/kuberelay/kuberelay/internal/passthrough"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/proxy"
@@ -34,10 +36,29 @@ type listenerFactory struct {
 	passed    *passthrough.Metrics
 }
 
-func (f *listenerFactory) newListener(c config.Listener) *frontend.Listener {
-	return frontend.New(c, frontend.Options{
-		Log: f.log, Inherited: f.options.Inherited, Full: proxy.AnswerFull, Failed: f.life.fail,
-	})
+func (f *listenerFactory) newListener(cfg *config.Configuration, c config.Listener) *frontend.Listener {
+	inherited := listen.SocketsFor(f.life.ctx, f.options.Inherited, c.Address, addressesOf(cfg))
+	return frontend.New(c, frontend.Options{Log: f.log, Inherited: inherited, Full: proxy.AnswerFull, Failed: f.life.fail})
+}
+
+// losesSocket reports whether a listener at systemd:NAME has a socket that a configuration gives to another one.
+func (f *listenerFactory) losesSocket(cfg *config.Configuration, l *frontend.Listener) bool {
+	if !strings.HasPrefix(l.Address(), "systemd:") {
+		return false
+	}
+	all := addressesOf(cfg)
+	return slices.ContainsFunc(l.Addrs(), func(bound net.Addr) bool { return listen.IsClaimed(f.life.ctx, bound, all) })
+}
+
+// addressesOf returns the addresses that may select inherited sockets: those of the listeners and the relay.
+func addressesOf(cfg *config.Configuration) (all []string) {
+	for i := range cfg.Listeners {
+		all = append(all, cfg.Listeners[i].Address)
+	}
+	if relay := cfg.Gossip.Relay; relay.Enabled() {
+		all = append(all, relay.BindAddress)
+	}
+	return all
 }
 
 // newService connects a listener to its cluster.

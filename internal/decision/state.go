@@ -206,7 +206,7 @@ func (s *State) followRevocations(latest map[subject]gossip.Intent, k *Known, no
 		switch {
 		case found && !holds(i, now):
 			continue
-		case found && !r.Until.Equal(i.Until):
+		case found:
 			r.Until = i.Until
 			r.Reason = i.Reason
 		}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 	"github.com/kuberelay/kuberelay/internal/cred/crl"
 	"github.com/kuberelay/kuberelay/internal/cred/expiry"
@@ -33,7 +34,7 @@ func (d *doctor) listeners(ctx context.Context, cfg *config.Configuration, runni
 			d.port(ctx, f, l.Address)
 		}
 		if l.TLS != nil {
-			d.listenerCertificate(f, &resolved.Listeners[i])
+			d.listenerCertificate(ctx, f, resolved, &resolved.Listeners[i])
 		}
 		if l.AdvertiseURL != "" && running {
 			d.advertised(ctx, f, l)
@@ -97,7 +98,7 @@ func (d *doctor) fileWith(address string) string {
 }
 
 // listenerCertificate examines the certificate that clients will see.
-func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
+func (d *doctor) listenerCertificate(ctx context.Context, f *findings, cfg *config.Configuration, l *config.Listener) {
 	pair, err := textfile.KeyPair(l.TLS.CertFile, l.TLS.KeyFile)
 	if err != nil {
 		f.fail("certificate", "configure a certificate and its matching key, both in PEM",
@@ -106,7 +107,9 @@ func (d *doctor) listenerCertificate(f *findings, l *config.Listener) {
 	}
 	d.expires(f, "certificate", d.howToRenew(l.TLS.CertFile), l.TLS.CertFile+" matches its key, and",
 		expiry.Chain(pair.Certificate))
-	if host := clientFacingHost(l); host != "" && pair.Leaf.VerifyHostname(host) != nil {
+	host := clientFacingHost(l)
+	lacksName := host != "" && pair.Leaf.VerifyHostname(host) != nil
+	if lacksName && !setup.VerifiesByOtherName(ctx, d.options.File, cfg, l.Name, host) {
 		f.warn("certificate", "issue one for that name, as kuberelay renew does, or set tls-server-name for clients",
 			"%s is not valid for %s, only for %s", l.TLS.CertFile, host, names(pair.Leaf))
 	}

@@ -7,15 +7,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 )
 
-// localKubeconfig reports the entries of the local users' kubeconfig that can no longer work.
+// localKubeconfig reports what keeps local users from working with their kubeconfig.
 func (d *doctor) localKubeconfig(ctx context.Context, cfg *config.Configuration) []Finding {
 	const check = "kubeconfig"
 	f := &findings{of: "users"}
-	for _, entry := range setup.CheckLocalKubeconfig(ctx, d.options.File, cfg) {
-		if entry.Obsolete {
-			f.warn(check, "to delete it, run kuberelay renew", "%s", entry.Problem)
+	for _, p := range setup.CheckLocalKubeconfig(ctx, d.options.File, cfg) {
+		if p.Broken {
+			f.fail(check, p.Remedy, "%s", p.Text)
 		} else {
-			f.fail(check, "run kuberelay renew, which repairs it or says what to do", "%s", entry.Problem)
+			f.warn(check, p.Remedy, "%s", p.Text)
 		}
 	}
 	return f.list

@@ -98,7 +98,7 @@ func (r *AddedCluster) addListeners(
 	}
 	for _, i := range models {
 		model := &old.Listeners[i]
-		port, err := choosePort(ctx, held, model.Address, wanted)
+		port, err := r.choosePort(ctx, held, model.Address, wanted)
 		if err != nil {
 			return err
 		}
@@ -157,31 +157,36 @@ func listenerForKubectl(cfg *config.Configuration) int {
 }
 
 // choosePort returns wanted if that port is free on the host in address. If wanted is zero, it returns the
-// first free port above the port in address. held maps reserved ports to their use.
-func choosePort(ctx context.Context, held map[int]string, address string, wanted int) (int, error) {
+// first free port above the port in address that needs no privileges. held maps reserved ports to their use.
+func (r *AddedCluster) choosePort(ctx context.Context, held map[int]string, address string, wanted int) (int, error) {
 	const most = 100
 	host, _ := splitAddress(address)
-	free := func(port int) error {
-		if held[port] != "" {
-			return errors.New(held[port] + " has it")
-		}
-		return checkBindable(ctx, net.JoinHostPort(host, strconv.Itoa(port)))
-	}
 	if wanted != 0 {
-		if err := free(wanted); err != nil {
+		warnings, err := checkAvailable(ctx, net.JoinHostPort(host, strconv.Itoa(wanted)))
+		if held[wanted] != "" {
+			err = errors.New(held[wanted] + " has it")
+		}
+		if err != nil {
 			return 0, fmt.Errorf("the port %d is taken (%w): choose another with --port, or leave that out for the next free one",
 				wanted, err)
 		}
+		r.Warnings = append(r.Warnings, warnings...)
 		return wanted, nil
 	}
-	first, _ := portOf(address)
-	for port := first + 1; port <= min(first+most, math.MaxUint16); port++ {
-		if free(port) == nil {
+	last, _ := portOf(address)
+	if last+1 < firstUnprivilegedPort {
+		last = usualPort
+	}
+	for port := last + 1; port <= min(last+most, math.MaxUint16); port++ {
+		if held[port] == "" && checkBindable(ctx, net.JoinHostPort(host, strconv.Itoa(port))) == nil {
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("none of the ports after %s is free: choose one with --port", address)
+	return 0, fmt.Errorf("none of the ports after %d is free: choose one with --port", last)
 }
+
+// usualPort is the port that kuberelay init gives the listener for kubectl.
+const usualPort = 8443
 
 // withPort sets the port of an address, or of a URL that has no path.
 func withPort(text string, port int) string {

@@ -28,6 +28,18 @@ func generatedServer(kubeconfig, name, token string) *api.Cluster {
 	return k.Clusters[name]
 }
 
+// healthTokenFile returns the token file in a cluster's kubeconfig; "" unless kuberelay has generated that.
+func healthTokenFile(c *config.Cluster) string {
+	k, err := clientcmd.LoadFromFile(c.Kubeconfig.Path)
+	if err != nil || k.Clusters[c.Name] == nil || k.AuthInfos[c.Name] == nil {
+		return ""
+	}
+	if path := k.AuthInfos[c.Name].TokenFile; filepath.IsAbs(path) {
+		return path
+	}
+	return ""
+}
+
 // Account names a service account.
 type Account struct{ Namespace, Name string }
 

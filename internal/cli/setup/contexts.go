@@ -73,11 +73,19 @@ func addContexts(k *api.Config, other []byte) {
 	}
 	for name, c := range fresh.Contexts {
 		if k.Contexts[name] == nil && k.Clusters[c.Cluster] == nil {
-			k.Contexts[name] = c
-			k.Clusters[c.Cluster] = fresh.Clusters[c.Cluster]
-			if user := fresh.AuthInfos[c.AuthInfo]; user != nil && k.AuthInfos[c.AuthInfo] == nil {
-				k.AuthInfos[c.AuthInfo] = user
-			}
+			addContext(k, fresh, name)
 		}
+	}
+}
+
+// addContext copies a context into k, with its cluster entry and its user unless k has those.
+func addContext(k, from *api.Config, name string) {
+	c := from.Contexts[name]
+	k.Contexts[name] = c
+	if k.Clusters[c.Cluster] == nil {
+		k.Clusters[c.Cluster] = from.Clusters[c.Cluster]
+	}
+	if user := from.AuthInfos[c.AuthInfo]; user != nil && k.AuthInfos[c.AuthInfo] == nil {
+		k.AuthInfos[c.AuthInfo] = user
 	}
 }

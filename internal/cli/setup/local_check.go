@@ -2,7 +2,9 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net"
 	"net/url"
@@ -20,27 +22,62 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// StaleEntry is an entry of the local users' kubeconfig that can no longer work.
-type StaleEntry struct {
-	// Problem names the file and the entry, and says what is wrong.
-	Problem string
-	// Obsolete is true if the entry is for a cluster that the configuration no longer has.
-	Obsolete bool
+// LocalProblem is a problem of the local users' kubeconfig.
+type LocalProblem struct {
+	// Text names the file, and says what is wrong.
+	Text   string
+	Remedy string
+	// Broken is true if an entry for a configured cluster cannot work.
+	Broken bool
 }
 
 // CheckLocalKubeconfig compares the local users' kubeconfig beside a configuration file with the listeners that it
-// names. It ignores entries that lead to other machines or programs, and a file that is missing or unreadable.
-func CheckLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) (stale []StaleEntry) {
-	k := openLocalKubeconfig(ctx, file, cfg)
+// names. It ignores entries that lead to other machines or programs, and a missing file.
+func CheckLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) (problems []LocalProblem) {
+	k, err := openLocalKubeconfig(ctx, file, cfg)
+	if err != nil {
+		return []LocalProblem{{Text: err.Error(), Remedy: fixUnreadable}}
+	}
 	if k == nil {
 		return nil
 	}
 	for _, name := range k.entryNames() {
-		if p := k.problemOf(ctx, name); p != nil {
-			stale = append(stale, StaleEntry{Problem: k.describe(name, p), Obsolete: p.kind == clusterRemoved})
+		switch p := k.problemOf(ctx, name); {
+		case p == nil:
+		case p.kind == clusterRemoved:
+			problems = append(problems, LocalProblem{Text: k.describe(name, p), Remedy: "to delete it, run kuberelay renew"})
+		default:
+			problems = append(problems, LocalProblem{
+				Text: k.describe(name, p), Remedy: "run kuberelay renew, which repairs it or says what to do",
+				Broken: p.kind != otherClustersPort,
+			})
 		}
 	}
-	return stale
+	for _, cluster := range k.missingClusters() {
+		problems = append(problems, LocalProblem{Text: k.describeMissing(cluster), Remedy: "to add it, run kuberelay renew"})
+	}
+	return problems
+}
+
+const fixUnreadable = "correct the file, and let all users read it"
+
+// VerifiesByOtherName reports whether the local users' kubeconfig reaches a listener at a host, and trusts its
+// certificate under a tls-server-name.
+func VerifiesByOtherName(ctx context.Context, file string, cfg *config.Configuration, listener, host string) bool {
+	k, _ := openLocalKubeconfig(ctx, file, cfg) // CheckLocalKubeconfig reports an error
+	if k == nil {
+		return false
+	}
+	for _, entry := range k.Clusters {
+		server, err := url.Parse(entry.Server)
+		if err != nil || entry.TLSServerName == "" || !isLoopback(host) || !isLoopback(server.Hostname()) {
+			continue
+		}
+		if l := listenerAt(k.cfg, server); l != nil && l.Name == listener && k.verifyCertificate(entry, server, l) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // localKubeconfig is the local users' kubeconfig, with the configuration of the listeners that it names.
@@ -51,40 +88,47 @@ type localKubeconfig struct {
 	former *config.Configuration // what the running process may still use
 }
 
-// openLocalKubeconfig returns nil if the kubeconfig cannot be loaded, or if file is a draft or a backup, which says
+// openLocalKubeconfig returns nil if there is no such kubeconfig, or if file is a draft or a backup, which says
 // nothing about the listeners in use.
-func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) *localKubeconfig {
+func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configuration) (*localKubeconfig, error) {
+	self := sibling{path: file, cfg: cfg}
+	isDraft := slices.ContainsFunc(siblingsOf(file), func(s sibling) bool { return s.cfg != nil && self.isCopyOf(s.cfg) })
 	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
+	if isDraft || !fileExists(path) {
+		return nil, nil //nolint:nilnil // there is nothing to check
+	}
 	loaded, err := clientcmd.LoadFromFile(path)
-	if err != nil {
-		return nil
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return nil, fmt.Errorf("cannot check the local users' kubeconfig: %w", err)
+	}
+	if err != nil { // the parser's message may quote a secret
+		return nil, fmt.Errorf("cannot check the local users' kubeconfig: %s is malformed", path)
 	}
 	k := &localKubeconfig{Config: loaded, path: path, cfg: socketunit.Resolve(ctx, cfg)}
 	k.former = k.cfg
-	self := sibling{path: file, cfg: cfg}
-	for _, s := range siblingsOf(file) {
-		if s.cfg != nil && self.isCopyOf(s.cfg) {
-			return nil
-		}
-	}
-	return k
+	return k, nil
 }
 
 func (k *localKubeconfig) entryNames() []string { return slices.Sorted(maps.Keys(k.Clusters)) }
 
 func (k *localKubeconfig) describe(name string, p *entryProblem) string {
-	return message.OneLine(fmt.Sprintf("the entry %.100q of %s cannot work: %s", name, k.path, p.cause))
+	state := "cannot work"
+	if p.kind == otherClustersPort {
+		state = "can reach the wrong cluster"
+	}
+	return message.OneLine(fmt.Sprintf("the entry %.100q of %s %s: %s", name, k.path, state, p.cause))
 }
 
 // problemKind says which part of a cluster entry is out of date.
 type problemKind int
 
 const (
-	clusterRemoved problemKind = iota // the cluster in its URL
-	serverMoved                       // the scheme, address or port of its URL
-	untrusted                         // its CA or its tls-server-name
-	socketMoved                       // the socket from which its users get tokens
-	tokensRefused                     // its users' way to authenticate
+	clusterRemoved    problemKind = iota // the cluster in its URL
+	serverMoved                          // the scheme, address or port of its URL
+	untrusted                            // its CA or its tls-server-name
+	socketMoved                          // the socket from which its users get tokens
+	tokensRefused                        // its users' way to authenticate
+	otherClustersPort                    // the port of its URL, although that works for clients that keep the path
 )
 
 // entryProblem says why a cluster entry cannot work.
@@ -121,7 +165,7 @@ func (k *localKubeconfig) problemOf(ctx context.Context, name string) *entryProb
 		return problem(serverMoved, "no listener is at %s://%s", server.Scheme, server.Host)
 	}
 	if err := k.verifyCertificate(entry, server, l); err != nil {
-		return problem(untrusted, "it does not trust %s, the certificate of the listener %s (%v)", l.TLS.CertFile, l.Name, err)
+		return problem(untrusted, "%s", describeDistrust(l, err))
 	}
 	if l.TLS == nil {
 		return nil // kubectl sends no token without TLS
@@ -134,8 +178,29 @@ func (k *localKubeconfig) problemOf(ctx context.Context, name string) *entryProb
 			return problem(socketMoved, "no listener issues its user's tokens at %s", *socket)
 		}
 	}
+	if k.hasOtherClustersPort(server, l) {
+		return problem(otherClustersPort, "it has the port of the cluster %s, on which kubectl proxy then acts", l.Cluster)
+	}
 	return nil
 }
+
+func describeDistrust(l *config.Listener, why error) string {
+	return fmt.Sprintf("it does not trust %s, the certificate of the listener %s (%v)", l.TLS.CertFile, l.Name, why)
+}
+
+// hasOtherClustersPort reports whether a generated loopback URL names its cluster only by its path, although that
+// cluster has a listener of its own.
+func (k *localKubeconfig) hasOtherClustersPort(server *url.URL, l *config.Listener) bool {
+	cluster := clusterInPath(server)
+	if l.Name != LocalListener || l.Cluster == "" || cluster == "" || !isLoopback(server.Hostname()) {
+		return false
+	}
+	own := k.cfg.ListenerFor(l, cluster)
+	return own != l && own.Cluster == cluster
+}
+
+// LocalListener is the name of the listener for which the local users' kubeconfig is generated.
+const LocalListener = "kubectl"
 
 // hasLostItsListener reports whether an entry that names no listener was for one of this instance. It is not if
 // it leads to another instance or program, or through a tunnel or a load balancer on this machine.
@@ -174,15 +239,22 @@ func (k *localKubeconfig) hasMoved(ctx context.Context, socket string) bool {
 // tokenSockets returns the --socket arguments of the users who run kuberelay credential for a cluster entry.
 func (k *localKubeconfig) tokenSockets(name string) (sockets []*string) {
 	for _, c := range k.Contexts {
-		user := k.AuthInfos[c.AuthInfo]
-		if c.Cluster != name || user == nil || user.Exec == nil {
-			continue
-		}
-		if args := user.Exec.Args; len(args) >= 3 && args[0] == "credential" && args[1] == "--socket" {
-			sockets = append(sockets, &args[2])
+		if socket := tokenSocket(k.AuthInfos[c.AuthInfo]); c.Cluster == name && socket != nil {
+			sockets = append(sockets, socket)
 		}
 	}
 	return sockets
+}
+
+// tokenSocket returns the --socket argument of a user who runs kuberelay credential, and otherwise nil.
+func tokenSocket(user *api.AuthInfo) *string {
+	if user == nil || user.Exec == nil {
+		return nil
+	}
+	if args := user.Exec.Args; len(args) >= 3 && args[0] == "credential" && args[1] == "--socket" {
+		return &args[2]
+	}
+	return nil
 }
 
 // clusterInPath returns the NAME of a URL with the path /clusters/NAME; otherwise "".

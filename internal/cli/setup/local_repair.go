@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,11 +16,15 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// repairLocalKubeconfig updates the entries of the local users' kubeconfig that can no longer work. It reads the
-// listeners' certificates, so the renewal's other files must be in place. What it cannot repair becomes a warning.
+// repairLocalKubeconfig updates the entries of the local users' kubeconfig that can no longer work, and adds missing
+// ones. It reads the listeners' certificates, so the renewal's other files must be in place. What it cannot repair
+// becomes a warning.
 func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
 	d := &disk{before: newSnapshot(r.Config, contentOf(r.Config), replaceableFiles(r.dir, r.cfg)...)}
-	k := openLocalKubeconfig(ctx, r.Config, r.cfg)
+	k, err := openLocalKubeconfig(ctx, r.Config, r.cfg)
+	if err != nil {
+		r.warn("%v: %s", err, fixUnreadable)
+	}
 	if k == nil {
 		return
 	}
@@ -29,10 +34,12 @@ func (r *renewal) repairLocalKubeconfig(ctx context.Context) {
 	for _, name := range k.entryNames() {
 		changes = append(changes, r.repairEntry(ctx, k, name)...)
 	}
+	deleted := len(k.Clusters) < entries
+	changes = append(changes, r.addMissingContexts(k)...)
 	if len(changes) == 0 {
 		return
 	}
-	if err := r.writeLocalKubeconfig(d, k, len(k.Clusters) < entries); err != nil {
+	if err := r.writeLocalKubeconfig(d, k, deleted); err != nil {
 		r.warn("cannot repair %s: %v", k.path, errors.Join(err, d.undo()))
 		return
 	}
@@ -96,20 +103,33 @@ func (r *renewal) fix(k *localKubeconfig, name string, p *entryProblem) (change,
 		delete(k.Clusters, name) // current-context stays, so that the user's next command cannot go to the wrong cluster
 		maps.DeleteFunc(k.Contexts, func(_ string, c *api.Context) bool { return c.Cluster == name })
 		return "is deleted with its contexts, because " + p.cause, ""
-	case serverMoved:
+	case serverMoved, otherClustersPort:
 		return r.fixServer(k, name, p), printAgain
 	case untrusted:
 		if err := checkKeyPair(r.Config, p.listener.TLS); err != nil {
 			return "", fmt.Sprintf("kuberelay cannot load that certificate and its key (%v). Correct that, and run kuberelay renew again", err)
 		}
-		return r.fixTrust(k, name, p), fmt.Sprintf("put a certificate for %s into %s, followed by its chain up to the root CA, and run kuberelay renew again",
-			p.server.Hostname(), p.listener.TLS.CertFile)
+		change, remaining := r.fixTrust(k, name, p)
+		if remaining != nil {
+			p.cause = describeDistrust(p.listener, remaining)
+		}
+		return change, adviseOnCertificate(p, remaining)
 	case socketMoved:
 		return r.fixSocket(k, name), printAgain
 	case tokensRefused:
 		return "", "add bearer there, or " + printAgain
 	}
 	return "", printAgain
+}
+
+// adviseOnCertificate says what a listener's certificate lacks, given the error that no change of an entry can avoid.
+func adviseOnCertificate(p *entryProblem, remaining error) string {
+	const again = ", and run kuberelay renew again"
+	file := p.listener.TLS.CertFile
+	if errors.As(remaining, new(x509.UnknownAuthorityError)) {
+		return fmt.Sprintf("append its chain up to the root CA to %s"+again, file)
+	}
+	return fmt.Sprintf("put a server certificate for this host's name into %s, followed by its chain up to the root CA"+again, file)
 }
 
 // generated returns the kubeconfig that kuberelay init would write now. It is empty if there is none.
@@ -147,13 +167,14 @@ func (r *renewal) fixServer(k *localKubeconfig, name string, p *entryProblem) (c
 }
 
 // fixTrust takes the CA and the server name that kuberelay kubeconfig would write, but only those that are needed.
-func (r *renewal) fixTrust(k *localKubeconfig, name string, p *entryProblem) (change string) {
+// If the entry still would not trust the listener, it returns the error that remains with both.
+func (r *renewal) fixTrust(k *localKubeconfig, name string, p *entryProblem) (change string, remaining error) {
 	if r.TrustFor == nil {
-		return ""
+		return "", nil
 	}
 	ca, serverName, err := r.TrustFor(k.cfg, p.listener, p.server.Hostname())
 	if err != nil {
-		return ""
+		return "", err
 	}
 	setCA := func(entry *api.Cluster) string {
 		entry.CertificateAuthority = ""
@@ -174,12 +195,12 @@ func (r *renewal) fixTrust(k *localKubeconfig, name string, p *entryProblem) (ch
 	for _, edit := range []func(*api.Cluster) string{setName, setCA, setBoth} {
 		entry := k.Clusters[name].DeepCopy()
 		change := edit(entry)
-		if k.verifyCertificate(entry, p.server, p.listener) == nil {
+		if remaining = k.verifyCertificate(entry, p.server, p.listener); remaining == nil {
 			k.Clusters[name] = entry
-			return change
+			return change, nil
 		}
 	}
-	return ""
+	return "", remaining
 }
 
 // fixSocket lets the users of an entry get their tokens from the socket that issues them now.

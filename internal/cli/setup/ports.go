@@ -2,10 +2,12 @@ package setup
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strconv"
 
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/socketunit"
 )
 
 // portOf returns the port of a TCP address, and false for any other address.
@@ -31,6 +33,22 @@ func ports(cfg *config.Configuration) map[int]string {
 		add(cfg.Listeners[i].Address, "the listener "+cfg.Listeners[i].Name)
 	}
 	return all
+}
+
+// firstUnprivilegedPort is the lowest port that the service can bind, because it has no capabilities.
+const firstUnprivilegedPort = 1024
+
+// checkAvailable returns an error unless a new listener can have a TCP address. It warns if only root, who runs
+// this command, may be able to bind the port.
+func checkAvailable(ctx context.Context, address string) (warnings []string, _ error) {
+	if socketunit.Holds(ctx, address) {
+		return nil, nil
+	}
+	if port, _ := portOf(address); port < firstUnprivilegedPort {
+		warnings = append(warnings, fmt.Sprintf("the port %d is below %d, so unless kuberelay has CAP_NET_BIND_SERVICE, it cannot reload or start "+
+			"until a socket unit holds that port (docs/install.md#socket-activation)", port, firstUnprivilegedPort))
+	}
+	return warnings, checkBindable(ctx, address)
 }
 
 // checkBindable returns an error unless this machine can listen at a TCP address now.

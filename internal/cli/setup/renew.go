@@ -52,6 +52,8 @@ type Renewed struct {
 	Changes []string
 	// Warnings say what was not renewed, and what is left to do.
 	Warnings []string
+	// Failures name the tokens and CAs of the administrator's cluster that could not be renewed, and the remedies.
+	Failures []string
 }
 
 // externalCAWarning is the warning about a certificate of another CA.
@@ -112,7 +114,7 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	case o.Bundle != nil, r.needsBundle: // a bundle has the token, too
 		err = r.commit()
 	default:
-		r.warnOfTokens()
+		r.warnOfTokens(ctx)
 		err = r.commit()
 	}
 	if err != nil {
@@ -125,17 +127,22 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 	return r.Renewed, nil
 }
 
-// nothingRenewed returns the error of a renewal without changes. The warnings are its reasons.
+// nothingRenewed returns the error of a renewal without changes. The warnings and failures are its reasons.
 func (r *renewal) nothingRenewed() error {
 	var reasons []error
-	for _, warning := range r.Warnings {
-		reasons = append(reasons, errors.New(warning))
+	for _, reason := range slices.Concat(r.Warnings, r.Failures) {
+		reasons = append(reasons, errors.New(reason))
 	}
 	return errors.Join(append(reasons, errors.New("nothing was renewed"))...)
 }
 
 func (r *renewal) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// fail records what the renewal should have replaced, but cannot. The renewal continues with the rest.
+func (r *renewal) fail(format string, args ...any) {
+	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
 }
 
 // commit puts the new files into place.

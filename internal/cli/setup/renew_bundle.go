@@ -175,12 +175,15 @@ func (r *renewal) usableConfiguration(ctx context.Context, b *bundle) (*config.C
 	held := ports(r.cfg)
 	for i := range next.Listeners {
 		l := &next.Listeners[i]
-		if port, isTCP := portOf(l.Address); isTCP && held[port] == "" {
-			if err := checkBindable(ctx, l.Address); err != nil {
-				return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the first host",
-					l.Name, err)
-			}
+		if port, isTCP := portOf(l.Address); !isTCP || held[port] != "" {
+			continue
 		}
+		warnings, err := checkAvailable(ctx, l.Address)
+		if err != nil {
+			return nil, fmt.Errorf("the new listener %s cannot have its address on this host: %w: stop what uses the port, or choose another on the first host",
+				l.Name, err)
+		}
+		r.Warnings = append(r.Warnings, warnings...)
 	}
 	r.Warnings = append(r.Warnings, next.AbsentUsers()...)
 	return next, nil

@@ -17,8 +17,8 @@ import (
 // takeCluster installs a cluster's CAs and credential from a bundle, as renewed by renew --kubeconfig on
 // the first host. It removes the entries that it has handled from bundled.
 func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled map[string]bundleFile) error {
-	_, tokenFile := clusterFiles(r.dir, c.Name)
-	written := generatedServer(c.Kubeconfig.Path, c.Name, tokenFile) != nil || healthCredential(c) != nil
+	healthToken := healthTokenFile(c)
+	written := healthToken != "" || healthCredential(c) != nil
 	current, _ := os.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
 	ours := parseKubeconfigFor(current, c.Name)
 	theirs := parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, c.Name)
@@ -26,8 +26,12 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 		return nil
 	}
 	server := theirs.Clusters[c.Name]
+	_, tokenFile := clusterFiles(r.dir, c.Name)
 	oldToken, _ := os.ReadFile(tokenFile) // there is none after init --own-credentials
 	token := bundled[tokenFile].Content
+	if isFromSystemd(healthToken) {
+		r.warn("systemd provides %s, so it is not in the bundle: to renew it, run kuberelay renew --kubeconfig=FILE on this host", healthToken)
+	}
 	// Unless the account or a CA is the same, the cluster was replaced, which needs --with-config.
 	sameAccount := claimsOf(string(oldToken)).accountUID() == claimsOf(string(token)).accountUID()
 	if !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[c.Name])) {

@@ -34,6 +34,11 @@ func (b caBundle) with(other caBundle) caBundle { return slices.Concat(b, other.
 
 func (b caBundle) equal(other caBundle) bool { return len(b.without(other))+len(other.without(b)) == 0 }
 
+// precedes reports whether a CA is newer than all of these.
+func (b caBundle) precedes(ca *x509.Certificate) bool {
+	return !slices.ContainsFunc(b, func(other *x509.Certificate) bool { return !other.NotBefore.Before(ca.NotBefore) })
+}
+
 // trustedBy returns a copy of a server that trusts these CAs.
 func (b caBundle) trustedBy(server *api.Cluster) *api.Cluster {
 	next := server.DeepCopy()
@@ -71,8 +76,9 @@ func (r *renewal) withCurrentCAs(
 ) *api.Cluster {
 	old := trustedCAs(stored)
 	next := trustedCAs(given)
-	if len(stored.CertificateAuthorityData) == 0 { // it uses the system's CAs, or a file of the operator's
-		r.warnOfOtherCAs(c, stored, given)
+	// Without data, the kubeconfig uses the system's CAs, or a file of the operator's.
+	if len(stored.CertificateAuthorityData) == 0 || isFromSystemd(c.Kubeconfig.Path) {
+		r.reportMissingCAs(c, stored, given)
 		return stored
 	}
 	unrelated := !sharesCA(stored, given) && !hasAddress(c, kubecred.BaseURL(given.Server))
@@ -88,10 +94,7 @@ func (r *renewal) withCurrentCAs(
 	}
 	dropped := old.without(next)
 	// An outdated kubeconfig lacks a CA that is newer than its own.
-	isNewest := func(ca *x509.Certificate) bool {
-		return !slices.ContainsFunc(next, func(other *x509.Certificate) bool { return !other.NotBefore.Before(ca.NotBefore) })
-	}
-	if len(dropped) > 0 && (slices.ContainsFunc(dropped, isNewest) || !r.verifiesServers(ctx, next.trustedBy(stored))) {
+	if len(dropped) > 0 && (slices.ContainsFunc(dropped, next.precedes) || !r.verifiesServers(ctx, next.trustedBy(stored))) {
 		next = old.with(next)
 		for _, ca := range dropped {
 			r.warn("%s keeps %s, which the given kubeconfig lacks, because an API server may need it",
@@ -136,10 +139,17 @@ func (r *renewal) verifiesServers(ctx context.Context, server *api.Cluster) bool
 	})
 }
 
-func (r *renewal) warnOfOtherCAs(c *config.Cluster, stored, given *api.Cluster) {
-	for _, ca := range trustedCAs(given).without(trustedCAs(stored)) {
-		r.warn("%s lacks %s, and its CAs are not kuberelay's to change: if the cluster's CA is rotated, add it yourself",
-			c.Kubeconfig.Path, describeCA(ca))
+// reportMissingCAs names the CAs of the operator's kubeconfig that a stored server lacks, if kuberelay cannot
+// change that server. Only a successor of its CAs is a failure, because another CA may be a gateway's or a retired one.
+func (r *renewal) reportMissingCAs(c *config.Cluster, stored, given *api.Cluster) {
+	const lacks = "%s lacks %s, and its CAs are not kuberelay's to change: "
+	old := trustedCAs(stored)
+	for _, ca := range trustedCAs(given).without(old) {
+		if sharesCA(stored, given) && old.precedes(ca) {
+			r.fail(lacks+"add it yourself, before an API server uses it", c.Kubeconfig.Path, describeCA(ca))
+		} else {
+			r.warn(lacks+"if the cluster's CA is rotated, add it yourself", c.Kubeconfig.Path, describeCA(ca))
+		}
 	}
 }
 

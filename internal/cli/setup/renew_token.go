@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -21,44 +19,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// tokenFiles returns the token files of the credentials, each once.
-func tokenFiles(cfg *config.Configuration) (paths []string) {
-	for i := range cfg.Credentials {
-		if path := cfg.Credentials[i].TokenFile; path != "" && !slices.Contains(paths, path) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
-// isFromSystemd reports whether systemd provides a file, read-only and only while the service runs.
-func isFromSystemd(path string) bool { return strings.HasPrefix(path, "/run/credentials/") }
-
-const renewAtSource = "systemd provides it, so write a new token to the file that LoadCredential= names, and restart kuberelay " +
-	"(docs/install.md#pass-secrets-as-systemd-credentials)"
-
-// warnOfTokens says which tokens expire, when there is no kubeconfig to renew them with.
-func (r *renewal) warnOfTokens() {
-	for i := range r.cfg.Clusters {
-		if c := healthCredential(&r.cfg.Clusters[i]); c != nil && !c.Expires().IsZero() {
-			r.warn("%s %s: to replace it too, add --kubeconfig", r.cfg.Clusters[i].Kubeconfig.Path, describeExpiry(c.Expires()))
-		}
-	}
-	for _, path := range tokenFiles(r.cfg) {
-		current, _ := os.ReadFile(path) // kuberelay check reports a file that cannot be read
-		switch c := claimsOf(string(current)); {
-		case c.Expiry != 0 && isFromSystemd(path):
-			r.warn("%s %s, and is kept: %s", path, describeExpiry(c.expires()), renewAtSource)
-		case c.Expiry != 0:
-			r.warn("%s %s: to renew it too, add --kubeconfig with an administrator's kubeconfig",
-				path, describeExpiry(c.expires()))
-		}
-	}
-}
-
 // addToken replaces a token, unless the current one is of the same service account and signing key,
-// was not revoked, and lasts longer.
-func (r *renewal) addToken(path, token string, revoked bool) {
+// was not revoked, and lasts longer. It reports whether it has replaced the token.
+func (r *renewal) addToken(path, token string, revoked bool) (replaced bool) {
 	current, _ := os.ReadFile(path) // a missing file is reported when it is replaced
 	old := claimsOf(string(current))
 	next := claimsOf(token)
@@ -66,9 +29,10 @@ func (r *renewal) addToken(path, token string, revoked bool) {
 	sameAccount := old.Subject != "" && old.accountUID() == next.accountUID()
 	if longer && !revoked && sameAccount && old.header == next.header {
 		r.warn("%s %s, and is kept: the new token would expire earlier", path, describeExpiry(old.expires()))
-		return
+		return false
 	}
 	r.replaceToken(path, token)
+	return true
 }
 
 func (r *renewal) replaceToken(path, token string) {
@@ -95,57 +59,67 @@ func (r *renewal) withNewTokens(ctx context.Context, commit func() error) (err e
 	known := false
 	r.servers = map[string]*api.Cluster{}
 	for _, path := range r.ownTokenFilesFirst(admin) {
-		written, same := r.clusterOfToken(admin, path)
-		if isFromSystemd(path) {
-			r.warn("%s is kept: %s", path, renewAtSource)
-			known = known || same
-			continue
-		}
-		current, err := os.ReadFile(path)
-		if written == nil && errors.Is(err, fs.ErrNotExist) {
-			r.warn("%s is missing, so its token is not renewed", path)
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("%w: run this as root", err)
-		}
-		old := claimsOf(string(current))
 		c := admin.forOtherAccount()
 		c.cfg = r.cfg
 		c.renewing = true
 		accounts = append(accounts, c)
-		issued, revoked, err := c.issued(ctx, old)
+		ofCluster, err := r.renewTokenFile(ctx, c, path)
 		if err != nil {
 			return err
 		}
-		if !issued && revoked && same && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount {
-			issued = true
-			c.replaces = old.accountUID()
-			r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt "+
-				"cluster, apply those of kuberelay rbac --cluster=%s", written.Name)
-		}
-		if !issued {
-			r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", path)
-			continue
-		}
-		known = true
-		if written == nil && old.Expiry == 0 && !revoked { // other programs may use its Secret
-			r.warn("%s does not expire, and is kept: after a rotation of the signing key, replace it yourself", path)
-			continue
-		}
-		server, err := r.renewServer(ctx, c, written, path)
-		if err != nil {
-			return err
-		}
-		if err := r.renewToken(ctx, c, server, path, current, revoked); err != nil {
-			return err
-		}
+		known = known || ofCluster
 	}
 	if !known {
 		return errors.New("no tokenFile of the configuration is of a service account in the administrator's cluster: choose that cluster with --kubeconfig and --context. " +
 			"If it was rebuilt, run kuberelay clusters add NAME --replace")
 	}
 	return commit()
+}
+
+// renewTokenFile renews a token, and the CAs with which it is used, if it is for the administrator's cluster. It
+// reports whether it is.
+func (r *renewal) renewTokenFile(ctx context.Context, c *cluster, path string) (ofCluster bool, _ error) {
+	written, same := r.clusterOfToken(c, path)
+	t, err := r.readTokenFile(ctx, path)
+	if err != nil {
+		return false, err
+	}
+	old := t.claims()
+	issued, revoked, err := c.issued(ctx, old)
+	if err != nil {
+		return false, err
+	}
+	if !issued && revoked && same && t.source != "" && r.cfg.Installation == c.Namespace+"."+c.ServiceAccount {
+		issued = true
+		c.replaces = old.accountUID()
+		r.warn("the service account was missing, and is created again. If its roles are gone too, as in a rebuilt "+
+			"cluster, apply those of kuberelay rbac --cluster=%s", written.Name)
+	}
+	_, _, hasAccount := old.account()
+	switch {
+	case issued:
+	case !same && t.content == nil:
+		r.warn("%s is missing, so its token is not renewed", t.name())
+		return false, nil
+	case !same:
+		r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", t.name())
+		return false, nil
+	case hasAccount: // another cluster may have the same address and CA
+		r.failIfUnusable(ctx, t, written, c.server)
+		return false, nil
+	}
+	server, err := r.renewServer(ctx, c, written, path)
+	switch {
+	case err != nil:
+		return true, err
+	case !issued:
+		r.failIfUnusable(ctx, t, written, server)
+	case written == nil && old.Expiry == 0 && !revoked: // other programs may use its Secret
+		r.warn("%s does not expire, and is kept: after a rotation of the signing key, replace it yourself", t.name())
+	default:
+		return true, r.renewToken(ctx, c, server, t, revoked)
+	}
+	return true, nil
 }
 
 // ownTokenFilesFirst orders the token files so that a cluster's CAs are renewed before the operator's
@@ -231,7 +205,8 @@ func (r *renewal) renewServer(
 	}
 	r.warnOfOtherCredentials(served.Name)
 	if written == nil {
-		r.warnOfOtherCAs(served, stored, c.server)
+		r.servers[served.Name] = stored
+		r.reportMissingCAs(served, stored, c.server)
 		return stored, nil
 	}
 	if !hasAddress(served, kubecred.BaseURL(c.server.Server)) {
@@ -250,43 +225,16 @@ func (r *renewal) renewServer(
 	return next, r.storeServer(served, k, next)
 }
 
-// warnOfOtherCredentials names a cluster's credentials that only their owners can renew.
-func (r *renewal) warnOfOtherCredentials(cluster string) {
-	var names []string
-	for i := range r.cfg.Credentials {
-		c := &r.cfg.Credentials[i]
-		static := c.TokenFile == "" && c.ServiceAccountToken == nil && c.Exec == nil && !c.Caller
-		if static && anyGrant(r.cfg, func(g config.Grant) bool { return g.Cluster == cluster && g.Credential == c.Name }) {
-			names = append(names, c.Name)
-		}
-	}
-	if len(names) > 0 {
-		r.warn("these credentials are not kuberelay's own, and are kept: %s. After a rotation, replace their files, "+
-			"or run kuberelay users add --replace", message.List(names))
-	}
-}
-
 // renewToken requests a token, and checks it at the server that the daemon will use. It does so even if
 // the old token works and never expires, because only a new token shows whether the signing key has
 // changed. It only warns if the service account is not kuberelay's.
-func (r *renewal) renewToken(
-	ctx context.Context, c *cluster, server *api.Cluster, path string, current []byte, revoked bool,
-) error {
-	old := claimsOf(string(current))
-	refusal := refusalOf(ctx, server, current)
+func (r *renewal) renewToken(ctx context.Context, c *cluster, server *api.Cluster, t tokenFile, revoked bool) error {
+	path := t.name()
+	old := t.claims()
+	refusal := refusalOf(ctx, server, t.content)
 	revoked = revoked || errors.Is(refusal, errTokenRefused)
-	if c.foreign {
-		state := describeExpiry(old.expires())
-		flags := "--kubeconfig=ADMIN"
-		if revoked || refusal != nil {
-			state = "is refused by the cluster"
-		}
-		if r.Context != "" {
-			flags += " --context=" + message.ShellWord(r.Context)
-		}
-		r.warn("%s %s, and is kept, because the service account %s/%s is not kuberelay's. To replace it: "+
-			`token=$(kubectl %s create token %[4]s --namespace=%[3]s --duration=8760h) && echo "$token" > %[6]s`,
-			path, state, c.Namespace, c.ServiceAccount, flags, message.ShellWord(path))
+	if c.foreign || t.source == "" {
+		r.keepToken(c, t, revoked || refusal != nil)
 		return nil
 	}
 	var issued Result
@@ -319,7 +267,9 @@ func (r *renewal) renewToken(
 		return fmt.Errorf("nothing was renewed: %s has an earlier signing key, but the cluster issues no lasting token. "+
 			"Check that kube-controller-manager runs, and that you may create Secrets in %s", path, c.Namespace)
 	}
-	r.addToken(path, token, revoked)
+	if replaced := r.addToken(path, token, revoked); replaced && t.restartCommand() != "" {
+		r.warn("systemd passes the new token to kuberelay only when it starts: run %s", t.restartCommand())
+	}
 	r.Warnings = append(r.Warnings, issued.Warnings...)
 	if issued.Secret != "" {
 		r.warn("the cluster shortens tokens, so the new one comes from a Secret, which everyone who may read that namespace's Secrets can read. "+

@@ -34,7 +34,7 @@ func Resolve(ctx context.Context, c *config.Configuration) *config.Configuration
 		}
 		if at := slices.IndexFunc(running, func(s admin.ListenerStatus) bool { return s.Name == l.Name }); at >= 0 {
 			l.Address = listenerAddress(running[at].Address)
-		} else if all := streams(ctx, "--", strings.TrimPrefix(l.Address, "systemd:")); len(all) > 0 {
+		} else if all := unclaimedStreams(ctx, c, strings.TrimPrefix(l.Address, "systemd:")); len(all) > 0 {
 			l.Address = listenerAddress(all[0])
 		}
 	}
@@ -59,6 +59,13 @@ func runningListeners(ctx context.Context, controlSocket string) []admin.Listene
 	defer client.Close()
 	s, _ := client.Status(ctx) // kuberelay may not be running
 	return s.Listeners
+}
+
+// unclaimedStreams returns the addresses of a unit's sockets, except those that a listener has as its address.
+func unclaimedStreams(ctx context.Context, c *config.Configuration, unit string) []string {
+	return slices.DeleteFunc(streams(ctx, "--", unit), func(stream string) bool {
+		return slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.Address == listenerAddress(stream) })
+	})
 }
 
 // streams returns the ListenStream= addresses of units, which are passed as arguments to systemctl show.

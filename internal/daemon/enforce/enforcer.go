@@ -19,7 +19,6 @@ import (
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
-	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/daemon/cluster"
 	"github.com/kuberelay/kuberelay/internal/daemon/lock"
 	"github.com/kuberelay/kuberelay/internal/daemon/peering"
@@ -64,15 +63,15 @@ type Enforcer struct {
 	applied  decision.State        // guarded by deciding: the decisions that are in effect
 	config   *config.Configuration // guarded by deciding; nil before the first Adopt
 	clusters atomic.Pointer[[]*cluster.Cluster]
-	named    sync.Map                    // its keys are the names of all clients since the process started
-	removed  map[string]revocable.Record // guarded by deciding: see [Enforcer.rememberRemoved]
+	named    sync.Map                 // its keys are the names of all clients since the process started
+	removed  map[string]removedClient // guarded by deciding: see [Enforcer.rememberRemoved]
 	effects  effects
 }
 
 // New returns an enforcer. [Enforcer.Adopt] puts the first configuration into force.
 func New(o Options) *Enforcer {
 	return &Enforcer{
-		Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(), removed: make(map[string]revocable.Record),
+		Peers: new(peering.Mesh), o: o, applied: o.Store.Snapshot(), removed: make(map[string]removedClient),
 		deciding: lock.New("a decision or a reload", decision.Timeout, o.Pulse.Beat("")),
 	}
 }

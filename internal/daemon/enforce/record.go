@@ -1,34 +1,21 @@
 package enforce
 
 import (
-	"maps"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/decision"
-	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
 // Revoke stores a revocation together with the credentials for which its name stands now. The caller holds the lock
 // on decisions, and then calls [Enforcer.Commit].
 func (e *Enforcer) Revoke(name string, until time.Time, reason string) error {
-	known := e.o.Store.RecordOf(name).Reopened().Merge(e.removed[name])
-	covers := e.o.Access.Load().Directory.Record(name, known)
+	a := e.o.Access.Load()
+	former, _ := e.removed[name].split(a)
+	known := e.o.Store.RecordOf(name).Reopened().Merge(former)
+	covers := a.Directory.Record(name, known)
 	return e.o.Store.RevokeAll([]decision.Revocation{{Client: name, Until: until, Reason: reason, Covers: covers}})
-}
-
-// rememberRemoved keeps the records of the clients that the next access rules no longer have, because an operator
-// may revoke them afterwards. The caller holds the lock on decisions.
-func (e *Enforcer) rememberRemoved(next *admission.Access) {
-	if current := e.o.Access.Load(); current != nil {
-		for name := range current.Clients {
-			if next.Clients[name] == nil {
-				e.removed[name] = current.Directory.Record(name, "")
-			}
-		}
-	}
-	maps.DeleteFunc(e.removed, func(name string, _ revocable.Record) bool { return next.Clients[name] != nil })
 }
 
 // fillRecords adds what the records lack under a configuration. That concerns the revocations of earlier releases,

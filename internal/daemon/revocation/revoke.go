@@ -40,7 +40,7 @@ func New(enforcer *enforce.Enforcer, o Options) *Service { return &Service{o, en
 // Revoke revokes a name on behalf of the embedding program, and returns how many requests that has
 // ended. The zero time means until [Service.Lift].
 func (s *Service) Revoke(name string, until time.Time, reason string) (ended int, err error) {
-	effect, err := s.revoke(context.Background(), s.nameOf(name), until, s.o.Access.Load().Directory.Scrub(reason), permitted)
+	effect, _, err := s.revoke(context.Background(), s.nameOf(name), until, s.o.Access.Load().Directory.Scrub(reason), permitted)
 	return effect.Ended, err
 }
 
@@ -73,6 +73,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	}
 	if !o.Lift {
 		done.Similar = cmp.Or(done.Similar, s.similarClient(typed))
+		done.UnixUser = s.unixUserOf(ctx, revocable.Name(names[0]))
 	}
 	if client != nil && !o.Lift {
 		done.Namesakes = strings.Join(resolver.namesakes(client), "\n")
@@ -131,7 +132,7 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 		lifted, err = s.lift(ctx, done.Client, may)
 		done.Unchanged = !lifted
 	} else {
-		here, err = s.revoke(ctx, done.Client, o.Until, o.Reason, may)
+		here, done.Omitted, err = s.revoke(ctx, done.Client, o.Until, o.Reason, may)
 	}
 	if err != nil || done.Unchanged {
 		return done, err
@@ -151,14 +152,15 @@ func (s *Service) order(ctx context.Context, o admin.RevokeOrder, name string) (
 	return done, nil
 }
 
+// revoke stores and applies a revocation. omitted is as in [admin.Revoked].
 func (s *Service) revoke(
 	ctx context.Context, client string, until time.Time, reason string, may permit,
-) (effect decision.Effect, err error) {
+) (effect decision.Effect, omitted string, err error) {
 	if err := s.revocable(client); err != nil {
-		return effect, err
+		return effect, "", err
 	}
 	if err := s.matchable(ctx, client); err != nil {
-		return effect, &admin.InvalidError{Err: fmt.Errorf("nothing was revoked, because %s can match nobody on this host: %w", client, err)}
+		return effect, "", &admin.InvalidError{Err: fmt.Errorf("nothing was revoked, because %s can match nobody on this host: %w", client, err)}
 	}
 	// An operator who loses the connection still wants the revocation.
 	err = s.enforcer.Decide(context.WithoutCancel(ctx), func() error {
@@ -170,7 +172,17 @@ func (s *Service) revoke(
 		err := s.enforcer.Revoke(client, until, reason)
 		s.enforcer.Apply()
 		effect = s.enforcer.Effect(decision.Target{Client: client})
+		omitted = listOmitted(s.enforcer.Omitted(client))
 		return errors.Join(err, s.enforcer.Commit())
 	})
-	return effect, err
+	return effect, omitted, err
+}
+
+func listOmitted(owners map[revocable.Entry]string) string {
+	var lines []string
+	for entry, client := range owners {
+		lines = append(lines, entry.String()+" "+client)
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
 }

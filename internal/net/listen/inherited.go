@@ -81,8 +81,12 @@ func (in Inherited) Replace(ctx context.Context, address string, o Options, repl
 	if !ok {
 		return in.adoptOrListen(ctx, address, o, replaced)
 	}
-	originals := in[name]
-	if len(originals) == 0 {
+	originals, passed := in[name]
+	if passed && len(originals) == 0 { // see SocketsFor
+		return nil, fmt.Errorf("listen %s: other listeners have the addresses of all of that unit's sockets: "+
+			"give each listener a socket of its own (docs/install.md#socket-activation)", address)
+	}
+	if !passed {
 		have := "it inherited none"
 		if len(in) > 0 {
 			have = "it inherited " + strings.Join(slices.Sorted(maps.Keys(in)), ", ")

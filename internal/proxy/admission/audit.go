@@ -197,6 +197,9 @@ func (s shared) event(stage audit.Stage) audit.Event {
 		SourceIP: peerIP(s.HTTP), ForwardedFor: s.HTTP.Header["X-Forwarded-For"], UserAgent: s.HTTP.UserAgent(),
 		RequestReceived: s.Start, Timestamp: time.Now(),
 	}
+	if s.createdName != "" {
+		e.Object.Name = s.createdName
+	}
 	as := c.As
 	if as == nil {
 		as = s.Lease.As() // the field "as" of a kubeconfig

@@ -33,6 +33,7 @@ type Request struct {
 
 	namespaces    *namespaceList   // nil unless the request is for the namespaces that a policy names
 	reviewFailure *forward.Failure // the result of [shared.Review], even if the client has left
+	createdName   string           // see [shared.Buffered]
 }
 
 // requests saves an allocation for each request. Code that may run after [forward.Observer.End]

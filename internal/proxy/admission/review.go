@@ -26,6 +26,7 @@ func (s shared) NeedsPayload() bool {
 // more than the policy allows.
 func (s shared) Review() *forward.Failure {
 	s.reviewFailure = s.review()
+	s.Buffered(s.Body.Payload)
 	return s.reviewFailure
 }
 

@@ -138,8 +138,8 @@ func acceptsJSON(in http.Header) bool {
 	return accepted == "" || strings.Contains(accepted, "json") || strings.Contains(accepted, "*/*")
 }
 
-// reviewMediaType returns the type of a review's body. As at the API server, the default is JSON.
-func reviewMediaType(contentType string) string {
+// mediaTypeOf returns the type of a request's body. As at the API server, the default is JSON.
+func mediaTypeOf(contentType string) string {
 	if contentType == "" {
 		return "application/json"
 	}
@@ -149,7 +149,7 @@ func reviewMediaType(contentType string) string {
 
 // reviewSpecOf reads what a review asks, in JSON or, as client-go sends it, in protobuf.
 func reviewSpecOf(contentType string, body []byte) (spec accessReviewSpec, ok bool) {
-	switch reviewMediaType(contentType) {
+	switch mediaTypeOf(contentType) {
 	case "application/json":
 		// Keys are case-sensitive, as for the API server, which has to evaluate the same review.
 		var review struct {

@@ -173,7 +173,7 @@ func (s *rulesReviewStatus) markIncomplete(why string) {
 
 // namespace returns the namespace that the review is about.
 func (q sentReview) namespace() (namespace string, known bool) {
-	switch reviewMediaType(q.contentType) {
+	switch mediaTypeOf(q.contentType) {
 	case "application/json":
 		var review struct{ Spec struct{ Namespace string } }
 		known = json.Unmarshal(q.body, &review) == nil

@@ -64,6 +64,9 @@ func (x *exchange) begin(query string) *Failure {
 		}
 	}
 	uploadTime := x.bufferBody()
+	if x.Reviewer != nil && x.Body.buffered != nil {
+		x.Reviewer.Buffered(x.Body.buffered)
+	}
 	if f := x.roundTrip(x.Start.Add(uploadTime)); f != nil {
 		x.endAttempt()
 		return f

@@ -69,6 +69,8 @@ type Reviewer interface {
 	// Review is called before the first attempt. It may return a response in place of the
 	// cluster's. If it returns nil, the request goes to the cluster.
 	Review() *Failure
+	// Buffered is called after Review with a large body that is in memory. It must not keep the body.
+	Buffered(body []byte)
 	// Amend may change the cluster's response before any of it is passed on.
 	Amend(resp *http.Response)
 }

@@ -1,0 +1,64 @@
+package setup
+
+import (
+	"context"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// credentialsDirectory has a directory for each running unit, with the secrets that systemd has passed to it.
+const credentialsDirectory = "/run/credentials/" //nolint:gosec // a path, not a credential
+
+// systemctlTimeout bounds a query of systemd.
+const systemctlTimeout = 5 * time.Second
+
+// isFromSystemd reports whether systemd provides a file, read-only and only while the service runs.
+func isFromSystemd(path string) bool { return strings.HasPrefix(path, credentialsDirectory) }
+
+// systemdCredential is a file that systemd provides.
+type systemdCredential struct{ unit, name string }
+
+// systemdCredentialAt returns the credential at a path for which [isFromSystemd] holds.
+func systemdCredentialAt(path string) systemdCredential {
+	unit, name, _ := strings.Cut(strings.TrimPrefix(path, credentialsDirectory), "/")
+	return systemdCredential{unit, name}
+}
+
+// source returns the file in the configuration's directory from which systemd loads the credential. It returns ""
+// if the credential comes from elsewhere, or is encrypted.
+func (c systemdCredential) source(ctx context.Context, dir string) string {
+	source := filepath.Join(dir, "secrets", c.name)
+	if !fileExists(source) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
+	defer cancel()
+	// systemctl show cannot print LoadCredential=.
+	unit, err := exec.CommandContext(ctx, "systemctl", "cat", "--", c.unit).Output()
+	if err != nil || isSamePath(c.loadedFrom(string(unit)), source) { // there may be no systemd to ask
+		return source
+	}
+	return ""
+}
+
+// loadedFrom returns the path that the text of a unit and its drop-ins gives in LoadCredential=, or "". As in
+// systemd, the last assignment wins, and an empty one resets the list.
+func (c systemdCredential) loadedFrom(unit string) (path string) {
+	for line := range strings.Lines(unit) {
+		key, value, _ := strings.Cut(line, "=")
+		key = strings.TrimSpace(key)
+		name, from, _ := strings.Cut(strings.TrimSpace(value), ":")
+		if name != "" && name != c.name {
+			continue
+		}
+		switch key {
+		case "LoadCredential":
+			path = from
+		case "LoadCredentialEncrypted":
+			path = ""
+		}
+	}
+	return path
+}

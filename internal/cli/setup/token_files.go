@@ -1,0 +1,67 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+)
+
+// tokenFiles returns the token files of the credentials and of the clusters' health checks, each once.
+func tokenFiles(cfg *config.Configuration) (paths []string) {
+	add := func(path string) {
+		if path != "" && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	for i := range cfg.Credentials {
+		add(cfg.Credentials[i].TokenFile)
+	}
+	for i := range cfg.Clusters {
+		add(healthTokenFile(&cfg.Clusters[i]))
+	}
+	return paths
+}
+
+// tokenFile is a token that the configuration names.
+type tokenFile struct {
+	path    string // as the configuration has it
+	source  string // the file to replace: path, or the one that systemd loads it from; "" if that is unknown
+	content []byte // nil if the file is missing
+}
+
+// readTokenFile reads a token at its source, which is newer than systemd's copy until the service restarts.
+func (r *renewal) readTokenFile(ctx context.Context, path string) (tokenFile, error) {
+	t := tokenFile{path: path, source: path}
+	if isFromSystemd(path) {
+		t.source = systemdCredentialAt(path).source(ctx, r.dir)
+	}
+	var err error
+	t.content, err = os.ReadFile(t.name())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return t, fmt.Errorf("%w: run this as root", err)
+	}
+	return t, nil
+}
+
+// name returns how messages refer to the token.
+func (t tokenFile) name() string {
+	if t.source == "" {
+		return t.path
+	}
+	return t.source
+}
+
+func (t tokenFile) claims() claims { return claimsOf(string(t.content)) }
+
+// restartCommand returns the command that makes kuberelay use a new token; "" if it needs none.
+func (t tokenFile) restartCommand() string {
+	if !isFromSystemd(t.path) {
+		return ""
+	}
+	return "systemctl restart " + systemdCredentialAt(t.path).unit
+}

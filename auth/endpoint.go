@@ -40,6 +40,8 @@ type Endpoint struct {
 	Proxy func(*http.Request) (*url.URL, error)
 	// UserAgent is for requests that have none.
 	UserAgent string
+	// DisableCompression is the kubeconfig's disable-compression: ask for gzip only if a client does.
+	DisableCompression bool
 }
 
 // UserAgent returns "kuberelay/VERSION (OS/ARCH)", in the form of
@@ -64,6 +66,8 @@ func newEndpoint(c *rest.Config, certificate *tls.Certificate, userAgent string)
 		Authority: c.CAData,
 		Proxy:     c.Proxy,
 		UserAgent: c.UserAgent,
+
+		DisableCompression: c.DisableCompression,
 	}
 	if e.Proxy == nil {
 		e.Proxy = utilnet.NewProxierWithNoProxyCIDR(http.ProxyFromEnvironment)

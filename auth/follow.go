@@ -11,7 +11,7 @@ import (
 // Refresh returns when everything that was written to the files before the call is in use. While
 // they are unchanged, that costs one stat for each file, and takes no lock.
 func (k *Kubeconfig) Refresh() {
-	if seen := k.settled.Load(); seen != nil && seen.Holds() {
+	if seen := k.settled.Load(); seen != nil && seen.Holds() && k.loginHolds() {
 		return
 	}
 	before := k.fileChecks.Load()

@@ -33,6 +33,7 @@ type keeper struct {
 	snapshot atomic.Pointer[snapshot] // stored under mu
 
 	settled    atomic.Pointer[filestate.State] // a lock-free copy of seen, set after publishing; nil after a failed load
+	loginSeen  atomic.Pointer[filestate.State] // see [keeper.followLogin]
 	fileChecks atomic.Uint64                   // how many checks of the files have begun
 
 	ctx    context.Context // ends with Close
@@ -110,6 +111,7 @@ func newKeeper(o keeperOptions) (*keeper, error) {
 		return nil, err
 	}
 	k.adopt(l, before)
+	k.followLogin()
 	k.notify()
 	return k, nil
 }

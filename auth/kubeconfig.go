@@ -40,6 +40,9 @@ type KubeconfigOptions struct {
 	// Login returns the command with which a person runs the exec plugin in a terminal. Default:
 	// kubectl version.
 	Login func() string
+	// SavedLogin returns the file with the user's tokens if the exec plugin is kuberelay login, and otherwise "".
+	// It may be nil. When the file gets another token or loses it, the previous one is dropped at once.
+	SavedLogin func(*rest.Config) string
 	// UserAgent is for a kubeconfig that sets none. Default: UserAgent("").
 	UserAgent string
 	// OnRefresh is called when the credential was fetched or read again, with the result

@@ -37,6 +37,7 @@ type sourceState struct {
 	retryAt      time.Time          // the earliest time for the next fetch
 	err          error              // of the last fetch
 	pause        unattendedPause
+	login        savedLogin // written under keeper.reloading too
 }
 
 // loadKubeconfig reads and checks everything again, so that the result can be used as a
@@ -71,6 +72,9 @@ func loadKubeconfig(o *KubeconfigOptions) (*loaded, error) {
 		return nil, err
 	}
 	l.source = &sourceState{Source: s, credential: s.Fixed}
+	if s.Fetch != nil && o.SavedLogin != nil {
+		l.source.login = readLogin(o.SavedLogin(c))
+	}
 	if l.as, err = source.Impersonated(c); err != nil {
 		return nil, err
 	}
@@ -91,7 +95,7 @@ func (l *loaded) identify(c *rest.Config) (origin string, connection source.Iden
 	}
 	server := source.Identify(l.endpoint.URL.String(), string(c.CAData), c.ServerName, strconv.FormatBool(c.Insecure), proxy)
 	return string(server[:]), source.Identify(string(server[:]), strings.Join(c.NextProtos, ","), l.endpoint.UserAgent,
-		source.CertificateDER(l.certificate)), nil
+		source.CertificateDER(l.certificate), strconv.FormatBool(c.DisableCompression)), nil
 }
 
 // with returns a copy of e that has the given generation. If certificate is not nil, the copy

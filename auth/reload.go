@@ -34,6 +34,7 @@ func (k *keeper) withFiles(ctx context.Context, f func()) {
 // reloadLocked is reload for a caller that holds the lock.
 func (k *keeper) reloadLocked(ctx context.Context, forced bool) {
 	k.fileChecks.Add(1)
+	defer k.followLogin() // even if the kubeconfig cannot be read
 	main := k.files()
 	current := filestate.LookQuietly(ctx, k.watched(main))
 	changed := k.state != filesGood || !k.seen.Unchanged(&current)

@@ -119,14 +119,18 @@ func moveIfSlower[T any](b *bindings, c []*entry[T], from *entry[T], identity ui
 	targets := targetBuf[:0]
 	for _, e := range fastest(fastestBuf[:0], c, now) {
 		l := e.latencies.Load()
-		if l.fasterThan(from.latencies.Load()) && now-l.observed <= maxSampleAge && e.acceptsMoves(now) {
+		if l.fasterThan(from.latencies.Load()) && now-l.observed <= maxSampleAge && !e.avoided(now) {
 			targets = append(targets, e)
 		}
 	}
 	if len(targets) == 0 {
 		return from
 	}
+	// The client waits for its own choice. Otherwise the first member to accept moves would get all clients.
 	to := chooseByHash(targets, identity)
+	if !to.acceptsMoves(now) {
+		return from
+	}
 	moved := b.staying(bound, stayAfterMove)
 	moved.member = to.tag
 	moved.nextFasterMove = b.now + 1 + seconds(fasterMoveInterval)

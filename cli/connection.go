@@ -51,8 +51,6 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 	timeout := names.Timeout
 	names.ContextOverrideFlags.Namespace = clientcmd.FlagInfo{}
 	names.Timeout = clientcmd.FlagInfo{}
-	compression := names.ClusterOverrideFlags.DisableCompression
-	names.ClusterOverrideFlags.DisableCompression = clientcmd.FlagInfo{}
 
 	all := pflag.NewFlagSet("connection", pflag.ContinueOnError)
 	clientcmd.BindOverrideFlags(&c.overrides, all, names)
@@ -66,8 +64,6 @@ func (c *connection) addFlags(fs, ignored *pflag.FlagSet) {
 
 	namespace.BindStringFlag(ignored, new(string))
 	ignored.StringVar(&c.kuberc, "kuberc", "", "")
-	// Only exec plugins see this flag: the proxy requests whatever compression its clients request.
-	compression.BindBoolFlag(ignored, &c.overrides.ClusterInfo.DisableCompression)
 	timeout.BindStringFlag(ignored, &c.overrides.Timeout)
 }
 
@@ -77,7 +73,9 @@ func (c *connection) configure(flags config.ProxyFlags) (*config.Configuration, 
 	c.pinned = !flags.FollowKubeconfig
 	c.follows = flags.FollowKubeconfig
 	c.promoteServer(flags.Servers)
-	return flags.Configuration(config.Connection{Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login})
+	return flags.Configuration(config.Connection{
+		Load: c.load, Files: c.files, Hosts: c.hosts, Login: c.login, SavedLogin: savedLoginOf,
+	})
 }
 
 // promoteServer makes the first of --servers act as --server if nothing else names a server. Errors are left to
@@ -285,6 +283,7 @@ var connectionFlags = []struct{ name, usage string }{
 	{"insecure-skip-tls-verify",
 		"If true, the API servers' certificates will not be checked for validity. This will make your HTTPS connections insecure."},
 	{"proxy-url", "The URL of a proxy through which to connect to the API servers."},
+	{"disable-compression", "If true, do not ask the API servers to compress lists for clients that name no encoding."},
 	{"client-certificate", "Path to a client certificate file for TLS."},
 	{"client-key", "Path to a client key file for TLS."},
 	{"token", "Bearer token for authentication to the API servers."},

@@ -37,15 +37,19 @@ func TestAContextReachesItsClusterOrIsWarnedOf(t *testing.T) {
 		prod, staging string
 		warning       string
 	}{
-		"a listener for each":          {[]string{team, neutral + "any", own}, "", "10.0.0.1:8443", "10.0.0.1:8444", ""},
-		"one without a cluster":        {[]string{neutral + "team"}, "", "10.0.0.1:8445", "10.0.0.1:8445", ""},
-		"another without a cluster":    {[]string{team, neutral + "any"}, "", "10.0.0.1:8443", "10.0.0.1:8445", ""},
-		"only a path":                  {[]string{team}, "", "10.0.0.1:8443", "10.0.0.1:8443", "then act on cluster prod"},
-		"another name for the host":    {[]string{team, own}, "--server=relay:8443", "relay:8443", "relay:8444", ""},
-		"a port that is translated":    {[]string{team, own}, "--server=relay:8444", "relay:8444", "relay:8444", "--listener=own --server=HOST:PORT --cluster=staging"},
-		"a name for all hosts":         {[]string{team + ", sharedName: k8s", own + ", sharedName: k8s"}, "", "k8s:8443", "k8s:8444", ""},
-		"one listener lacks it":        {[]string{team + ", sharedName: k8s", own}, "", "k8s:8443", "k8s:8443", "then act on cluster prod"},
-		"an ingress":                   {[]string{neutral + `team, sharedName: "k8s:443"`, own + ", sharedName: k8s"}, "", "k8s:443", "k8s:443", ""},
+		"a listener for each":       {[]string{team, neutral + "any", own}, "", "10.0.0.1:8443", "10.0.0.1:8444", ""},
+		"one without a cluster":     {[]string{neutral + "team"}, "", "10.0.0.1:8445", "10.0.0.1:8445", ""},
+		"another without a cluster": {[]string{team, neutral + "any"}, "", "10.0.0.1:8443", "10.0.0.1:8445", ""},
+		"only a path":               {[]string{team}, "", "10.0.0.1:8443", "10.0.0.1:8443", "then act on cluster prod"},
+		"another name for the host": {[]string{team, own}, "--server=relay:8443", "relay:8443", "relay:8444", ""},
+		"a port that is translated": {[]string{team, own}, "--server=relay:8444", "relay:8444", "relay:8444", "--listener=own --server=HOST:PORT --cluster=staging"},
+		"a name for all hosts":      {[]string{team + ", sharedName: k8s", own + ", sharedName: k8s"}, "", "k8s:8443", "k8s:8444", ""},
+		"one listener lacks it":     {[]string{team + ", sharedName: k8s", own}, "", "k8s:8443", "k8s:8443", "then act on cluster prod"},
+		"an ingress":                {[]string{neutral + `team, sharedName: "k8s:443"`, own + ", sharedName: k8s"}, "", "k8s:443", "k8s:443", ""},
+		"loopback, behind a router": {
+			[]string{`name: team, address: ":8443", cluster: prod, advertiseURL: "https://h"`, `name: own, address: ":8444", cluster: staging, advertiseURL: "https://h:444"`},
+			"--server=127.0.0.1:8443", "127.0.0.1:8443", "127.0.0.1:8444", "",
+		},
 		"listeners that are announced": {[]string{team + `, advertiseURL: "https://h"`, own + `, advertiseURL: "https://h:444"`}, "", "h", "h:444", ""},
 	} {
 		t.Run(name, func(t *testing.T) {

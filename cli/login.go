@@ -156,7 +156,9 @@ func newLogout(s streams) *cobra.Command {
 		Use:   "logout [options]",
 		Short: "Log out and delete the saved OIDC tokens",
 		Long: `Delete the login that "kuberelay login" saved, and ask the issuer to revoke it.
-An ID token that a program has already received stays valid until it expires.`,
+A running "kuberelay proxy" or "kuberelay run" stops sending the login's token.
+An ID token that another program has already received stays valid until it
+expires.`,
 		Example:               "# Log out from the current context of your kubeconfig\nCOMMAND",
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,

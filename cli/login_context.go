@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/cli/autostart"
@@ -21,6 +22,23 @@ func loginArgs(k *api.Config, context string) []string {
 		return nil
 	}
 	return user.Exec.Args
+}
+
+// savedLoginOf returns the file of the login that a user's exec plugin provides; "" unless that is kuberelay login.
+func savedLoginOf(c *rest.Config) string {
+	if c.ExecProvider == nil || len(c.ExecProvider.Args) == 0 || c.ExecProvider.Args[0] != "login" {
+		return ""
+	}
+	var flags loginFlags
+	fs, err := flags.parse(c.ExecProvider.Args[1:])
+	if err != nil || fs.NArg() > 0 || flags.issuer == "" { // another program has a command of that name
+		return ""
+	}
+	l, err := flags.saved()
+	if err != nil {
+		return "" // the plugin reports it
+	}
+	return l.Path()
 }
 
 // loginContext returns the context for a manual login, normally the current one. If the current

@@ -119,15 +119,10 @@ func (o *loginOptions) login(s streams) (*login.Login, error) {
 	if o.issuer == "" || o.clientID == "" {
 		return nil, errors.New("--issuer and --client-id are both needed")
 	}
-	cache, err := userfile.CacheDirectory()
-	if err != nil {
-		return nil, fmt.Errorf("no directory for logins: %w", err)
-	}
-	l, err := o.settings()
+	l, err := o.saved()
 	if err != nil {
 		return nil, err
 	}
-	l.Directory = filepath.Join(cache, "logins")
 	l.Terminal = s.err
 	if o.browser && (o.browserAsked || !login.UnderWSL()) {
 		l.Browser = login.Browser()
@@ -141,6 +136,20 @@ func (o *loginOptions) login(s streams) (*login.Login, error) {
 			return nil, fmt.Errorf("--client-secret-file: %w", err)
 		}
 	}
+	return l, nil
+}
+
+// saved is like settings, and also says where the login is saved.
+func (o *loginFlags) saved() (*login.Login, error) {
+	cache, err := userfile.CacheDirectory()
+	if err != nil {
+		return nil, fmt.Errorf("no directory for logins: %w", err)
+	}
+	l, err := o.settings()
+	if err != nil {
+		return nil, err
+	}
+	l.Directory = filepath.Join(cache, "logins")
 	return l, nil
 }
 

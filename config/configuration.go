@@ -227,6 +227,10 @@ type Connection struct {
 	// that clients get when the plugin fails. Nil means kubectl version.
 	Login func() string
 
+	// SavedLogin returns the file in which the exec plugin of a result of Load keeps its tokens, or "". Nil means
+	// that no such file is known. See [auth.KubeconfigOptions.SavedLogin].
+	SavedLogin func(*rest.Config) string
+
 	// Pinned keeps the daemon on the cluster that Load returned at startup: later results of Load are
 	// ignored unless they lead to the same cluster.
 	Pinned bool

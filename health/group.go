@@ -184,7 +184,7 @@ func (g *Group) ProbeNow(id string) {
 }
 
 // AwaitProbe waits until a target has passed a probe since the given time, has failed one, or has
-// changed its state. It reports whether it had to wait.
+// changed its state, and OnTransition has returned. It reports whether it had to wait.
 func (g *Group) AwaitProbe(ctx context.Context, id string, since time.Time) (waited bool) {
 	const poll = 5 * time.Millisecond
 	for was := g.State(id); ctx.Err() == nil; waited = true {
@@ -194,10 +194,11 @@ func (g *Group) AwaitProbe(ctx context.Context, id string, since time.Time) (wai
 		}
 		s := w.published.Load().status
 		probed := w.lastProbeSuccess.Load() >= since.UnixNano() || !s.LastProbe.Before(since)
-		if probed || s.State != was {
+		reported := w.reported.Load().status.State == s.State
+		if reported && (probed || s.State != was) {
 			break
 		}
-		if w.probeStart.Load() == nil {
+		if reported && w.probeStart.Load() == nil {
 			w.probeNow()
 		}
 		select {

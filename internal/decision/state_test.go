@@ -118,6 +118,18 @@ func TestDecisionsTakeEffect(t *testing.T) {
 	}
 }
 
+// A lift tells by the reasons which names were revoked together, so all hosts need the same ones.
+func TestARepeatedRevocationOfAPeerReplacesTheReason(t *testing.T) {
+	s := State{
+		Revoked: []Revocation{{Client: "alice", Reason: "on leave"}},
+		Mesh:    []gossip.Intent{Revocation{Client: "alice"}.intent()},
+	}
+	s.follow(known(), time.Now())
+	if diff := cmp.Diff([]Revocation{{Client: "alice"}}, s.Revoked); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestUnsentDecisionsAreSaved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state.json")
 	i := openStore(t, path)

@@ -22,11 +22,6 @@ var (
 	ErrPlain = errors.New("the server has to be sent the client's own query")
 )
 
-// longWatch is the shortest timeout that an API server chooses for a watch whose client sets none.
-//
-// Source: kube-apiserver --min-request-timeout.
-const longWatch = 30 * time.Minute
-
 // format is how a watch's events are encoded.
 type format uint8
 
@@ -60,9 +55,8 @@ func formatOf(contentType, contentEncoding string) format {
 // events are unordered, so the watch cannot be resumed until the client has them all. client-go's reflector
 // and RetryWatcher follow the same rule.
 type Watch struct {
-	query     string // the client's query
-	bookmarks bool   // the client asked for bookmarks
-	start     time.Time
+	query     string    // the client's query
+	bookmarks bool      // the client asked for bookmarks
 	end       time.Time // from timeoutSeconds; zero if the API server chooses the timeout
 	expiring  bool      // see [Watch.Expiring]
 
@@ -101,7 +95,7 @@ func NewWatch(rawQuery, accept string, now time.Time) *Watch {
 	if err != nil || strings.Contains(accept, "cbor") || query.Has("continue") {
 		return nil
 	}
-	w := &Watch{query: rawQuery, bookmarks: isTrue(query, "allowWatchBookmarks"), start: now}
+	w := &Watch{query: rawQuery, bookmarks: isTrue(query, "allowWatchBookmarks")}
 	if seconds, err := strconv.ParseInt(query.Get("timeoutSeconds"), 10, 32); err == nil && seconds > 0 {
 		w.end = now.Add(time.Duration(seconds) * time.Second)
 	}
@@ -136,7 +130,7 @@ func (w *Watch) Query(now time.Time) (string, bool) {
 	if !w.Resumable() {
 		return "", false
 	}
-	if !w.end.IsZero() && w.Over(now) {
+	if w.Over(now) {
 		return "", false
 	}
 	if !w.end.IsZero() {
@@ -195,15 +189,12 @@ func (w *Watch) Position() (version uint64, passed int64) {
 }
 
 // Over reports whether a clean end of the API server's response is the end of the watch. That is so
-// if the watch's timeout has passed, or if the last event was an ERROR.
+// if the client's timeoutSeconds have passed, or if the last event was an ERROR.
 func (w *Watch) Over(now time.Time) bool {
 	if w.failed {
 		return true
 	}
-	if w.end.IsZero() {
-		return now.Sub(w.start) >= longWatch
-	}
-	return !now.Before(w.end.Add(-time.Second))
+	return !w.end.IsZero() && !now.Before(w.end.Add(-time.Second))
 }
 
 // Answer is called with the headers of an API server's 200. It returns false if the response's

@@ -19,3 +19,17 @@ func TestEntriesOfTheLocalUsersKubeconfigThatCannotWork(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnusableKubeconfigOfLocalUsersIsNotSkipped(t *testing.T) {
+	_, f := brokered(t, &reviews{})
+	if err := os.Rename(f.path("kubeconfig"), f.path("prod.kubeconfig")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir(f.path("kubeconfig"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	got := first(t, f.examine("DIR/kubeconfig", "DIR/prod.kubeconfig"), "kubeconfig")
+	if got.Verdict != Warning || !strings.Contains(got.Text, "cannot check the local users' kubeconfig: read "+f.path("kubeconfig")) {
+		t.Errorf("%+v", got)
+	}
+}

@@ -56,6 +56,17 @@ type file struct {
 	save func(path string, content []byte) error
 }
 
+// Path returns the file in which the login is saved.
+func (l *Login) Path() string {
+	parts := []any{l.Issuer, l.ClientID, l.Scopes}
+	if len(l.Parameters) > 0 { // they may select another account
+		parts = append(parts, l.Parameters)
+	}
+	key, _ := json.Marshal(parts) // strings always marshal
+	sum := sha256.Sum256(key)
+	return filepath.Join(l.Directory, hex.EncodeToString(sum[:16])+".json")
+}
+
 // open returns the login's file, which need not exist. It creates the directory, accessible only to this user.
 func (l *Login) open() (*file, error) {
 	if err := os.MkdirAll(l.Directory, 0o700); err != nil {
@@ -64,16 +75,7 @@ func (l *Login) open() (*file, error) {
 	if err := os.Chmod(l.Directory, 0o700); err != nil { // fails if it is another user's
 		return nil, fmt.Errorf("the directory for logins: %w", err)
 	}
-	parts := []any{l.Issuer, l.ClientID, l.Scopes}
-	if len(l.Parameters) > 0 { // they may select another account
-		parts = append(parts, l.Parameters)
-	}
-	key, err := json.Marshal(parts)
-	if err != nil {
-		return nil, err
-	}
-	sum := sha256.Sum256(key)
-	f := &file{filepath.Join(l.Directory, hex.EncodeToString(sum[:16])+".json"), fileperm.WriteSecret}
+	f := &file{l.Path(), fileperm.WriteSecret}
 	if l.save != nil {
 		f.save = l.save
 	}
@@ -88,7 +90,7 @@ func (f *file) read() (entry, error) {
 		return entry{}, nil
 	}
 	var e entry
-	if err == nil && json.Unmarshal(raw, &e) != nil { // the JSON error may quote a token
+	if err == nil && (json.Unmarshal(raw, &e) != nil || e.Issuer == "") { // the JSON error may quote a token
 		err = errors.New(f.path + " is damaged")
 	}
 	if err != nil {

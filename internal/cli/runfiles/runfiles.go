@@ -33,6 +33,7 @@ type Directory struct {
 
 	path      string
 	authority []byte // the CA certificate in PEM; its key is stored nowhere
+	release   func() // see [Directory.keepFromCleaners]
 
 	context, token string       // of the kubeconfig, once that is written
 	refuser        *http.Server // refuses requests for the other contexts; nil if there are none
@@ -58,6 +59,8 @@ func Create() (*Directory, error) {
 		CertFile: filepath.Join(path, "tls.crt"), KeyFile: filepath.Join(path, "tls.key"), path: path,
 		authority: issuer.Pair().Certificate,
 	}
+	d.release = d.keepFromCleaners()
+	defer d.advanceAccessTimes()
 	err = errors.Join(os.WriteFile(d.CertFile, listener.Certificate, 0o600), os.WriteFile(d.KeyFile, listener.Key, 0o600))
 	if err != nil {
 		return nil, errors.Join(err, d.Remove())
@@ -71,6 +74,7 @@ func (d *Directory) Remove() error {
 		_ = d.refuser.Close() // nobody waits for its responses
 		d.refusing.Wait()
 	}
+	d.release()
 	return os.RemoveAll(d.path)
 }
 
@@ -119,6 +123,7 @@ func (d *Directory) WriteKubeconfig(a Access) error {
 			}
 		}
 	}
+	defer d.advanceAccessTimes()
 	return clientcmd.WriteToFile(k, d.kubeconfig())
 }
 

@@ -94,6 +94,7 @@ func (d *Directory) GuardShell(args []string, e *Environment) (guarded []string,
 	if text, err := os.ReadFile(own); err == nil && execsAnotherShell.Match(text) {
 		warning = own + " may replace the shell with another program: if KUBECONFIG is set there or later, commands do not go through kuberelay run"
 	}
+	defer d.advanceAccessTimes()
 	return guarded, warning, os.WriteFile(path, []byte(script), 0o600)
 }
 

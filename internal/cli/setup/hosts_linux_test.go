@@ -83,7 +83,7 @@ func bundleFor(t *testing.T, file, name string) []byte {
 func join(t *testing.T, bundle []byte, dir string) (Joined, error) {
 	testenv.NeedAddress(t, "127.0.0.2")
 	return Join(t.Context(), JoinOptions{
-		Bundle: bytes.NewReader(bundle), Dir: dir, ForClients: func(*config.Configuration) ([]byte, error) { return []byte("for clients"), nil },
+		Bundle: bytes.NewReader(bundle), Dir: dir, ForClients: func(*config.Configuration) ([]byte, error) { return []byte("# for clients"), nil },
 	})
 }
 

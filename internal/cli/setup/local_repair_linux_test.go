@@ -156,6 +156,9 @@ func TestRenewRepairsOnlyWhatNoLongerWorksForLocalUsers(t *testing.T) {
 			func(_ *localUsers, k *api.Config) { k.Clusters["prod"].TLSServerName = "" }, "has no tls-server-name",
 		},
 		"a chain without its root": {func(u *localUsers) { u.install(forLoopback) }, "does not trust", unchanged, "up to the root CA"},
+		"a chain without its root, for another name": {
+			func(u *localUsers) { u.install(forName) }, "does not trust", unchanged, "signed by unknown authority). It is unchanged: append its chain",
+		},
 		"an expired certificate is no problem of the entry": {
 			func(u *localUsers) {
 				u.install(company.Issue("bastion", pki.Server("127.0.0.1"), pki.Until(time.Now().Add(-time.Hour))))

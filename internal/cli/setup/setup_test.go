@@ -57,7 +57,7 @@ func newHost(t *testing.T) *host {
 	h.Options = Options{
 		Name: "prod", Users: []string{"alice", "bob"}, Policy: "read-only", ClusterRole: "view", Namespace: "kube-system", ServiceAccount: "kuberelay",
 		Layout:     Layout{Config: in("etc/k"), Run: in("r"), Log: in("log"), State: in("lib")},
-		ForClients: func(*config.Configuration) ([]byte, error) { return []byte("for clients"), nil },
+		ForClients: func(*config.Configuration) ([]byte, error) { return []byte("# for clients"), nil },
 		Print:      func(text []byte) error { h.printed = string(text); return nil },
 	}
 	return h
@@ -109,7 +109,7 @@ func TestSetUpWorksAndHasNothingOfTheAdministrator(t *testing.T) {
 				t.Errorf("%s has the administrator's token", path)
 			}
 		}
-		if files[r.Token] != "new" || files[r.ClientKubeconfig] != "for clients" {
+		if files[r.Token] != "new" || files[r.ClientKubeconfig] != "# for clients" {
 			t.Errorf("files: %q", files)
 		}
 		if !strings.Contains(h.printed, "resourceNames: [alice, bob]") || !strings.Contains(h.printed, "name: kuberelay-users:prod:view:kube-system.kuberelay\n") ||

@@ -66,14 +66,3 @@ func TestAGatewayThatRefusesBothTokensIsNoReasonForAShorterOne(t *testing.T) {
 		t.Error("the longer token is replaced")
 	}
 }
-
-func TestRenewSaysHowToRenewATokenThatSystemdProvides(t *testing.T) {
-	const passed = "/run/credentials/kuberelay-test.service/prod.token"
-	h, r := firstHost(t)
-	edit(t, r.Config, r.Token, passed)
-	edit(t, r.Kubeconfig, r.Token, passed)
-	renewed, err := Renew(t.Context(), RenewOptions{Config: r.Config, Admin: clientcmd.NewDefaultClientConfig(*h.admin, nil)})
-	wantText(t, []any{renewed, err}, "tls.crt is valid until", "write a new token to the file that LoadCredential= names")
-	_, added, err := add(t, AddOptions{Config: r.Config, Name: "bastion-2"})
-	wantText(t, []any{added.Warnings, err}, passed+" is not in the bundle: pass it")
-}

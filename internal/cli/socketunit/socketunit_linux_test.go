@@ -43,6 +43,10 @@ func TestAddressesComeFromTheProcessOrFromSystemd(t *testing.T) {
 			t.Errorf("%s is %s, want %s; the original has %s", address, got, want, c.Listeners[0].Address)
 		}
 	}
+	c.Listeners = []config.Listener{{Address: "systemd:tls.socket"}, {Address: ":8443"}}
+	if got := Resolve(t.Context(), &c).Listeners[0].Address; got != "127.0.0.1:8001" {
+		t.Errorf("beside a listener at its first socket, the unit is at %s", got)
+	}
 	for address, want := range map[string]bool{":8443": true, "127.0.0.1:8001": true, ":8001": false} {
 		if got := Holds(t.Context(), address); got != want {
 			t.Errorf("a unit holds %s: %t", address, got)

@@ -198,6 +198,8 @@ func New(o Options) (*Cluster, error) {
 	forward.SetKeepsStreams(c.route, c.members.onlyLeaving)
 	forward.SetViaHosts(c.route, c.viaHosts)
 	forward.SetRefusesOwn(c.route, func(id string) bool { return c.member(id).reportedState(health.Ready) != health.Ready })
+	forward.SetCompresses(c.route, func() bool { return !c.kubeconfig.Endpoint().DisableCompression })
+	forward.SetProbeHooks(c.route, forward.ProbeHooks{AwaitBeforeSession: c.awaitHostAfterIdleMode, AwaitFirst: c.awaitFirstProbes})
 	forward.SetSteeringHooks(c.route, forward.SteeringHooks{
 		SameServer: c.sameServer, Starting: c.starting, Moved: c.onMove,
 		Failed: func(id string) { c.tests.Suspect(id, "") }, StorageFailed: c.tests.SuspectStorage,
@@ -256,6 +258,8 @@ func (c *Cluster) openKubeconfig(o Options) (*auth.Kubeconfig, error) {
 		Rest:      o.Rest,
 		Login:     o.Config.Connection.Login,
 		OnRefresh: c.onRefresh,
+
+		SavedLogin: o.Config.Connection.SavedLogin,
 	})
 }
 

@@ -18,6 +18,9 @@ const recentUse = 10 * time.Second
 // longWait is how long a request may wait for its response headers before a test of its server is due.
 const longWait = time.Second
 
+// wakeTime is how long after idle mode the states of the servers may still be those from before it.
+const wakeTime = time.Second
+
 // usage tracks whether clients use a cluster and its servers. It controls idle mode: see idle.go.
 type usage struct {
 	cluster           *Cluster
@@ -48,11 +51,11 @@ func (u *usage) markUsed() {
 	}
 }
 
-// justWoken reports whether idle mode has ended less than a second ago: see [silence.Evidence.Woken].
+// justWoken reports whether idle mode has ended less than wakeTime ago: see [silence.Evidence.Woken].
 // It is always false if gate.Watched is set.
 func (u *usage) justWoken() bool {
 	woken := u.woken.Load()
-	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < time.Second
+	return !woken.IsZero() && !u.gate.Watched && time.Since(woken) < wakeTime
 }
 
 // onAttempt implements [forward.Hooks.Use]. The first attempt after idle mode triggers a probe, because the

@@ -66,3 +66,13 @@ func TestPersonNameHasTheSystemsSpelling(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRevocationOfAUIDNamesItsUser(t *testing.T) {
+	for name, want := range map[string]string{"uid:0": "root", "uid:54321": "", "guest": ""} {
+		s := newService(t, config.Client{Name: "local", Match: []identify.Match{{UID: new(uint32(0))}, {UID: new(uint32(54321))}}})
+		done, err := s.Order(t.Context(), admin.RevokeOrder{Client: name})
+		if err != nil || done.UnixUser != want {
+			t.Errorf("%s: %+v, %v, want the user %q", name, done, err, want)
+		}
+	}
+}

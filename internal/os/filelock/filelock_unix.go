@@ -23,3 +23,13 @@ func Try(f *os.File) error {
 		}
 	}
 }
+
+// ShareDirectory takes a shared lock on a directory, until unlock is called. It does nothing if that fails.
+func ShareDirectory(path string) (unlock func()) {
+	f, err := os.Open(path)
+	if err != nil {
+		return func() {}
+	}
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	return func() { f.Close() }
+}

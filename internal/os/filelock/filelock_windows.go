@@ -16,3 +16,6 @@ func Try(f *os.File) error {
 	}
 	return nil
 }
+
+// ShareDirectory does nothing, because Windows cannot lock a directory.
+func ShareDirectory(string) (unlock func()) { return func() {} }

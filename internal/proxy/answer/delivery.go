@@ -76,15 +76,10 @@ func EndOfWatch(r *http.Request, e *flight.EndedError) (Status, bool) {
 	if e.Reason == flight.CloseNamespaces { // every client has to list again
 		return Ended(e), true
 	}
-	resumes, _ := strconv.ParseBool(r.URL.Query().Get("allowWatchBookmarks"))
-	if resumes && hosts.AttemptOf(r.Header).FailsOver {
+	if asksForBookmarks(r) && hosts.AttemptOf(r.Header).FailsOver {
 		return Status{}, false // another kuberelay, which asks for the reason and tells its own client
 	}
-	// After a token has expired or a reload has replaced a token or a CA, the client may well have a
-	// valid credential. Informers and Python's client then continue by themselves. After an error,
-	// informers would list everything again, and Python would raise an exception.
-	restarts := resumes || strings.HasPrefix(r.UserAgent(), "OpenAPI-Generator/")
-	if restarts && (e.Reason == flight.CloseExpired || e.Reason == flight.CloseRemoved) {
+	if restartsByItself(r) && (e.Reason == flight.CloseExpired || e.Reason == flight.CloseRemoved) {
 		return Status{}, false
 	}
 	var advice string
@@ -103,6 +98,24 @@ func EndOfWatch(r *http.Request, e *flight.EndedError) (Status, bool) {
 	a := Ended(e)
 	a.Message = "the watch was ended: " + e.Message + "; " + advice
 	return a, true
+}
+
+func asksForBookmarks(r *http.Request) bool {
+	asks, _ := strconv.ParseBool(r.URL.Query().Get("allowWatchBookmarks"))
+	return asks
+}
+
+// restartsByItself reports whether a watch is an informer's, or that of Python's client. After a token has expired or
+// a reload has replaced a token or a CA, the client may well have a valid credential. These clients then continue
+// by themselves. After an error, informers would list everything again, and Python would raise an exception.
+func restartsByItself(r *http.Request) bool {
+	return asksForBookmarks(r) || strings.HasPrefix(r.UserAgent(), "OpenAPI-Generator/")
+}
+
+// ReportsRefusal reports whether the watch r, which cannot be resumed because of a refusal, is to end with that as
+// its last event.
+func ReportsRefusal(r *http.Request, refusal Status) bool {
+	return refusal.Code != http.StatusUnauthorized || !restartsByItself(r)
 }
 
 // WatchRefused is for the last event of a watch that had lost its server, and was then refused with

@@ -95,6 +95,8 @@ type Cluster struct {
 	keepsStreams  func(upstream string) bool
 	refusesOwn    func(upstream string) bool // see [SetRefusesOwn]
 	viaHosts      func() bool                // see [SetViaHosts]
+	compresses    func() bool                // see [SetCompresses]
+	probes        ProbeHooks
 }
 
 // SetKeepsStreams gives c a function that reports whether a draining upstream keeps its streams. Without

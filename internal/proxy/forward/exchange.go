@@ -44,6 +44,7 @@ type outgoing struct {
 	base        string        // the path of the upstream's URL, which clients do not see
 	headerValid bool          // request.Header has been built, and the lease and the body are still the same
 	injected    bool          // the header has the lease's credential, not one that the client sent
+	addsGzip    bool          // see [Request.addsGzip]
 	attempt     hosts.Attempt // what the header announces to another kuberelay host
 }
 
@@ -101,6 +102,9 @@ func (x *exchange) prepare(u *upstream.Upstream) {
 		x.Cluster.Mark.Add(header, x.HTTP.Header)
 		if x.Resumable {
 			limitEncoding(header, out.query)
+		}
+		if out.addsGzip {
+			header["Accept-Encoding"] = onlyGzip
 		}
 		out.scheme = u.URL.Scheme
 		out.request.Header = header

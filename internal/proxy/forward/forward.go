@@ -67,11 +67,15 @@ func (x *exchange) begin(query string) *Failure {
 	if x.Reviewer != nil && x.Body.buffered != nil {
 		x.Reviewer.Buffered(x.Body.buffered)
 	}
+	x.out.addsGzip = x.addsGzip()
 	if f := x.roundTrip(x.Start.Add(uploadTime)); f != nil {
 		x.endAttempt()
 		return f
 	}
 	x.Result.IsolatedError = x.hasIsolatedError()
+	if x.out.addsGzip {
+		decompress(x.attempt.resp)
+	}
 	if x.Reviewer != nil {
 		x.Reviewer.Amend(x.attempt.resp)
 	}
@@ -143,7 +147,7 @@ func (x *exchange) resetRetries(since time.Time, avoid []string) {
 }
 
 // choose makes next an upstream that can be used now. It waits for one if next is empty, and picks again if
-// [Hooks.Use] asks for that.
+// a hook asks for that.
 func (x *exchange) choose(next *choice) *Failure {
 	for {
 		if !next.ok {
@@ -155,17 +159,22 @@ func (x *exchange) choose(next *choice) *Failure {
 		if !next.ok {
 			return x.noUpstreamFailure()
 		}
-		use := x.Cluster.Hooks.Use
-		if use == nil {
-			return nil
-		}
-		pickAgain := use(x.HTTP.Context(), next.ID(), !x.safe())
-		if !pickAgain {
+		if pickAgain := x.use(next.ID()); !pickAgain {
 			return nil
 		}
 		next.release()
 		*next = x.retry.pick()
 	}
+}
+
+// use tells the cluster that the request is about to use an upstream, and reports whether a hook has waited.
+func (x *exchange) use(id string) (waited bool) {
+	ctx := x.HTTP.Context()
+	if use := x.Cluster.Hooks.Use; use != nil && use(ctx, id, !x.safe()) {
+		return true
+	}
+	await := x.Cluster.probes.AwaitBeforeSession
+	return x.Protocol != "" && await != nil && await(ctx, id)
 }
 
 // authorize obtains the credential for an attempt at u. It returns false without a failure if the credential may

@@ -25,11 +25,31 @@ import (
 func limitEncoding(header http.Header, query string) {
 	if strings.Contains(query, "sendInitialEvents=") &&
 		httpguts.HeaderValuesContainsToken(header["Accept-Encoding"], "gzip") {
-		header["Accept-Encoding"] = []string{"gzip"}
+		header["Accept-Encoding"] = onlyGzip
 	} else {
 		delete(header, "Accept-Encoding")
 	}
 }
+
+// onlyGzip is a value of Accept-Encoding that all requests share.
+var onlyGzip = []string{"gzip"}
+
+// addsGzip reports whether kuberelay asks for a compressed response, and decompresses it. Like kubectl proxy, it
+// does so for a client that names no encoding. Only lists are large enough to gain from that. A shared listener
+// leaves the choice to its clients, because it would spend its own CPU for all of them.
+func (r *Request) addsGzip() bool {
+	if r.Target.Verb != "list" || r.HTTP.Method != http.MethodGet || r.Account.Client != nil {
+		return false
+	}
+	if r.HTTP.Header["Accept-Encoding"] != nil || r.HTTP.Header["Range"] != nil {
+		return false
+	}
+	return r.Cluster.compresses != nil && r.Cluster.compresses()
+}
+
+// SetCompresses gives c a function that reports whether kuberelay may ask for compression on its own. Without it,
+// it never does. Call it before the first request.
+func SetCompresses(c *Cluster, compresses func() bool) { c.compresses = compresses }
 
 // decompressing is a transport that decompresses watches, because a shared watch counts the bytes of
 // events.
@@ -38,14 +58,21 @@ type decompressing struct{ share.Transport }
 func (d decompressing) Watch(ctx context.Context, r *httpclient.Request) (*http.Response, error) {
 	resp, err := d.Transport.Watch(ctx, r)
 	if err == nil {
-		decompress(resp)
+		decompressStream(resp)
 	}
 	return resp, err
 }
 
-// decompress turns a compressed 200 into a plain one, and sets its field Uncompressed.
+// decompressStream is [decompress] for the 200 of a stream. An error goes to the client as it is.
+func decompressStream(resp *http.Response) {
+	if resp.StatusCode == http.StatusOK {
+		decompress(resp)
+	}
+}
+
+// decompress turns a compressed response into a plain one, and sets its field Uncompressed.
 func decompress(resp *http.Response) {
-	if resp.StatusCode != http.StatusOK || firstValue(resp.Header, "Content-Encoding") != "gzip" {
+	if !strings.EqualFold(firstValue(resp.Header, "Content-Encoding"), "gzip") {
 		return
 	}
 	delete(resp.Header, "Content-Encoding")

@@ -28,7 +28,7 @@ const (
 //     pkg/endpoints/filters/authentication.go), which delays or aborts the requests of other clients. So a
 //     credential whose latest response was a 401 uses HTTP/1.1.
 //   - A server that lacks a service account key or a client CA refuses credentials that the others accept. The
-//     health checks notice that for the kubeconfig's credential. For a configured one, the other servers are
+//     health checks notice that for the kubeconfig's credential: see [exchange.retryKubeconfigsCredential]. For a configured one, the other servers are
 //     asked. While they disagree, the credential is "disputed", and avoids those that refuse it.
 type refusals struct {
 	checks sync.Map // *credentialCheck by *auth.Credential, which is nil for the kubeconfig's

@@ -79,11 +79,44 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 		return choice{}, false
 	}
 	s.avoid.add(wasTried, from)
+	if configured(x.Sender.Credentials()) == nil {
+		return x.retryKubeconfigsCredential(from)
+	}
 	if next = x.Cluster.pickAccepting(x.HTTP.Context(), x.Sender.Credentials(), from, s.balancerRequest(byBalancer)); next.ok {
 		x.discardForRetry(outcomeUnauthorized.label)
 		if accepting, _ := Dispute(x.Cluster, configured(x.Sender.Credentials())); slices.Contains(accepting, next.ID()) {
 			s.moveWithCredential(from, next.ID())
 		}
+	}
+	return next, next.ok
+}
+
+// retryKubeconfigsCredential chooses another API server after one has refused the kubeconfig's credential. The
+// health checks use the same credential, so they soon tell which servers accept it. Until then, the client may be
+// at the one that does not.
+func (x *exchange) retryKubeconfigsCredential(from string) (next choice, more bool) {
+	c := x.Cluster
+	if c.Hosts.Any() || x.Sender.Credentials() != c.Credentials { // another host may not have heard of a revocation yet
+		return choice{}, false
+	}
+	pick := func() bool {
+		r := x.retry.balancerRequest(byBalancer)
+		r.AnyVersion = true // the version of a server that refuses the credential may be unknown
+		for _, id := range c.alternatives(from, r) {
+			if c.refusesOwn != nil && c.refusesOwn(id) {
+				r.Tried = append(slices.Clip(r.Tried), id)
+			}
+		}
+		next = c.pickAlternative(from, r)
+		return next.ok
+	}
+	if c.probes.AwaitFirst == nil {
+		pick()
+	} else {
+		c.probes.AwaitFirst(x.HTTP.Context(), x.attempt.latency, pick)
+	}
+	if next.ok {
+		x.discardForRetry(outcomeUnauthorized.label)
 	}
 	return next, next.ok
 }

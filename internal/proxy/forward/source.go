@@ -60,7 +60,7 @@ func (s *Source) Reopen(query string, avoid ...string) *Failure {
 // decompressed decompresses the response to a resumable stream if f is nil, and returns f.
 func (s *Source) decompressed(f *Failure) *Failure {
 	if f == nil && s.x.Resumable {
-		decompress(s.x.attempt.resp)
+		decompressStream(s.x.attempt.resp)
 	}
 	return f
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/kuberelay/kuberelay/internal/proxy/answer"
 	"github.com/kuberelay/kuberelay/internal/proxy/forward"
 	"github.com/kuberelay/kuberelay/proxy/flight"
 	"github.com/kuberelay/kuberelay/proxy/stream"
@@ -57,11 +58,13 @@ func (s *Stream) giveUp(l *loss) state {
 		err = errDrained
 	case l.refusal != nil && whole && s.client.Target.Verb == "watch":
 		s.client.Result.BrokenBy = err
-		s.client.sendError(*l.refusal)
+		if answer.ReportsRefusal(s.client.HTTP, *l.refusal) {
+			s.client.sendError(*l.refusal)
+		}
 		s.client.finish()
 		return ended
 	case errors.Is(err, errEndedEarly) && cause == nil && s.client.Target.Verb == "watch",
-		(l.reason == resumeShared || l.moved()) && whole:
+		(l.reason == resumeShared || l.moved() || l.afterTimeout) && whole:
 		return s.complete()
 	case (errors.Is(err, stream.ErrRefused) || errors.Is(err, stream.ErrPlain)) && s.sendWatchError():
 		s.client.Result.BrokenBy = err

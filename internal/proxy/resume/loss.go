@@ -31,6 +31,9 @@ type loss struct {
 	cause  error  // why the attempt was cancelled, if it was
 	reason string // see [resumeReason]
 	served bool   // see [reader.served]
+	// afterTimeout is set while a watch is renewed after its API server's normal timeout. A direct watch
+	// would have ended then.
+	afterTimeout bool
 	// notBefore is the earliest time at which the next API server is asked.
 	notBefore time.Time
 	// refusal is set if the latest attempt to continue failed because the client has lost its access.
@@ -44,7 +47,8 @@ func newLoss(r *forward.Request, err, cause error) *loss {
 // blamesServer reports whether the API server is at fault, so that the stream should be resumed at
 // another one.
 func (l *loss) blamesServer() bool {
-	return l.mayHaveRestarted() && l.reason != resumeUnread && !l.moved()
+	timedOut := l.afterTimeout && l.reason == resumeEnded
+	return l.mayHaveRestarted() && l.reason != resumeUnread && !l.moved() && !timedOut
 }
 
 // allowsReturn reports whether the lost API server may still be better than one that is drained or unhealthy. A
@@ -93,6 +97,10 @@ func (s *Stream) interrupted(err error) state {
 	if l.reason == "" {
 		return s.giveUp(l)
 	}
+	if l.reason != resumeExpired { // otherwise the previous loss continues
+		s.outages.afterTimeout = l.reason == resumeEnded && s.reader.reachedServerTimeout()
+	}
+	l.afterTimeout = s.outages.afterTimeout
 	triesPreviousInstance := log != nil && l.replayFailed() && log.TryPrevious()
 	if !triesPreviousInstance && s.outages.shouldGiveUp(l) {
 		s.outages.begin(l)

@@ -44,6 +44,8 @@ type outages struct {
 	source  *forward.Source
 	current *outage  // set until the next API server is known to continue the stream
 	refused []string // upstreams that refused to continue the stream with an ERROR event
+
+	afterTimeout bool // see [loss]
 }
 
 // shouldGiveUp reports whether asking more API servers is useless. It also records a refusal. Each API
@@ -111,12 +113,17 @@ func (r *outages) end(result string) {
 	}
 }
 
-// count reports the outage's result once. A routine resumption that succeeded is not reported.
+// count reports the outage's result once. A routine resumption that succeeded is not reported. Nor is a renewal
+// after the server's timeout, unless no server could be asked.
 func (o *outage) count(report func(result, reason string, gap time.Duration), result string, gap time.Duration) {
 	if report == nil {
 		return
 	}
 	if o.routine() && result == resumeDone {
+		return
+	}
+	unreachable := result == resumeFailed && o.refusal == nil
+	if o.afterTimeout && !unreachable {
 		return
 	}
 	reason := o.reason

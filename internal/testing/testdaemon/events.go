@@ -12,6 +12,7 @@ import (
 type Event struct {
 	AuditID, Stage, RequestURI, Verb string
 	User                             struct{ Username, UID string }
+	ObjectRef                        struct{ Name string }
 	ImpersonatedUser                 *struct {
 		Username string
 		Groups   []string

@@ -25,6 +25,31 @@ func TestRevocationsWithAReleaseThatHasNoRecords(t *testing.T) {
 	t.Run("the release forwards a record", func(t *testing.T) { forwardRecord(t, old, current) })
 }
 
+func TestRevocationsWithTheLastRelease(t *testing.T) {
+	released := releasedProgram(t)
+	current := currentProgram(t)
+	clients := []string{"old-old", "old-new", "new-old", "new-new"} // who revokes, and who lifts
+	hosts := make(map[string]*host)
+	hosts["old"], hosts["new"] = startPair(t, servePods(t), released, current, clients...)
+	for _, client := range clients {
+		revoker, lifter, _ := strings.Cut(client, "-")
+		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
+		for _, reason := range []string{"on leave", "has left"} {
+			hosts[revoker].run("revoke", client, "--reason="+reason)
+			awaitPods(client, http.StatusUnauthorized, hosts["old"], hosts["new"])
+			hosts["new"].awaitStoredReason(client, reason)
+		}
+		hosts["new"].awaitRecord(client, fingerprint(client))
+		hosts["old"].awaitRecord(client, fingerprint(client))
+
+		hosts[lifter].run("revoke", "--lift", client)
+		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
+	}
+	for _, client := range clients { // no later exchange has undone a lift
+		awaitPods(client, http.StatusOK, hosts["old"], hosts["new"])
+	}
+}
+
 func revokeAndLift(t *testing.T, old, current string) {
 	clients := []string{"old-old", "old-new", "new-old", "new-new"} // who revokes, and who lifts
 	hosts := make(map[string]*host)
@@ -216,4 +241,22 @@ func (h *host) wantStoredRecord(client string, want bool) {
 	if got := strings.Contains(string(state), fingerprint(client)); got != want {
 		h.t.Fatalf("the state file of %s has a record of %s: %v, want %v\n%s", h.name, client, got, want, state)
 	}
+}
+
+// awaitStoredReason waits until the state file has a client's revocation with a reason.
+func (h *host) awaitStoredReason(client, reason string) {
+	h.t.Helper()
+	type revocation struct{ Client, Reason string }
+	patiently.UntilNil(h.t, fmt.Sprintf("%s to store the reason %q for %s", h.name, reason, client), func() error {
+		text, err := os.ReadFile(filepath.Join(h.dir, "state.json"))
+		if err != nil {
+			return err
+		}
+		var state struct{ Revoked []revocation }
+		must(h.t, json.Unmarshal(text, &state))
+		if !slices.Contains(state.Revoked, revocation{client, reason}) {
+			return fmt.Errorf("it has %+v", state.Revoked)
+		}
+		return nil
+	})
 }

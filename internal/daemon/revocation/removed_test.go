@@ -1,0 +1,73 @@
+package revocation
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+)
+
+// reload replaces the clients. Each is given as NAME=COMMONNAME,COMMONNAME.
+func (s *Service) reload(t *testing.T, clients string) {
+	t.Helper()
+	cfg := new(config.Configuration)
+	next := admission.Access{Clients: map[string]*admission.Client{}}
+	for client := range strings.FieldsSeq(clients) {
+		name, commonNames, _ := strings.Cut(client, "=")
+		c := config.Client{Name: name}
+		for commonName := range strings.SplitSeq(commonNames, ",") {
+			c.Match = append(c.Match, identify.Match{Certificate: &identify.CertificateMatch{CommonName: commonName}})
+		}
+		cfg.Clients = append(cfg.Clients, c)
+		next.Clients[name] = &admission.Client{Name: name, Seen: &new(admission.Counts).Of(name, c.Limits).Seen}
+	}
+	var err error
+	next.Directory, err = identify.NewDirectory(cfg.Identities(), identify.Options{})
+	wantError(t, err, "")
+	s.enforcer.Adopt(cfg, next, nil)
+}
+
+func TestWhatTheRevocationOfARemovedClientRecords(t *testing.T) {
+	const (
+		both    = "commonName:laptop commonName:job"
+		omitted = "commonName:job nightly"
+	)
+	for name, c := range map[string]struct {
+		reloads           []string
+		recorded, omitted string
+	}{
+		"it was deleted":                     {[]string{"eve=eve"}, both, ""},
+		"its job got a client in that edit":  {[]string{"nightly=job"}, "commonName:laptop", omitted},
+		"its job got a client later":         {[]string{"eve=eve", "nightly=job"}, "commonName:laptop", omitted},
+		"the job's client was deleted too":   {[]string{"nightly=job", "eve=eve"}, both, ""},
+		"it was renamed":                     {[]string{"robert=laptop,job,more"}, both, ""},
+		"it was renamed in two edits":        {[]string{"eve=eve", "robert=laptop,job"}, both, ""},
+		"it was renamed, and then shortened": {[]string{"robert=laptop,job", "robert=job"}, both, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newService(t)
+			s.reload(t, "bob=laptop,job")
+			for _, clients := range c.reloads {
+				s.reload(t, clients)
+			}
+			done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "bob"})
+			if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || recorded != c.recorded || done.Omitted != c.omitted {
+				t.Errorf("recorded %q, omitted %q, error %v", recorded, done.Omitted, err)
+			}
+		})
+	}
+}
+
+func TestACredentialThatWasRecordedBeforeItMovedStaysRecorded(t *testing.T) {
+	s := newService(t)
+	for _, clients := range []string{"bob=laptop,job", "nightly=job"} {
+		s.reload(t, clients)
+		done, err := s.Order(t.Context(), admin.RevokeOrder{Client: "bob"})
+		if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || !strings.Contains(recorded, "commonName:job") || done.Omitted != "" {
+			t.Errorf("with %s: recorded %q, omitted %q, error %v", clients, recorded, done.Omitted, err)
+		}
+	}
+}

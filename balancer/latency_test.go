@@ -263,3 +263,30 @@ func TestComparingLatenciesAllocatesNothing(t *testing.T) {
 		equal(t, "allocations", allocations, 0.0)
 	})
 }
+
+func TestClientsDoNotAllMoveToTheFirstMemberThatAcceptsThem(t *testing.T) {
+	withRegions(t, func(r *regions) {
+		r.SetClass("b", Suspect)
+		r.SetClass("c", Suspect)
+		readAll := func() map[string]int {
+			clients := map[string]int{}
+			for n := range 60 {
+				clients[ask(r.Pool, Request{Key: fmt.Sprint(n), Kind: QuorumRead})]++
+			}
+			return clients
+		}
+		equal(t, "at first", readAll(), map[string]int{"a": 60})
+		r.place(farLatency, nearLatency, nearLatency)
+		r.SetClass("b", Ready)
+		r.probe(2 * sampleInterval)
+		r.SetClass("c", Ready)
+		r.probe(readyBeforeMoves - sampleInterval)
+		if clients := readAll(); clients["a"] == 0 || clients["b"] == 0 || clients["c"] > 0 {
+			t.Errorf("while only b accepts moves, the members have %v clients", clients)
+		}
+		r.probe(2 * sampleInterval)
+		if clients := readAll(); clients["a"] > 0 || clients["c"] == 0 {
+			t.Errorf("once both do, the members have %v clients", clients)
+		}
+	})
+}

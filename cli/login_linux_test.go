@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kuberelay/kuberelay/internal/testing/fakeissuer"
 )
@@ -260,4 +262,29 @@ func TestASignalDoesNotLoseARefreshToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.token(withNobody)
+}
+
+func TestAProxyWatchesTheFileThatLoginWrites(t *testing.T) {
+	p := newPerson(t)
+	token := p.token(withPerson)
+	t.Setenv("XDG_CACHE_HOME", p.home)
+	own := []string{"login", "--issuer=" + p.issuer.URL, "--client-id=kuberelay"}
+	saved := func(args ...string) string {
+		return savedLoginOf(&rest.Config{ExecProvider: &api.ExecConfig{Args: args}})
+	}
+	if text, err := os.ReadFile(saved(own...)); !strings.Contains(string(text), `"idToken":"`+token+`"`) {
+		t.Errorf("the file lacks the token: %v", err)
+	}
+	for _, other := range [][]string{nil, {"get-token"}, {"login"}, {"login", "--proxy=x"}, append(own, "oidc"), append(own, "--callback-port=-1")} {
+		if path := saved(other...); path != "" {
+			t.Errorf("the plugin with %q has the file %s", other, path)
+		}
+	}
+	p.issuer.Calls("/device") // the count begins anew
+	for _, damaged := range []string{"", "{}", "null", `{"idToken":"`} {
+		write(t, saved(own...), damaged)
+		if r := execute(t, p.command(withPerson, "login")); r.code != exitFailure || p.issuer.Calls("/device") > 0 {
+			t.Errorf("with the file %q: %+v, want an error and no new login", damaged, r)
+		}
+	}
 }

@@ -131,8 +131,11 @@ func TestEachClientHasItsOwnEndAndBookmarks(t *testing.T) {
 			}
 		}
 		pass(time.Hour)
-		endless.wantEnd(io.EOF)
-		w.want(1, 0, 0)
+		marked.wantEnd(nil)
+		w.want(1, 1, 2)
+		pass(time.Hour)
+		marked.wantEnd(io.EOF)
+		endless.wantEnd(nil)
 	})
 }
 

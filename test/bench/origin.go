@@ -184,6 +184,7 @@ func originHandler() http.Handler {
 		})
 	}
 	mux.HandleFunc("/api/v1/namespaces/large/", serveLarge)
+	mux.HandleFunc(compressiblePath, serveCompressible)
 	mux.HandleFunc(echoPath, serveEcho)
 	mux.HandleFunc(execPath, serveExec)
 	var watches atomic.Int64

@@ -144,18 +144,27 @@ func measureDistance(ctx context.Context, _ environment, p *proxy) ([]float64, e
 	return times, nil
 }
 
-// measureTransfers returns the milliseconds of each transfer, the better of two tries. The first
-// may have to open connections.
+// measureTransfers returns the milliseconds of each transfer.
 func measureTransfers(ctx context.Context, c *caller) (times []float64, _ error) {
 	for _, t := range transfers {
-		first, firstErr := t.time(ctx, c)
-		second, err := t.time(ctx, c)
-		if err := errors.Join(firstErr, err); err != nil {
+		took, err := t.best(ctx, c)
+		if err != nil {
 			return nil, fmt.Errorf("%s %s: %w", t.method, t.path, err)
 		}
-		times = append(times, min(first, second).Seconds()*1000)
+		times = append(times, took.Seconds()*1000)
 	}
 	return times, nil
+}
+
+// best returns the better of two tries. An untimed one comes first, because a new process may open one connection for
+// its first request, and another for its second.
+func (t transfer) best(ctx context.Context, c *caller) (time.Duration, error) {
+	if _, err := t.time(ctx, c); err != nil {
+		return 0, err
+	}
+	first, firstErr := t.time(ctx, c)
+	second, err := t.time(ctx, c)
+	return min(first, second), errors.Join(firstErr, err)
 }
 
 func (t transfer) time(ctx context.Context, c *caller) (time.Duration, error) {

@@ -100,6 +100,9 @@ func Join(ctx context.Context, o JoinOptions) (r Joined, err error) {
 	if d.err != nil {
 		return r, d.err
 	}
+	if slices.ContainsFunc(b.Needs, isFromSystemd) { // such a file exists only once the service runs
+		return r, nil
+	}
 	return r, layout.checkLoads(r.Config)
 }
 

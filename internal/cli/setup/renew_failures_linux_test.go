@@ -209,7 +209,7 @@ func TestABundlesListenerMayHaveThePortOfASocketUnit(t *testing.T) {
 	systemctlPrints(t, held.Addr().String()+" (Stream)")
 	bundle := bytes.NewReader(newBundle(t, first.Config, "bastion-2"))
 	must(Renew(t.Context(), RenewOptions{Config: second.Config, Bundle: bundle, WithConfig: true, ForClients: contextPerCluster}))
-	if clusters := ClusterNames(must(config.Load(second.Config))); !slices.Contains(clusters, "staging") {
+	if clusters := ClusterNames(must(config.Parse(contentOf(second.Config), second.Config))); !slices.Contains(clusters, "staging") {
 		t.Errorf("the host has the clusters %q", clusters)
 	}
 }

@@ -108,7 +108,11 @@ func TestParityRequestHeaders(t *testing.T) {
 				q.Header.Del("Audit-Id")
 				q.Header.Del("Kuberelay-Via")
 				q.Header.Del(testdaemon.MarkHeader)
-				if diff := cmp.Diff(merge(bare, c.want), q.Header); diff != "" {
+				want := merge(bare, c.want)
+				if path == "/api/v1/pods" && want["Accept-Encoding"] == nil { // as kubectl proxy does
+					want.Set("Accept-Encoding", "gzip")
+				}
+				if diff := cmp.Diff(want, q.Header); diff != "" {
 					t.Errorf("headers, - want + got:\n%s", diff)
 				}
 			})

@@ -1,0 +1,126 @@
+package auth
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/auth/source"
+	"github.com/kuberelay/kuberelay/internal/cred/secret"
+)
+
+// loginFixture is a kubeconfig whose plugin returns the token of a saved login, after a second.
+type loginFixture struct {
+	*fixture
+	runs atomic.Int32
+}
+
+func withLogin(t *testing.T, test func(f *loginFixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := new(loginFixture)
+		f.fixture = followed(t, kubeconfig("https://127.0.0.1", fakeExec), func(base *fixture, o *KubeconfigOptions) {
+			o.Follow = false
+			o.SavedLogin = func(*rest.Config) string { return filepath.Join(base.dir, "login") }
+			base.put("login", `{"idToken":"admin"}`)
+		})
+		defer f.Close()
+		f.replaceFetch(f.runPlugin)
+		test(f)
+	})
+}
+
+func (f *loginFixture) runPlugin(context.Context) (*source.Credential, error) {
+	f.runs.Add(1)
+	text, _ := os.ReadFile(filepath.Join(f.dir, "login"))
+	var saved struct{ IDToken string }
+	time.Sleep(time.Second)
+	if json.Unmarshal(text, &saved) != nil {
+		return nil, errors.New("not logged in")
+	}
+	return &source.Credential{Authorization: secret.New("Bearer " + saved.IDToken)}, nil
+}
+
+// sends returns the header that a client's request gets after the files were checked; "" if there is none.
+func (f *loginFixture) sends() string {
+	f.Refresh()
+	lease, err := f.Lease(f.t.Context())
+	if err != nil {
+		return ""
+	}
+	return lease.Authorization().Reveal()
+}
+
+func TestAChangeOfTheSavedLoginTakesEffectAtOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*loginFixture)
+		want   string
+		runs   int32 // of the plugin, for probes
+	}{
+		"another account":     {func(f *loginFixture) { f.put("login", `{"idToken":"ann"}`) }, "Bearer ann", 1},
+		"only another field":  {func(f *loginFixture) { f.put("login", `{"idToken":"admin","renewAfter":1}`) }, "Bearer admin", 0},
+		"a logout":            {func(f *loginFixture) { f.remove("login") }, "", 0},
+		"a half-written file": {func(f *loginFixture) { f.put("login", `{"idToken":"admin",`) }, "", 0},
+		"a logout, and a damaged kubeconfig": {func(f *loginFixture) {
+			f.put("config", "{")
+			f.remove("login")
+		}, "", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLogin(t, func(f *loginFixture) {
+				if got := f.sends(); got != "Bearer admin" {
+					t.Fatalf("at first: %q", got)
+				}
+				generation := f.Endpoint().Generation
+				c.change(f)
+				for range 30 {
+					f.reloadNow()
+					_, _ = f.Lease(Unattended(f.t.Context()))
+					advance(2 * time.Second)
+				}
+				if runs := f.runs.Load() - 1; runs != c.runs {
+					t.Errorf("the probes ran the plugin %d times, want %d", runs, c.runs)
+				}
+				if got := f.sends(); got != c.want || f.Endpoint().Generation != generation {
+					t.Errorf("requests have %q, want %q on the same connections", got, c.want)
+				}
+				f.put("login", `{"idToken":"next"}`)
+				if got := f.sends(); got != "Bearer next" {
+					t.Errorf("after the next login: %q", got)
+				}
+			})
+		})
+	}
+}
+
+func TestATokenThatWasBeingFetchedDuringALogoutIsNotUsed(t *testing.T) {
+	withLogin(t, func(f *loginFixture) {
+		sent := make(chan string)
+		go func() { sent <- f.sends() }()
+		advance(time.Second / 2)
+		f.remove("login")
+		f.reloadNow()
+		if got := <-sent; got != "" {
+			t.Errorf("the request has %q", got)
+		}
+	})
+}
+
+func TestThePluginsOwnRefreshDoesNotRunItAgain(t *testing.T) {
+	withLogin(t, func(f *loginFixture) {
+		f.put("login", `{"idToken":"refreshed"}`)
+		if _, err := f.Lease(f.t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got := f.sends(); got != "Bearer refreshed" || f.runs.Load() != 1 {
+			t.Errorf("%q after %d runs", got, f.runs.Load())
+		}
+	})
+}

@@ -41,7 +41,7 @@ type KubeconfigOptions struct {
 	// kubectl version.
 	Login func() string
 	// SavedLogin returns the file with the user's tokens if the exec plugin is kuberelay login, and otherwise "".
-	// It may be nil. When the file gets another token or loses it, the previous one is dropped at once.
+	// It may be nil. After a login or a logout, the previous token is dropped at once.
 	SavedLogin func(*rest.Config) string
 	// UserAgent is for a kubeconfig that sets none. Default: UserAgent("").
 	UserAgent string

@@ -27,7 +27,7 @@ type loaded struct {
 // sourceState is a source with its latest credential and the state of its fetches.
 type sourceState struct {
 	*source.Source
-	unusable error // set on a placeholder source: why there is no real one
+	unusable error // why nothing can be fetched until the files change
 
 	// Guarded by keeper.mu.
 	credential   *source.Credential // nil: not fetched yet

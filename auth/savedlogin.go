@@ -3,6 +3,9 @@ package auth
 import (
 	"encoding/json"
 	"errors"
+	"io/fs"
+
+	"go.uber.org/zap"
 
 	"github.com/kuberelay/kuberelay/auth/source"
 	"github.com/kuberelay/kuberelay/internal/os/fileperm"
@@ -12,27 +15,35 @@ import (
 // maxSavedLogin bounds the file of a saved login.
 const maxSavedLogin = 4 << 20
 
-var errLoggedOut = errors.New("the saved login is deleted or damaged: run kuberelay login")
-
 // savedLogin is the file in which kuberelay login keeps its tokens, as it was last read. The zero value is for
 // any other source. The file is not among the kubeconfig's, because a change of those ends the backoff of a failing
 // plugin, and the plugin itself writes the file even when it fails.
 type savedLogin struct {
-	path  string
-	token source.Identity // of the header with its ID token; zero if the file is missing or damaged
-	ended bool            // the file has lost its token while this process ran
+	path    string
+	since   string          // when the person logged in, which a refresh keeps; "" in the files of v0.12.0 and earlier
+	token   source.Identity // of the header with its ID token
+	problem string          // why the file has no login; "" if it has one
 }
 
 func readLogin(path string) savedLogin {
-	login := savedLogin{path: path}
 	var saved struct {
-		IDToken string `json:"idToken"`
+		Since        string `json:"since"`
+		IDToken      string `json:"idToken"`
+		RefreshToken string `json:"refreshToken"`
 	}
 	text, err := fileperm.ReadSecret(path, maxSavedLogin)
-	if err == nil && json.Unmarshal(text, &saved) == nil && saved.IDToken != "" {
-		login.token = source.Identify("Bearer " + saved.IDToken)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return savedLogin{path: path, problem: "you have logged out"}
+	case err != nil, json.Unmarshal(text, &saved) != nil, saved.IDToken == "" && saved.RefreshToken == "":
+		return savedLogin{path: path, problem: "the saved login cannot be used"}
 	}
-	return login
+	return savedLogin{path: path, since: saved.Since, token: source.Identify("Bearer " + saved.IDToken)}
+}
+
+// isRefreshOf reports whether only the tokens of an earlier login are new.
+func (l savedLogin) isRefreshOf(earlier savedLogin) bool {
+	return l.since != "" && l.since == earlier.since
 }
 
 // loginHolds reports whether the saved login, if there is one, is as followLogin last saw it. It takes no lock.
@@ -41,9 +52,9 @@ func (k *keeper) loginHolds() bool {
 	return seen == nil || seen.Holds()
 }
 
-// followLogin drops the plugin's token once the saved login has another one, or none. The plugin then provides the new
-// token when it is needed. A fetch that is still running may return the previous token, so its result is dropped
-// too. The caller holds the lock for reading the files.
+// followLogin drops the plugin's token after a login or a logout. A fetch that is still running may return the previous
+// token, so its result is dropped too. After a logout, the plugin does not run until the next login, because it would
+// start one by itself, in a terminal that nobody looks at. The caller holds the lock for reading the files.
 func (k *keeper) followLogin() {
 	k.mu.Lock()
 	s := k.loaded.source
@@ -58,18 +69,22 @@ func (k *keeper) followLogin() {
 	}
 	defer k.loginSeen.Store(&current) // only once the change is in effect
 	login := readLogin(s.login.path)
-	if login.token == s.login.token || k.keepIfInUse(s, login) {
+	if login == s.login || login.isRefreshOf(s.login) || k.keepIfInUse(s, login) {
 		return
 	}
-	login.ended = login.token == source.Identity{}
-	if login.ended {
-		k.log.Info("the saved login is deleted or damaged, so its token is no longer used")
+	next := &sourceState{Source: s.Source, login: login}
+	if login.problem == "" {
+		k.log.Info("using a new login")
+	} else {
+		k.log.Warn("requests fail until you run kuberelay login", zap.String("reason", login.problem))
+		advice := login.problem + ": run kuberelay login in a terminal, then try again"
+		next.unusable = permanentError{errors.New(advice), advice}
 	}
-	k.publish(func() { k.loaded.source = &sourceState{Source: s.Source, login: login} })
+	k.publish(func() { k.loaded.source = next })
 }
 
-// keepIfInUse records a saved login whose token the source has already, as after its own refresh. It reports whether
-// that is so.
+// keepIfInUse records a saved login whose token the source has already, as after its plugin has logged in. It reports
+// whether that is so.
 func (k *keeper) keepIfInUse(s *sourceState, login savedLogin) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

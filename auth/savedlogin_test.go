@@ -29,7 +29,7 @@ func withLogin(t *testing.T, test func(f *loginFixture)) {
 		f.fixture = followed(t, kubeconfig("https://127.0.0.1", fakeExec), func(base *fixture, o *KubeconfigOptions) {
 			o.Follow = false
 			o.SavedLogin = func(*rest.Config) string { return filepath.Join(base.dir, "login") }
-			base.put("login", `{"idToken":"admin"}`)
+			base.put("login", `{"since":"1","idToken":"admin"}`)
 		})
 		defer f.Close()
 		f.replaceFetch(f.runPlugin)
@@ -62,12 +62,14 @@ func TestAChangeOfTheSavedLoginTakesEffectAtOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*loginFixture)
 		want   string
-		runs   int32 // of the plugin, for probes
+		runs   int32 // of the plugin, after the change
 	}{
-		"another account":     {func(f *loginFixture) { f.put("login", `{"idToken":"ann"}`) }, "Bearer ann", 1},
-		"only another field":  {func(f *loginFixture) { f.put("login", `{"idToken":"admin","renewAfter":1}`) }, "Bearer admin", 0},
-		"a logout":            {func(f *loginFixture) { f.remove("login") }, "", 0},
-		"a half-written file": {func(f *loginFixture) { f.put("login", `{"idToken":"admin",`) }, "", 0},
+		"another account":               {func(f *loginFixture) { f.put("login", `{"since":"2","idToken":"ann"}`) }, "Bearer ann", 1},
+		"a login by an earlier release": {func(f *loginFixture) { f.put("login", `{"idToken":"ann"}`) }, "Bearer ann", 1},
+		"another program's refresh":     {func(f *loginFixture) { f.put("login", `{"since":"1","idToken":"new"}`) }, "Bearer admin", 0},
+		"a withdrawn key":               {func(f *loginFixture) { f.put("login", `{"since":"1","refreshToken":"r"}`) }, "Bearer admin", 0},
+		"a logout":                      {func(f *loginFixture) { f.remove("login") }, "", 0},
+		"a half-written file":           {func(f *loginFixture) { f.put("login", `{"since":"1","idToken":"admin",`) }, "", 0},
 		"a logout, and a damaged kubeconfig": {func(f *loginFixture) {
 			f.put("config", "{")
 			f.remove("login")
@@ -85,13 +87,13 @@ func TestAChangeOfTheSavedLoginTakesEffectAtOnce(t *testing.T) {
 					_, _ = f.Lease(Unattended(f.t.Context()))
 					advance(2 * time.Second)
 				}
-				if runs := f.runs.Load() - 1; runs != c.runs {
-					t.Errorf("the probes ran the plugin %d times, want %d", runs, c.runs)
-				}
 				if got := f.sends(); got != c.want || f.Endpoint().Generation != generation {
 					t.Errorf("requests have %q, want %q on the same connections", got, c.want)
 				}
-				f.put("login", `{"idToken":"next"}`)
+				if runs := f.runs.Load() - 1; runs != c.runs {
+					t.Errorf("the plugin ran %d times, want %d", runs, c.runs)
+				}
+				f.put("login", `{"since":"3","idToken":"next"}`)
 				if got := f.sends(); got != "Bearer next" {
 					t.Errorf("after the next login: %q", got)
 				}
@@ -113,13 +115,13 @@ func TestATokenThatWasBeingFetchedDuringALogoutIsNotUsed(t *testing.T) {
 	})
 }
 
-func TestThePluginsOwnRefreshDoesNotRunItAgain(t *testing.T) {
+func TestThePluginsOwnLoginDoesNotRunItAgain(t *testing.T) {
 	withLogin(t, func(f *loginFixture) {
-		f.put("login", `{"idToken":"refreshed"}`)
+		f.put("login", `{"since":"2","idToken":"own"}`)
 		if _, err := f.Lease(f.t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if got := f.sends(); got != "Bearer refreshed" || f.runs.Load() != 1 {
+		if got := f.sends(); got != "Bearer own" || f.runs.Load() != 1 {
 			t.Errorf("%q after %d runs", got, f.runs.Load())
 		}
 	})

@@ -21,7 +21,6 @@ type unattendedKey struct{}
 //   - No plugin is run in idle mode: see [KubeconfigOptions.Rest].
 //   - A user's plugin that has failed is not run until a client needs the credential, or the
 //     kubeconfig changes.
-//   - No plugin is run after a logout: see [KubeconfigOptions.SavedLogin].
 //   - After a failure of a daemon's plugin, a 401, or a credential that arrived expired, fetches
 //     back off exponentially from 5 s to 10 minutes.
 //
@@ -57,9 +56,6 @@ func (p *unattendedPause) extend(now time.Time) {
 func (k *keeper) mustWait(ctx context.Context, s *sourceState) error {
 	if k.rules.fromCluster {
 		return nil
-	}
-	if s.login.ended && s.credential == nil && isUnattended(ctx) {
-		return errLoggedOut
 	}
 	idle := s.Fetch != nil && k.rest.Resting()
 	userPluginFailed := s.failures > 0 && !k.rules.trusted

@@ -272,8 +272,8 @@ func TestAProxyWatchesTheFileThatLoginWrites(t *testing.T) {
 	saved := func(args ...string) string {
 		return savedLoginOf(&rest.Config{ExecProvider: &api.ExecConfig{Args: args}})
 	}
-	if text, err := os.ReadFile(saved(own...)); !strings.Contains(string(text), `"idToken":"`+token+`"`) {
-		t.Errorf("the file lacks the token: %v", err)
+	if text, err := os.ReadFile(saved(own...)); !strings.Contains(string(text), `"idToken":"`+token+`"`) || !strings.Contains(string(text), `"since":"2`) {
+		t.Errorf("the file lacks the token or the time of the login: %v", err)
 	}
 	for _, other := range [][]string{nil, {"get-token"}, {"login"}, {"login", "--proxy=x"}, append(own, "oidc"), append(own, "--callback-port=-1")} {
 		if path := saved(other...); path != "" {

@@ -37,8 +37,8 @@ CLIENT can be any of these:
   A person      The user name in the cluster, or CLIENT/PERSON. Revokes the
                 person in every client, even if their groups change.
   An auth ID    A token, certificate, uid or OIDC subject, as shown in the audit
-                annotation kuberelay/auth-id. For a certificate, the serial
-                number is enough: certificate:1f00c3.
+                annotation kuberelay/auth-id. For example, uid:1001. For a
+                certificate, the serial number is enough: certificate:1f00c3.
   A token       A leaked token itself, which is never logged. Use - to read it
                 from standard input and keep it out of your shell history. An ID
                 token revokes its subject, and a token from
@@ -47,7 +47,8 @@ CLIENT can be any of these:
 Names are case-sensitive, except that a Unix user can have any spelling that
 "getent passwd" accepts. If someone has connected under a different spelling, or
 a Unix user is not found, the name is revoked as given and the exit code is 1. A
-name that can never match is an error.
+name that can never match is an error. The exit code is also 1 if a removed
+client's credential is still served, because another client matches it now.
 
 Revoking and lifting apply to this host and its gossip peers within a second.
 The output shows what each host has ended. Hosts that do not respond are listed,
@@ -104,7 +105,6 @@ COMMAND alice --lift`,
 				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return describeEndedRequests(h.Ended) })
 				fmt.Fprint(s.out, describeEndedSessions(done))
 				fmt.Fprint(s.out, describeNamesakes(done))
-				fmt.Fprint(s.out, describeOmitted(done))
 				fmt.Fprint(s.out, describeUID(done))
 				fmt.Fprint(s.err, describeUnshared(done))
 				if other := message.OneLine(done.Similar); other != "" {
@@ -112,7 +112,7 @@ COMMAND alice --lift`,
 						fmt.Errorf("%s has called with another spelling, and is still served. If that is who you mean: kuberelay revoke %s",
 							other, message.ShellWord(other)))
 				}
-				return err
+				return errors.Join(err, omittedError(done))
 			})
 		},
 	}
@@ -261,18 +261,20 @@ func describeNamesakes(r admin.Revoked) string {
 	return b.String()
 }
 
-// describeOmitted gives the command that revokes each credential that a removed client has lost to another.
-func describeOmitted(r admin.Revoked) string {
+// omittedError names the credentials that a removed client has lost to others; nil if there are none. Only the
+// operator knows whether they have changed hands.
+func omittedError(r admin.Revoked) error {
 	if r.Omitted == "" {
-		return ""
+		return nil
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "These former credentials of %s now belong to other clients, so they are not recorded. If it still holds one, also run:\n", r.Client)
+	fmt.Fprintf(&b, "some former credentials of %s are still served, because other clients match them now. "+
+		"If that is not what you want, revoke those clients too:", r.Client)
 	for line := range strings.SplitSeq(r.Omitted, "\n") {
 		credential, client, _ := strings.Cut(message.OneLine(line), " ")
-		fmt.Fprintf(&b, "  kuberelay revoke %s    # %s\n", message.ShellWord(client), credential)
+		fmt.Fprintf(&b, "\n  kuberelay revoke %s    # it has %s", message.ShellWord(client), credential)
 	}
-	return b.String()
+	return errors.New(b.String())
 }
 
 // describeUID says whom a revoked uid refuses. Hosts may give the same uid to different accounts.

@@ -117,15 +117,15 @@ func TestRevokeWarnsOfCredentialsThatPeersDidNotGet(t *testing.T) {
 
 func TestRevokeSaysWhatANameDoesNotCover(t *testing.T) {
 	for want, done := range map[string]admin.Revoked{
-		"  kuberelay revoke nightly    # commonName:job\n": {Client: "bob", Omitted: "commonName:job nightly"},
-		"On this host, uid:1001 is the user ann.\n":        {Client: "uid:1001", UnixUser: "ann"},
-		"as in kuberelay revoke ann, and lift":             {Client: "uid:1001", UnixUser: "ann", Hosts: &admin.Hosts{}},
+		"  kuberelay revoke nightly    # it has commonName:job\n": {Client: "bob", Omitted: "commonName:job nightly"},
+		"On this host, uid:1001 is the user ann.\n":               {Client: "uid:1001", UnixUser: "ann"},
+		"as in kuberelay revoke ann, and lift":                    {Client: "uid:1001", UnixUser: "ann", Hosts: &admin.Hosts{}},
 	} {
 		process := newOperated(t, admin.Status{}, nil, func(ops *admin.Operations) {
 			ops.Order = func(context.Context, admin.RevokeOrder) (admin.Revoked, error) { return done, nil }
 		})
 		got := process.execute(t, "revoke", done.Client)
-		if got.code != 0 || !strings.Contains(got.stdout, want) || strings.Contains(got.stdout, "Every host") != (done.Hosts != nil) {
+		if (got.code != 0) != (done.Omitted != "") || !strings.Contains(got.stdout+got.stderr, want) || strings.Contains(got.stdout, "Every host") != (done.Hosts != nil) {
 			t.Errorf("%+v, want %q", got, want)
 		}
 	}

@@ -34,6 +34,8 @@ type entry struct {
 	RefreshToken string    `json:"refreshToken,omitempty"`
 	// Method is the client authentication method that the issuer accepted, if the client has a secret.
 	Method string `json:"method,omitempty"`
+	// Since is when the person logged in. By it, a running proxy tells a new login from a refresh.
+	Since time.Time `json:"since,omitzero"`
 }
 
 // usable reports whether the ID token is valid for longer than leeway.

@@ -235,6 +235,7 @@ func (l *Login) logIn(ctx context.Context, f *file, before entry) (Token, error)
 		fmt.Fprintf(l.Terminal, "note: the issuer gave no refresh token, so you must log in again at %s. To avoid that, %s.\n",
 			next.Expires.Local().Format("15:04"), i.newRequest().refreshAdvice())
 	}
+	next.Since = l.clock()
 	l.store(f, next)
 	return next.token(), nil
 }

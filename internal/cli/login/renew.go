@@ -65,6 +65,7 @@ func (l *Login) renew(ctx context.Context, f *file, kept entry) (entry, error) {
 	case next.Subject != kept.Subject:
 		return kept, &refusal{i.Issuer + " has renewed the token for another person"}
 	}
+	next.Since = kept.Since
 	l.store(f, next)
 	return next, nil
 }

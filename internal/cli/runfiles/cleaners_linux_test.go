@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kuberelay/kuberelay/internal/os/filelock"
+	"github.com/kuberelay/kuberelay/internal/testing/plant"
 )
 
 func TestCleanersLeaveTheFilesOfARun(t *testing.T) {
@@ -43,4 +44,11 @@ func TestCleanersLeaveTheFilesOfARun(t *testing.T) {
 			synctest.Wait()
 		}
 	})
+}
+
+func TestRemoveEndsAfterAPanic(t *testing.T) {
+	planted := plant.At(t, "access times of temporary files")
+	d := create(t)
+	planted.Await()
+	check(t, d.Remove())
 }

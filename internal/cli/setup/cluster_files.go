@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -28,13 +29,25 @@ func generatedServer(kubeconfig, name, token string) *api.Cluster {
 	return k.Clusters[name]
 }
 
+// entryName returns the name of a cluster's entries in a generated kubeconfig. That is still the file's name after the
+// cluster was renamed in the configuration.
+func entryName(c *config.Cluster) string {
+	original := strings.TrimSuffix(filepath.Base(c.Kubeconfig.Path), ".kubeconfig")
+	k, err := clientcmd.LoadFromFile(c.Kubeconfig.Path)
+	if err == nil && len(k.Clusters) == 1 && k.Clusters[original] != nil {
+		return original
+	}
+	return c.Name
+}
+
 // healthTokenFile returns the token file in a cluster's kubeconfig; "" unless kuberelay has generated that.
 func healthTokenFile(c *config.Cluster) string {
+	name := entryName(c)
 	k, err := clientcmd.LoadFromFile(c.Kubeconfig.Path)
-	if err != nil || k.Clusters[c.Name] == nil || k.AuthInfos[c.Name] == nil {
+	if err != nil || k.Clusters[name] == nil || k.AuthInfos[name] == nil {
 		return ""
 	}
-	if path := k.AuthInfos[c.Name].TokenFile; filepath.IsAbs(path) {
+	if path := k.AuthInfos[name].TokenFile; filepath.IsAbs(path) {
 		return path
 	}
 	return ""

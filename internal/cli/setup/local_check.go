@@ -56,6 +56,9 @@ func CheckLocalKubeconfig(ctx context.Context, file string, cfg *config.Configur
 	for _, cluster := range k.missingClusters() {
 		problems = append(problems, LocalProblem{Text: k.describeMissing(cluster), Remedy: "to add it, run kuberelay renew"})
 	}
+	if p := k.checkCurrentContext(); p != nil {
+		problems = append(problems, *p)
+	}
 	return problems
 }
 
@@ -95,7 +98,7 @@ func openLocalKubeconfig(ctx context.Context, file string, cfg *config.Configura
 	isDraft := slices.ContainsFunc(siblingsOf(file), func(s sibling) bool { return s.cfg != nil && self.isCopyOf(s.cfg) })
 	path := filepath.Join(filepath.Dir(file), clientKubeconfig)
 	if isDraft || !fileExists(path) {
-		return nil, nil //nolint:nilnil // there is nothing to check
+		return nil, nil
 	}
 	loaded, err := clientcmd.LoadFromFile(path)
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 
@@ -101,9 +102,25 @@ func (r *renewal) addMissingContexts(k *localKubeconfig) (changes []string) {
 		addContext(k.Config, fresh.Config, cluster)
 		changes = append(changes, fmt.Sprintf("%s has the new context %s", k.path, cluster))
 	}
-	if len(changes) > 0 && k.Contexts[k.CurrentContext] == nil {
-		r.warn("%s has no current context, so users must pass --context. To set one: kubectl --kubeconfig=%s config use-context NAME",
-			k.path, message.ShellWord(k.path))
+	if p := k.checkCurrentContext(); p != nil && len(changes) > 0 {
+		r.warn("%s: %s", p.Text, p.Remedy)
 	}
 	return changes
+}
+
+// checkCurrentContext reports a current context that was deleted. Only the operator may choose another, because the
+// users' next commands go there.
+func (k *localKubeconfig) checkCurrentContext() *LocalProblem {
+	names := slices.Sorted(maps.Keys(k.Contexts))
+	if k.CurrentContext == "" || k.Contexts[k.CurrentContext] != nil || len(names) == 0 || !k.isForThisInstance() {
+		return nil
+	}
+	name := "NAME"
+	if len(names) == 1 {
+		name = message.ShellWord(message.OneLine(names[0]))
+	}
+	return &LocalProblem{
+		Text:   fmt.Sprintf("the current context %.100q of %s does not exist, so kubectl fails without --context", k.CurrentContext, k.path),
+		Remedy: fmt.Sprintf("to choose another, run kubectl --kubeconfig=%s config use-context %s", message.ShellWord(k.path), name),
+	}
 }

@@ -3,7 +3,9 @@
 package setup
 
 import (
+	"crypto/tls"
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -60,7 +62,7 @@ func TestLocalUsersGetAContextThatReachesOnlyTheirCluster(t *testing.T) {
 			func(u *localUsers) {
 				u.edit(u.address, "127.0.0.1:9443")
 				u.write(u.Config, []byte(strings.ReplaceAll(string(contentOf(u.Config)), `"prod"`, `"lab"`)))
-			}, `no cluster "prod"`, "config use-context NAME", ownPort,
+			}, `no cluster "prod"`, "config use-context lab", ownPort,
 		},
 		"the cluster has no listener of its own": {
 			func(u *localUsers) { u.addLab(unixUser, false) }, "no context for the cluster lab", "add a listener with cluster: lab", "",
@@ -84,6 +86,15 @@ func TestLocalUsersGetAContextThatReachesOnlyTheirCluster(t *testing.T) {
 				u.k.AuthInfos["tokens"] = &api.AuthInfo{Token: "t"}
 			}, "", "", "",
 		},
+		"only the port of prod is open yet": {
+			func(u *localUsers) {
+				u.useOldPortFor(must(tls.LoadX509KeyPair(u.Certificate, u.Key)))
+				open := must(url.Parse(u.k.Clusters["prod"].Server)).Host
+				u.edit(u.address, open)
+				u.addLab(unixUser, true)
+				withContext(u, "lab", "https://"+open+"/clusters/lab")
+			}, "can reach the wrong cluster", "run kuberelay reload", "unchanged",
+		},
 		"the context has the port of prod": {
 			func(u *localUsers) {
 				u.addLab(unixUser, true)
@@ -105,6 +116,9 @@ func TestLocalUsersGetAContextThatReachesOnlyTheirCluster(t *testing.T) {
 			server := ""
 			if context := k.Contexts["lab"]; context != nil {
 				server = k.Clusters[context.Cluster].Server
+			}
+			if before := u.k.Clusters["lab"]; before != nil && server == before.Server {
+				server = "unchanged"
 			}
 			if server != c.server || !mentions(r, c.said) || k.CurrentContext != "prod" {
 				t.Errorf("lab is at %q, and %s is current; renew says %q", server, k.CurrentContext, r)

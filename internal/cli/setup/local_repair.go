@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -77,7 +78,7 @@ func (r *renewal) repairEntry(ctx context.Context, k *localKubeconfig, name stri
 		change := ""
 		advice := printAgain
 		if !slices.Contains(fixed, p.kind) {
-			change, advice = r.fix(k, name, p)
+			change, advice = r.fix(ctx, k, name, p)
 		}
 		if change == "" {
 			r.warn("%s. It is unchanged: %s", k.describe(name, p), advice)
@@ -97,14 +98,22 @@ func (r *renewal) repairEntry(ctx context.Context, k *localKubeconfig, name stri
 const printAgain = "print a new kubeconfig with kuberelay kubeconfig --listener=NAME"
 
 // fix changes the part of an entry that has a problem. It returns what it did, or else what the operator must do.
-func (r *renewal) fix(k *localKubeconfig, name string, p *entryProblem) (change, advice string) {
+func (r *renewal) fix(ctx context.Context, k *localKubeconfig, name string, p *entryProblem) (change, advice string) {
 	switch p.kind {
 	case clusterRemoved:
 		delete(k.Clusters, name) // current-context stays, so that the user's next command cannot go to the wrong cluster
 		maps.DeleteFunc(k.Contexts, func(_ string, c *api.Context) bool { return c.Cluster == name })
 		return "is deleted with its contexts, because " + p.cause, ""
-	case serverMoved, otherClustersPort:
+	case serverMoved:
 		return r.fixServer(k, name, p), printAgain
+	case otherClustersPort:
+		worked := k.completesHandshake(ctx, k.Clusters[name], p.server)
+		change = r.fixServer(k, name, p)
+		next, err := url.Parse(k.Clusters[name].Server)
+		if worked && (err != nil || !k.completesHandshake(ctx, k.Clusters[name], next)) {
+			return "", "the cluster's own listener is not open yet, so run kuberelay reload, and then kuberelay renew again"
+		}
+		return change, printAgain
 	case untrusted:
 		if err := checkKeyPair(r.Config, p.listener.TLS); err != nil {
 			return "", fmt.Sprintf("kuberelay cannot load that certificate and its key (%v). Correct that, and run kuberelay renew again", err)

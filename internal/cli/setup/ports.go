@@ -38,11 +38,11 @@ func ports(cfg *config.Configuration) map[int]string {
 // firstUnprivilegedPort is the lowest port that the service can bind, because it has no capabilities.
 const firstUnprivilegedPort = 1024
 
-// checkAvailable returns an error unless a new listener can have a TCP address. It warns if only root, who runs
-// this command, may be able to bind the port.
+// checkAvailable returns an error unless a new listener can have a TCP address. It warns if the service may
+// not get the port, although this command can.
 func checkAvailable(ctx context.Context, address string) (warnings []string, _ error) {
 	if socketunit.Holds(ctx, address) {
-		return nil, nil
+		return []string{"a socket unit holds " + address + ": if kuberelay was started without that socket, restart it instead of a reload"}, nil
 	}
 	if port, _ := portOf(address); port < firstUnprivilegedPort {
 		warnings = append(warnings, fmt.Sprintf("the port %d is below %d, so unless kuberelay has CAP_NET_BIND_SERVICE, it cannot reload or start "+

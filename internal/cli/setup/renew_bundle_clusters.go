@@ -20,13 +20,14 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	healthToken := healthTokenFile(c)
 	written := healthToken != "" || healthCredential(c) != nil
 	current, _ := os.ReadFile(c.Kubeconfig.Path) // a missing file is installed later
-	ours := parseKubeconfigFor(current, c.Name)
-	theirs := parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, c.Name)
+	name := entryName(c)
+	ours := parseKubeconfigFor(current, name)
+	theirs := parseKubeconfigFor(bundled[c.Kubeconfig.Path].Content, name)
 	if !written || ours == nil || theirs == nil {
 		return nil
 	}
-	server := theirs.Clusters[c.Name]
-	_, tokenFile := clusterFiles(r.dir, c.Name)
+	server := theirs.Clusters[name]
+	_, tokenFile := clusterFiles(r.dir, name)
 	oldToken, _ := os.ReadFile(tokenFile) // there is none after init --own-credentials
 	token := bundled[tokenFile].Content
 	if isFromSystemd(healthToken) {
@@ -34,11 +35,11 @@ func (r *renewal) takeCluster(ctx context.Context, c *config.Cluster, bundled ma
 	}
 	// Unless the account or a CA is the same, the cluster was replaced, which needs --with-config.
 	sameAccount := claimsOf(string(oldToken)).accountUID() == claimsOf(string(token)).accountUID()
-	if !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[c.Name])) {
+	if !r.WithConfig && (sameAccount || sharesCA(server, ours.Clusters[name])) {
 		if err := r.mergeKubeconfig(c, ours, theirs); err != nil {
 			return err
 		}
-		server = ours.Clusters[c.Name]
+		server = ours.Clusters[name]
 		if reflect.DeepEqual(ours, theirs) {
 			delete(bundled, c.Kubeconfig.Path)
 		}
@@ -61,8 +62,9 @@ func parseKubeconfigFor(text []byte, name string) *api.Config {
 // mergeKubeconfig copies the CAs and the credential for health checks from theirs to ours. This host keeps
 // its server address and proxy.
 func (r *renewal) mergeKubeconfig(c *config.Cluster, ours, theirs *api.Config) error {
-	server := ours.Clusters[c.Name]
-	given := theirs.Clusters[c.Name]
+	name := entryName(c)
+	server := ours.Clusters[name]
+	given := theirs.Clusters[name]
 	changes := len(r.Changes)
 	if !sharesCA(server, given) && !hasAddress(c, kubecred.BaseURL(given.Server)) {
 		return nil // the file is reported as kept

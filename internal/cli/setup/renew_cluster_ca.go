@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -78,7 +79,7 @@ func (r *renewal) withCurrentCAs(
 	next := trustedCAs(given)
 	// Without data, the kubeconfig uses the system's CAs, or a file of the operator's.
 	if len(stored.CertificateAuthorityData) == 0 || isFromSystemd(c.Kubeconfig.Path) {
-		r.reportMissingCAs(c, stored, given)
+		r.reportMissingCAs(c, stored, given, published)
 		return stored
 	}
 	unrelated := !sharesCA(stored, given) && !hasAddress(c, kubecred.BaseURL(given.Server))
@@ -139,15 +140,21 @@ func (r *renewal) verifiesServers(ctx context.Context, server *api.Cluster) bool
 	})
 }
 
-// reportMissingCAs names the CAs of the operator's kubeconfig that a stored server lacks, if kuberelay cannot
-// change that server. Only a successor of its CAs is a failure, because another CA may be a gateway's or a retired one.
-func (r *renewal) reportMissingCAs(c *config.Cluster, stored, given *api.Cluster) {
+// reportMissingCAs names the CAs that a stored server lacks, if kuberelay cannot change that server. Only the
+// cluster's next CA is a failure: a newer one that the cluster publishes, or that has the name of a stored one. Any
+// other CA in the operator's kubeconfig may be a gateway's or a retired one.
+func (r *renewal) reportMissingCAs(c *config.Cluster, stored, given *api.Cluster, published caBundle) {
 	const lacks = "%s lacks %s, and its CAs are not kuberelay's to change: "
 	old := trustedCAs(stored)
-	for _, ca := range trustedCAs(given).without(old) {
-		if sharesCA(stored, given) && old.precedes(ca) {
+	if !slices.ContainsFunc(published, old.has) { // the stored server is a gateway
+		published = nil
+	}
+	for _, ca := range trustedCAs(given).with(published).without(old) {
+		sameName := slices.ContainsFunc(old, func(other *x509.Certificate) bool { return bytes.Equal(other.RawSubject, ca.RawSubject) })
+		switch {
+		case old.precedes(ca) && (sameName || published.has(ca)):
 			r.fail(lacks+"add it yourself, before an API server uses it", c.Kubeconfig.Path, describeCA(ca))
-		} else {
+		case trustedCAs(given).has(ca):
 			r.warn(lacks+"if the cluster's CA is rotated, add it yourself", c.Kubeconfig.Path, describeCA(ca))
 		}
 	}
@@ -155,7 +162,7 @@ func (r *renewal) reportMissingCAs(c *config.Cluster, stored, given *api.Cluster
 
 // storeServer replaces the server in a kubeconfig that kuberelay has written for a cluster.
 func (r *renewal) storeServer(c *config.Cluster, k *api.Config, server *api.Cluster) error {
-	k.Clusters[c.Name] = server
+	k.Clusters[entryName(c)] = server
 	text, err := clientcmd.Write(*k)
 	r.files = append(r.files, replacement{c.Kubeconfig.Path, text})
 	return err

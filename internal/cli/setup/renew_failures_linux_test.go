@@ -4,10 +4,14 @@ package setup
 
 import (
 	"bytes"
+	"encoding/base64"
+	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +47,18 @@ func systemctlPrints(t *testing.T, text string) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir)
+}
+
+// addCluster adds a cluster whose health checks have a token. No certificate has its tls-server-name.
+func addCluster(t *testing.T, r Result, name, server string, ca []byte, token string) {
+	path := beside(r.Config, name)
+	write(t, path+".token", token)
+	write(t, path+".kubeconfig", string(must(clientcmd.Write(api.Config{
+		Clusters:  map[string]*api.Cluster{name: {Server: server, CertificateAuthorityData: ca, TLSServerName: name + ".invalid"}},
+		AuthInfos: map[string]*api.AuthInfo{name: {TokenFile: path + ".token"}},
+		Contexts:  map[string]*api.Context{name: {Cluster: name, AuthInfo: name}}, CurrentContext: name,
+	}))))
+	edit(t, r.Config, "\nclusters:\n", "\nclusters:\n- {name: "+name+", kubeconfig: {path: "+path+".kubeconfig}}\n")
 }
 
 func trusts(config string, ca *pki.Pair) bool {
@@ -84,7 +100,7 @@ func TestRenewFailsOnlyForItsOwnTokensAndTheClustersCAs(t *testing.T) {
 				write(t, r.Token, "\n")
 				return r.Token
 			},
-			trusted: true, failure: "clusters add prod --replace",
+			trusted: true, failure: "create token kuberelay --namespace=kube-system",
 		},
 		"the token is damaged": {
 			change: func(t *testing.T, h *host, r Result) string {
@@ -123,9 +139,46 @@ func TestRenewFailsOnlyForItsOwnTokensAndTheClustersCAs(t *testing.T) {
 		"the operator's CA file lacks the next CA": {
 			change: func(t *testing.T, h *host, r Result) string {
 				useCAFile(t, h, r)
+				h.api.Handle("GET /api/v1/namespaces/kube-system/configmaps/kube-root-ca.crt",
+					fakeapi.Text(200, fmt.Sprintf(`{"data":{"ca.crt":%q}}`, slices.Concat(h.api.CAPEM, next.PEM))))
 				return r.Token
 			},
 			renewed: true, failure: `lacks the CA "next"`,
+		},
+		"the operator's CA file lacks a CA that may be a gateway's": {
+			change: func(t *testing.T, h *host, r Result) string {
+				useCAFile(t, h, r)
+				return r.Token
+			},
+			renewed: true, warning: `lacks the CA "next"`,
+		},
+		"the cluster was renamed": {
+			change: func(t *testing.T, _ *host, r Result) string {
+				write(t, r.Config, strings.ReplaceAll(string(contentOf(r.Config)), `"prod"`, `"live"`))
+				return r.Token
+			},
+			renewed: true, trusted: true,
+		},
+		"another cluster is behind the same gateway": {
+			change: func(t *testing.T, h *host, r Result) string {
+				addCluster(t, r, "lab", h.api.URL, h.api.CAPEM, accountToken("2", time.Hour))
+				h.api.Handle("GET /api", http.HandlerFunc(func(_ http.ResponseWriter, asked *http.Request) {
+					if asked.Header.Get("Authorization") == "Bearer "+string(contentOf(beside(r.Config, "lab.token"))) {
+						t.Error("the other cluster's token was sent to this one")
+					}
+				}))
+				return r.Token
+			},
+			renewed: true, trusted: true, warning: "lab.token is not the token of a service account in the administrator's cluster",
+		},
+		"the administrator may not see the account of another cluster's health checks": {
+			change: func(t *testing.T, h *host, r Result) string {
+				claims := base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"system:serviceaccount:monitoring:probe"}`))
+				addCluster(t, r, "lab", "https://lab.invalid", nil, "e30."+claims+".e30")
+				h.api.Handle("GET /api/v1/namespaces/monitoring/serviceaccounts/probe", fakeapi.Status(403, "Forbidden", "no", 0))
+				return r.Token
+			},
+			renewed: true, trusted: true, warning: "lab.token is kept",
 		},
 		"the operator's CA file lacks only a retired CA": {
 			change: func(t *testing.T, h *host, r Result) string {

@@ -86,6 +86,10 @@ func (r *renewal) renewTokenFile(ctx context.Context, c *cluster, path string) (
 	}
 	old := t.claims()
 	issued, revoked, err := c.issued(ctx, old)
+	if err != nil && !same && !isCredentialsToken(r.cfg, path) { // such as another cluster's token for health checks
+		r.warn("%s is kept, because it is unknown whether it is of the administrator's cluster: %v", t.name(), err)
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}
@@ -102,18 +106,17 @@ func (r *renewal) renewTokenFile(ctx context.Context, c *cluster, path string) (
 		r.warn("%s is missing, so its token is not renewed", t.name())
 		return false, nil
 	case !same:
-		r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", t.name())
+		r.warn(notOfCluster, t.name())
 		return false, nil
 	case hasAccount: // another cluster may have the same address and CA
-		r.failIfUnusable(ctx, t, written, c.server)
-		return false, nil
+		return false, r.failIfRebuilt(ctx, t, written)
 	}
 	server, err := r.renewServer(ctx, c, written, path)
 	switch {
 	case err != nil:
 		return true, err
 	case !issued:
-		r.failIfUnusable(ctx, t, written, server)
+		r.failIfUnusable(ctx, t, server)
 	case written == nil && old.Expiry == 0 && !revoked: // other programs may use its Secret
 		r.warn("%s does not expire, and is kept: after a rotation of the signing key, replace it yourself", t.name())
 	default:
@@ -165,7 +168,7 @@ func (c *cluster) issued(ctx context.Context, token claims) (ok, revoked bool, e
 // nil. same reports whether that cluster's kubeconfig has the same server and CA as c.
 func (r *renewal) clusterOfToken(c *cluster, path string) (_ *config.Cluster, same bool) {
 	for i := range r.cfg.Clusters {
-		name := r.cfg.Clusters[i].Name
+		name := entryName(&r.cfg.Clusters[i])
 		if server := generatedServer(r.cfg.Clusters[i].Kubeconfig.Path, name, path); server != nil {
 			sameCA := sharesCA(server, c.server) || len(trustedCAs(server))+len(trustedCAs(c.server)) == 0
 			return &r.cfg.Clusters[i], sameCA && kubecred.BaseURL(server.Server).String() == c.server.Server
@@ -206,7 +209,7 @@ func (r *renewal) renewServer(
 	r.warnOfOtherCredentials(served.Name)
 	if written == nil {
 		r.servers[served.Name] = stored
-		r.reportMissingCAs(served, stored, c.server)
+		r.reportMissingCAs(served, stored, c.server, c.publishedCAs(ctx))
 		return stored, nil
 	}
 	if !hasAddress(served, kubecred.BaseURL(c.server.Server)) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -47,27 +48,63 @@ func (r *renewal) warnOfOtherCredentials(cluster string) {
 	}
 }
 
-// failIfUnusable reports a cluster's token that names none of its service accounts. If it works, it is the operator's.
-func (r *renewal) failIfUnusable(ctx context.Context, t tokenFile, of *config.Cluster, server *api.Cluster) {
-	remedy := "write a valid token to that file"
-	if _, generated := clusterFiles(r.dir, of.Name); t.path == generated {
-		remedy = "to get a new one, run kuberelay clusters add " + of.Name + " --replace with the same --kubeconfig"
+const notOfCluster = "%s is not the token of a service account in the administrator's cluster, and is kept"
+
+// failIfRebuilt reports a token of a service account that the administrator's cluster does not have, although it has
+// the same address and CA as the token's cluster. The token goes only to its own server.
+func (r *renewal) failIfRebuilt(ctx context.Context, t tokenFile, of *config.Cluster) error {
+	server, err := serverOf(of)
+	if err != nil {
+		return err
 	}
+	if errors.Is(refusalOf(ctx, server, t.content), errTokenRefused) {
+		r.fail("%s is refused by its cluster: if that was rebuilt, run kuberelay clusters add %s --replace", t.name(), of.Name)
+	} else {
+		r.warn(notOfCluster, t.name())
+	}
+	return nil
+}
+
+// failIfUnusable reports a cluster's token that names no service account. If it works, it is the operator's.
+func (r *renewal) failIfUnusable(ctx context.Context, t tokenFile, server *api.Cluster) {
+	state := "is missing or empty"
 	switch {
-	case t.content == nil && t.source == "":
-		r.failForSystemd(t, "cannot be read while the service is stopped")
+	case t.source == "" && len(bytes.TrimSpace(t.content)) == 0:
+		r.failForSystemd(t, "is empty, or missing because the service is stopped")
+		return
 	case len(bytes.TrimSpace(t.content)) == 0:
-		r.fail("%s is missing or empty: %s", t.name(), remedy)
 	case errors.Is(refusalOf(ctx, server, t.content), errTokenRefused):
-		r.fail("%s is refused by the cluster, and names none of its service accounts: %s", t.name(), remedy)
+		state = "is refused by the cluster"
 	default:
-		r.warn("%s is not the token of a service account in the administrator's cluster, and is kept", t.name())
+		r.warn(notOfCluster, t.name())
+		return
 	}
+	namespace, account, named := strings.Cut(r.cfg.Installation, ".")
+	if !named {
+		namespace = "NAMESPACE"
+		account = "NAME"
+	}
+	r.fail("%s %s, so its service account is unknown. If that is %s/%s, run this, and then renew again: %s",
+		t.name(), state, namespace, account, r.commandToReplace(t, namespace, account))
+}
+
+// commandToReplace returns the shell command that writes a new token of a service account to a file.
+func (r *renewal) commandToReplace(t tokenFile, namespace, account string) string {
+	flags := "--kubeconfig=ADMIN"
+	if r.Context != "" {
+		flags += " --context=" + message.ShellWord(r.Context)
+	}
+	command := fmt.Sprintf(`token=$(kubectl %s create token %s --namespace=%s --duration=8760h) && echo "$token" > %s`,
+		flags, account, namespace, message.ShellWord(t.name()))
+	if restart := t.restartCommand(); restart != "" {
+		command += " && " + restart
+	}
+	return command
 }
 
 // failForSystemd reports a token that systemd loads from an unknown file.
 func (r *renewal) failForSystemd(t tokenFile, state string) {
-	r.fail("%s %s, and systemd does not load it from %s: replace it at its source, and run %s "+
+	r.fail("%s %s, and the unit's LoadCredential= does not name its file in %s: replace it at its source, and run %s "+
 		"(docs/install.md#pass-secrets-as-systemd-credentials)",
 		t.path, state, filepath.Join(r.dir, "secrets"), t.restartCommand())
 }
@@ -79,11 +116,6 @@ func (r *renewal) keepToken(c *cluster, t tokenFile, refused bool) {
 	if refused {
 		state = "is refused by the cluster"
 	}
-	flags := "--kubeconfig=ADMIN"
-	if r.Context != "" {
-		flags += " --context=" + message.ShellWord(r.Context)
-	}
-	request := fmt.Sprintf("kubectl %s create token %s --namespace=%s --duration=8760h", flags, c.ServiceAccount, c.Namespace)
 	const foreign = "%s %s, and is kept, because the service account %s/%s is not kuberelay's"
 	switch {
 	case !c.foreign && old.Expiry == 0 && !refused:
@@ -93,10 +125,6 @@ func (r *renewal) keepToken(c *cluster, t tokenFile, refused bool) {
 	case t.source == "":
 		r.warn(foreign, t.path, state, c.Namespace, c.ServiceAccount)
 	default:
-		replace := fmt.Sprintf(`token=$(%s) && echo "$token" > %s`, request, message.ShellWord(t.source))
-		if restart := t.restartCommand(); restart != "" {
-			replace += " && " + restart
-		}
-		r.warn(foreign+". To replace it: %s", t.source, state, c.Namespace, c.ServiceAccount, replace)
+		r.warn(foreign+". To replace it: %s", t.source, state, c.Namespace, c.ServiceAccount, r.commandToReplace(t, c.Namespace, c.ServiceAccount))
 	}
 }

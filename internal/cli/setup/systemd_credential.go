@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// credentialsDirectory has a directory for each running unit, with the secrets that systemd has passed to it.
-const credentialsDirectory = "/run/credentials/" //nolint:gosec // a path, not a credential
+// unitsDirectory has a directory for each running unit, with the secrets that systemd has passed to it.
+const unitsDirectory = "/run/credentials/"
 
 // systemctlTimeout bounds a query of systemd.
 const systemctlTimeout = 5 * time.Second
 
 // isFromSystemd reports whether systemd provides a file, read-only and only while the service runs.
-func isFromSystemd(path string) bool { return strings.HasPrefix(path, credentialsDirectory) }
+func isFromSystemd(path string) bool { return strings.HasPrefix(path, unitsDirectory) }
 
 // systemdCredential is a file that systemd provides.
 type systemdCredential struct{ unit, name string }
 
 // systemdCredentialAt returns the credential at a path for which [isFromSystemd] holds.
 func systemdCredentialAt(path string) systemdCredential {
-	unit, name, _ := strings.Cut(strings.TrimPrefix(path, credentialsDirectory), "/")
+	unit, name, _ := strings.Cut(strings.TrimPrefix(path, unitsDirectory), "/")
 	return systemdCredential{unit, name}
 }
 

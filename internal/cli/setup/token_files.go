@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 )
 
@@ -25,6 +26,11 @@ func tokenFiles(cfg *config.Configuration) (paths []string) {
 		add(healthTokenFile(&cfg.Clusters[i]))
 	}
 	return paths
+}
+
+// isCredentialsToken reports whether a file is the tokenFile of a configured credential.
+func isCredentialsToken(cfg *config.Configuration, path string) bool {
+	return slices.ContainsFunc(cfg.Credentials, func(c auth.CredentialConfig) bool { return c.TokenFile == path })
 }
 
 // tokenFile is a token that the configuration names.

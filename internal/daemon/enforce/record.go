@@ -11,10 +11,9 @@ import (
 // Revoke stores a revocation together with the credentials for which its name stands now. The caller holds the lock
 // on decisions, and then calls [Enforcer.Commit].
 func (e *Enforcer) Revoke(name string, until time.Time, reason string) error {
-	a := e.o.Access.Load()
-	former, _ := e.removed[name].split(a)
+	former, _ := e.splitRemoved(name)
 	known := e.o.Store.RecordOf(name).Reopened().Merge(former)
-	covers := a.Directory.Record(name, known)
+	covers := e.o.Access.Load().Directory.Record(name, known)
 	return e.o.Store.RevokeAll([]decision.Revocation{{Client: name, Until: until, Reason: reason, Covers: covers}})
 }
 

@@ -22,7 +22,7 @@ func (e *Enforcer) Adopt(cfg *config.Configuration, a admission.Access, clusters
 	a.Granted = e.Grants.Refresh()
 	renamed := e.followRenames(cfg)
 	recorded := e.fillRecords(a.Directory)
-	e.rememberRemoved(&a)
+	e.rememberRemoved(cfg, &a)
 	e.config = cfg
 	for name := range a.Clients {
 		e.named.Store(name, nil)

@@ -3,7 +3,9 @@ package enforce
 import (
 	"maps"
 	"slices"
+	"sync"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
@@ -11,40 +13,41 @@ import (
 // removedClient is a client that a reload has removed. An operator may revoke it afterwards.
 type removedClient struct {
 	record  revocable.Record // its credentials at that time
-	renamed bool             // that reload gave all of them to one other client
+	matches []matchKey
+	renamed bool // that reload gave all its matches to one other client
 }
 
-// rememberRemoved keeps the clients that the next access rules no longer have. The caller holds the lock on decisions.
-func (e *Enforcer) rememberRemoved(next *admission.Access) {
+// rememberRemoved keeps the clients that the next configuration no longer has. The caller holds the lock on decisions.
+func (e *Enforcer) rememberRemoved(cfg *config.Configuration, next *admission.Access) {
 	maps.DeleteFunc(e.removed, func(name string, _ removedClient) bool { return next.Clients[name] != nil })
-	current := e.o.Access.Load()
-	if current == nil {
+	if e.config == nil {
 		return
 	}
-	var owners credentialOwners
-	for name := range current.Clients {
-		if next.Clients[name] != nil {
+	owners := sync.OnceValue(func() matchOwners { return ownersOfMatches(cfg) })
+	for i := range e.config.Clients {
+		c := &e.config.Clients[i]
+		if next.Clients[c.Name] != nil {
 			continue
 		}
-		if owners == nil {
-			owners = ownersIn(next)
+		removed := removedClient{record: e.o.Access.Load().Directory.Record(c.Name, "")}
+		for _, m := range c.Match {
+			removed.matches = append(removed.matches, keyOf(m, e.config.Issuers))
 		}
-		record := current.Directory.Record(name, "")
-		e.removed[name] = removedClient{record: record, renamed: owners.oneHasAll(record)}
+		removed.renamed = owners().oneHasAll(removed.matches)
+		e.removed[c.Name] = removed
 	}
 }
 
-// split returns the record for the client's revocation, and the credentials that it omits, because they now
-// belong to other clients. A client that was only renamed keeps all its credentials.
-func (c removedClient) split(a *admission.Access) (own revocable.Record, omitted credentialOwners) {
-	if c.record == "" || c.renamed {
+// splitRemoved returns the record for the revocation of a removed client, and the credentials that it omits, each
+// with the client that matches it now. A client that was only renamed keeps all its credentials. The caller holds the
+// lock on decisions.
+func (e *Enforcer) splitRemoved(name string) (own revocable.Record, omitted map[revocable.Entry]string) {
+	c := e.removed[name]
+	if c.record == "" || c.renamed || ownersOfMatches(e.config).oneHasAll(c.matches) {
 		return c.record, nil
 	}
-	owners := ownersIn(a)
-	if owners.oneHasAll(c.record) {
-		return c.record, nil
-	}
-	omitted = credentialOwners{}
+	owners := ownersOfCredentials(e.o.Access.Load())
+	omitted = make(map[revocable.Entry]string)
 	for _, entry := range c.record.Entries() {
 		if owner := owners[entry]; owner != "" {
 			omitted[entry] = owner
@@ -58,17 +61,15 @@ func (c removedClient) split(a *admission.Access) (own revocable.Record, omitted
 // Omitted returns the former credentials of a removed client that its revocation has not recorded, each with the
 // client that has it now. The caller holds the lock on decisions.
 func (e *Enforcer) Omitted(name string) map[revocable.Entry]string {
-	_, omitted := e.removed[name].split(e.o.Access.Load())
+	_, omitted := e.splitRemoved(name)
 	recorded := e.o.Store.RecordOf(name).Entries()
 	maps.DeleteFunc(omitted, func(entry revocable.Entry, _ string) bool { return slices.Contains(recorded, entry) })
 	return omitted
 }
 
-// credentialOwners has the client that matches each credential individually.
-type credentialOwners map[revocable.Entry]string
-
-func ownersIn(a *admission.Access) credentialOwners {
-	owners := credentialOwners{}
+// ownersOfCredentials returns the client that matches each credential individually.
+func ownersOfCredentials(a *admission.Access) map[revocable.Entry]string {
+	owners := make(map[revocable.Entry]string)
 	for name := range a.Clients {
 		for _, entry := range a.Directory.Record(name, "").Entries() {
 			owners[entry] = name
@@ -77,11 +78,23 @@ func ownersIn(a *admission.Access) credentialOwners {
 	return owners
 }
 
-// oneHasAll reports whether all credentials of a record belong to the same client.
-func (o credentialOwners) oneHasAll(record revocable.Record) bool {
+// matchOwners has the client of each match of a configuration.
+type matchOwners map[matchKey]string
+
+func ownersOfMatches(cfg *config.Configuration) matchOwners {
+	owners := matchOwners{}
+	for i := range cfg.Clients {
+		for _, m := range cfg.Clients[i].Match {
+			owners[keyOf(m, cfg.Issuers)] = cfg.Clients[i].Name
+		}
+	}
+	return owners
+}
+
+func (o matchOwners) oneHasAll(matches []matchKey) bool {
 	var clients []string
-	for _, entry := range record.Entries() {
-		clients = append(clients, o[entry])
+	for _, m := range matches {
+		clients = append(clients, o[m])
 	}
 	clients = slices.Compact(clients)
 	return len(clients) == 1 && clients[0] != ""

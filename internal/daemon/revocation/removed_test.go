@@ -10,7 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 )
 
-// reload replaces the clients. Each is given as NAME=COMMONNAME,COMMONNAME.
+// reload replaces the clients. Each is given as NAME=COMMONNAME,COMMONNAME, where "uid" stands for a uid.
 func (s *Service) reload(t *testing.T, clients string) {
 	t.Helper()
 	cfg := new(config.Configuration)
@@ -19,7 +19,11 @@ func (s *Service) reload(t *testing.T, clients string) {
 		name, commonNames, _ := strings.Cut(client, "=")
 		c := config.Client{Name: name}
 		for commonName := range strings.SplitSeq(commonNames, ",") {
-			c.Match = append(c.Match, identify.Match{Certificate: &identify.CertificateMatch{CommonName: commonName}})
+			match := identify.Match{Certificate: &identify.CertificateMatch{CommonName: commonName}}
+			if commonName == "uid" {
+				match = identify.Match{UID: new(uint32(54321))}
+			}
+			c.Match = append(c.Match, match)
 		}
 		cfg.Clients = append(cfg.Clients, c)
 		next.Clients[name] = &admission.Client{Name: name, Seen: &new(admission.Counts).Of(name, c.Limits).Seen}
@@ -58,6 +62,18 @@ func TestWhatTheRevocationOfARemovedClientRecords(t *testing.T) {
 				t.Errorf("recorded %q, omitted %q, error %v", recorded, done.Omitted, err)
 			}
 		})
+	}
+}
+
+func TestAMoveOfTheOnlyRecordedCredentialIsNoRename(t *testing.T) {
+	for clients, want := range map[string]string{"nightly=job": "", "robert=uid,job": "commonName:job"} {
+		s := newService(t)
+		s.reload(t, "bob=uid,job")
+		s.reload(t, clients)
+		_, err := s.Order(t.Context(), admin.RevokeOrder{Client: "bob"})
+		if recorded := s.o.Store.RecordOf("bob").Text(); err != nil || recorded != want {
+			t.Errorf("with %s: recorded %q, error %v", clients, recorded, err)
+		}
 	}
 }
 

@@ -96,10 +96,14 @@ func (x *exchange) retryRefused() (next choice, more bool) {
 // at the one that does not.
 func (x *exchange) retryKubeconfigsCredential(from string) (next choice, more bool) {
 	c := x.Cluster
-	if c.Hosts.Any() || x.Sender.Credentials() != c.Credentials { // another host may not have heard of a revocation yet
+	if x.Sender.Credentials() != c.Credentials {
 		return choice{}, false
 	}
-	pick := func() bool {
+	pick := func() (done bool) {
+		// Another host may not have heard of a revocation yet. The first probes may only just have found hosts.
+		if c.Hosts.Any() || c.viaHosts != nil && c.viaHosts() {
+			return true
+		}
 		r := x.retry.balancerRequest(byBalancer)
 		r.AnyVersion = true // the version of a server that refuses the credential may be unknown
 		for _, id := range c.alternatives(from, r) {

@@ -30,7 +30,7 @@ func TestHostsTable(t *testing.T) {
 NOTICE: the gossip key new is missing on b
   → copy its file there, and reload
 NOTICE: host c was removed from the installation, but still runs
-  → stop it, or take it back: run kuberelay hosts remove --undo c
+  → stop it (docs/hosts.md#remove-a-host), or take it back: run kuberelay hosts remove --undo c
 
 HOST           STATE     HEARD   VERSION   ADDRESS         KEYS      URL
 a (this one)   alive     -       v1        10.1.0.1:7946   old,new   https://a

@@ -107,7 +107,8 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 	text := "\nLeft to do:\n"
 	if done.Running {
-		text += "- The host still runs. Stop it there: systemctl disable --now kuberelay\n"
+		text += "- The host still runs. Stop it there, with the socket units that would start it again:\n" +
+			"  systemctl disable --now kuberelay.socket kuberelay-tls.socket kuberelay-api.socket kuberelay.service\n"
 	}
 	text += "- Give new kubeconfigs to users whose kubectl calls that host without kuberelay proxy.\n" +
 		"\nIf the host was stolen, its secrets still work. Replace them on the other hosts:\n" +

@@ -37,6 +37,7 @@ func TestDecisionsNameTheOtherHostUntilItIsRemoved(t *testing.T) {
 		{"approve " + id, "  host a (here): applied\n  host b: applied\n", "warning"},
 		{"hosts remove c", `there is no host "c"; there are a, b`, "Left to do"},
 		{"hosts remove b", "The host still runs", "host b: "},
+		{"hosts remove b", "systemctl disable --now kuberelay.socket kuberelay-tls.socket kuberelay-api.socket kuberelay.service\n", "warning"},
 		{"hosts remove b", "the credential broker", "warning"},
 		{"hosts list", "host b was removed", "warning"},
 		{"deny " + id, "  host a (here): applied\n", "host b"},

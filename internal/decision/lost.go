@@ -43,5 +43,5 @@ func Loss(path string) error {
 
 func describeLoss(path string) error {
 	return fmt.Errorf("this host has issued certificates, but started without its state file, so it has only the revocations that other hosts remember. "+
-		"Stop kuberelay and restore %s, or revoke again what is missing. Then delete %[1]s%s", path, lostSuffix)
+		"Stop kuberelay and any socket units, and restore %s, or revoke again what is missing. Then delete %[1]s%s", path, lostSuffix)
 }

@@ -24,7 +24,7 @@ func TestWhyAHostIsAlone(t *testing.T) {
 		"a peer has died":                {absent(admin.PeerDead, "silent"), "failed gossip of peer b\n", "remedy"},
 		"a peer is not set up yet":       {absent("", "closed-port"), "warning gossip of peer b\n", "remedy"},
 		"gossip does not run":            {admin.Status{GossipError: "why", GossipRemedy: "remedy", Relay: &admin.RelayStatus{}}, "failed gossip of gossip\n", "remedy"},
-		"this host was removed":          {admin.Status{Peers: []admin.PeerStatus{{Name: "a", Self: true, State: admin.PeerRemoved}}}, "failed gossip of gossip\n", "stop it, or take it back: run kuberelay hosts remove --undo a"},
+		"this host was removed":          {admin.Status{Peers: []admin.PeerStatus{{Name: "a", Self: true, State: admin.PeerRemoved}}}, "failed gossip of gossip\n", "stop it (docs/hosts.md#remove-a-host), or take it back: run kuberelay hosts remove --undo a"},
 		"another host has the same name": {admin.Status{Peers: []admin.PeerStatus{{Name: "a", Self: true, State: admin.PeerAlive, NameConflict: "b:1"}}}, "failed name of gossip\n", "stop one of them, or give it another gossip.nodeName and restart it"},
 	} {
 		found := checked(t, new(doctor).statusFindings(c.status))

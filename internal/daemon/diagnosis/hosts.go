@@ -139,7 +139,7 @@ func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
 		conflict = r.add
 	}
 	if p.State == admin.PeerRemoved {
-		removal(severity, "gossip", "stop it, or take it back: run kuberelay hosts remove --undo "+message.ShellWord(p.Name),
+		removal(severity, "gossip", "stop it (docs/hosts.md#remove-a-host), or take it back: run kuberelay hosts remove --undo "+message.ShellWord(p.Name),
 			"host %s was removed from the installation, but still runs", p.Name)
 	}
 	if p.NameConflict != "" {

@@ -71,28 +71,31 @@ func TestAServiceFromTheManual(t *testing.T) {
 
 // setUpService returns three hosts that form a service, and a fourth machine for a user.
 func setUpService(t *testing.T) []*host {
-	machines := []*host{boot(t, 1), boot(t, 2), boot(t, 3), boot(t, 4)}
-	hosts, first := machines[:3], machines[0]
-	for _, m := range machines {
-		m.install(t)
-		m.run("useradd --create-home alice && useradd --create-home bob")
-		for _, h := range hosts {
-			m.run("echo '" + h.address + " " + h.dnsName() + "' >> /etc/hosts")
-		}
-	}
-	first.becomeAdministrator()
-
-	first.run("kuberelay init --kubeconfig=admin.kubeconfig --users=alice,bob --cluster-role=view --host=bastion-1.example.org > roles.yaml")
-	first.run("kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml")
-	first.run("systemctl enable --now kuberelay")
-	for _, h := range hosts[1:] {
-		first.run("kuberelay hosts add " + h.dnsName() + " > " + h.name + ".bundle")
-		first.copyTo(h, h.name+".bundle", "root:")
-		h.run("kuberelay join " + h.name + ".bundle")
-		h.run("systemctl enable --now kuberelay")
-	}
-	awaitService(hosts)
+	machines := []*host{newMachine(t, 1), newMachine(t, 2), newMachine(t, 3), newMachine(t, 4)}
+	setUpThreeHosts(machines[:3])
 	return machines
+}
+
+// newMachine boots a host that has the package, kubectl, two users, and the names of the manual's hosts.
+func newMachine(t *testing.T, i int) *host {
+	t.Helper()
+	h := boot(t, i)
+	h.install(t)
+	h.run("useradd --create-home alice && useradd --create-home bob")
+	for other := 1; other <= 3; other++ {
+		h.run(fmt.Sprintf("echo '%s bastion-%d.example.org bastion-%[2]d.example.net' >> /etc/hosts", address(other), other))
+	}
+	h.installKubectl()
+	return h
+}
+
+// setUpThreeHosts makes new machines an installation. The first one keeps admin.kubeconfig.
+func setUpThreeHosts(hosts []*host) {
+	first := hosts[0]
+	first.becomeAdministrator()
+	first.follow(hosts, recipe(first.t, "hosts.md", "Set up three hosts")...)
+	first.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
+	awaitService(hosts)
 }
 
 const configFile = "/etc/kuberelay/config.yaml"
@@ -107,18 +110,29 @@ func (h *host) copyTo(to *host, name, owner string) {
 	to.write("/"+name, string(content), 0o600, owner)
 }
 
+func (h *host) installKubectl() {
+	h.t.Helper()
+	must(h.t, command("install", cluster.Paths.Kubectl, filepath.Join(h.files, "usr/local/bin/kubectl")))
+}
+
+// writeKubeconfig writes a kubeconfig of root for the lab's cluster.
+func (h *host) writeKubeconfig(path, token string) {
+	h.t.Helper()
+	ca, err := os.ReadFile(cluster.CAFile())
+	must(h.t, err)
+	h.write(path, fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: prod,
+clusters: [{name: prod, cluster: {server: "https://%s", tls-server-name: localhost, certificate-authority-data: %s}}],
+users: [{name: admin, user: {token: %q}}], contexts: [{name: prod, context: {cluster: prod, user: admin}}]}`,
+		server(0), base64.StdEncoding.EncodeToString(ca), token), 0o600, "root:")
+}
+
 // becomeAdministrator gives the host kubectl and admin.kubeconfig, and makes the lab look like an
 // ordinary cluster to the hosts.
 func (h *host) becomeAdministrator() {
 	t := h.t
 	t.Helper()
-	ca, err := os.ReadFile(cluster.CAFile())
-	must(t, err)
-	h.write("/admin.kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: prod,
-clusters: [{name: prod, cluster: {server: "https://%s", tls-server-name: localhost, certificate-authority-data: %s}}],
-users: [{name: admin, user: {token: %q}}], contexts: [{name: prod, context: {cluster: prod, user: admin}}]}`,
-		server(0), base64.StdEncoding.EncodeToString(ca), cluster.Token("admin")), 0o600, "root:")
-	must(t, command("install", cluster.Paths.Kubectl, filepath.Join(h.files, "usr/local/bin/kubectl")))
+	h.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
+	h.installKubectl()
 
 	// The lab has no controller that aggregates the rules of the role view.
 	must(t, cluster.Do(t.Context(), http.MethodPut, "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", map[string]any{

@@ -2,70 +2,97 @@ package systemd
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// recipe returns the lines of the first block of commands below a heading of docs/hosts.md.
-func recipe(t *testing.T, heading string) []string {
-	t.Helper()
-	return recipeIn(t, "docs/hosts.md", heading)
-}
-
-func recipeIn(t *testing.T, file, heading string) []string {
-	t.Helper()
-	page, err := os.ReadFile("../../../" + file)
-	must(t, err)
-	_, section, hasHeading := strings.Cut(string(page), "# "+heading+"\n")
-	_, block, hasBlock := strings.Cut(section, "```sh\n")
-	if !hasHeading || !hasBlock {
-		t.Fatalf("%s has no commands below %q", file, heading)
-	}
-	block, _, _ = strings.Cut(block, "\n```")
-	return strings.Split(block, "\n")
-}
+// This file reads the manual. test/architecture looks for the calls of recipe, nthRecipe and
+// nthDropIn, to check that no block with systemctl is left out, so give them literal arguments.
 
 var (
-	sshLine = regexp.MustCompile(`^(?:(.*) \| )?ssh (\S+) (.*)$`)
-	scpLine = regexp.MustCompile(`^scp (\S+) (\S+):(\S+)$`)
+	nextHeading = regexp.MustCompile(`\n##+ `)
+	shellBlock  = regexp.MustCompile("(?s)```sh\n(.*?)\n```")
+	iniBlock    = regexp.MustCompile("(?s)```ini\n(.*?)\n```")
+	editCommand = regexp.MustCompile("`(systemctl edit [^`]+)`")
 )
 
-// follow runs lines of the manual on the host, as root. The hosts have no SSH, so the test does
-// what ssh and scp would do. It returns all output.
-func (h *host) follow(hosts []*host, lines ...string) (output string) {
-	h.t.Helper()
-	named := func(name string) *host {
-		return hosts[slices.IndexFunc(hosts, func(other *host) bool { return other.dnsName() == name })]
+// section returns the text between a heading of a page in docs and the next heading.
+func section(t *testing.T, page, heading string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/" + page)
+	must(t, err)
+	_, below, found := strings.Cut(string(text), "# "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no heading %q", page, heading)
 	}
-	for _, line := range lines {
-		ssh, scp := sshLine.FindStringSubmatch(line), scpLine.FindStringSubmatch(line)
-		switch {
-		case scp != nil: // like cp, scp keeps the owner of a file that exists
-			must(h.t, command("cp", filepath.Join(h.files, scp[1]), filepath.Join(named(scp[2]).files, scp[3])))
-		case ssh != nil && ssh[1] != "":
-			h.run(ssh[1] + " > /piped")
-			h.copyTo(named(ssh[2]), "piped", "root:")
-			output += named(ssh[2]).run("cat /piped | "+ssh[3]) + "\n"
-		case ssh != nil:
-			output += named(ssh[2]).run(ssh[3]) + "\n"
-		default:
-			output += h.run(line) + "\n"
-		}
-	}
-	h.t.Logf("%s# %s\n%s", h.name, strings.Join(lines, "\n# "), output)
-	return output
+	return nextHeading.Split(below, 2)[0]
 }
 
-// awaitOutput waits until a script prints a text, whatever its exit code is.
-func (h *host) awaitOutput(script, text string) {
-	h.t.Helper()
-	h.await(text+" from "+script+" on "+h.name, patience, func() string {
-		if out, _ := h.try(script); !strings.Contains(out, text) {
-			return "it prints:\n" + out
+// recipe returns the commands of a section's first sh block.
+func recipe(t *testing.T, page, heading string) []string {
+	t.Helper()
+	return nthRecipe(t, page, heading, 1)
+}
+
+// nthRecipe returns the commands of a section's n-th sh block, counted from 1. Continued lines are joined.
+func nthRecipe(t *testing.T, page, heading string, n int) []string {
+	t.Helper()
+	blocks := shellBlock.FindAllStringSubmatch(section(t, page, heading), -1)
+	if len(blocks) < n {
+		t.Fatalf("%s has %d sh blocks below %q, want at least %d", page, len(blocks), heading, n)
+	}
+	return strings.Split(strings.ReplaceAll(blocks[n-1][1], "\\\n", ""), "\n")
+}
+
+// withThePackage replaces each command that has the comment "with the package: OTHER" with OTHER.
+func withThePackage(lines []string) (replaced []string) {
+	for _, line := range lines {
+		if _, other, found := strings.Cut(line, "# with the package: "); found {
+			line = other
 		}
-		return ""
-	})
+		replaced = append(replaced, line)
+	}
+	return replaced
+}
+
+// inlineCommand returns the first command in a section's prose that begins with a prefix.
+func inlineCommand(t *testing.T, page, heading, prefix string) string {
+	t.Helper()
+	match := regexp.MustCompile("`(" + regexp.QuoteMeta(prefix) + "[^`]*)`").FindStringSubmatch(section(t, page, heading))
+	if match == nil {
+		t.Fatalf("%s has no command %q below %q", page, prefix, heading)
+	}
+	return match[1]
+}
+
+// dropIn is an ini block of the manual, with the last systemctl edit command before it.
+type dropIn struct{ command, text string }
+
+// nthDropIn returns a section's n-th ini block, counted from 1.
+func nthDropIn(t *testing.T, page, heading string, n int) dropIn {
+	t.Helper()
+	text := section(t, page, heading)
+	blocks := iniBlock.FindAllStringSubmatchIndex(text, -1)
+	if len(blocks) < n {
+		t.Fatalf("%s has %d ini blocks below %q, want at least %d", page, len(blocks), heading, n)
+	}
+	begin, end := blocks[n-1][2], blocks[n-1][3]
+	commands := editCommand.FindAllStringSubmatch(text[:begin], -1)
+	if len(commands) == 0 {
+		t.Fatalf("%s does not say which unit to edit below %q", page, heading)
+	}
+	return dropIn{command: commands[len(commands)-1][1], text: text[begin:end]}
+}
+
+// stopCommand returns the manual's command that stops the service for good.
+func stopCommand(t *testing.T) string {
+	t.Helper()
+	return strings.Join(recipe(t, "install.md", "Stop the service"), " && ")
+}
+
+// startCommand returns the manual's command that undoes stopCommand.
+func startCommand(t *testing.T) string {
+	t.Helper()
+	return strings.Join(nthRecipe(t, "install.md", "Stop the service", 2), " && ")
 }

@@ -40,7 +40,7 @@ func TestOperatingAService(t *testing.T) {
 	l.underLoad("secrets are given to root, and the doctor's advice is followed", func() { secretsGivenAway(l, hosts) })
 	l.underLoad("a laptop is stolen", func() {
 		first.awaitAnswer(hosts, "stolen.kubeconfig", served)
-		first.follow(hosts, recipe(t, "Revoke a stolen certificate")...)
+		first.follow(hosts, recipe(t, "hosts.md", "Revoke a stolen certificate")...)
 		first.awaitAnswer(hosts, "stolen.kubeconfig", "revoked")
 		first.awaitAnswer(hosts, "alice.kubeconfig", served)
 	})
@@ -52,7 +52,7 @@ func TestOperatingAService(t *testing.T) {
 			h := left[at]
 			left = slices.Delete(left, at, at+1)
 			before, watches := h.property("kuberelay", "MainPID"), l.upstream(h).Streams
-			if out := h.follow(hosts, recipe(t, "Drain a host for maintenance")...); !strings.Contains(out, "drained") || h.property("kuberelay", "MainPID") == before {
+			if out := h.follow(hosts, recipe(t, "hosts.md", "Drain a host for maintenance")...); !strings.Contains(out, "drained") || h.property("kuberelay", "MainPID") == before {
 				t.Errorf("%s was not drained and restarted", h.name)
 			}
 			l.deliverEvent()
@@ -115,7 +115,7 @@ func secretsGivenAway(l *laptop, hosts []*host) {
 }
 
 func missedKeyChange(l *laptop, hosts []*host) {
-	first, away, lines := hosts[0], hosts[2], recipe(l.t, "Rotate the gossip key")
+	first, away, lines := hosts[0], hosts[2], recipe(l.t, "hosts.md", "Rotate the gossip key")
 	away.run("systemctl stop kuberelay")
 	first.follow(hosts, lines...)
 	for _, h := range hosts[:2] {
@@ -166,7 +166,7 @@ func stolenAuthority(t *testing.T, hosts []*host) {
 	}
 	awaitRelays(true)
 
-	first.follow(hosts, recipe(t, "Rotate a compromised CA")...)
+	first.follow(hosts, recipe(t, "hosts.md", "Rotate a compromised CA")...)
 	awaitRelays(false)
 	for _, kubeconfig := range []string{"stolen.kubeconfig", "old.kubeconfig", "bob.kubeconfig"} {
 		first.awaitAnswer(hosts, kubeconfig, "You must be logged in")

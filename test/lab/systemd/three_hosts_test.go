@@ -74,9 +74,8 @@ func floats(t *testing.T, hosts []*host) {
 		h.float(t, hosts)
 	}
 	first.await("host 1 to have the floating address", 30*time.Second, first.misses)
-	const units = " kuberelay.socket kuberelay-api.socket kuberelay-tls.socket kuberelay.service"
 	for _, fault := range []struct{ name, begin, end string }{
-		{"its service is stopped", "systemctl stop" + units, "systemctl start" + units},
+		{"its service is stopped", stopCommand(t), startCommand(t)},
 		{"/readyz is 503", "ip route add prohibit " + outside, "ip route del prohibit " + outside},
 	} {
 		began := time.Now()
@@ -149,9 +148,10 @@ func powerBack(t *testing.T, hosts []*host) {
 // float installs the example configuration of keepalived.
 func (h *host) float(t *testing.T, all []*host) {
 	t.Helper()
-	root, err := repository()
-	must(t, err)
-	example, err := os.ReadFile(filepath.Join(root, "deploy/keepalived/keepalived.conf"))
+	lines := recipe(t, "one-name.md", "Use a virtual IP with keepalived")
+	last := len(lines) - 1
+	h.follow(nil, lines[:last]...)
+	example, err := os.ReadFile(filepath.Join(h.files, "etc/keepalived/keepalived.conf"))
 	must(t, err)
 	var others []string
 	for _, o := range all {
@@ -171,7 +171,7 @@ func (h *host) float(t *testing.T, all []*host) {
 		config = strings.Replace(config, c[0], c[1], 1)
 	}
 	h.write("/etc/keepalived/keepalived.conf", config, 0o644, "root:")
-	h.run("install /usr/share/doc/kuberelay/examples/check-kuberelay /usr/local/bin/ && systemctl restart keepalived")
+	h.follow(nil, lines[last])
 }
 
 // misses returns an empty string if the host has the floating address.

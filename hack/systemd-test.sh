@@ -13,6 +13,6 @@ have ip iproute2 || lack "ip is not installed"
 unshare --mount --net --pid --fork mount -t tmpfs tmpfs /mnt 2>/dev/null || lack "root may not make namespaces and mounts"
 
 cd test/lab/systemd
-echo "booting hosts with systemd: about fifteen minutes, the first time two more"
+echo "booting hosts with systemd: about half an hour, the first time two more"
 go test -count=1 -tags=mutants ./deadlock # before any host is booted
 exec go test -count=1 -p=1 -timeout=40m -tags=mutants -v "$@" . ./user

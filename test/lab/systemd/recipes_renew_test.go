@@ -24,7 +24,7 @@ func (h *host) useShortToken() (invalidate func()) {
 		h.t.Helper()
 		h.run(kubectl + " delete secret short")
 		for i := range cluster.Servers {
-			h.awaitOutput(asAdministrator+"--server=https://"+server(i)+" --token="+token+" get --raw=/api", "You must be logged in")
+			h.awaitOutput(asAdministrator+"--server=https://"+server(i)+" --tls-server-name=localhost --token="+token+" get --raw=/api", "You must be logged in")
 		}
 	}
 }

@@ -56,7 +56,8 @@ func (h *host) edit(d dropIn) {
 	if !strings.Contains(unit, ".") {
 		unit += ".service"
 	}
-	before := h.run("cat /etc/systemd/system/" + unit + ".d/override.conf 2>/dev/null || true")
+	override := "/etc/systemd/system/" + unit + ".d/override.conf"
+	before := h.run("if test -e " + override + "; then cat " + override + "; fi")
 	h.write("/entered", before+"\n"+d.text+"\n", 0o644, "root:")
 	// systemctl edit needs a terminal, which script provides.
 	h.run("SYSTEMD_EDITOR='cp /entered' script --quiet --return --command '" + d.command + "' /dev/null")

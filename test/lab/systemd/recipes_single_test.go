@@ -114,6 +114,12 @@ func TestRecipesForTheExampleConfiguration(t *testing.T) {
 	h.follow(nil, inlineCommand(t, "gossip.md", gossip, "systemctl"))
 	h.awaitOutput("ss -Hltn 'sport = :7946'", h.address)
 	wantServing()
+
+	h.run("echo '127.0.0.1 collector.example.org' >> /etc/hosts")
+	h.edit(nthDropIn(t, "metrics.md", "Traces", 1))
+	h.run("systemctl restart kuberelay")
+	h.run("grep --null-data ^OTEL_TRACES_SAMPLER_ARG= /proc/" + h.property("kuberelay", "MainPID") + "/environ")
+	wantServing()
 }
 
 // With credential injection, kuberelay has no token that LoadCredential= could provide.

@@ -8,6 +8,7 @@ updates:
   - /
   - /hack/apidiff
   - /hack/lint
+  - /hack/macos
   - /hack/package
   - /hack/protobuf
   - /test/e2e

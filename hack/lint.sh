@@ -20,7 +20,7 @@ go -C hack/protobuf test . || failed=1
 echo "== the tests compile without the tag slow"
 # shellcheck disable=SC2046 # one word for each folder
 go list -export -test $(grep -rl --include='*_test.go' '^//go:build slow' . | sed 's|/[^/]*$||' | sort -u) >/dev/null || failed=1
-for module in . test/lab test/e2e test/logs test/oidc test/oldclient hack/apidiff hack/package hack/protobuf; do
+for module in . test/lab test/e2e test/logs test/oidc test/oldclient hack/apidiff hack/macos hack/package hack/protobuf; do
 	[ -f "$module/go.mod" ] || continue
 	echo "== golangci-lint: module $module"
 	(cd "$module" && "$OLDPWD/$linter" run --build-tags=matrix,mutants,page,slow ./...) || failed=1

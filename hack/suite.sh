@@ -94,6 +94,9 @@ plain) ## Plain go build, go vet and go test, as in a fresh clone.
 	go vet ./...
 	go test ./...
 	;;
+macos) ## make test with the files and the GOOS of macOS, on Linux.
+	hack/macos.sh "$@"
+	;;
 race) ## make race, with more seeds.
 	have_compiler || missing "the race detector needs a C compiler: install gcc"
 	provide rsync || echo "the test that needs it is skipped"

@@ -12,9 +12,11 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestDecisionsNameTheOtherHostUntilItIsRemoved(t *testing.T) {
+	testenv.NeedLinux(t, "the approver's user ID")
 	key, peers := gossip.NewKey(), []string(nil)
 	start := func(name string) *testdaemon.Shared {
 		r := testdaemon.StartShared(t, 1, func(r *testdaemon.Shared, cfg *config.Configuration) {

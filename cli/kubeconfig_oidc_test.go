@@ -100,10 +100,10 @@ func TestClientGoCallsAsThePersonWhoHasLoggedIn(t *testing.T) {
 	kubeconfig := filepath.Join(dir, "kubeconfig")
 	write(t, kubeconfig, r.stdout)
 	t.Setenv(asProgram, "1") // for the plugin, which is this program
-	t.Setenv("XDG_CACHE_HOME", dir)
+	t.Setenv("HOME", dir)
 
-	login := command(t, "kuberelay", "login", "--kubeconfig="+kubeconfig)
-	login.Env = append(login.Env, "XDG_CACHE_HOME="+dir, execInfo+"="+withPerson)
+	login := command(t, "kuberelay", "login", "--browser=false", "--kubeconfig="+kubeconfig)
+	login.Env = append(login.Env, "HOME="+dir, execInfo+"="+withPerson)
 	if r := execute(t, login); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // requesting is a daemon with bob, whose kubeconfig it returns: he can request everything.
@@ -37,6 +38,7 @@ contexts:
 }
 
 func TestARequestAndItsApproval(t *testing.T) {
+	testenv.NeedLinux(t, "the approver's user ID")
 	r, kubeconfig := requesting(t)
 	do := func(want string, args ...string) []string {
 		t.Helper()

@@ -10,9 +10,11 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 func TestAMovedSharedListenerEndsOnlyTheTunnelsAtItsOldAddress(t *testing.T) {
+	testenv.NeedLinux(t, "a shared listener on a Unix socket")
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
 		cfg.Grace = 100 * time.Millisecond

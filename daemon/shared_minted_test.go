@@ -10,6 +10,7 @@ import (
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
+	"github.com/kuberelay/kuberelay/internal/testing/testenv"
 )
 
 // TestSharedMintedTokenExpires: nothing new comes with an expired token of
@@ -17,6 +18,7 @@ import (
 // loses the right to it. A configured token that has expired does end what it has
 // opened.
 func TestSharedMintedTokenExpires(t *testing.T) {
+	testenv.NeedLinux(t, "the user ID to which a minted token is bound")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		reason string

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -383,5 +384,18 @@ func (c client) expectReset() {
 	c.t.Helper()
 	if _, err := io.ReadAll(c.r); err == nil || !strings.Contains(err.Error(), "reset") {
 		c.t.Fatalf("the connection ended with %v, want a reset", err)
+	}
+}
+
+// expectFailureAfterData expects a reset on Linux. On other systems, a reset could discard the data,
+// so the connection must end cleanly.
+func (c client) expectFailureAfterData() {
+	c.t.Helper()
+	if runtime.GOOS == "linux" {
+		c.expectReset()
+		return
+	}
+	if got, err := io.ReadAll(c.r); err != nil || len(got) == 0 {
+		c.t.Fatalf("got %q, %v; want data and a clean end", got, err)
 	}
 }

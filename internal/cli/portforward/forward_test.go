@@ -30,7 +30,7 @@ func TestAConnectionThatThePodResetsEndsAlone(t *testing.T) {
 	f := c.forward("svc/web :80 :13")
 	other := dial(t, f.addresses[0], "before ")
 	other.greeting()
-	dial(t, f.addresses[1], "x").expectReset()
+	dial(t, f.addresses[1], "x").expectFailureAfterData()
 	c.expect("service/web: a connection to pod web-1 was reset: reset by [31mpeer forged")
 	io.WriteString(other, "after")
 	dial(t, f.addresses[0], "new").finish("web-1:8080\nnew")
@@ -43,7 +43,7 @@ func TestAConnectionThatThePodResetsEndsAlone(t *testing.T) {
 func TestAStreamThatTheNodeResetsDoesNotEndInOrder(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	dial(t, c.forward("web-1 :17").addresses[0], "x").expectReset()
+	dial(t, c.forward("web-1 :17").addresses[0], "x").expectFailureAfterData()
 	c.expect("pod/web-1: a connection to pod web-1 was reset: the pod's node gave no reason")
 }
 

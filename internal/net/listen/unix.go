@@ -73,12 +73,15 @@ func bindUnix(ctx context.Context, path string, mode fs.FileMode, former fs.File
 	return ul, info, nil
 }
 
+// maxSocketPath is the longest path of a Unix socket in bytes: 107 on Linux, and 103 on macOS.
+const maxSocketPath = len(syscall.RawSockaddrUnix{}.Path) - 1
+
 // explainBind adds the likely cause to an error of bind.
 func explainBind(err error, path string) error {
 	dir := filepath.Dir(path)
 	switch {
 	case errors.Is(err, syscall.EINVAL):
-		return fmt.Errorf("%w (the path of a Unix socket has at most 107 bytes, this one %d)", err, len(path))
+		return fmt.Errorf("%w (the path of a Unix socket has at most %d bytes, this one %d)", err, maxSocketPath, len(path))
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w (directory %s is missing: create it, or have systemd do it with RuntimeDirectory=)", err, dir)
 	case neterr.Of(err) == neterr.Denied:

@@ -4,6 +4,7 @@ package listen_test
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -260,7 +261,22 @@ func TestOneOfManyTakesAStaleSocket(t *testing.T) {
 func TestTooLongPathIsReported(t *testing.T) {
 	path := "/tmp/" + strings.Repeat("x", 120)
 	_, err := listen.Listen(t.Context(), listen.Unix(path), listen.Options{})
-	if err == nil || !strings.HasSuffix(err.Error(), "(the path of a Unix socket has at most 107 bytes, this one 125)") {
-		t.Errorf("Listen: %v", err)
+	want := fmt.Sprintf("(the path of a Unix socket has at most %d bytes, this one 125)", longestSocketPath(t))
+	if err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("Listen: %v, want %s", err, want)
+	}
+}
+
+// longestSocketPath finds the system's limit by connecting to ever longer paths that do not exist.
+func longestSocketPath(t *testing.T) int {
+	t.Helper()
+	for path := filepath.Join(t.TempDir(), "x"); ; path += "x" {
+		_, err := net.Dial("unix", path)
+		if errors.Is(err, syscall.EINVAL) {
+			return len(path) - 1
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("Dial: %v", err)
+		}
 	}
 }

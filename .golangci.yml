@@ -119,6 +119,9 @@ linters:
       - path: (^|/)manpages/main\.go$
         linters: [gosec]
         text: G70[23] # The program and the directory are those that the build names.
+      - path: ^hack/macos/overlay\.go$
+        linters: [gosec]
+        text: G703 # The module and the directory are those that hack/macos.sh names.
       - path: ^(internal/testing|test)/
         linters: # Servers and load for tests; they start processes and end with them.
           - gosec # SHA-1, for one, is in the WebSocket handshake (RFC 6455).

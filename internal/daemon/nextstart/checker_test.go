@@ -74,7 +74,10 @@ func install(t *testing.T, dir string) {
 		must(t, certify(dir, name, "one.test"))
 	}
 	for name, text := range files {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.ReplaceAll(text, "DIR", dir)), 0o700))
+		if filepath.Ext(name) != ".key" { // a random key may contain the placeholder
+			text = strings.ReplaceAll(text, "DIR", dir)
+		}
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
 	}
 	all, _ := filepath.Glob(dir + "/*")
 	for _, path := range all {

@@ -17,7 +17,7 @@ const (
 )
 
 var (
-	// compressibleList shrinks to about a tenth, as lists of real objects do.
+	// compressibleList shrinks to about an eighth, as lists of real objects do.
 	compressibleList = sync.OnceValue(func() []byte {
 		list := []byte(`{"kind":"ConfigMapList","apiVersion":"v1","items":[`)
 		for n := 0; len(list) < compressibleSize; n++ {

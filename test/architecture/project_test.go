@@ -98,9 +98,14 @@ func TestEveryReleaseHasItsNotesAndItsAPI(t *testing.T) {
 			t.Errorf("%s is missing: see Releases in CONTRIBUTING.md", api)
 		}
 	}
-	for _, heading := range regexp.MustCompile(`(?m)^### (.*)$`).FindAllStringSubmatch(changelog, -1) {
-		if kinds := []string{"Added", "Changed", "Fixed", "Security"}; !slices.Contains(kinds, heading[1]) {
-			t.Errorf("CHANGELOG.md has the heading %q, want one of %q", heading[1], kinds)
+	var kinds []string
+	for _, heading := range regexp.MustCompile(`(?m)^(##|###) (.*)$`).FindAllStringSubmatch(changelog, -1) {
+		level, title := heading[1], heading[2]
+		if level == "##" {
+			release, _, _ := strings.Cut(title, " ")
+			kinds = []string{"Added", "Changed", "Fixed", "Security", "Upgrading to " + release}
+		} else if !slices.Contains(kinds, title) {
+			t.Errorf("CHANGELOG.md has the heading %q, want one of %q", title, kinds)
 		}
 	}
 }

@@ -138,7 +138,8 @@ func (r *result) setting(parts []part) string {
 	}
 	var imprecise []string
 	for i, p := range parts {
-		if len(r.Tables[i].imprecise(p.limits)) > 0 {
+		onPage := p.commands || len(p.published) > 0
+		if onPage && len(r.Tables[i].imprecise(p.limits)) > 0 {
 			imprecise = append(imprecise, "`"+p.name+"`")
 		}
 	}

@@ -28,13 +28,15 @@ func TestThePageGetsNewFiguresAndKeepsItsText(t *testing.T) {
 		Tables: []*table{{Figures: []string{"µs"}, Rounds: map[string][][]float64{
 			relay: {{30}, {60}, {45}}, haproxy: {{30}, {30}, {30}}, bare: {{7}}, earlier: {{1}, {1}, {1}},
 		}}, {Figures: []string{"µs", "KiB"}, Rounds: map[string][][]float64{"plain": {{1, 2}}, "recorded": {{3, 4}}, earlier: {{5, 6}}}},
-			{Figures: []string{commandTime}, Rounds: map[string][][]float64{throughProxy: {{100}}, plainKubectl: {{400}}}}},
+			{Figures: []string{commandTime}, Rounds: map[string][][]float64{throughProxy: {{100}}, plainKubectl: {{400}}}},
+			{Figures: []string{"µs"}, Rounds: map[string][][]float64{relay: {{30}, {60}, {45}}, haproxy: {{30}, {30}, {30}}}}},
 	}
 	err := r.writePage(file, []part{
 		{name: "get", title: "an object", drawn: "a <GET>", proxies: []string{relay, haproxy, bare, earlier}, figures: []string{"µs"}, published: []string{"µs"},
 			limits: []limit{{"µs", relay, over, haproxy, 1, 2}}},
 		{name: "shells", title: "many", variants: true, proxies: []string{"plain", "recorded", earlier}, published: []string{"µs", "KiB"}},
 		{name: "far", title: "away", commands: true, proxies: []string{throughProxy, plainKubectl}},
+		{name: "unpublished", proxies: []string{relay, haproxy}, figures: []string{"µs"}, limits: []limit{{"µs", relay, over, haproxy, 1, 2}}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -28,7 +28,8 @@ const (
 	//
 	// Source: k8s.io/apiserver, kmsPluginHealthzPositiveTTL in pkg/server/options/encryptionconfig/config.go.
 	kmsCheckTTL = 20 * time.Second
-	// endInterval is how often the last two rows may end a cluster's connections, because a fault can follow the load.
+	// endInterval is how often a fault of storage or of the KMS may end a cluster's connections, because a fault can
+	// follow the load.
 	endInterval = 5 * time.Minute
 	// moveTime lets moved watches leave their server, so that they do not count as ended.
 	moveTime = 250 * time.Millisecond
@@ -173,7 +174,7 @@ func (w *Mover) failedStorageRecently(m *testread.Server) bool {
 	return time.Since(failedAt) < unsteadyMemory
 }
 
-// OnProbe applies the row for the KMS.
+// OnProbe moves or ends the work of a server whose probes keep failing the KMS check.
 func (w *Mover) OnProbe(m *Server, r health.Result) {
 	if r.Code/100 == 2 {
 		m.Work.lastPassed.Store(time.Now())

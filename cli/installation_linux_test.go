@@ -96,7 +96,7 @@ func TestAConvertedHostWorksAsTheManualSays(t *testing.T) {
 	h.awaitStatus("to apply it, restart", true)
 	stop()
 
-	if !strings.Contains(read(t, "../docs/hosts.md"), "`remote.crt` and `remote.key`") {
+	if !strings.Contains(read(t, "../docs/certificates.md"), "`remote.crt` and `remote.key`") {
 		t.Error("the manual does not name the listener's files")
 	}
 	company := pki.NewAuthority("company")

@@ -36,6 +36,24 @@ func TestLinksResolve(t *testing.T) {
 	}
 }
 
+// People follow these links from binaries and alert rules that are already installed.
+func TestAnchorsThatReleasesPrintStay(t *testing.T) {
+	for _, target := range []string{
+		"docs/changes.md#back-up-and-restore",
+		"docs/changes.md#recover-from-a-killed-command",
+		"docs/hosts.md#remove-a-host",
+		"docs/install.md#pass-secrets-as-systemd-credentials",
+		"docs/install.md#socket-activation",
+		"docs/install.md#use-an-egress-proxy",
+		"docs/one-name.md#in-a-cluster",
+		"docs/operate.md#what-expires-or-grows",
+	} {
+		if !resolves(os.DirFS(root), map[string][]string{}, target) {
+			t.Errorf("there is no %s", target)
+		}
+	}
+}
+
 func TestTheIndexListsEveryPage(t *testing.T) {
 	const index = "docs/README.md"
 	pages, err := fs.Glob(os.DirFS(root), "docs/*.md")

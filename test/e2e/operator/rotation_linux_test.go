@@ -23,7 +23,7 @@ import (
 )
 
 // The steps are those of "Manual Rotation of CA Certificates" in Kubernetes' documentation, and of
-// docs/hosts.md. The lab keeps its own client certificates.
+// docs/certificates.md. The lab keeps its own client certificates.
 func TestFollowingARotationInTheCluster(t *testing.T) {
 	c := startRotatingCluster(t)
 	hosts := newHosts(t, 2, kuberelay)

@@ -1,6 +1,7 @@
 // Package docs runs the commands in the documentation, exactly as written and
 // in order, on a real control plane: every block of README.md and docs/*.md
-// that is marked sh.
+// that is marked sh. placements_test.go lists the sections that run on the
+// installation of another page.
 //
 // It uses its own network, mount and process namespaces, in which /etc, /run,
 // /var/log and /var/lib can be written without affecting the host, the users

@@ -19,6 +19,7 @@ type block struct {
 	file  string
 	line  int // of the first line
 	kind  string
+	below string // the last heading
 	lines []string
 	marks map[string]string // by key, see doc.go
 	only  string            // the word of "not run (WORD)"
@@ -70,6 +71,7 @@ func blocks(file, text string) (all []block, err error) {
 	marks, only := map[string]string{}, ""
 	var open *block
 	indent := ""
+	heading := ""
 	for i, line := range strings.Split(text, "\n") {
 		found := fence.FindStringSubmatch(line)
 		switch {
@@ -79,7 +81,7 @@ func blocks(file, text string) (all []block, err error) {
 			open.lines = append(open.lines, strings.TrimPrefix(line, indent))
 		case found != nil:
 			indent = found[1]
-			open = &block{file: file, line: i + 2, kind: found[2], marks: marks, only: only}
+			open = &block{file: file, line: i + 2, kind: found[2], below: heading, marks: marks, only: only}
 			marks, only = map[string]string{}, ""
 		case mark.MatchString(line):
 			key := keyed.FindStringSubmatch(mark.FindStringSubmatch(line)[1])
@@ -91,6 +93,9 @@ func blocks(file, text string) (all []block, err error) {
 			if len(marks) > 0 {
 				return nil, fmt.Errorf("%s:%d: there is no block after this comment for a block", file, i)
 			}
+			if strings.HasPrefix(line, "#") {
+				heading = strings.TrimLeft(line, "# ")
+			}
 		}
 	}
 	if open != nil {
@@ -99,7 +104,7 @@ func blocks(file, text string) (all []block, err error) {
 	return all, nil
 }
 
-// document is a file with its blocks.
+// document is a file with the blocks that run on its installation: its own, and those of [placements].
 type document struct {
 	file   string
 	blocks []block
@@ -122,6 +127,9 @@ func documents(t *testing.T) (all []document) {
 		bs, err := blocks(file, string(text))
 		check(t, err)
 		all = append(all, document{file, bs})
+	}
+	for _, p := range placements {
+		check(t, p.apply(all))
 	}
 	return all
 }

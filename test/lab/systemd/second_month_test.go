@@ -17,7 +17,7 @@ import (
 // patience is how long a host may take to notice something.
 const patience = time.Minute
 
-// What an operator does after the setup: as root, with the commands of docs/hosts.md, and while
+// What an operator does after the setup: as root, with the commands of the manual, and while
 // bob sends the load of make hosts through his proxy. Each step continues from the previous one.
 func TestOperatingAService(t *testing.T) {
 	machines := setUpService(t)
@@ -40,7 +40,7 @@ func TestOperatingAService(t *testing.T) {
 	l.underLoad("secrets are given to root, and the doctor's advice is followed", func() { secretsGivenAway(l, hosts) })
 	l.underLoad("a laptop is stolen", func() {
 		first.awaitAnswer(hosts, "stolen.kubeconfig", served)
-		first.follow(hosts, recipe(t, "hosts.md", "Revoke a stolen certificate")...)
+		first.follow(hosts, recipe(t, "revoke.md", "Revoke a stolen certificate")...)
 		first.awaitAnswer(hosts, "stolen.kubeconfig", "revoked")
 		first.awaitAnswer(hosts, "alice.kubeconfig", served)
 	})
@@ -115,7 +115,7 @@ func secretsGivenAway(l *laptop, hosts []*host) {
 }
 
 func missedKeyChange(l *laptop, hosts []*host) {
-	first, away, lines := hosts[0], hosts[2], recipe(l.t, "hosts.md", "Rotate the gossip key")
+	first, away, lines := hosts[0], hosts[2], recipe(l.t, "certificates.md", "Rotate the gossip key")
 	away.run("systemctl stop kuberelay")
 	first.follow(hosts, lines...)
 	for _, h := range hosts[:2] {
@@ -166,7 +166,7 @@ func stolenAuthority(t *testing.T, hosts []*host) {
 	}
 	awaitRelays(true)
 
-	first.follow(hosts, recipe(t, "hosts.md", "Rotate a compromised CA")...)
+	first.follow(hosts, recipe(t, "certificates.md", "Rotate a compromised CA")...)
 	awaitRelays(false)
 	for _, kubeconfig := range []string{"stolen.kubeconfig", "old.kubeconfig", "bob.kubeconfig"} {
 		first.awaitAnswer(hosts, kubeconfig, "You must be logged in")

@@ -31,6 +31,7 @@ func TestEveryRecipeWithSystemctlRunsOnSystemd(t *testing.T) {
 				}
 				run[blockName("docs/"+call[2], call[3], language, cmp.Or(call[4], "1"))] = true
 			}
+		case file == "docs/commands.md": // It repeats the help, whose examples are parts of the recipes.
 		case file == "README.md", path.Dir(file) == "docs" && path.Ext(file) == ".md":
 			recipes = append(recipes, systemdBlocks(file, text)...)
 		}

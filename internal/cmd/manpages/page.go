@@ -10,6 +10,7 @@ import (
 // page is a manual page of section 1.
 type page struct {
 	name, short   string
+	command       string // as it is typed
 	version, date string
 	help          cli.Help
 	also          []string // other pages

@@ -12,7 +12,8 @@ import (
 	"github.com/kuberelay/kuberelay/internal/testing/incident"
 )
 
-// These tests check "When clients return" and "When a server is FAILING" in docs/how-failover-works.md.
+// These tests check "When clients return" and "When a server is FAILING" in docs/how-failover-works.md,
+// and the thresholds of ADR 0047.
 
 func TestPromisedAProxyFailsBackAfter10Minutes(t *testing.T) {
 	anyError := incident.Fault{Extent: incident.Writes, Wrap: incident.Status(500, 0)}

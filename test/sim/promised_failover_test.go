@@ -75,7 +75,7 @@ func afterEachFault(t *testing.T, test func(s *stage, f promisedFault)) {
 	}
 }
 
-// docs/failover.md: "reads move to another server within a few seconds". Hedged ones move sooner.
+// docs/how-failover-works.md: if a server hangs, "reads and watches move within 4 s". Hedged ones move sooner.
 func TestPromisedReadsMove(t *testing.T) {
 	moves := func(s *stage, f promisedFault, q stageRequest, idle, limit time.Duration) {
 		way := s.ask(q).way()
@@ -102,7 +102,7 @@ func TestPromisedReadsMove(t *testing.T) {
 	})
 }
 
-// docs/streams.md: if its server "is killed, frozen or unreachable", a stream continues "at once, or within
+// docs/streams.md: if its server fails, a stream moves "at once or within
 // seconds". "Failover time" in docs/failover.md has the limits.
 func TestPromisedStreamsContinue(t *testing.T) {
 	for _, q := range []stageRequest{stageWatch, stageLog} {
@@ -121,7 +121,8 @@ func TestPromisedStreamsContinue(t *testing.T) {
 	}
 }
 
-// docs/failover.md: "a write already sent gets 504", when the server is DOWN. Later writes do not wait.
+// docs/how-failover-works.md: "a write that was already sent there gets 504", when the server is DOWN. Later
+// writes do not wait.
 func TestPromisedWritesDoNotHang(t *testing.T) {
 	afterEachFault(t, func(s *stage, f promisedFault) {
 		f.strike(s, s.ask(stageWrite).way())
@@ -153,7 +154,7 @@ func TestPromisedForwardRecovers(t *testing.T) {
 	})
 }
 
-// docs/streams.md: a stream whose server is drained continues "within about a second".
+// docs/how-failover-works.md: the streams of a drained server "move within about a second".
 // docs/gossip.md: drains "apply on all hosts within a fraction of a second".
 func TestPromisedDrainMovesStreams(t *testing.T) {
 	for name, orderAt := range map[string]int{"at the host": 0, "at its peer": 1} {

@@ -5,6 +5,7 @@ package forward_test
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -54,36 +55,54 @@ func hangOpenConnections(t *testing.T, r *testdaemon.Relay, n int, response http
 func TestAReadOnADeadConnectionIsSentOverANewOne(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		path          string
-		code, clients int
+		path string
+		code int
 	}{
-		"an object":                  {testdaemon.HedgedPath, 200, 1},
-		"one that does not exist":    {testdaemon.HedgedPath, 404, 1},
-		"a short list":               {"/api/v1/pods?limit=500", 200, 1},
-		"discovery":                  {"/apis", 200, 1},
-		"a log":                      {"/api/v1/namespaces/default/pods/a/log", 200, 1},
-		"more than the hedge budget": {testdaemon.HedgedPath, 200, 30},
+		"an object":               {testdaemon.HedgedPath, 200},
+		"one that does not exist": {testdaemon.HedgedPath, 404},
+		"a short list":            {"/api/v1/pods?limit=500", 200},
+		"discovery":               {"/apis", 200},
+		"a log":                   {"/api/v1/namespaces/default/pods/a/log", 200},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
-			hangOpenConnections(t, r, c.clients+3, fakeapi.Text(c.code, "here"))
-			var all sync.WaitGroup
-			for range c.clients {
-				all.Go(func() {
-					if got := r.Do("GET", c.path, ""); got.Code != c.code || got.Body != "here" {
-						t.Errorf("got %+v, want %d", got, c.code)
-					}
-				})
-			}
-			all.Wait()
-			if r.Metric(`kuberelay_hedges_total{cluster="test",result="won"}`) == 0 {
-				t.Error("no read met a silent connection")
-			}
-			if got := r.Do("PUT", testdaemon.HedgedPath, "{}"); got.Code != c.code {
-				t.Errorf("a write after that got %+v", got)
+			readOnDeadConnections(t, 1, c.path, c.code)
+		})
+	}
+}
+
+// A client's reads are repeated one after the other, and all within the 65 s of their timeout. So this test does not
+// share the process with the parallel ones.
+func TestMoreReadsThanTheHedgeBudgetLeaveDeadConnections(t *testing.T) {
+	readOnDeadConnections(t, 30, testdaemon.HedgedPath, http.StatusOK)
+}
+
+// readOnDeadConnections sends n reads at once, each of which meets a dead connection, and expects the server's code.
+func readOnDeadConnections(t *testing.T, n int, path string, code int) {
+	t.Helper()
+	r := testdaemon.Start(t, withoutHTTP2(t, 1), testdaemon.Hedging)
+	// No repeat ends before each read is sent. A later read could reuse the repeat's connection, and a late response
+	// there would show a slow server, at which no read is repeated.
+	allSent := make(chan struct{})
+	hangOpenConnections(t, r, n+3, fakeapi.Until(allSent, fakeapi.Text(code, "here")))
+	pattern, _, _ := strings.Cut(path, "?")
+	earlier := r.Received(pattern)
+	var all sync.WaitGroup
+	for range n {
+		all.Go(func() {
+			if got := r.Do("GET", path, ""); got.Code != code || got.Body != "here" {
+				t.Errorf("got %+v, want %d", got, code)
 			}
 		})
+	}
+	r.Servers[0].Await(pattern, earlier+n+1) // the reads, and the first repeat
+	close(allSent)
+	all.Wait()
+	if r.Metric(`kuberelay_hedges_total{cluster="test",result="won"}`) == 0 {
+		t.Error("no read met a silent connection")
+	}
+	if got := r.Do("PUT", testdaemon.HedgedPath, "{}"); got.Code != code {
+		t.Errorf("a write after that got %+v", got)
 	}
 }
 

@@ -150,6 +150,12 @@ func fullDisk(t *testing.T, h *host) {
 	if w, r := h.run(write), h.run(read); w != "503" || r != "200" {
 		t.Errorf("write %s, read %s, want 503 and 200", w, r)
 	}
+	h.await("the line about the full disk", time.Minute, func() string {
+		if !strings.Contains(h.journal(before), "no space left on device") {
+			return "the journal does not have it"
+		}
+		return ""
+	})
 	if journal := h.journal(before); strings.Count(journal, "no space left on device") != 1 {
 		t.Errorf("want one line about the full disk:\n%s", journal)
 	} else {

@@ -11,7 +11,7 @@ import (
 
 // credentials adds the problems of credentials, certificates and issuers.
 func (r *report) credentials(s admin.Status) {
-	const renew = "renew it: see docs/operate.md#what-expires-or-grows"
+	const renew = "renew it: see docs/certificates.md#what-expires"
 	for _, c := range s.Credentials {
 		expired := c.FromFile && r.now.After(c.ExpiresAt) // kuberelay renews the others when they are needed
 		why := cause.Cause(c.Cause)

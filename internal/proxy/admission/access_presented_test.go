@@ -20,3 +20,18 @@ func TestAPersonsPresentedCredentialsSurviveAReload(t *testing.T) {
 		}
 	}
 }
+
+// Revoking a credential ends the approved access requests of those who have presented it.
+func TestCredentialsAreRememberedOnlyForAClientThatCanRequestAGrant(t *testing.T) {
+	for _, canRequest := range []bool{false, true} {
+		a := devAccess(t, &Grant{Terms: Terms{Cluster: clusterNamed("prod"), Policy: policyFor(t, "pods/exec")}})
+		if canRequest {
+			a.Clients["dev"].OnRequest = map[string][]*Grant{"staging": {{}}}
+		}
+		_, r := admitDev(t, a)
+		token := r.Caller.Identity.Evidence()[0]
+		if got := a.Presented("dev"); slices.Contains(got, token) != canRequest {
+			t.Errorf("can request a grant: %t: %q are remembered of a request with %q", canRequest, got, token)
+		}
+	}
+}

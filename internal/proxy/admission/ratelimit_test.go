@@ -1,17 +1,20 @@
-//go:build slow
-
 package admission_test
 
 import (
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/auth/limit"
+	"github.com/kuberelay/kuberelay/auth/policy"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/proxy/admission"
+	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
 	"github.com/kuberelay/kuberelay/proxy"
 )
 
@@ -72,6 +75,62 @@ func TestRefusedRequestsCountForTheRate(t *testing.T) {
 			if n := current.Load().Clients["alice"].Limiter.Usage().InFlight; n != 0 {
 				t.Errorf("%d requests count as under way", n)
 			}
+			if last := recorder.denials[len(recorder.denials)-1]; last.Client != "alice" {
+				t.Errorf("the last denial is %+v, want one of alice", last)
+			}
 		})
+	}
+}
+
+func TestADeniedRequestDoesNotCountAsOpen(t *testing.T) {
+	t.Parallel()
+	r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+		testdaemon.ClientOf(cfg, "bob").Limits = limit.Config{MaxInFlight: 1, MaxWatches: 1, MaxUpgrades: 1}
+	})
+	const head = " HTTP/1.1\nHost: localhost"
+	for kind, request := range map[string]string{
+		"a list":          "GET " + testdaemon.Secrets + head,
+		"a watch":         "GET " + testdaemon.Secrets + "?watch=1" + head,
+		"an exec session": "GET " + testdaemon.PodExec + head + testdaemon.WebSocket,
+	} {
+		for n := range 3 {
+			if got := r.Ask(t, request+testdaemon.Bearer(testdaemon.BobToken)); got.Code != http.StatusForbidden {
+				t.Errorf("%s, attempt %d: got %d %s, want 403", kind, n+1, got.Code, got.Body)
+			}
+		}
+	}
+}
+
+// The client has given up the stream's earlier attempt, which must stop counting towards its limits.
+func TestAReopenedStreamIsReportedEvenIfItIsDenied(t *testing.T) {
+	nothing, err := policy.Compile(policy.Config{Name: "nothing", Rules: []policy.Rule{{Verbs: []string{"get"}, NonResourceURLs: []string{"/nothing"}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var current atomic.Pointer[admission.Access]
+	current.Store(accessFor(t, &withheld{}, func(_ *admission.Access, g *admission.Grant) { g.Policy = nothing }))
+	var reported []hosts.Stream
+	h := proxy.NewHandler(proxy.Options{Listener: "shared", Registry: &admission.Registry{}, Recorder: &noted{}, Shared: &admission.SharedOptions{
+		Access: &current, Cluster: "test", Hosts: []string{"localhost"},
+		Peer:     func(*http.Request) *identify.Peer { return &identify.Peer{Loopback: true} },
+		Reopened: func(s hosts.Stream) { reported = append(reported, s) },
+	}})
+	send := func(target string, s hosts.Stream) {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, target, nil)
+		r.Host = "localhost"
+		r.Header.Set("Authorization", "Bearer "+gateToken)
+		r.Header.Set(hosts.AttemptHeader, hosts.Attempt{Stream: s}.String())
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, r)
+		if w.Code != http.StatusForbidden {
+			t.Errorf("%s: got %d %s, want 403", target, w.Code, w.Body)
+		}
+	}
+	reopened := hosts.Stream{ID: 1, Attempt: 1}
+	send(testdaemon.Pods+"?watch=1", hosts.Stream{ID: 1})
+	send(testdaemon.Pods+"?watch=1", reopened)
+	send(testdaemon.Pods, hosts.Stream{ID: 2, Attempt: 1})
+	if !slices.Equal(reported, []hosts.Stream{reopened}) {
+		t.Errorf("reported %v, want only %v", reported, reopened)
 	}
 }

@@ -9,21 +9,29 @@ import (
 )
 
 func TestARequestIsServedIfItsUserWasResolvedWhileItWaited(t *testing.T) {
-	generation := func(match ...identify.Match) *Access {
+	generation := func(accepted identify.Accepted, match ...identify.Match) *Access {
 		d, err := identify.NewDirectory([]identify.Client{{Name: "ann", Match: match}}, identify.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &Access{Directory: d, Clients: map[string]*Client{"ann": {}}, Listeners: map[string]identify.Accepted{"": byUID}}
+		return &Access{Directory: d, Clients: map[string]*Client{"ann": {}}, Listeners: map[string]identify.Accepted{"": accepted}}
 	}
-	var current atomic.Pointer[Access]
-	current.Store(generation(identify.Match{UID: new(uint32(2001))}))
-	in := incoming{
-		listener: new(Listener), access: generation(),
-		w: httptest.NewRecorder(), r: httptest.NewRequest("GET", "/api", nil), peer: &identify.Peer{UID: 2001, UIDKnown: true, Loopback: true},
-	}
-	in.listener.Shared = &SharedOptions{Access: &current}
-	if _, ok := in.authenticate(byUID); !ok || in.access != current.Load() {
-		t.Errorf("identified: %t; want that, with the current generation's revocations", ok)
+	for name, c := range map[string]struct {
+		accepted identify.Accepted
+		served   bool
+	}{
+		"the listener still accepts Unix users": {byUID, true},
+		"it now accepts only tokens":            {identify.NewAccepted([]identify.Method{identify.Bearer}), false},
+	} {
+		var current atomic.Pointer[Access]
+		current.Store(generation(c.accepted, identify.Match{UID: new(uint32(2001))}))
+		in := incoming{
+			listener: &Listener{Observer: noObserver{}, Shared: &SharedOptions{Access: &current}}, access: generation(byUID),
+			w: httptest.NewRecorder(), r: httptest.NewRequest("GET", "/api", nil), peer: &identify.Peer{UID: 2001, UIDKnown: true, Loopback: true},
+		}
+		_, identified := in.authenticate(byUID)
+		if advanced := in.access == current.Load(); identified != c.served || advanced != c.served {
+			t.Errorf("%s: identified: %t, with the current generation's revocations: %t; want %t", name, identified, advanced, c.served)
+		}
 	}
 }

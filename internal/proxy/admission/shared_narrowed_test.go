@@ -1,11 +1,10 @@
-//go:build slow
-
 package admission_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/kuberelay/kuberelay/auth"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 	"github.com/kuberelay/kuberelay/internal/testing/testdaemon"
@@ -29,6 +28,35 @@ func TestSharedChangedGrantEndsStreamsThatImpersonateTheirOwnUser(t *testing.T) 
 				t.Errorf("before the tunnel's end came %q, want a close frame", rest)
 			}
 			r.AwaitCut("policy", map[string]int{"alice": 1})
+		})
+	}
+}
+
+func TestAStreamThatImpersonatesAnotherUserEndsWithThatPermission(t *testing.T) {
+	t.Parallel()
+	for name, left := range map[string]auth.AllowedImpersonation{
+		"the user is removed":  {Users: []string{"auditor"}, Groups: []string{"ops"}},
+		"the group is removed": {Users: []string{"auditor", "deployer"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := testdaemon.StartShared(t, 1, func(_ *testdaemon.Shared, cfg *config.Configuration) {
+				testdaemon.ClientOf(cfg, "alice").AllowImpersonation = auth.AllowedImpersonation{
+					Users: []string{"auditor", "deployer"}, Groups: []string{"ops"},
+				}
+			})
+			r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
+			exec := func(as string) *testdaemon.Wire {
+				return r.TunnelTo(testdaemon.AliceToken, testdaemon.PodExec, testdaemon.WebSocket+as)
+			}
+			exec("\nImpersonate-User: auditor")
+			deployer := exec("\nImpersonate-User: deployer\nImpersonate-Group: ops")
+			r.Reload(func(cfg *config.Configuration) { testdaemon.ClientOf(cfg, "alice").AllowImpersonation = left })
+			if rest := deployer.Rest(); !strings.HasPrefix(rest, "\x88") {
+				t.Errorf("before the tunnel's end came %q, want a close frame", rest)
+			}
+			r.AwaitCut("policy", map[string]int{"alice": 1})
+			r.Await("the auditor's session alone is open", func() bool { return r.OpenOf("alice") == 1 })
 		})
 	}
 }

@@ -1,5 +1,3 @@
-//go:build slow
-
 package admission_test
 
 import (
@@ -26,7 +24,7 @@ func TestSharedRevocationEndsWaitingRequests(t *testing.T) {
 		cfg.Clusters[0].Balancer.Retry.HoldWhenAllDown = time.Minute
 		testdaemon.QuickProbes(cfg)
 	})
-	r.Handle("*", fakeapi.Never())
+	r.Handle(testdaemon.Pods, fakeapi.Never())
 	ask := func(method, mark, token string) *testdaemon.Wire {
 		w := r.Connect("proxy")
 		w.Send(testdaemon.Lines(method + " " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0\n" + testdaemon.MarkHeader + ": " + mark + testdaemon.Bearer(token)))

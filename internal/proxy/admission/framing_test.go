@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -25,11 +26,15 @@ func withSingles(r *testdaemon.Shared, cfg *config.Configuration) {
 	cfg.Listeners = append(cfg.Listeners, single("single", "127.0.0.1:0"), sock)
 }
 
-// everyListener is those of startTeam and withSingles, and what a client shows
-// there to be let in.
-var everyListener = map[string]string{
-	"proxy": testdaemon.Bearer(testdaemon.AliceToken), "tls": testdaemon.Bearer(testdaemon.AliceToken), "sock": "",
-	"single": "", "single-sock": "",
+// everyListener returns the listeners of [testdaemon.StartShared] and withSingles, each with the header that
+// authenticates a client there.
+func everyListener() map[string]string {
+	token := testdaemon.Bearer(testdaemon.AliceToken)
+	all := map[string]string{"proxy": token, "tls": token, "single": "", "single-sock": ""}
+	if runtime.GOOS == "linux" { // it identifies by UID
+		all["sock"] = ""
+	}
+	return all
 }
 
 // TestAmbiguousFramingClosesTheConnection sends, on each kind of listener, a request
@@ -49,7 +54,7 @@ func TestAmbiguousFramingClosesTheConnection(t *testing.T) {
 		"a trailer without a colon":      {"\nTransfer-Encoding: chunked", "5\r\nhello\r\n0\r\nX\r\n\r\n"},
 		"a bare LF after the last chunk": {"\nTransfer-Encoding: chunked", "5\r\nhello\r\n0;x\n\r\n"},
 	} {
-		for listener, identity := range everyListener {
+		for listener, identity := range everyListener() {
 			mark := strings.ReplaceAll(listener+" "+name, " ", "-")
 			w := r.Connect(listener)
 			before := testdaemon.Lines("GET " + testdaemon.Pods + " HTTP/1.1\nHost: localhost" + identity)
@@ -88,7 +93,7 @@ func TestAnUnusedUpgradeOfferClosesTheConnection(t *testing.T) {
 			"OPTIONS *":   "OPTIONS * HTTP/1.1\nHost: localhost",
 			"a small one": "POST " + testdaemon.Pods + " HTTP/1.1\nHost: localhost\nContent-Length: 0",
 		} {
-			for listener, identity := range everyListener {
+			for listener, identity := range everyListener() {
 				mark := strings.ReplaceAll(listener+" "+name+" "+what, " ", "-")
 				w := r.Connect(listener)
 				w.Send(testdaemon.Lines(request+identity+offer) + testdaemon.Lines("GET "+testdaemon.Pods+" HTTP/1.1\nHost: localhost\n"+testdaemon.MarkHeader+": "+mark+identity))
@@ -109,7 +114,7 @@ func TestTunnelsCarryAnyBytes(t *testing.T) {
 	t.Parallel()
 	r := testdaemon.StartShared(t, 1, withSingles)
 	r.Handle("GET "+testdaemon.PodExec, fakeapi.Upgrade(testdaemon.Greeting))
-	for listener, identity := range everyListener {
+	for listener, identity := range everyListener() {
 		for _, offer := range []string{testdaemon.WebSocket, "\nConnection: Upgrade\nUpgrade: SPDY/3.1"} {
 			w := r.Upgrade(listener, testdaemon.PodExec, identity+offer)
 			for _, part := range []string{"\n\n \n", "POST / HTTP/1.1\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n", "\x00\r\n"} {
@@ -145,7 +150,7 @@ func TestProxiedStreamsAreFullDuplex(t *testing.T) {
 			}
 		}
 	}))
-	for listener, identity := range everyListener {
+	for listener, identity := range everyListener() {
 		w := r.Connect(listener)
 		w.Send(testdaemon.Lines("POST " + path + " HTTP/1.1\nHost: localhost\nTransfer-Encoding: chunked" + identity))
 		resp, err := http.ReadResponse(w.In, nil)

@@ -11,13 +11,6 @@ import (
 	"github.com/kuberelay/kuberelay/proxy/filter"
 )
 
-// chromium is what Chromium 156 sends with a WebSocket besides the handshake,
-// over TLS as over plain HTTP: nothing of Sec-Fetch.
-const chromium = "\nPragma: no-cache\nCache-Control: no-cache" +
-	"\nUser-Agent: Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/156.0.0.0 Safari/537.36" +
-	"\nAccept-Encoding: gzip, deflate, br, zstd\nAccept-Language: en-US,en;q=0.9" +
-	"\nSec-WebSocket-Extensions: permessage-deflate; client_max_window_bits\nSec-WebSocket-Protocol: v4.channel.k8s.io"
-
 // withUID adds a listener that goes by the uid of loopback peers, and the host
 // name relay.example.org, over plain HTTP and TLS.
 func withUID(_ *testdaemon.Shared, cfg *config.Configuration) {

@@ -49,7 +49,7 @@ func newCertificates(s streams) *cobra.Command {
 		Example: `COMMAND
 
 # Revoke every certificate issued to alice
-COMMAND --client=alice -o name | xargs -n1 kuberelay revoke`,
+COMMAND --client=alice -o name | xargs -rn1 kuberelay revoke`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,

@@ -6,8 +6,8 @@
 // [Hooks].
 //
 // A "member" is an upstream together with its source and state. "Primary" and "host" have the same
-// meaning as in package verify. docs/how-failover-works.md describes the behaviour that users see, with its
-// intervals. The sections below add the details.
+// meaning as in package verify. docs/how-failover-works.md and docs/discovery.md describe the behaviour
+// that users see. The sections below add the details.
 //
 // # Subpackages
 //

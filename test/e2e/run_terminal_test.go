@@ -43,7 +43,8 @@ sys.exit(5)
 func TestRunInATerminal(t *testing.T) {
 	python, dir := pythonWith(t, "signal", "python3"), t.TempDir()
 	for name, text := range map[string]string{
-		".bashrc": "PS1='<inner>'", "plugin": askingPlugin, "reporter.py": reporter, "asking": fmt.Sprintf(askingKubeconfig, cluster.Servers[0].URL(), cluster.CAFile()),
+		".bashrc": "PS1='<inner>'", "greeting": "<reading>", "plugin": askingPlugin, "reporter.py": reporter,
+		"asking": fmt.Sprintf(askingKubeconfig, cluster.Servers[0].URL(), cluster.CAFile()),
 	} {
 		check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
 	}
@@ -93,9 +94,10 @@ func TestRunInATerminal(t *testing.T) {
 	w.press("echo code=$?\n")
 	w.expect("code=5")
 
-	// Ctrl-C ends the command, and with it the script that called kuberelay.
-	w.press(`bash -c 'kuberelay run -- kubectl get namespace default --watch; echo went-$((1+1))'` + "\n")
-	w.expect("Active")
+	// Ctrl-C ends the command, and with it the script that called kuberelay. The command has to die of SIGINT.
+	// kubectl catches it once a watch is open, and then a script goes on without kuberelay too.
+	w.press(`bash -c 'kuberelay run -- cat greeting -; echo went-$((1+1))'` + "\n")
+	w.expect("<reading>")
 	w.press("\x03")
 	if after := w.expect(prompt); strings.Contains(after, "went-2") {
 		t.Error("the script went on after Ctrl-C")

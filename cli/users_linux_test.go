@@ -35,7 +35,7 @@ func TestUsersAreAddedListedAndRemoved(t *testing.T) {
 		{"users add ben --policy=read --credential-from=" + own, 0, "", `a token of the user "system:serviceaccount:team:robot"`},
 		{"users list", 0, "ann prod read impersonation ann - ben prod read own token system:serviceaccount:team:robot unknown", ""},
 		{"rbac", 0, "kuberelay-probes", "credential user.prod.ben gets no role"},
-		{"users remove ann", 0, "", "kuberelay rbac --cluster=prod"},
+		{"users remove ann", 0, "", "update which users kuberelay may impersonate:\n     kuberelay rbac --cluster=prod"},
 		{"users remove ben", 0, "", "delete serviceaccount robot --namespace=team"},
 		{"users remove ben", 1, "", `there is no user "ben"`},
 	} {

@@ -118,7 +118,7 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 			command = kubectl + "delete clusterrolebinding,clusterrole " +
 				rbac.Name(r.Configuration, "kuberelay:"+u.Credential)
 		}
-		return []string{in + "stop kuberelay from impersonating the user:" + indent + command, unbind(u.Impersonate.User)}
+		return []string{in + "update which users kuberelay may impersonate:" + indent + command, unbind(u.Impersonate.User)}
 	case u.Cluster == "" || inUse:
 		return nil
 	case u.File == "":

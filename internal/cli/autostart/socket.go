@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -66,16 +65,7 @@ type ownedListener struct {
 
 // Duplicate returns a separate listener on the socket; see listen.Inherited.
 func (l ownedListener) Duplicate() (net.Listener, error) {
-	socket, ok := l.Listener.(interface{ File() (*os.File, error) })
-	if !ok {
-		return nil, fmt.Errorf("a listener of type %T has no File method", l.Listener)
-	}
-	f, err := socket.File()
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	duplicate, err := net.FileListener(f)
+	duplicate, err := listen.Duplicate(l.Listener)
 	if err != nil {
 		return nil, err
 	}

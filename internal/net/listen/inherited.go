@@ -100,7 +100,7 @@ func (in Inherited) Replace(ctx context.Context, address string, o Options, repl
 func duplicateAll(address string, originals []net.Listener, o Options) ([]net.Listener, error) {
 	opened := make([]net.Listener, 0, len(originals))
 	for _, original := range originals {
-		l, err := duplicate(original)
+		l, err := Duplicate(original)
 		if err != nil {
 			errs := []error{fmt.Errorf("listen %s: duplicate the inherited socket: %w", address, err)}
 			for _, l := range opened {
@@ -122,21 +122,4 @@ func (in Inherited) Close() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// duplicate returns a separate listener on l's socket.
-func duplicate(l net.Listener) (net.Listener, error) {
-	if own, ok := l.(interface{ Duplicate() (net.Listener, error) }); ok {
-		return own.Duplicate()
-	}
-	socket, ok := l.(interface{ File() (*os.File, error) })
-	if !ok {
-		return nil, fmt.Errorf("a listener of type %T has no File method", l)
-	}
-	f, err := socket.File()
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return net.FileListener(f)
 }

@@ -28,7 +28,7 @@ func fileListener(f *os.File) (net.Listener, error) {
 		return nil, err
 	}
 	if dupErr != nil {
-		return nil, os.NewSyscallError("fcntl", dupErr)
+		return nil, &net.OpError{Op: "file", Net: "file+net", Err: os.NewSyscallError("fcntl", dupErr)} // as FileListener does
 	}
 	duplicate := os.NewFile(uintptr(fd), f.Name())
 	defer duplicate.Close()

@@ -50,9 +50,21 @@ func TestCachedServersAreNotUsedWithoutVerifiedCertificates(t *testing.T) {
 	}
 }
 
-// v0.12.0 wrote these files after a reload had added two servers of other clusters. Their names depend on the kubeconfig.
+// v0.12.0 wrote its files after a reload had added two servers of other clusters. v0.13.0 is the first to cache the
+// UID of a cluster that has always had one address. The files' names depend on the kubeconfig.
 func TestTheCacheOfAnEarlierReleaseIsRead(t *testing.T) {
-	cache := Cache{Directory: "testdata/v0.12.0", Log: zap.NewNop()}
+	for version, want := range map[string]string{
+		"v0.12.0": "UID prod, servers [127.0.0.1:38833], excluded [127.0.0.1:42087 127.0.0.1:46041]",
+		"v0.13.0": "UID prod, servers [127.0.0.1:34231], excluded []",
+	} {
+		if got := describeCache(t, "testdata/"+version); got != want {
+			t.Errorf("%s: got %s, want %s", version, got, want)
+		}
+	}
+}
+
+func describeCache(t *testing.T, directory string) string {
+	cache := Cache{Directory: directory, Log: zap.NewNop()}
 	kubeconfig, err := auth.OpenKubeconfig(auth.KubeconfigOptions{Load: func() (*rest.Config, error) {
 		return clientcmd.BuildConfigFromFlags("", filepath.Join(cache.Directory, "kubeconfig"))
 	}})
@@ -61,9 +73,5 @@ func TestTheCacheOfAnEarlierReleaseIsRead(t *testing.T) {
 	}
 	defer kubeconfig.Close()
 	e := kubeconfig.Endpoint()
-	got := fmt.Sprintf("UID %s, servers %s, excluded %s", cache.LoadUID(e.Origin), cache.Load(e).Addresses, cache.LoadExcluded(e.Origin).All)
-	const want = "UID prod, servers [127.0.0.1:38833], excluded [127.0.0.1:42087 127.0.0.1:46041]"
-	if got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
+	return fmt.Sprintf("UID %s, servers %s, excluded %s", cache.LoadUID(e.Origin), cache.Load(e).Addresses, cache.LoadExcluded(e.Origin).All)
 }

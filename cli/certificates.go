@@ -23,8 +23,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const certificatesLong = `List the client certificates that "kuberelay kubeconfig --client" has issued on
-this host. You can pass their names to "kuberelay revoke".
+const certificatesLong = `List the client certificates that this host has issued to users. You can pass
+their names to "kuberelay revoke". To revoke all certificates of a user, and
+issue a new one, use "kuberelay users reissue".
 
 Each certificate is in one of these states:
 
@@ -48,8 +49,8 @@ func newCertificates(s streams) *cobra.Command {
 		Long:  certificatesLong,
 		Example: `COMMAND
 
-# Revoke every certificate issued to alice
-COMMAND --client=alice -o name | xargs -rn1 kuberelay revoke`,
+# Only those of alice
+COMMAND --client=alice`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,

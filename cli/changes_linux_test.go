@@ -152,10 +152,10 @@ func TestReplacingAndRemoving(t *testing.T) {
 	h, _, _ := newTeamHosts(t)
 	h.expect(0, "Added", "clusters add staging --grants-like=prod "+emptyCluster(t, "staging"))
 	h.expect(2, "leave out --port", "clusters add staging --replace --port=1")
-	h.expect(0, "(?s)Replaced .*--with-config.*kind: ClusterRole", "clusters add staging --replace "+emptyCluster(t, "rebuilt"))
+	h.expect(0, "(?s)Replaced .*hosts update.*kind: ClusterRole", "clusters add staging --replace "+emptyCluster(t, "rebuilt"))
 	h.expect(1, "still needed by listeners", "clusters remove prod")
 	write(t, h.path("config.yaml"), regexp.MustCompile(`(mode: shared),?\s+cluster: "prod"`).ReplaceAllString(read(t, h.path("config.yaml")), "$1"))
-	h.expect(0, "(?s)deleted .*prod.token.*--with-config.*--kubeconfig=ADMIN delete", "clusters remove prod")
+	h.expect(0, "(?s)deleted .*prod.token.*hosts update.*--kubeconfig=ADMIN delete", "clusters remove prod")
 	h.expect(0, "ok, 1 cluster", "check")
 
 	repository := issuingHost{t, t.TempDir()}

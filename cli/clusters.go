@@ -62,9 +62,8 @@ kubectl --kubeconfig=staging.kubeconfig apply -f roles.yaml
 COMMAND staging --replace \
   --kubeconfig=staging.kubeconfig > roles.yaml
 
-# Then update each additional host
-kuberelay hosts add --replace bastion-2.example.org |
-  ssh bastion-2.example.org kuberelay renew --with-config -`,
+# Then update the other hosts
+kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  exactly("NAME"),

@@ -28,9 +28,8 @@ The cluster's ports are never reused, so old contexts cannot reach a different
 cluster by mistake.`,
 		Example: `COMMAND staging
 
-# Then update each additional host
-kuberelay hosts add --replace bastion-2.example.org |
-  ssh bastion-2.example.org kuberelay renew --with-config -`,
+# Then update the other hosts
+kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("NAME"),
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {

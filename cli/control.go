@@ -24,6 +24,9 @@ const (
 // defaultControlSocket is the path in the packages' systemd unit.
 const defaultControlSocket = "/run/kuberelay/admin.sock"
 
+// loginUIDFile has the user who logged in, even under sudo.
+const loginUIDFile = "/proc/self/loginuid"
+
 // completionTimeout bounds how long shell completion waits for names.
 const completionTimeout = time.Second
 
@@ -60,11 +63,18 @@ func (c *control) client(cmd *cobra.Command) (*admin.Client, error) {
 	if c.config == "" || cmd.Flags().Changed("control-socket") {
 		return admin.NewClient(c.socket), nil
 	}
-	socket, err := controlSocketOf(c.config)
+	return controlClientOf(c.config)
+}
+
+// controlClientOf returns a client for the process that uses a configuration file. The caller closes it.
+func controlClientOf(file string) (*admin.Client, error) {
+	socket, err := controlSocketOf(file)
 	if err != nil {
 		return nil, err
 	}
-	return admin.NewClient(socket), nil
+	client := admin.NewClient(socket)
+	client.Login = loginUID(loginUIDFile)
+	return client, nil
 }
 
 // controlSocketOf reads as little of a configuration file as it can: an operator must be
@@ -113,7 +123,7 @@ func (c *control) do(cmd *cobra.Command, ask func(context.Context, *admin.Client
 		return err
 	}
 	defer client.Close()
-	client.Login = loginUID("/proc/self/loginuid")
+	client.Login = loginUID(loginUIDFile)
 	err = ask(cmd.Context(), client)
 	if refused, ok := errors.AsType[*admin.RefusedError](err); ok {
 		var problems []error

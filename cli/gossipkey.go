@@ -22,10 +22,11 @@ and list that file in gossip.secretKeyFiles.
 If you redirect the output to a file, only its owner can read it. If root writes
 the file to the configuration directory, kuberelay's user becomes the owner.
 
-To rotate the key, overwrite the file and reload, one host at a time. The hosts
-keep using the old key until every live host has the new one.`,
-		Example: `# Generate the key on one host, then copy the file to the others
-COMMAND > /etc/kuberelay/gossip.key`,
+To rotate the key, overwrite the file on the first host, and update the others.
+The hosts keep using the old key until every live host has the new one.`,
+		Example: `# Rotate the key
+COMMAND > /etc/kuberelay/gossip.key
+kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  noArguments,

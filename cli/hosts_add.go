@@ -25,8 +25,14 @@ root on the host that has the CA key, which is where you ran "kuberelay init".
 
 The bundle contains the configuration, the files that it refers to in its
 directory, and new certificates for the host. Keep the bundle secret, because it
-includes the cluster's token. It never includes the CA key.`,
-		Example: `# Generate a bundle, to copy to the new host for kuberelay join
+includes the cluster's token. It never includes the CA key.
+
+To update a host that has joined, use "kuberelay hosts update".`,
+		Example: `# Add a host over SSH
+COMMAND bastion-2.example.org |
+  ssh bastion-2.example.org kuberelay join -
+
+# Generate a bundle, to copy to the new host for kuberelay join
 COMMAND bastion-2.example.org > bastion-2.bundle`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
@@ -47,11 +53,14 @@ COMMAND bastion-2.example.org > bastion-2.bundle`,
 			if member, known := o.Known[r.Host.Node()]; known && !member {
 				r.Warnings = append(r.Warnings, endRemoval(ctx, o.Config, r.Host.Node()))
 			}
-			writeOutcome(s, r.Warnings, fmt.Sprintf(`Wrote the bundle for %s, which the other hosts will reach at %s. Next:
-  1. Copy the bundle to that host over a secure connection, and delete it here.
-  2. There, as root: kuberelay join BUNDLE
-     On a host that has joined already: kuberelay renew [--with-config] BUNDLE
-%s`, r.Host.Name, r.Host.Address, aboutProxies(r.Proxies)))
+			text := fmt.Sprintf("Wrote the bundle for %s, which the other hosts will reach at %s.\n", r.Host.Name, r.Host.Address)
+			if isRegularFile(s.out) { // a pipe has delivered it already
+				text += nextSteps([]string{
+					"Copy the bundle to that host over a secure connection, and delete it here.",
+					"There, as root: kuberelay join BUNDLE\n     On a host that has joined already: kuberelay renew [--with-config] BUNDLE",
+				})
+			}
+			writeOutcome(s, r.Warnings, text+aboutProxies(r.Proxies))
 			return nil
 		},
 	}
@@ -97,11 +106,16 @@ func endRemoval(ctx context.Context, file, name string) string {
 // writeSecret writes to an output. If that is a file, which the shell has created with the user's
 // umask, it first makes the file private.
 func writeSecret(out *os.File, secret []byte) error {
-	if info, err := out.Stat(); err == nil && info.Mode().IsRegular() && runtime.GOOS != "windows" {
+	if isRegularFile(out) && runtime.GOOS != "windows" {
 		if err := out.Chmod(0o600); err != nil {
 			return fmt.Errorf("cannot make the output file private: %w", err)
 		}
 	}
 	_, err := out.Write(secret)
 	return err
+}
+
+func isRegularFile(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode().IsRegular()
 }

@@ -28,7 +28,7 @@ func TestHostsTable(t *testing.T) {
 	want := `NOTICE: the clock of peer b is 10m0s behind this host's
   → synchronise both clocks with NTP (see timedatectl): grants and timed revocations depend on the time
 NOTICE: the gossip key new is missing on b
-  → copy its file there, and reload
+  → run kuberelay hosts update, or copy the key's file there and reload
 NOTICE: host c was removed from the installation, but still runs
   → stop it (docs/hosts.md#remove-a-host), or take it back: run kuberelay hosts remove --undo c
 

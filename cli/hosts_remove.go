@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/os/filestate"
 	"github.com/kuberelay/kuberelay/internal/os/sigpipe"
@@ -87,10 +88,13 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	if err != nil {
 		return err
 	}
+	final := false // whether the host gets no secrets, even if it undoes its removal
 	if cfg != nil && cfg.Host != nil {
-		if err := setup.RemovePeer(ctx, cfg.Host, configPath, done.Name); err != nil {
+		err := setup.RemovePeer(ctx, cfg.Host, configPath, hostupdate.ListedName(cfg.Host, done.RemovedHost))
+		if err != nil {
 			fmt.Fprintf(s.err, "warning: cannot remove the host from the peers in %s: %v\n", cfg.Host.Path, err)
 		}
+		final = err == nil && !lacksCAKey(configPath)
 	}
 	fmt.Fprintf(s.out, "Host %s is removed: no host waits for it, and proxies send it nothing.\n",
 		message.OneLine(done.Name))
@@ -99,21 +103,32 @@ func removeHost(ctx context.Context, s streams, client *admin.Client, cfg *confi
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(s.out, afterRemoval(done, status))
+	repeat := ""
+	if !final && status.Config != nil && status.Config.HostFile != "" {
+		repeat = "kuberelay hosts remove " + message.ShellWord(message.OneLine(done.Name)) + configFlag(message.ShellWord(status.Config.File))
+	}
+	fmt.Fprint(s.out, afterRemoval(done, status, repeat))
 	return nil
 }
 
-// afterRemoval lists what the operator still has to do after removing a host.
-func afterRemoval(done admin.HostRemoval, s admin.Status) string {
+// afterRemoval lists what the operator still has to do after removing a host. repeat is the command for the host
+// that has the CA key; "" if none is needed.
+func afterRemoval(done admin.HostRemoval, s admin.Status, repeat string) string {
 	text := "\nLeft to do:\n"
+	if repeat != "" {
+		text += "- Before you rotate any secret, repeat this as root on the host that has the CA key. Otherwise\n" +
+			"  a stolen host can undo its removal, and kuberelay hosts update sends it the new secrets:\n" +
+			"  " + repeat + "\n"
+	}
 	if done.Running {
 		text += "- The host still runs. Stop it there, with the socket units that would start it again:\n" +
 			"  systemctl disable --now kuberelay.socket kuberelay-tls.socket kuberelay-api.socket kuberelay.service\n"
 	}
 	text += "- Give new kubeconfigs to users whose kubectl calls that host without kuberelay proxy.\n" +
-		"\nIf the host was stolen, its secrets still work. Replace them on the other hosts:\n" +
+		"\nIf the host was stolen, its secrets still work. Replace them on the host that has the CA key,\n" +
+		"and run kuberelay hosts update after each step:\n" +
 		"1. The gossip key, with which the thief can undo this removal and approve requests:\n" +
-		"   write the output of kuberelay gossip-key over the key file of each host, and reload.\n" +
+		"   write the output of kuberelay gossip-key over the key file.\n" +
 		"2. The credentials for the clusters. Revoke the old ones at the clusters:\n"
 	var credentials strings.Builder
 	for _, c := range s.Clusters {
@@ -126,10 +141,11 @@ func afterRemoval(done admin.HostRemoval, s admin.Status) string {
 	}
 	return text + credentials.String() +
 		"   kuberelay renew --kubeconfig=ADMIN then replaces a token that kuberelay init has written.\n" +
-		"3. The tokens of clients, which the host could read: kuberelay token makes new ones.\n" +
+		"3. The tokens of clients, which the host could read: kuberelay users reissue replaces each.\n" +
 		"4. The certificate authority, if the thief can receive traffic for the host's name or\n" +
 		"   has the CA key. The host's certificates are valid until they expire.\n" +
-		"   kuberelay renew --new-authority replaces it; every user then needs a new kubeconfig.\n" +
+		"   kuberelay renew --new-authority replaces it; the update needs that flag too.\n" +
+		"   Every user then needs a new kubeconfig.\n" +
 		"Do not use the host's name again, and block its address at the gossip and relay ports.\n"
 }
 

@@ -54,7 +54,7 @@ func TestInitAddJoinAndAUsersKubeconfig(t *testing.T) {
 		t.Errorf("%v, cluster %+v", err, cluster)
 	}
 	expect(1, "run this command where kuberelay init --host was run", "kubeconfig", "--client=alice", second)
-	expect(1, "add an entry under clients", "kubeconfig", "--client=carol", first)
+	expect(1, "kuberelay users add --auth=certificate", "kubeconfig", "--client=carol", first)
 	expect(1, "does not accept certificates", "kubeconfig", "--client=alice", "--listener=curl", first)
 	expect(2, "cannot be combined", "kubeconfig", "--client=alice", "--issuer=corp", first)
 	expect(2, "more than zero", "kubeconfig", "--client=alice", "--valid-for=0s", first)

@@ -24,9 +24,9 @@ const kubeconfigLong = `Print a kubeconfig that connects kubectl to a listener. 
 each cluster, starting with the listener's default cluster.
 
 With --client, the kubeconfig is ready to use on another machine. It contains a
-new client certificate and private key, so keep it secret. Run the command on
-the host that has the CA key. "kuberelay certificates" on that host lists the
-issued certificates.
+new certificate and private key for an existing client, so keep it secret. Run
+the command on the host that has the CA key. "kuberelay certificates" on that
+host lists the issued certificates. For a new user, use "kuberelay users add".
 
 Without --client, the kubeconfig contains no secrets. How kubectl authenticates
 depends on the listener's identify setting:
@@ -129,7 +129,7 @@ COMMAND --listener=team --server=relay.example.org:8443 \
 		"Name of the listener to connect to. Default with --client: the first listener that trusts the installation's CA.")
 	fs.StringVar(&client, "client", "",
 		"Name of the client to issue a certificate for. The client must match on certificate.commonName.")
-	fs.DurationVar(&lifetime, "valid-for", 365*24*time.Hour, "Lifetime of the certificate that --client issues.")
+	fs.DurationVar(&lifetime, "valid-for", defaultLifetime, "Lifetime of the certificate that --client issues.")
 	complete(cmd, "valid-for")
 	completeFromConfiguration(cmd, &file, "client", clientNames)
 	fs.StringSliceVar(&w.clusters, "cluster", nil,

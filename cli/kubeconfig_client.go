@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kuberelay/kuberelay/auth/identify"
@@ -12,6 +13,9 @@ import (
 	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 )
+
+// defaultLifetime is how long a user's certificate is valid.
+const defaultLifetime = 365 * 24 * time.Hour
 
 // issue gives the kubeconfig a new certificate for a client. Unless a listener is named, it chooses
 // one that accepts the certificate. file is the configuration's path.
@@ -21,13 +25,15 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		return err
 	}
 	a, err := authority.Load(filepath.Dir(file))
-	if errors.Is(err, authority.ErrNoKey) {
+	switch {
+	case errors.Is(err, authority.ErrNoKey) && w.withoutFlags:
+		return singleMachineError(file)
+	case errors.Is(err, authority.ErrNoKey):
 		return fmt.Errorf("%w: run this command where kuberelay init --host was run, or name a certificate of your own with --client-certificate", err)
-	}
-	if err != nil {
+	case err != nil:
 		return err
 	}
-	i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool {
+	l := w.chooseListener(c, func(l *config.Listener) bool {
 		selected := w.listener == "" || w.listener == l.Name
 		if l.TLS == nil || !selected {
 			return false
@@ -35,14 +41,66 @@ func (w *kubeconfigOptions) issue(c *config.Configuration, file, client string, 
 		trusted, _ := authority.ReadChain(l.TLS.ClientCAFile) // without the file, it trusts none
 		return slices.ContainsFunc(trusted, a.Issued)
 	})
-	if i < 0 {
+	if l == nil && c.Host == nil && w.withoutFlags {
+		return singleMachineError(file)
+	}
+	if l == nil {
 		return fmt.Errorf("the listener does not accept certificates from the installation's CA: add certificate to its identify, and set its tls.clientCAFile to %s",
 			filepath.Join(filepath.Dir(file), authority.CertFile))
 	}
 	pair, err := a.Client(name, lifetime)
-	w.listener = c.Listeners[i].Name
+	w.listener = l.Name
 	w.issued = &pair
 	return err
+}
+
+func singleMachineError(file string) error {
+	return fmt.Errorf("%s is for a single machine, and accepts no certificates: use --auth=token, or prepare it for other machines "+
+		"with kuberelay init --host=NAME, where NAME is this machine's", file)
+}
+
+// useToken gives the kubeconfig a client's token, and chooses a listener that accepts it.
+func (w *kubeconfigOptions) useToken(c *config.Configuration, token string) error {
+	l := w.chooseListener(c, func(l *config.Listener) bool { return l.TLS != nil && slices.Contains(l.Identify, identify.Bearer) })
+	if l == nil {
+		return errors.New("no listener accepts tokens over TLS, and kubectl sends none without: add bearer to the identify of a listener that has tls")
+	}
+	w.listener = l.Name
+	w.token = token
+	return nil
+}
+
+// reach says from where clients can use a listener, the widest first.
+type reach int
+
+const (
+	advertised reach = iota
+	otherMachines
+	onlyThisMachine
+	notByKubectl
+)
+
+func reachOf(l *config.Listener) reach {
+	switch {
+	case l.AdvertiseURL != "" || l.SharedName != "":
+		return advertised
+	case strings.HasPrefix(l.Address, "unix:"):
+		return notByKubectl
+	case isLoopback(l.Address):
+		return onlyThisMachine
+	}
+	return otherMachines
+}
+
+// chooseListener returns the first suitable listener, or nil. If no flag can name another, it prefers the widest reach.
+func (w *kubeconfigOptions) chooseListener(c *config.Configuration, suits func(*config.Listener) bool) (chosen *config.Listener) {
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		if suits(l) && (chosen == nil || w.withoutFlags && reachOf(l) < reachOf(chosen)) {
+			chosen = l
+		}
+	}
+	return chosen
 }
 
 // recordAndPrint records the new certificate, and then prints the kubeconfig that contains it.
@@ -53,7 +111,8 @@ func (w *kubeconfigOptions) recordAndPrint(s streams, file, client string, kubec
 	}
 	fmt.Fprintf(s.err, "note: the kubeconfig contains the key of %s, so pass it on securely. It expires on %s; this command prints a new one\n",
 		client, c.ExpiresAt.UTC().Format(time.DateOnly))
-	fmt.Fprintf(s.err, "note: if it is lost or stolen, run kuberelay revoke %s%s\n", c.Name, configFlag(file))
+	fmt.Fprintf(s.err, "note: if it is lost or stolen, use kuberelay users reissue; to revoke only this certificate, run kuberelay revoke %s%s\n",
+		c.Name, configFlag(file))
 	return writeSecret(s.out, kubeconfig)
 }
 
@@ -61,7 +120,7 @@ func (w *kubeconfigOptions) recordAndPrint(s streams, file, client string, kubec
 func commonNameOf(c *config.Configuration, client string) (string, error) {
 	i := slices.IndexFunc(c.Clients, func(candidate config.Client) bool { return candidate.Name == client })
 	if i < 0 {
-		return "", fmt.Errorf("--client: the configuration has no client %q: add an entry under clients, with match: [{certificate: {commonName: %[1]q}}]", client)
+		return "", fmt.Errorf("--client: the configuration has no client %q: to add a user with a certificate, use kuberelay users add --auth=certificate", client)
 	}
 	matches := c.Clients[i].Match
 	j := slices.IndexFunc(matches, func(m identify.Match) bool { return issued.CommonName(m) != "" })

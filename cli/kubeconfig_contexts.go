@@ -18,7 +18,7 @@ import (
 // credential to another. A user without a credential keeps the plain name, which scripts use to add a
 // token.
 func (w *kubeconfigOptions) userName(user *api.AuthInfo, server *url.URL) string {
-	if user.Exec == nil && w.issued == nil && w.certificate == "" {
+	if user.Exec == nil && w.issued == nil && w.token == "" && w.certificate == "" {
 		return w.prefix + kubeconfigUser
 	}
 	return w.prefix + cmp.Or(w.client, kubeconfigUser) + "@" + server.Host

@@ -40,6 +40,10 @@ type kubeconfigOptions struct {
 	thisHost bool
 	// issued is a client's new certificate, to embed; nil: none.
 	issued *authority.Pair
+	// token is a client's new token, to embed; "": none.
+	token string
+	// withoutFlags is true for the commands that have none of these flags, so that no advice may name one.
+	withoutFlags bool
 }
 
 // kubeconfig returns the kubeconfig, and notes for the operator.
@@ -166,8 +170,11 @@ func (w *kubeconfigOptions) url(l *config.Listener) (*url.URL, error) {
 	}
 	host, port, err := splitHostPort(l.Address)
 	if err != nil {
-		return nil, fmt.Errorf("the address of listener %s, %s, does not say where clients reach it: set --server=HOST:PORT",
-			l.Name, l.Address)
+		setting := "--server=HOST:PORT"
+		if w.withoutFlags {
+			setting = "its advertiseURL"
+		}
+		return nil, fmt.Errorf("the address of listener %s, %s, does not say where clients reach it: set %s", l.Name, l.Address, setting)
 	}
 	if net.ParseIP(host) == nil && len(l.Hosts) > 0 && !slices.Contains(l.Hosts, host) {
 		host = l.Hosts[0] // the listener responds with 421 to other names
@@ -198,6 +205,9 @@ func (w *kubeconfigOptions) user(c *config.Configuration, l *config.Listener) (*
 	case w.issued != nil:
 		user.ClientCertificateData = w.issued.Certificate
 		user.ClientKeyData = w.issued.Key
+		return user, nil, nil
+	case w.token != "":
+		user.Token = w.token
 		return user, nil, nil
 	case w.certificate != "":
 		if l.TLS == nil || !accepts(identify.Certificate) {

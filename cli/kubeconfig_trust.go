@@ -32,7 +32,10 @@ func (w *kubeconfigOptions) verification(
 			return v, nil, fmt.Errorf("--certificate-authority: %w", err)
 		}
 	}
-	const instead = "kubectl will use the system trust store, unless you name a CA with --certificate-authority"
+	instead := "kubectl will use the system trust store, unless you name a CA with --certificate-authority"
+	if w.withoutFlags {
+		instead = "kubectl will use the system trust store, unless you add a certificate-authority to the kubeconfig"
+	}
 	chain, err := authority.ReadChain(l.TLS.CertFile)
 	if err != nil {
 		if v.authority == nil {
@@ -63,7 +66,7 @@ func (w *kubeconfigOptions) verification(
 	// anyHost is true if the name may lead to any host of the installation.
 	anyHost := (c.Gossip.Enabled() || l.SharedName != "") && !isLoopback(net.JoinHostPort(host, "0"))
 	if anyHost && slices.ContainsFunc(common, func(name string) bool { return strings.EqualFold(name, host) }) {
-		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and new bundles (docs/one-name.md), "+
+		return v, nil, fmt.Errorf("the certificate of listener %s is not for %s: add the name on all hosts, with kuberelay renew and kuberelay hosts update (docs/one-name.md), "+
 			"or, if an ingress terminates TLS, name its CA with --certificate-authority", l.Name, host)
 	}
 	for _, name := range slices.Concat(common, advertisedHost(l), chain[0].DNSNames) {

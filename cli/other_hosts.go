@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"github.com/kuberelay/kuberelay/admin"
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/gossip"
+	"github.com/kuberelay/kuberelay/internal/cli/hostupdate"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/decision"
 	"github.com/kuberelay/kuberelay/internal/text/message"
@@ -20,12 +20,11 @@ import (
 // otherHosts is what a command that has changed users or clusters says about the installation's other hosts.
 type otherHosts struct {
 	exist    bool
-	steps    []string // the commands that update them
+	steps    []string // how to update them
 	warnings []string
 }
 
-// otherHostsOf returns the advice for the configuration in a file. It names no removed host, because a bundle
-// would undo the removal and send that host the current secrets.
+// otherHostsOf returns the advice for the configuration in a file.
 func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (o otherHosts) {
 	if cfg.Host == nil {
 		return otherHosts{exist: cfg.Gossip.Enabled()}
@@ -34,14 +33,14 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 	if err != nil {
 		status.RemovedHosts = savedRemovals(cfg.StateFile)
 	}
-	peers := slices.DeleteFunc(slices.Clone(cfg.Host.Peers), func(p config.HostPeer) bool {
-		node := (&config.Host{Name: p.Name}).Node()
-		return slices.ContainsFunc(status.RemovedHosts, func(r admin.RemovedHost) bool { return r.Name == node })
-	})
+	peers := hostupdate.Targets(cfg.Host, status)
 	// The host file of a joined host lacks the hosts that were added after it.
 	o.exist = len(peers) > 0 ||
 		slices.ContainsFunc(status.Peers, func(p admin.PeerStatus) bool { return !p.Self && p.State != admin.PeerRemoved })
-	if _, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile)); o.exist && errors.Is(err, fs.ErrNotExist) {
+	if !o.exist {
+		return o
+	}
+	if lacksCAKey(file) {
 		first := "the host that has the key"
 		if len(peers) > 0 && len(status.RemovedHosts) == 0 { // otherwise the first one may be gone
 			first = "the first host, " + peers[0].Name + ", or wherever the key is now"
@@ -51,11 +50,14 @@ func otherHostsOf(ctx context.Context, cfg *config.Configuration, file string) (
 		o.steps = []string{"First make the same change on the host that has the CA key."}
 		return o
 	}
-	for _, p := range peers {
-		o.steps = append(o.steps, fmt.Sprintf("kuberelay hosts add --replace %s%s | ssh %[1]s kuberelay renew --with-config%[2]s -",
-			p.Name, configFlag(message.ShellWord(file))))
-	}
+	o.steps = []string{"Update the other hosts: kuberelay hosts update" + configFlag(message.ShellWord(file))}
 	return o
+}
+
+// lacksCAKey reports whether the CA key is known to be absent from the directory of a configuration file.
+func lacksCAKey(file string) bool {
+	_, err := os.Stat(filepath.Join(filepath.Dir(file), authority.KeyFile))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // savedRemovals returns the removed hosts in a state file, for when no process can be asked.

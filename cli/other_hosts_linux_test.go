@@ -32,19 +32,19 @@ func wantNone(t *testing.T, output string, texts ...string) {
 
 func TestAUserIsOffboardedInEitherOrder(t *testing.T) {
 	first, second := newUserHosts(t)
-	first.expect(0, "hosts add --replace "+second.address, "users add bob")
+	first.expect(0, "kuberelay hosts update", "users add bob")
 	second.expect(0, "\n  clients added: bob\n", "renew --with-config "+first.bundleFor(second))
 	first.start()
 	second.start()
 	first.awaitStatus("alive .* same", true)
 
-	first.expect(0, `(?s)still serve alice .*\n  kuberelay revoke alice --config=\S+\n.*--with-config`, "users remove alice")
+	first.expect(0, `(?s)still serve alice .*\n  kuberelay revoke alice --config=\S+\n.*hosts update`, "users remove alice")
 	first.expect(0, "host "+second.address+": it had nothing open", "revoke alice")
 	first.expect(1, `no client "carol".*a host that still lists it`, "revoke carol")
 	first.expect(0, "is refused", "revoke bob")
 	wantNone(t, first.expect(0, "Removed bob", "users remove bob"), "still serve", "revoke bob")
 
-	const remedy = "renew --with-config BUNDLE, which overwrites"
+	const remedy = "hosts update there, which overwrites"
 	second.awaitStatus(remedy, true)
 	second.expect(0, remedy, "reload")
 	second.expect(0, "\n  clients removed: alice, bob\n", "renew --with-config "+first.bundleFor(second))
@@ -57,8 +57,8 @@ func TestAChangeOnAJoinedHostWarns(t *testing.T) {
 	update := func() { second.expect(0, "Renewed", "renew --with-config "+first.bundleFor(second)) }
 	update()
 	warning := "warning: .*next update overwrites it. .*first host, " + first.address
-	wantNone(t, second.expect(0, warning+"(?s).*on one of those.*kuberelay revoke alice.*1. First make the same change", "users remove alice"), "hosts add")
-	wantNone(t, second.expect(0, warning, "clusters remove staging"), "hosts add")
+	wantNone(t, second.expect(0, warning+"(?s).*on one of those.*kuberelay revoke alice.*1. First make the same change", "users remove alice"), "hosts update")
+	wantNone(t, second.expect(0, warning, "clusters remove staging"), "hosts update")
 
 	// The commands that add need the first host's directory, so that host plays a joined one.
 	if err := os.Remove(first.path("authority.key")); err != nil {
@@ -67,7 +67,7 @@ func TestAChangeOnAJoinedHostWarns(t *testing.T) {
 	for _, command := range []string{
 		"users add bob --cluster=prod", "clusters add next " + emptyCluster(t, "next"), "clusters add staging --replace " + emptyCluster(t, "rebuilt"),
 	} {
-		wantNone(t, first.expect(0, "warning: .*next update overwrites it", command), "hosts add")
+		wantNone(t, first.expect(0, "warning: .*next update overwrites it", command), "hosts update")
 	}
 }
 
@@ -83,9 +83,10 @@ func TestNoAdviceNamesARemovedHost(t *testing.T) {
 	third.awaitStatus("was removed from the installation", true)
 	third.expect(exitDegraded, "was removed from the installation", "status --strict")
 
-	wantNone(t, first.expect(0, "hosts add --replace "+second.address, "users add bob"), third.address)
+	wantNone(t, first.expect(0, "kuberelay hosts update", "users add bob"), third.address)
+	wantNone(t, first.expect(1, "Sending the configuration to "+second.address, "hosts update --ssh=false"), third.address)
 	stop()
-	wantNone(t, first.expect(0, "hosts add --replace "+second.address, "users remove bob"), third.address)
+	wantNone(t, first.expect(0, "kuberelay hosts update", "users remove bob"), third.address)
 
 	third.expect(0, "host "+second.address+": applied", "hosts remove "+first.address)
 	wantNone(t, second.expect(1, "the host that has it", "hosts add 127.0.0.9"), first.address)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"os"
 	"strings"
@@ -28,15 +29,17 @@ certificate replaces the one for health checks.
 A kubeconfig that another user owns or can write is used only for that
 replacement, which runs nothing. The user who ran sudo is not another user.
 
-On other hosts, pass a BUNDLE from "kuberelay hosts add --replace", as a file or
-as - for standard input. The command installs the bundle's certificates,
-credentials and cluster CAs, and any missing files. With --with-config, it also
-installs the configuration and every file that it refers to, deletes the files
-of removed clusters and users, and lists the clients that it adds and removes.
-That overwrites this host's changes, which are saved in config.yaml.before.
+Then renew the other hosts with "kuberelay hosts update", which runs this
+command there. Without SSH, pass a BUNDLE from "kuberelay hosts add --replace",
+as a file or as - for standard input. The command installs the bundle's
+certificates, credentials and cluster CAs, and any missing files. With
+--with-config, it also installs the configuration and every file that it refers
+to, deletes the files of removed clusters and users, and lists the clients that
+it adds and removes. That overwrites this host's changes, which are saved in
+config.yaml.before.
 
-If the CA key is compromised, rotate the CA with --new-authority: first on one
-host, then on each other host with a new bundle. Every user then needs a new
+If the CA key is compromised, rotate the CA with --new-authority, and then run
+"kuberelay hosts update --new-authority". Every user then needs a new
 kubeconfig, so the command lists the issued certificates. In a terminal, it asks
 for confirmation before it creates a CA. If it is interrupted, run it again.
 
@@ -59,9 +62,8 @@ func newRenew(s streams) *cobra.Command {
 		Example: `# Renew the first host
 COMMAND --kubeconfig=admin.kubeconfig
 
-# From there, renew each additional host
-kuberelay hosts add --replace bastion-2.example.org |
-  ssh bastion-2.example.org COMMAND -`,
+# From there, renew the other hosts
+kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -129,8 +131,13 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 		return err
 	}
 	text := "Renewed:\n  " + strings.Join(r.Changes, "\n  ") + "\n"
-	if creates {
+	switch {
+	case len(r.Changes) == 0:
+		text = "This host has all of the bundle's files already.\n"
+	case creates:
 		text += afterNewAuthority(o.Config)
+	case o.Bundle == nil:
+		text += afterRenewal(ctx, o.Config)
 	}
 	writeOutcome(s, r.Warnings, text)
 	if len(r.Failures) > 0 {
@@ -140,4 +147,13 @@ func renew(cmd *cobra.Command, s streams, o setup.RenewOptions) error {
 		return nil
 	}
 	return reloadIfRunning(ctx, s, o.Config)
+}
+
+// afterRenewal says how to renew the other hosts from this one, if it can do that.
+func afterRenewal(ctx context.Context, file string) string {
+	cfg, err := readConfiguration(file)
+	if err != nil || lacksCAKey(file) {
+		return ""
+	}
+	return nextSteps(otherHostsOf(ctx, cfg, file).steps)
 }

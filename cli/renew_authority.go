@@ -57,8 +57,9 @@ func afterNewAuthority(file string) string {
 	text := "\nLeft to do:\n"
 	if cfg, err := readConfiguration(file); err == nil && cfg.Host != nil {
 		text += "- Give every other host the new CA. Until then, it accepts the old certificates:\n" +
-			"    kuberelay hosts add --replace HOST" + configFlag(file) + " | ssh HOST kuberelay renew --new-authority -\n"
+			"    kuberelay hosts update --new-authority" + configFlag(file) + "\n"
 	}
-	return text + "- Give every user a new kubeconfig:\n" +
-		"    kuberelay kubeconfig --client=NAME" + configFlag(file) + "\n"
+	return text + "- Give every user a new kubeconfig. The second command is for those with a token:\n" +
+		"    kuberelay kubeconfig --client=NAME" + configFlag(file) + "\n" +
+		"    kuberelay users reissue NAME --write-kubeconfig=FILE" + configFlag(file) + "\n"
 }

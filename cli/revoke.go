@@ -102,7 +102,7 @@ COMMAND alice --lift`,
 				if _, err := fmt.Fprintln(s.out, text); err != nil {
 					return err
 				}
-				err = writeHosts(s, done.Hosts, func(h admin.HostEffect) string { return describeEndedRequests(h.Ended) })
+				err = writeHosts(s, done.Hosts, describeHostEnded)
 				fmt.Fprint(s.out, describeEndedSessions(done))
 				fmt.Fprint(s.out, describeNamesakes(done))
 				fmt.Fprint(s.out, describeUID(done))
@@ -304,6 +304,8 @@ func describeUnshared(r admin.Revoked) string {
 		"If kuberelay status -o wide on another host does not list all that this one does, repeat the command there.\n",
 		message.Count(r.Unshared, "recorded credential"))
 }
+
+func describeHostEnded(h admin.HostEffect) string { return describeEndedRequests(h.Ended) }
 
 // describeEndedRequests says what a revocation has ended on one host.
 func describeEndedRequests(n int) string {

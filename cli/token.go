@@ -18,7 +18,9 @@ func newToken(s streams) *cobra.Command {
 client's match in the configuration. That line contains only a SHA-256 hash,
 from which the token cannot be recovered.
 
-The command does not write any files or contact the daemon.`,
+The command does not write any files or contact the daemon. Use it to rotate a
+token without downtime. To add a program, use "kuberelay users add", and to
+replace a leaked token, "kuberelay users reissue".`,
 		Example: `# Generate a token for alice
 COMMAND --name=alice`,
 		DisableFlagsInUseLine: true,

@@ -16,14 +16,16 @@ import (
 func newUsers(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "users COMMAND",
-		Short: "Add, list or remove local Unix users",
-		Long: `Manage the Unix users who reach a cluster through "kuberelay serve". kuberelay
-either impersonates a user, or injects the user's own token or certificate.`,
+		Short: "Add, list, reissue or remove users",
+		Long: `Manage the people and programs that reach a cluster through "kuberelay serve".
+A user authenticates with a Unix account on the host, or with a certificate or
+token that kuberelay issues. Towards the cluster, kuberelay either impersonates
+the user, or injects the user's own token or certificate.`,
 		DisableFlagsInUseLine: true,
 		Args:                  knownCommand,
 		RunE:                  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	addCommands(cmd, "Commands", newUsersAdd(s), newUsersList(s), newUsersRemove(s))
+	addCommands(cmd, "Commands", newUsersAdd(s), newUsersList(s), newUsersReissue(s), newUsersRemove(s))
 	return cmd
 }
 
@@ -32,8 +34,10 @@ func newUsersList(s streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [--config=FILE]",
 		Short: "List the users, and when their credentials expire",
-		Long: `List the clients that are one Unix user, with a line for each grant. Run this
-command as root to see the user name and expiry of stored credentials.
+		Long: `List the clients that are one Unix user, or that have certificates or tokens of
+their own, with a line for each grant. Run this command as root to see the user
+name and expiry of stored credentials. "kuberelay certificates" shows when the
+certificates that kuberelay has issued expire.
 
 It does not contact the cluster. To check that the cluster still accepts each
 credential, run "kuberelay doctor".`,
@@ -52,6 +56,18 @@ credential, run "kuberelay doctor".`,
 	cmd.Flags().StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
+}
+
+// completeUser completes a user's name from the configuration file.
+func completeUser(file *string) cobra.CompletionFunc {
+	return func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+		if cfg, err := readConfiguration(*file); err == nil && len(args) == 0 {
+			for _, u := range setup.Users(cfg) {
+				names = append(names, u.Name)
+			}
+		}
+		return slices.Compact(names), cobra.ShellCompDirectiveNoFileComp
+	}
 }
 
 func listUsers(s streams, users []setup.User) error {

@@ -9,15 +9,23 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/doctor"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-const usersAddLong = `Give a local Unix user access to a cluster. Run this command as root on the host
-where you ran "kuberelay init". It edits config.yaml, keeps its comments, and
-reloads a running kuberelay. If a step fails, no file is changed.
+const usersAddLong = `Give a user access to a cluster. Run this command as root on the host where you
+ran "kuberelay init". It edits config.yaml, keeps its comments, and reloads a
+running kuberelay. If a step fails, no file is changed.
+
+A new NAME is a Unix user of this host. With --auth, it is instead a person on
+another machine, or a program. The command then writes a secret kubeconfig for
+all hosts, with a certificate that is valid for a year, or with a token that
+does not expire. To give any user a further cluster, repeat the command with
+--cluster, and without --auth. The user's kubeconfig stays the same if that
+cluster was there when it was written.
 
 By default, kuberelay impersonates the user. The command prints the RBAC roles
 that this needs, for a cluster administrator to apply.
@@ -28,8 +36,9 @@ credential at the cluster, and stores a copy that other users cannot read.
 
 Only the credential is taken from that kubeconfig. The files that it refers to
 are opened as the user NAME, and so is the kubeconfig, unless only root controls
-its path. Exec plugins, auth providers, impersonation fields and kubeconfigs of
-other clusters are refused.
+its path. For a user without a Unix account, it must refer to no files. Exec
+plugins, auth providers, impersonation fields and kubeconfigs of other clusters
+are refused.
 
 A new user is refused while an earlier certificate with that name could still
 work. Revoke that certificate, or pass --same-person.`
@@ -37,13 +46,22 @@ work. Revoke that certificate, or pass --same-person.`
 func newUsersAdd(s streams) *cobra.Command {
 	var o setup.UserOptions
 	var samePerson bool
+	var kubeconfig userKubeconfig
 	cmd := &cobra.Command{
-		Use:   "add NAME [--credential-from=KUBECONFIG [--replace]] [options]",
+		Use:   "add NAME [--auth=KIND --write-kubeconfig=FILE] [options]",
 		Short: "Add a user, or renew a user's own credential",
 		Long:  usersAddLong,
-		Example: `# Impersonate carol, and let her view the cluster
-COMMAND carol --cluster-role=view > roles.yaml
+		Example: `# Let the Unix user bob view the cluster
+COMMAND bob --cluster-role=view > roles.yaml
 kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml
+
+# The same for carol, who works on her laptop
+COMMAND carol --cluster-role=view \
+  --auth=certificate --write-kubeconfig=carol.kubeconfig > roles.yaml
+
+# Let a CI job deploy
+COMMAND ci --cluster-role=edit --policy=everything \
+  --auth=token --write-kubeconfig=ci.kubeconfig > roles.yaml
 
 # Inject dave's own credential
 COMMAND dave --credential-from=/home/dave/.kube/config
@@ -53,22 +71,17 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 		DisableFlagsInUseLine: true,
 		ValidArgsFunction:     cobra.NoFileCompletions,
 		Args:                  exactly("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			switch o.Name = args[0]; {
-			case o.Name == "" || isReservedUser(o.Name):
-				err = fmt.Errorf("%q is not a person: name the Unix user that a person logs in as%s", o.Name, aboutRoot(o.Name))
-			case o.CredentialFrom == "" && cmd.Flags().Changed("credential-from"):
-				err = errors.New("--credential-from is empty: name the user's kubeconfig")
-			case o.CredentialFrom == "" && (o.Replace || o.Context != ""):
-				err = errors.New("--replace and --context need --credential-from")
-			case o.CredentialFrom != "" && o.ClusterRole != "":
-				err = errors.New("--cluster-role is for impersonation: with --credential-from, the user's existing roles apply")
-			default:
-				return addUser(cmd, s, o, samePerson)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.Name = args[0]
+			if err := checkUserFlags(cmd, o, &kubeconfig); err != nil {
+				return &usageError{cmd, err}
 			}
-			return &usageError{cmd, err}
+			o.Auth = setup.Auth(kubeconfig.auth)
+			o.TokenSHA256 = kubeconfig.tokenSHA256
+			return addUser(cmd, s, o, &kubeconfig, samePerson)
 		},
 	}
+	kubeconfig.addFlags(cmd, "How a new user on another machine authenticates: certificate, or token for a program. Default: as a Unix user.")
 	fs := cmd.Flags()
 	fs.StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
 	fs.StringVar(&o.Cluster, "cluster", "", "Name of the cluster. Can be omitted if there is only one.")
@@ -92,7 +105,30 @@ COMMAND dave --replace --credential-from=/home/dave/.kube/config`,
 	return cmd
 }
 
-func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool) error {
+func checkUserFlags(cmd *cobra.Command, o setup.UserOptions, kubeconfig *userKubeconfig) error {
+	remote := cmd.Flags().Changed("auth")
+	switch {
+	case remote && (o.Name == "" || isReservedUser(o.Name)):
+		return fmt.Errorf("%q is reserved: choose another name", o.Name)
+	case o.Name == "" || isReservedUser(o.Name):
+		return fmt.Errorf("%q is not a person: name the Unix user that a person logs in as%s", o.Name, aboutRoot(o.Name))
+	case o.CredentialFrom == "" && cmd.Flags().Changed("credential-from"):
+		return errors.New("--credential-from is empty: name the user's kubeconfig")
+	case remote && o.Replace:
+		return errors.New("--auth is only for a new user: leave it out with --replace, or replace a lost certificate or token with kuberelay users reissue")
+	case o.CredentialFrom == "" && (o.Replace || o.Context != ""):
+		return errors.New("--replace and --context need --credential-from")
+	case o.CredentialFrom != "" && o.ClusterRole != "":
+		return errors.New("--cluster-role is for impersonation: with --credential-from, the user's existing roles apply")
+	case remote:
+		return kubeconfig.prepare(cmd)
+	case cmd.Flags().Changed("write-kubeconfig"):
+		return errors.New("--write-kubeconfig needs --auth=certificate or --auth=token")
+	}
+	return nil
+}
+
+func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *userKubeconfig, samePerson bool) error {
 	restore, err := logErrorsOnly(s)
 	if err != nil {
 		return err
@@ -101,30 +137,37 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, samePerson bool
 	ctx, stop := rollBackOnSignal(cmd.Context())
 	defer stop()
 	o.PrintRoles = func(r *setup.AddedUser) error { return printUserRoles(ctx, s, r, o.ClusterRole) }
-	if !samePerson {
+	o.Issue = func(r *setup.AddedUser) error {
+		return kubeconfig.write(ctx, r.Configuration, r.Config, r.Client, o.Auth)
+	}
+	if !samePerson && o.Auth != setup.AuthToken { // a token's client matches no certificate
 		o.CheckNewClient = func(r *setup.AddedUser) error { return checkEarlierCertificates(ctx, r) }
 	}
 	r, err := setup.AddUser(ctx, o)
 	if err != nil {
-		return err
+		return errors.Join(err, kubeconfig.undo())
 	}
 	others := otherHostsOf(ctx, r.Configuration, r.Config)
-	r.Warnings = slices.Concat(r.Warnings, revokedNameWarnings(ctx, r), others.warnings)
-	writeOutcome(s, r.Warnings, addedUser(o, r, others))
+	revoked := revokedNameWarnings(ctx, r.Configuration, r.Config, r.Client, nil)
+	writeOutcome(s, slices.Concat(r.Warnings, kubeconfig.warnings, revoked, others.warnings), addedUser(o, r, kubeconfig, others))
 	return reloadIfRunning(ctx, s, r.Config)
 }
 
-// revokedNameWarnings warns of each revocation that refuses the user, such as that of a removed client.
-func revokedNameWarnings(ctx context.Context, r *setup.AddedUser) (warnings []string) {
-	status, _ := statusOf(ctx, r.Configuration.Admin.ControlSocket) // only a running kuberelay can tell
-	names, err := doctor.RevocationsOfClient(ctx, r.Configuration, status.Clients, r.Client)
+// revokedNameWarnings warns of each revocation that refuses a client of the configuration in file, such as that of a
+// removed client. It leaves out the intended ones.
+func revokedNameWarnings(ctx context.Context, cfg *config.Configuration, file, client string, intended []string) (warnings []string) {
+	status, _ := statusOf(ctx, cfg.Admin.ControlSocket) // only a running kuberelay can tell
+	names, err := doctor.RevocationsOfClient(ctx, cfg, status.Clients, client)
 	if err != nil {
 		return []string{fmt.Sprintf("cannot tell whether the user is revoked: %v: see kuberelay status", err)}
 	}
 	for _, name := range names {
+		if slices.Contains(intended, name) {
+			continue
+		}
 		warnings = append(warnings, fmt.Sprintf("the name %s is still revoked, which refuses some or all of the user's credentials: "+
 			"if that is no longer needed for anybody, run kuberelay revoke %[1]s --lift%s",
-			message.ShellWord(name), configFlag(message.ShellWord(r.Config))))
+			message.ShellWord(name), configFlag(message.ShellWord(file))))
 	}
 	return warnings
 }
@@ -149,7 +192,7 @@ func printUserRoles(ctx context.Context, s streams, r *setup.AddedUser, clusterR
 }
 
 // addedUser says what was added, and what to do next.
-func addedUser(o setup.UserOptions, r *setup.AddedUser, others otherHosts) string {
+func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconfig, others otherHosts) string {
 	text := fmt.Sprintf("Added %s to the cluster %s, with the policy %s.\n", r.Name, r.Cluster, r.Policy)
 	if o.Replace {
 		text = fmt.Sprintf("Replaced the credential of %s for the cluster %s. The policy is %s.\n",
@@ -162,7 +205,15 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, others otherHosts) strin
 		steps = append(steps, applyRoles(o.ClusterRole, setup.Result{BoundUsers: []string{r.Name}}))
 	}
 	steps = append(steps, others.steps...)
-	if r.ClientKubeconfig != "" && !o.Replace {
+	switch {
+	case o.Auth != "":
+		text += kubeconfig.describe()
+		steps = append(steps, kubeconfig.handOver(r.Name))
+	case o.Replace:
+		// The user has nothing to do.
+	case !r.Unix:
+		steps = append(steps, fmt.Sprintf("With the certificate or token that %s already has: kubectl --context=%s get pods", r.Name, r.Cluster))
+	case r.ClientKubeconfig != "":
 		flags := fmt.Sprintf("--kubeconfig=%s --context=%s", r.ClientKubeconfig, r.Cluster)
 		if r.Namespace != "" {
 			flags += " --namespace=" + r.Namespace

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,58 +10,90 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cli/rbac"
 	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-func newUsersRemove(s streams) *cobra.Command {
-	var file string
-	cmd := &cobra.Command{
-		Use:   "remove NAME [--config=FILE]",
-		Short: "Remove a user, and delete the user's stored credentials",
-		Long: `Remove a Unix user from config.yaml, for all clusters, and delete the user's
-stored credentials. A running kuberelay ends the user's watches and exec
-sessions. If a step fails, no file is changed.
+const usersRemoveLong = `Remove a user from config.yaml, for all clusters, and delete the user's stored
+credentials. A running kuberelay ends the user's watches and exec sessions. If a
+step fails, no file is changed.
+
+If somebody leaves, pass --revoke. That first locks the user out of all hosts,
+by revoking their name and each of their certificates and tokens, so kuberelay
+must be running. Without it, other hosts serve the user until you update them,
+and the user's certificates would pass to the next user of that name.
 
 Run this command as root on the host where you ran "kuberelay init". It does not
-contact the cluster. Instead, it prints what you should delete there. It also
-lists the user's certificates and approver entries, which would pass to the next
-user of that name.
+contact the cluster. Instead, it prints what you should delete there, and the
+user's approver entries.`
 
-Other hosts serve the user until you update them. To lock a user out of all
-hosts at once, run "kuberelay revoke" before or after this command.`,
-		Example: `COMMAND carol
-
-# Then update each additional host
-kuberelay hosts add --replace bastion-2.example.org |
-  ssh bastion-2.example.org kuberelay renew --with-config -`,
+func newUsersRemove(s streams) *cobra.Command {
+	var o setup.RemoveUserOptions
+	var revoke bool
+	cmd := &cobra.Command{
+		Use:   "remove NAME [--revoke] [--config=FILE]",
+		Short: "Remove a user, and delete the user's stored credentials",
+		Long:  usersRemoveLong,
+		Example: `# Carol has left
+COMMAND carol --revoke
+kuberelay hosts update`,
 		DisableFlagsInUseLine: true,
 		Args:                  exactly("NAME"),
-		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-			if cfg, err := readConfiguration(file); err == nil && len(args) == 0 {
-				for _, u := range setup.Users(cfg) {
-					names = append(names, u.Name)
-				}
-			}
-			return slices.Compact(names), cobra.ShellCompDirectiveNoFileComp
-		},
+		ValidArgsFunction:     completeUser(&o.Config),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := rollBackOnSignal(cmd.Context())
 			defer stop()
-			r, err := setup.RemoveUser(ctx, file, args[0])
-			if err != nil {
-				return err
+			o.Name = args[0]
+			if revoke {
+				return revokeAndRemoveUser(ctx, s, o)
 			}
-			certificates := remainingCertificates(ctx, &r)
-			others := otherHostsOf(ctx, r.Configuration, r.Config)
-			writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
-			return reloadIfRunning(ctx, s, r.Config)
+			return removeUser(ctx, s, o)
 		},
 	}
-	cmd.Flags().StringVar(&file, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	cmd.Flags().BoolVar(&revoke, "revoke", false, "If true, first revoke the user's name, certificates and tokens on all hosts.")
 	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
 	return cmd
+}
+
+func removeUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error {
+	r, err := setup.RemoveUser(ctx, o)
+	if err != nil {
+		return err
+	}
+	certificates := remainingCertificates(ctx, &r)
+	others := otherHostsOf(ctx, r.Configuration, r.Config)
+	writeOutcome(s, append(r.Warnings, others.warnings...), removedUser(ctx, r, others)+certificates)
+	return reloadIfRunning(ctx, s, r.Config)
+}
+
+func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptions) error {
+	leaver := userRevocation{reason: "removed by kuberelay users remove"}
+	defer leaver.close()
+	o.Revoke = func(r *setup.RemovedUser, before *config.Configuration, client *config.Client) error {
+		if err := setup.CheckFirstHost(r.Config, before); err != nil {
+			return fmt.Errorf("%w\nTo lock the user out from here: kuberelay revoke %s%s",
+				err, message.ShellWord(client.Name), configFlag(message.ShellWord(r.Config)))
+		}
+		if err := leaver.find(ctx, before, r.Config, client, r.Grants[0].Name); err != nil {
+			return err
+		}
+		leaver.names = slices.Insert(leaver.names, 0, client.Name) // it refuses all credentials at once
+		if err := leaver.run(ctx); err != nil {
+			return err
+		}
+		leaver.report(s)
+		return nil
+	}
+	r, err := setup.RemoveUser(ctx, o)
+	if err != nil {
+		return err
+	}
+	r.Warnings = append(r.Warnings, missingRecordWarnings(r.Configuration, r.Config, r.Grants[0].Name)...)
+	writeOutcome(s, r.Warnings, removedUser(ctx, r, otherHostsOf(ctx, r.Configuration, r.Config)))
+	return errors.Join(reloadIfRunning(ctx, s, r.Config), leaver.incomplete())
 }
 
 // removedUser says what was removed, and what is left to do.

@@ -117,7 +117,7 @@ func (d *doctor) howToRenew(certFile string) string {
 		return "renew it with the CA that issued it, and replace " + certFile + ": kuberelay reads it again by itself"
 	case noKey != nil && d.own != nil:
 		return "renew it: on the host that has " + authority.KeyFile +
-			", run kuberelay hosts add --replace " + d.own.Name + " > BUNDLE; here, run kuberelay renew BUNDLE"
+			", run kuberelay hosts update " + d.own.Name
 	}
 	return "renew it: run kuberelay renew"
 }

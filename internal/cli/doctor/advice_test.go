@@ -49,7 +49,7 @@ func TestHowACertificateIsRenewedDependsOnWhoCanIssueIt(t *testing.T) {
 		}
 	}
 	want(company, "replace "+company+": kuberelay reads it again by itself")
-	want(own, "run kuberelay hosts add --replace b > BUNDLE; here, run kuberelay renew BUNDLE")
+	want(own, "run kuberelay hosts update b")
 	write(t, filepath.Join(dir, authority.KeyFile), string(a.Pair().Key))
 	want(own, "run kuberelay renew")
 }

@@ -46,6 +46,17 @@ func TestARecordOfVersion1Opens(t *testing.T) {
 	}
 }
 
+func TestADiscardedCertificateLeavesTheOthers(t *testing.T) {
+	dir, ca := t.TempDir(), pki.NewAuthority("ca")
+	first, second := keep(t, dir, "alice", ca.Issue("alice"), ca), keep(t, dir, "bob", ca.Issue("bob"), ca)
+	if err := Discard(dir, second); err != nil {
+		t.Fatal(err)
+	}
+	if all, err := Read(dir); err != nil || len(all) != 1 || all[0].Name != first.Name {
+		t.Errorf("%+v, %v", all, err)
+	}
+}
+
 func TestTheRecordIsPublicAndHasNoKey(t *testing.T) {
 	dir, ca := t.TempDir(), pki.NewAuthority("ca")
 	if all, err := Read(dir); all != nil || err != nil {

@@ -1,4 +1,4 @@
-// Package issued keeps the record of the certificates that kuberelay kubeconfig --client has issued,
+// Package issued keeps the record of the certificates that kuberelay has issued to users,
 // and finds out which of them still work.
 //
 // The record is a directory beside the installation's CA, with one file for each certificate, so
@@ -72,7 +72,7 @@ func Keep(dir, client string, chain []byte) (Certificate, error) {
 		err = os.Chmod(dir, mode) // whatever the umask is
 	}
 	if err == nil || errors.Is(err, fs.ErrExist) {
-		err = fileperm.Write(filepath.Join(dir, c.leaf.SerialNumber.Text(16)+".json"), append(text, '\n'), 0o644)
+		err = fileperm.Write(filepath.Join(dir, c.fileName()), append(text, '\n'), 0o644)
 	}
 	if err != nil {
 		return c, fmt.Errorf("cannot put the certificate on record, so it is not handed out: %w: make %s a directory that this user can write to",
@@ -80,6 +80,18 @@ func Keep(dir, client string, chain []byte) (Certificate, error) {
 	}
 	return c, nil
 }
+
+// Discard undoes [Keep], for a certificate that was never handed out.
+func Discard(dir string, c Certificate) error {
+	dir = filepath.Join(dir, Directory)
+	if err := os.Remove(filepath.Join(dir, c.fileName())); err != nil {
+		return err
+	}
+	_ = os.Remove(dir) // unless it has other records
+	return nil
+}
+
+func (c *Certificate) fileName() string { return c.leaf.SerialNumber.Text(16) + ".json" }
 
 // Read returns the recorded certificates, sorted by client and then by issue time. dir is the directory of
 // the configuration file. If some files are unreadable, it returns their joined errors and the other

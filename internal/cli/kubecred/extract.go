@@ -55,6 +55,31 @@ func FromUser(ctx context.Context, name, path, contextName string) (*Source, err
 	if fileperm.Exclusive(path, uid) {
 		read = readFile
 	}
+	return loadSource(path, contextName, read, asUser)
+}
+
+// FromFlattened reads a context of a kubeconfig that somebody without an account has sent. It opens none of the files
+// that the kubeconfig refers to. As root, it opens the kubeconfig as the user who controls its path.
+func FromFlattened(path, contextName string) (*Source, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := os.Lstat(path); err != nil {
+		return nil, err
+	}
+	read, shared := readerOfController(path)
+	if shared != nil {
+		return nil, fmt.Errorf("several users control the file: %w", shared)
+	}
+	return loadSource(path, contextName, read, func(named string) ([]byte, error) {
+		return nil, fmt.Errorf("it refers to the file %.300q, which is not opened for a user without a Unix account: "+
+			"have the user save the output of %s, and pass that file", named, flatten)
+	})
+}
+
+// loadSource reads the kubeconfig at an absolute path with read, and the files that it refers to with readNamed.
+func loadSource(path, contextName string, read, readNamed readFunc) (*Source, error) {
 	text, err := read(path)
 	if err != nil {
 		return nil, err
@@ -67,7 +92,7 @@ func FromUser(ctx context.Context, name, path, contextName string) (*Source, err
 	if err := clientcmd.ResolvePaths(clientcmd.GetConfigFileReferences(k), filepath.Dir(path)); err != nil {
 		return nil, err
 	}
-	return newSource(k, contextName, func(string) readFunc { return asUser })
+	return newSource(k, contextName, func(string) readFunc { return readNamed })
 }
 
 var syntaxError = regexp.MustCompile(`yaml: (line \d+)`)
@@ -102,22 +127,32 @@ func FromOperator(kubeconfig clientcmd.ClientConfig, contextName string) (*Sourc
 
 // readerOfNamedFiles returns the reader for the files that the kubeconfig at a path refers to.
 func readerOfNamedFiles(kubeconfig string) readFunc {
-	if os.Geteuid() != 0 {
-		return readFile
-	}
-	read := readFile
-	why := borrowed(kubeconfig)
-	if owner := controllerOf(kubeconfig); owner != nil {
-		read = readAs(owner)
-		why = fileperm.ControlledBy(kubeconfig, owner.UID)
-	}
-	if why == nil || errors.Is(why, fileperm.ErrInherited) {
+	read, why := readerOfController(kubeconfig)
+	if why == nil {
 		return read
 	}
 	return func(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%.300q is not opened, because several users control the kubeconfig that names it: %w\n"+
 			"A kubeconfig that names no files needs no such check: have its owner save the output of %s", path, why, flatten)
 	}
+}
+
+// readerOfController returns a reader that has the permissions of the one user who controls a path. The error says
+// who else does.
+func readerOfController(path string) (readFunc, error) {
+	if os.Geteuid() != 0 {
+		return readFile, nil
+	}
+	read := readFile
+	why := borrowed(path)
+	if owner := controllerOf(path); owner != nil {
+		read = readAs(owner)
+		why = fileperm.ControlledBy(path, owner.UID)
+	}
+	if errors.Is(why, fileperm.ErrInherited) {
+		return read, nil
+	}
+	return read, why
 }
 
 // controllerOf returns the first user other than root who owns a part of a path; nil if there is none.

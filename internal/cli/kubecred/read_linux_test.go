@@ -3,6 +3,7 @@ package kubecred
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -81,4 +82,40 @@ func TestRootReadsOnlyWhatTheUserCanRead(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestAKubeconfigWithoutAnAccountOpensNoOtherFile(t *testing.T) {
+	dir := t.TempDir()
+	for user, refusal := range map[string]string{"token: own": "", "tokenFile: k": "is not opened for a user without a Unix account"} {
+		text := "---\n{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}], clusters: [{name: c, cluster: {}}], " +
+			"users: [{name: u, user: {" + user + "}}]}"
+		if err := os.WriteFile(dir+"/k", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		source, err := FromFlattened(dir+"/k", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := source.Credential(); (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+			t.Errorf("%s: %v", user, err)
+		}
+	}
+	if _, err := FromFlattened(dir+"/missing", ""); !os.IsNotExist(err) {
+		t.Error(err)
+	}
+}
+
+func TestALinkToAKubeconfigWithoutAnAccountReachesNoSecretOfRoot(t *testing.T) {
+	if os.Geteuid() != 0 {
+		return // only root can open files as another user
+	}
+	for script, refusal := range map[string]string{
+		"ln -s ../private/k home/k":                               "permission denied",
+		"k home/k 'token: own'; chmod 666 home/k; chmod 777 home": "several users control",
+	} {
+		_, err := FromFlattened(layOut(t, script)+"/home/k", "")
+		if err == nil || !regexp.MustCompile(refusal).MatchString(err.Error()) {
+			t.Errorf("%s: %v", script, err)
+		}
+	}
 }

@@ -1,19 +1,15 @@
 package setup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
-	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
 	"github.com/kuberelay/kuberelay/internal/text/message"
 	"github.com/kuberelay/kuberelay/internal/text/strictyaml"
 )
@@ -55,7 +51,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
-	a, err := o.loadCA(cfg)
+	a, err := loadCA(o.Config, cfg.Host, slices.DeleteFunc(slices.Clone(cfg.Host.Peers), o.removed))
 	if err != nil {
 		return r, err
 	}
@@ -66,19 +62,8 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 	if err != nil {
 		return r, err
 	}
-	b := &bundle{
-		Name: r.Host.Name, Address: r.Host.Address, Peers: []bundlePeer{{cfg.Host.Name, cfg.Host.Address}},
-		ConfigDirectory: filepath.Dir(o.Config), RunDirectory: directoryOf(cfg.Admin.ControlSocket),
-		LogDirectory: directoryOf(cfg.Audit.File), StateDirectory: directoryOf(cfg.StateFile),
-		Config: bundleFile{
-			Name: filepath.Base(o.Config), Secret: private(o.Config), Content: text,
-		},
-		HostFile: filepath.Base(cfg.HostFile),
-	}
-	for _, p := range others {
-		b.Peers = append(b.Peers, bundlePeer(p))
-	}
-	if err := errors.Join(b.addCertificates(cfg, a, r.Host), b.addFiles(cfg, a)); err != nil {
+	b, err := collectBundle(o.Config, text, cfg, a, r.Host, others)
+	if err != nil {
 		return r, err
 	}
 	r.Warnings = b.warnings()
@@ -126,20 +111,31 @@ func dirFlag(file string) string {
 	return " --dir=" + message.ShellWord(dir)
 }
 
-// loadCA loads the CA from the configuration file's directory. It fails if this host cannot add hosts.
-func (o *AddOptions) loadCA(cfg *config.Configuration) (*authority.Authority, error) {
-	a, err := authority.Load(filepath.Dir(o.Config))
+// loadCA loads the CA from the directory of a configuration file. It fails if this host cannot write bundles. peers
+// are those of own that are not known to be removed.
+func loadCA(configPath string, own *config.Host, peers []config.HostPeer) (*authority.Authority, error) {
+	a, err := authority.Load(filepath.Dir(configPath))
 	switch {
-	case errors.Is(err, authority.ErrNoKey) && len(cfg.Host.Peers) > 0 && !o.removed(cfg.Host.Peers[0]):
+	case errors.Is(err, authority.ErrNoKey) && len(peers) > 0 && peers[0] == own.Peers[0]:
 		err = fmt.Errorf("%w: run this command on %s, or wherever kuberelay init was run; if that host is lost, restore the key from your backup",
-			err, cfg.Host.Peers[0].Name)
+			err, peers[0].Name)
 	case errors.Is(err, authority.ErrNoKey):
-		err = fmt.Errorf("%w: restore it from your backup, or run this command on the host that has it", err)
-	case err == nil && len(cfg.Host.Directories) > 0:
-		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: add hosts on one that has its files there",
-			cfg.Host.Directories[0].From)
+		err = fmt.Errorf("%w: run this command on the host that has it, which is where kuberelay init was run; if that host is lost, restore the key from your backup", err)
+	case err == nil && len(own.Directories) > 0:
+		err = fmt.Errorf("this host joined with another directory than %s, which the configuration names: run this command on one that has its files there",
+			own.Directories[0].From)
 	}
 	return a, err
+}
+
+// CheckFirstHost returns an error on a host whose changes cannot reach the other hosts, and would be overwritten by
+// their next update. A single machine passes.
+func CheckFirstHost(configPath string, cfg *config.Configuration) error {
+	if cfg.Host == nil {
+		return nil
+	}
+	_, err := loadCA(configPath, cfg.Host, nil)
+	return err
 }
 
 // readConfiguration reads a configuration file, but not its secrets, which may belong to another user.
@@ -204,123 +200,4 @@ func (o *AddOptions) otherPeers(own, added *config.Host) ([]config.HostPeer, err
 func (o *AddOptions) isMember(own, added *config.Host) bool {
 	listed := slices.ContainsFunc(own.Peers, func(p config.HostPeer) bool { return p.Name == added.Name && !o.removed(p) })
 	return listed || o.Known[added.Node()] || o.Known[added.Name]
-}
-
-func directoryOf(path string) string {
-	if !filepath.IsAbs(path) { // none, or standard output
-		return ""
-	}
-	return filepath.Dir(path)
-}
-
-// private reports whether a file is not world-readable.
-func private(path string) bool {
-	info, err := os.Stat(path)
-	return err != nil || info.Mode().Perm()&0o004 == 0
-}
-
-// name returns a file's name in the bundle, and false if the file is outside the configuration's directory.
-func (b *bundle) name(path string) (string, bool) {
-	name, err := filepath.Rel(b.ConfigDirectory, path)
-	return name, err == nil && filepath.IsLocal(name)
-}
-
-// has reports whether the bundle contains a file, or lists it for the operator to provide.
-func (b *bundle) has(path string) bool {
-	name, _ := b.name(path)
-	return slices.Contains(b.Needs, path) || slices.ContainsFunc(b.Files, func(f bundleFile) bool { return f.Name == name })
-}
-
-// addCertificates issues the new host's certificates. If this host's certificate is from an external CA,
-// its paths go into b.Needs, for the operator to provide.
-func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
-	for _, c := range hostCertificates(cfg) {
-		if b.has(c.certFile) {
-			continue
-		}
-		certName, certInside := b.name(c.certFile)
-		keyName, keyInside := b.name(c.keyFile)
-		ours := certInside && keyInside && certName != keyName && !b.has(c.keyFile)
-		if ours {
-			chain, err := authority.ReadChain(c.certFile)
-			if err != nil {
-				return fmt.Errorf("%s: %w", c.certFile, err)
-			}
-			ours = a.Issued(chain[0])
-			if !ours && !c.relay {
-				ours = authority.SelfSigned(chain[0])
-			}
-		}
-		if !ours {
-			b.Needs = append(b.Needs, slices.Compact([]string{c.certFile, c.keyFile})...)
-			continue
-		}
-		pair, err := c.issue(a, h)
-		if err != nil {
-			return err
-		}
-		b.Files = append(b.Files, bundleFile{Name: certName, Content: pair.Certificate},
-			bundleFile{Name: keyName, Secret: true, Content: pair.Key})
-	}
-	return nil
-}
-
-// addFiles adds the files that are the same on all hosts.
-func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
-	keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
-	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
-	if record := filepath.Join(b.ConfigDirectory, portsFile); fileExists(record) {
-		paths = append(paths, record)
-	}
-	for _, path := range paths {
-		name, inside := b.name(path)
-		if path == "" || b.has(path) {
-			continue
-		}
-		if !inside {
-			b.Needs = append(b.Needs, path)
-			continue
-		}
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return fmt.Errorf("cannot read a file that the configuration names: %w", err)
-		}
-		if len(bytes.TrimSpace(content)) == 0 && containsFile(verbatimFiles(cfg), path) {
-			return fmt.Errorf("%s is empty, and would replace the other host's copy: restore it first, for example from that host", path)
-		}
-		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
-			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
-		}
-		if pemcert.HasKey(content) && isOnlyCAFile(cfg, path) {
-			if containsFile(clusterCAFiles(cfg), path) {
-				return fmt.Errorf("%s is a cluster's CA file, and also contains a private key, which the new host must not get: "+
-					"remove the key from that file, here and on all other hosts", path)
-			}
-			content = pemcert.Extract(content)
-		}
-		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
-	}
-	return nil
-}
-
-var loopbackServer = regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
-
-// warnings returns what the operator has to do on the new host.
-func (b *bundle) warnings() (all []string) {
-	for _, path := range b.Needs {
-		if isFromSystemd(path) {
-			all = append(all, fmt.Sprintf("%s is not in the bundle: pass it to the new host's service with LoadCredential=", path))
-			continue
-		}
-		all = append(all, fmt.Sprintf("%s is not in the bundle: put the new host's own file at that path before you run kuberelay join", path))
-	}
-	for _, f := range b.Files {
-		if embedsCAKey(f.Content) {
-			all = append(all, fmt.Sprintf("%s has a private key in certificate-authority-data, and the bundle contains it: remove the key on all hosts", f.Name))
-		}
-		if !isLoopback(b.Address) && loopbackServer.Match(f.Content) {
-			all = append(all, fmt.Sprintf("%s names an API server at a loopback address: unless the new host has one there too, change the address on all hosts", f.Name))
-		}
-	}
-	return all
 }

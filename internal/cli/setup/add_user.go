@@ -16,12 +16,16 @@ import (
 	"github.com/kuberelay/kuberelay/internal/text/message"
 )
 
-// UserOptions say which Unix user gets access to a cluster.
+// UserOptions say which user gets access to a cluster.
 type UserOptions struct {
 	// Config is the path of this host's configuration file.
 	Config string
-	// Name is the Unix user's name. Cluster may be empty if there is only one. An empty Policy selects the default.
+	// Name is the user's name. Cluster may be empty if there is only one. An empty Policy selects the default.
 	Name, Cluster, Policy string
+	// Auth is how a new user authenticates. With "", a new user is a Unix user.
+	Auth Auth
+	// TokenSHA256 is the hash of the user's token, for [AuthToken].
+	TokenSHA256 string
 	// CredentialFrom is the path of the user's kubeconfig, and Context its context. Without a kubeconfig,
 	// the user is impersonated.
 	CredentialFrom, Context string
@@ -33,6 +37,8 @@ type UserOptions struct {
 	PrintRoles func(*AddedUser) error
 	// CheckNewClient, unless nil, is called first if the user has no client yet. If it fails, nothing is changed.
 	CheckNewClient func(*AddedUser) error
+	// Issue gives a user with Auth the certificate or token, before PrintRoles. If it fails, nothing is changed.
+	Issue func(*AddedUser) error
 }
 
 // AddedUser says what was added.
@@ -40,10 +46,12 @@ type AddedUser struct {
 	User
 	// Client is the name of the user's client.
 	Client string
+	// Unix is true for a Unix user, and false for one who has only certificates or tokens.
+	Unix bool
 	// Config is the absolute path of the configuration file, and Configuration its parsed content.
 	Config        string
 	Configuration *config.Configuration
-	// ClientKubeconfig is the path of the users' kubeconfig; "" if there is none.
+	// ClientKubeconfig is the path of the Unix users' kubeconfig; "" if there is none, or this is no such user.
 	ClientKubeconfig string
 	// Namespace is that of the user's own kubeconfig, where the credential is likely to have permissions; "": none.
 	Namespace string
@@ -60,7 +68,7 @@ type addition struct {
 	files   []replacement
 }
 
-// AddUser gives a Unix user a grant, or renews the user's stored credential. After an error, all files
+// AddUser gives a user a grant, or renews the user's stored credential. After an error, all files
 // are as they were.
 func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	e, err := editConfig(ctx, o.Config)
@@ -70,19 +78,40 @@ func AddUser(ctx context.Context, o UserOptions) (*AddedUser, error) {
 	defer e.unlock()
 	a := &addition{configEdit: e, options: o, client: findUser(e.old, o.Name)}
 	a.Config = e.path
-	a.Name = o.Name
-	a.Client = clientName(o.Name)
-	if a.client >= 0 {
-		a.Name = unixUserOf(&e.old.Clients[a.client])
-		a.Client = e.old.Clients[a.client].Name
+	if err := a.chooseClient(); err != nil {
+		return nil, err
 	}
-	if path := filepath.Join(e.dir, clientKubeconfig); fileExists(path) {
+	if path := filepath.Join(e.dir, clientKubeconfig); a.Unix && fileExists(path) {
 		a.ClientKubeconfig = path
 	}
 	if err := a.run(ctx); err != nil {
 		return nil, errors.Join(err, a.disk.undo())
 	}
 	return &a.AddedUser, nil
+}
+
+// chooseClient sets the names of the user and of their client.
+func (a *addition) chooseClient() error {
+	name := a.options.Name
+	a.Name = name
+	switch {
+	case a.options.Auth != "" && (a.client >= 0 || hasClient(a.old, name)):
+		// A further credential would have all of that client's grants.
+		return fmt.Errorf("the name %s is taken, and --auth is only for a new user. To add a cluster, leave out --auth and --write-kubeconfig; "+
+			"to replace a lost certificate or token, use kuberelay users reissue", name)
+	case a.options.Auth != "":
+		a.Client = name
+		return CheckFirstHost(a.path, a.old)
+	case a.client >= 0:
+		c := &a.old.Clients[a.client]
+		a.Name = userOf(c)
+		a.Client = c.Name
+		a.Unix = isUnixUser(c)
+	default:
+		a.Client = clientName(name)
+		a.Unix = true
+	}
+	return nil
 }
 
 func (a *addition) run(ctx context.Context) error {
@@ -105,18 +134,28 @@ func (a *addition) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if a.options.CredentialFrom == "" {
-		err = a.options.PrintRoles(&a.AddedUser)
-	} else {
-		err = a.store(ctx)
-	}
-	if err != nil {
-		return err
+	if a.options.CredentialFrom != "" {
+		if err := a.store(ctx); err != nil {
+			return err
+		}
 	}
 	if !a.options.Replace || a.options.Policy != "" {
 		a.files = append(a.files, file)
 	}
-	return a.disk.replace(a.files)
+	return a.disk.replaceAfter(a.files, a.handOut)
+}
+
+// handOut comes after all checks, because the roles may be piped to kubectl apply.
+func (a *addition) handOut() error {
+	if a.options.Auth != "" {
+		if err := a.options.Issue(&a.AddedUser); err != nil {
+			return err
+		}
+	}
+	if a.options.CredentialFrom != "" {
+		return nil
+	}
+	return a.options.PrintRoles(&a.AddedUser)
 }
 
 func (a *addition) warn(format string, args ...any) {
@@ -191,18 +230,32 @@ func (a *addition) addGrant() error {
 	if clients := a.root.list("clients"); a.client >= 0 {
 		clients.item(a.client).list("grants").add(grant)
 	} else {
-		match := fmt.Sprintf("{unixUser: %q}", a.Name)
-		if a.old.Host != nil {
-			match += fmt.Sprintf(", {certificate: {commonName: %q}}", a.Name)
-		}
-		// Without fallThrough, the client would hide the other clusters of the user's groups.
-		clients.add(fmt.Sprintf("name: %q\nmatch: [%s]\nfallThrough: true\ngrants: [%s]", a.Client, match, grant))
+		clients.add(fmt.Sprintf("name: %q\n%s\ngrants: [%s]", a.Client, a.newMatch(), grant))
+	}
+	if a.client < 0 && a.Unix {
 		a.Warnings = append(a.Warnings, approverWarnings(a.old, a.Name)...)
 	}
 	if anyGrant(a.old, func(g config.Grant) bool { return a.isOrdinary(g) && g.Record }) {
 		a.warn("other clients' exec sessions are recorded, but not those of %s: add record: true to the new grant", a.Name)
 	}
 	return a.ensurePolicy(a.Policy)
+}
+
+// newMatch returns the fields of a new client that say who it is.
+func (a *addition) newMatch() string {
+	certificate := fmt.Sprintf("{certificate: {commonName: %q}}", a.Name)
+	switch a.options.Auth {
+	case AuthCertificate:
+		return "match: [" + certificate + "]"
+	case AuthToken:
+		return fmt.Sprintf("match: [{tokenSHA256: %q}]", a.options.TokenSHA256)
+	}
+	match := fmt.Sprintf("{unixUser: %q}", a.Name)
+	if a.old.Host != nil {
+		match += ", " + certificate
+	}
+	// Without fallThrough, the client would hide the other clusters of the user's groups.
+	return "match: [" + match + "]\nfallThrough: true"
 }
 
 // chooseImpersonation chooses the credential and the policy of an impersonated user, from those of the

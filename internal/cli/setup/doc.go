@@ -3,9 +3,9 @@
 // [Run] is kuberelay init: from an administrator's kubeconfig, it makes a service account without
 // permissions, the files that kuberelay serve needs, and the roles to apply. It copies no credential of
 // the administrator. [AddCluster] does the same for a further cluster, and [RemoveCluster] undoes that.
-// [AddUser] and [RemoveUser] change the Unix users, and the credentials that are stored for them.
-// [Grow] prepares an existing installation for further hosts, [Add] makes the bundle for one, and
-// [Join] installs a bundle. Each does all of its work or leaves nothing behind.
+// [AddUser], [ReissueUser] and [RemoveUser] change the users, and the credentials that are stored for them.
+// [Grow] prepares an existing installation for further hosts, [Add] makes the bundle for one, [UpdateBundle] a
+// later one, and [Join] installs a bundle. Each does all of its work or leaves nothing behind.
 //
 // With [Options.OwnCredentials], [Run] instead keeps the kubeconfig's credential for health checks.
 //

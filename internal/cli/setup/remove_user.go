@@ -28,18 +28,27 @@ type RemovedUser struct {
 	Warnings []string
 }
 
-// RemoveUser removes a Unix user's client and stored credentials from this host, and calls no cluster.
+// RemoveUserOptions say which user is removed.
+type RemoveUserOptions struct {
+	// Config is the path of this host's configuration file.
+	Config string
+	Name   string
+	// Revoke, unless nil, locks the user out. It is called after all checks, with the configuration that still has the
+	// user's client. If it fails, no file is changed.
+	Revoke func(r *RemovedUser, before *config.Configuration, client *config.Client) error
+}
+
+// RemoveUser removes a user's client and stored credentials from this host, and calls no cluster.
 // After an error, all files are as they were.
-func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err error) {
-	e, err := editConfig(ctx, path)
+func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err error) {
+	e, err := editConfig(ctx, o.Config)
 	if err != nil {
 		return r, err
 	}
 	defer e.unlock()
-	client := findUser(e.old, name)
-	if client < 0 {
-		return r, fmt.Errorf("there is no user %q: kuberelay users list shows the users; "+
-			"to remove another kind of client, edit %s", name, e.path)
+	client, err := e.existingUser(o.Name)
+	if err != nil {
+		return r, err
 	}
 	r.Config = e.path
 	r.Client = e.old.Clients[client].Name
@@ -55,12 +64,23 @@ func RemoveUser(ctx context.Context, path, name string) (r RemovedUser, err erro
 	if file, r.Configuration, err = e.result(); err != nil {
 		return r, err
 	}
-	if err := e.disk.replace([]replacement{file}); err != nil {
+	revoke := func() error {
+		if o.Revoke == nil {
+			return nil
+		}
+		return o.Revoke(&r, e.old, &e.old.Clients[client])
+	}
+	if err := e.disk.replaceAfter([]replacement{file}, revoke); err != nil {
 		return r, errors.Join(err, e.disk.undo())
 	}
 	r.Deleted, r.Warnings = deleteFiles(e.path, e.old, unusedUserCredentials(e.dir, sharedFiles(r.Configuration)))
-	r.warnOfRemainingAccess()
-	r.Warnings = append(r.Warnings, approverWarnings(r.Configuration, r.Grants[0].Name)...)
+	r.warnOfUsedCredentials()
+	if isUnixUser(&e.old.Clients[client]) {
+		if o.Revoke == nil { // a revocation refuses the Unix user under every client
+			r.warnOfGroups()
+		}
+		r.Warnings = append(r.Warnings, approverWarnings(r.Configuration, r.Grants[0].Name)...)
+	}
 	return r, nil
 }
 
@@ -79,9 +99,12 @@ func (e *configEdit) removeClient(client int) {
 	e.removePolicies(func(name string) bool { return only(func(g config.Grant) bool { return g.Policy == name }) })
 }
 
-// warnOfRemainingAccess says where the user's credential is still in use, and how the user may still have access.
-func (r *RemovedUser) warnOfRemainingAccess() {
-	warn := func(format string, args ...any) { r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...)) }
+func (r *RemovedUser) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// warnOfUsedCredentials says where the user's stored credentials are still in use.
+func (r *RemovedUser) warnOfUsedCredentials() {
 	cfg := r.Configuration
 	for _, u := range r.Grants {
 		if u.Stored == nil {
@@ -89,13 +112,18 @@ func (r *RemovedUser) warnOfRemainingAccess() {
 		}
 		health := healthCredential(&cfg.Clusters[slices.Index(ClusterNames(cfg), u.Cluster)])
 		if health != nil && health.SameUser(u.Stored) {
-			warn("health checks and discovery of the cluster %s still use a credential of %s: "+
+			r.warn("health checks and discovery of the cluster %s still use a credential of %s: "+
 				"replace it with kuberelay renew --kubeconfig=FILE before you revoke it", u.Cluster, u.Name)
 		}
 		if credentialOf(cfg, u.Credential) != nil {
-			warn("%s is kept, because another client uses the credential %s", u.File, u.Credential)
+			r.warn("%s is kept, because another client uses the credential %s", u.File, u.Credential)
 		}
 	}
+}
+
+// warnOfGroups names the clients that may still serve a Unix user.
+func (r *RemovedUser) warnOfGroups() {
+	cfg := r.Configuration
 	var byGroup []string
 	for i := range cfg.Clients {
 		if slices.ContainsFunc(cfg.Clients[i].Match, func(m identify.Match) bool { return m.UnixGroup != "" }) {
@@ -103,6 +131,6 @@ func (r *RemovedUser) warnOfRemainingAccess() {
 		}
 	}
 	if len(byGroup) > 0 {
-		warn("%s may still have access through the Unix groups of these clients: %s", r.Grants[0].Name, message.List(byGroup))
+		r.warn("%s may still have access through the Unix groups of these clients: %s", r.Grants[0].Name, message.List(byGroup))
 	}
 }

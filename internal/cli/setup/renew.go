@@ -121,7 +121,8 @@ func Renew(ctx context.Context, o RenewOptions) (_ Renewed, err error) {
 		return r.Renewed, err
 	}
 	r.repairLocalKubeconfig(ctx)
-	if len(r.Changes) == 0 {
+	// With certificates from another CA, an update of a host may rightly change nothing.
+	if len(r.Changes) == 0 && !o.WithConfig {
 		return r.Renewed, r.nothingRenewed()
 	}
 	return r.Renewed, nil
@@ -193,7 +194,7 @@ func (r *renewal) fromCA() error {
 		return err
 	}
 	if _, err := os.Lstat(filepath.Join(r.dir, authority.CertFile)); err == nil && a == nil && r.cfg.Host != nil {
-		r.warn("%v, so the certificates need a bundle. On the host that has the key, run kuberelay hosts add --replace %s > BUNDLE; here, run kuberelay renew BUNDLE",
+		r.warn("%v, so the certificates need a bundle. On the host that has the key, run kuberelay hosts update %s",
 			authority.ErrNoKey, r.cfg.Host.Name)
 		r.needsBundle = true
 		return nil

@@ -44,6 +44,12 @@ func (d *disk) installConfig(path string, secret bool, content []byte) {
 // replace replaces files atomically, and keeps their owners and modes. All new files are written
 // before the first is renamed, so a full disk changes nothing. Nor does it overwrite an edit made since d.before.
 func (d *disk) replace(files []replacement) error {
+	return d.replaceAfter(files, func() error { return nil })
+}
+
+// replaceAfter is like replace, but first calls a step that cannot be undone. It does so only when the new files are
+// written, and replaces none if the step fails.
+func (d *disk) replaceAfter(files []replacement, step func() error) error {
 	var targets []string
 	for _, f := range files {
 		target, err := filepath.EvalSymlinks(f.path)
@@ -68,6 +74,9 @@ func (d *disk) replace(files []replacement) error {
 			return fmt.Errorf("cannot replace %s: %w", f.path, d.failure())
 		}
 		targets = append(targets, target)
+	}
+	if err := step(); err != nil {
+		return err
 	}
 	if err := d.before.check(files); err != nil {
 		return err

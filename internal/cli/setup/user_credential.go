@@ -57,7 +57,7 @@ func (a *addition) store(ctx context.Context) error {
 // verify reads the user's credential, and tries it at the cluster's server, which it returns. Nothing is
 // sent to the server or the proxy that the user's kubeconfig names.
 func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
-	source, err := kubecred.FromUser(ctx, a.Name, a.options.CredentialFrom, a.options.Context)
+	source, err := a.readKubeconfig(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,6 +76,13 @@ func (a *addition) verify(ctx context.Context) (*api.Cluster, error) {
 		a.warn("the credential is an administrator's, so whoever steals it from this host controls the cluster")
 	}
 	return server, err
+}
+
+func (a *addition) readKubeconfig(ctx context.Context) (*kubecred.Source, error) {
+	if !a.Unix { // an account of that name would be somebody else's
+		return kubecred.FromFlattened(a.options.CredentialFrom, a.options.Context)
+	}
+	return kubecred.FromUser(ctx, a.Name, a.options.CredentialFrom, a.options.Context)
 }
 
 // unusedUserCredentials returns the stored user credentials in a directory, except those in needed. They

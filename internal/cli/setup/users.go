@@ -4,13 +4,24 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kuberelay/kuberelay/auth/identify"
 	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/issued"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
 	"github.com/kuberelay/kuberelay/internal/cred/revocable"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 )
 
-// User is one grant of a client that matches exactly one Unix user.
+// Auth is a kind of client credential that kuberelay issues.
+type Auth string
+
+// The values of --auth.
+const (
+	AuthCertificate Auth = "certificate"
+	AuthToken       Auth = "token"
+)
+
+// User is one grant of a client that stands for one person or program: see [userOf].
 type User struct {
 	Name string
 	config.Grant
@@ -20,7 +31,7 @@ type User struct {
 	Stored *kubecred.Credential
 }
 
-// Users returns the grants of a configuration's Unix users. A user without any has one empty grant.
+// Users returns the grants of a configuration's users. A user without any has one empty grant.
 func Users(cfg *config.Configuration) (all []User) {
 	for i := range cfg.Clients {
 		all = append(all, grantsOf(cfg, &cfg.Clients[i])...)
@@ -29,7 +40,7 @@ func Users(cfg *config.Configuration) (all []User) {
 }
 
 func grantsOf(cfg *config.Configuration, c *config.Client) (all []User) {
-	name := unixUserOf(c)
+	name := userOf(c)
 	if name == "" {
 		return nil
 	}
@@ -54,26 +65,71 @@ func storedFile(cfg *config.Configuration, credential string) string {
 	return ""
 }
 
-// unixUserOf returns the Unix user that a client matches, or "" unless there is exactly one.
-func unixUserOf(c *config.Client) (name string) {
+// userOf returns the name of the user that a client stands for: its Unix user or, if it has only certificates or
+// tokens, its own name. It returns "" for a group, for several Unix users, and for any other client.
+func userOf(c *config.Client) string {
+	var unixUsers []string
 	for _, m := range c.Match {
-		switch {
-		case c.People != nil, m.UnixGroup != "", m.UnixUser != "" && name != "":
+		if m.UnixGroup != "" {
 			return ""
-		case m.UnixUser != "":
-			name = m.UnixUser
+		}
+		if m.UnixUser != "" {
+			unixUsers = append(unixUsers, m.UnixUser)
 		}
 	}
-	return name
+	switch {
+	case c.People != nil:
+		return ""
+	case len(unixUsers) == 1:
+		return unixUsers[0]
+	case len(unixUsers) == 0 && len(authsOf(c)) > 0:
+		return c.Name
+	}
+	return ""
 }
 
-// findUser returns the index of a Unix user's client, or -1. name is the user's or the client's name.
+func isUnixUser(c *config.Client) bool {
+	return slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.UnixUser != "" })
+}
+
+func isToken(m identify.Match) bool { return m.TokenSHA256 != "" }
+
+// authsOf returns the kinds of credentials that kuberelay can issue for a client.
+func authsOf(c *config.Client) (all []Auth) {
+	if slices.ContainsFunc(c.Match, func(m identify.Match) bool { return issued.CommonName(m) != "" }) {
+		all = append(all, AuthCertificate)
+	}
+	if slices.ContainsFunc(c.Match, isToken) {
+		all = append(all, AuthToken)
+	}
+	return all
+}
+
+// findUser returns the index of a user's client, or -1. name is a Unix user's or else the client's name.
 func findUser(cfg *config.Configuration, name string) int {
-	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return unixUserOf(&c) == name })
+	i := slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return isUnixUser(&c) && userOf(&c) == name })
 	if i >= 0 && name != "" {
 		return i
 	}
-	return slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name && unixUserOf(&c) != "" })
+	return slices.IndexFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name && userOf(&c) != "" })
+}
+
+// existingUser is like findUser, but says why there is no such user.
+func (e *configEdit) existingUser(name string) (int, error) {
+	i := findUser(e.old, name)
+	switch {
+	case i >= 0:
+		return i, nil
+	case hasClient(e.old, name):
+		return i, fmt.Errorf("the client %s is not one user with a Unix account, a certificate or a token: "+
+			"lock it out with kuberelay revoke, and change it in %s", name, e.path)
+	}
+	return i, fmt.Errorf("there is no user %q: kuberelay users list shows the users. "+
+		"To lock out a member of a group, use kuberelay revoke", name)
+}
+
+func hasClient(cfg *config.Configuration, name string) bool {
+	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name })
 }
 
 // anyGrant reports whether a configuration has a grant that matches.

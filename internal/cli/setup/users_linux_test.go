@@ -5,7 +5,6 @@ package setup
 import (
 	"bytes"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -147,7 +146,7 @@ func TestOwnCredentialsNeedNoAdministrator(t *testing.T) {
 			t.Error(err)
 		}
 		must(AddUser(t.Context(), h.withToken(t, "ann", "ann-canary-2")))
-		if w := must(RemoveUser(t.Context(), r.Config, "ann")).Warnings; mentions(w, "renew --kubeconfig") != (name == "ann") {
+		if w := must(RemoveUser(t.Context(), RemoveUserOptions{Config: r.Config, Name: "ann"})).Warnings; mentions(w, "renew --kubeconfig") != (name == "ann") {
 			t.Errorf("health checks as %s, warnings %q", name, w)
 		}
 	}
@@ -211,7 +210,6 @@ func TestAUserWhoCannotBeAddedChangesNothing(t *testing.T) {
 		`no policy "p"`:       {Name: "ben", Policy: "p"},
 		`no cluster "c"`:      {Name: "ben", Cluster: "c"},
 		"uid: 0":              {Name: "root"},
-		"broken pipe":         {Name: "ben", PrintRoles: func(*AddedUser) error { return errors.New("broken pipe") }},
 	} {
 		o.Config = r.Config
 		if _, err := AddUser(t.Context(), o); !mentions(err, want) || !cmp.Equal(before, h.files(t)) {
@@ -236,7 +234,7 @@ func TestAddingAndRemovingUsersKeepsCommentsAndTheRest(t *testing.T) {
 		}
 		must(AddUser(t.Context(), h.withToken(t, "ben", "ben-canary")))
 		for _, name := range []string{"ann", "ben", "alice", "bob"} {
-			cfg := must(RemoveUser(t.Context(), r.Config, name)).Configuration
+			cfg := must(RemoveUser(t.Context(), RemoveUserOptions{Config: r.Config, Name: name})).Configuration
 			if name == "ben" && cfg.Hash() != r.Configuration.Hash() {
 				t.Errorf("something is left:\n%s", h.files(t)[r.Config])
 			}
@@ -277,7 +275,7 @@ func TestNoHostKeepsAnOldCredential(t *testing.T) {
 		h.admin.AuthInfos["u"].Token = "ben-canary"
 		must(Renew(t.Context(), RenewOptions{Config: r.Config, Admin: clientcmd.NewDefaultClientConfig(*h.admin, nil)}))
 		write(t, Users(must(config.Load(r.Config)))[0].File+stagedSuffix, "ann-canary-3") // of a killed --replace
-		must(RemoveUser(t.Context(), r.Config, "ann"))
+		must(RemoveUser(t.Context(), RemoveUserOptions{Config: r.Config, Name: "ann"}))
 		if !withConfig {
 			write(t, second.Config, h.files(t)[r.Config]) // as from Git
 		}
@@ -322,14 +320,14 @@ clients:
   grants:
   - {cluster: prod, credential: prod, policy: read-only, onRequest: {maxFor: 1h, approvers: {bob: [], "client:leads/bob": [], "client:alice": []}}}
 `)
-	removed := must(RemoveUser(t.Context(), r.Config, "bob"))
+	removed := must(RemoveUser(t.Context(), RemoveUserOptions{Config: r.Config, Name: "bob"}))
 	added := must(AddUser(t.Context(), UserOptions{Config: r.Config, Name: "bob", PrintRoles: noRoles}))
 	for _, w := range [][]string{removed.Warnings, added.Warnings} {
 		if !mentions(w, `delete "bob" from`) || !mentions(w, `delete "client:leads/bob" from`) || mentions(w, "client:alice") {
 			t.Errorf("warnings %q", w)
 		}
 	}
-	if _, err := RemoveUser(t.Context(), r.Config, "alice"); !mentions(err, "approvers") {
+	if _, err := RemoveUser(t.Context(), RemoveUserOptions{Config: r.Config, Name: "alice"}); !mentions(err, "approvers") {
 		t.Errorf("%v, want the entry that needs the client", err)
 	}
 }

@@ -3,6 +3,7 @@
 package revocable
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,6 +51,9 @@ func OfCredential(kind Kind, id string) Name { return Name(string(kind) + ":" + 
 
 // OfUID returns the name of a Unix user ID, such as uid:1001.
 func OfUID(uid uint32) Name { return OfCredential(UID, strconv.FormatUint(uint64(uid), 10)) }
+
+// OfToken returns the name of a token, such as token:3fa9c1d2, from its SHA-256 in lowercase hex.
+func OfToken(sha256hex string) Name { return OfCredential(Token, fmt.Sprintf("%.8s", sha256hex)) }
 
 // String returns the stored form.
 func (n Name) String() string { return string(n) }

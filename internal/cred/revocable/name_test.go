@@ -99,3 +99,9 @@ func FuzzPartsGiveTheSameName(f *testing.F) {
 		}
 	})
 }
+
+func TestATokenIsNamedByTheBeginningOfItsHash(t *testing.T) {
+	if got := OfToken("3fa9c1d2e0e0e0e0"); got != "token:3fa9c1d2" {
+		t.Error(got)
+	}
+}

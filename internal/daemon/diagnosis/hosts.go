@@ -108,10 +108,10 @@ func DriftRemedy(s admin.Status, p admin.PeerStatus) string {
 		return "copy the right " + ConfigFile + " and the files that it names to all hosts: clusters, credentials, policies, " +
 			"issuers, clients and shareLimits must be equal, with their file paths and order"
 	}
-	remedy := "make the configuration right on the host that has the CA key, and run kuberelay hosts add --replace HOST > BUNDLE there; " +
-		"on HOST, run kuberelay renew --with-config BUNDLE, which overwrites the changes made on that host"
+	remedy := "make the configuration right on the host that has the CA key, and run kuberelay hosts update there, " +
+		"which overwrites the changes made on the other hosts"
 	if configdiff.OtherCAs(p) {
-		remedy += "; if you have replaced the CA, pass --new-authority instead of --with-config"
+		remedy += "; if you have replaced the CA, add --new-authority"
 	}
 	return remedy
 }
@@ -152,7 +152,7 @@ func (r *report) member(all []admin.PeerStatus, p admin.PeerStatus, gone bool) {
 	}
 	for _, self := range all {
 		if own := self.KeyIDs; self.Self && isLivePeer(p) && len(own) > 1 && slices.Equal(p.KeyIDs, own[:1]) {
-			r.add(Notice, "keys", "copy its file there, and reload", "the gossip key %s is missing on %s", own[len(own)-1], p.Name)
+			r.add(Notice, "keys", "run kuberelay hosts update, or copy the key's file there and reload", "the gossip key %s is missing on %s", own[len(own)-1], p.Name)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 			next.Reason = own.Reason // so that lifting the client leaves this revocation
 		}
 		further, failed := s.order(ctx, next, name)
-		addEffect(&done, further)
+		AddEffect(&done, further)
 		err = errors.Join(err, failed)
 	}
 	done.Also = strings.Join(names[1:], ", ")
@@ -84,9 +84,13 @@ func (s *Service) Order(ctx context.Context, o admin.RevokeOrder) (admin.Revoked
 	return done, err
 }
 
-// addEffect merges into done the result for a further name of the same user.
-func addEffect(done *admin.Revoked, further admin.Revoked) {
+// AddEffect merges into done the result for a further name of the same user.
+func AddEffect(done *admin.Revoked, further admin.Revoked) {
 	done.Cut += further.Cut
+	if further.Ended != nil {
+		earlier := cmp.Or(done.Ended, new(admin.EndedShells))
+		done.Ended = &admin.EndedShells{Shells: slices.Concat(earlier.Shells, further.Ended.Shells)}
+	}
 	done.Unshared += further.Unshared
 	done.Unseen = done.Unseen && further.Unseen
 	done.Similar = cmp.Or(done.Similar, further.Similar)

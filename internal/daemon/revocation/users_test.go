@@ -57,9 +57,19 @@ func TestAUserOfTheClusterIsRevokedAndLifted(t *testing.T) {
 
 func TestAHostMustConfirmEachNameOfAUser(t *testing.T) {
 	done := admin.Revoked{Cut: 1, Unseen: true, Hosts: &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 1}, {Host: "b"}}}}
-	addEffect(&done, admin.Revoked{Cut: 2, Hosts: &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 2, Unsaved: true}}, Silent: []string{"b"}}})
+	AddEffect(&done, admin.Revoked{Cut: 2, Hosts: &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 2, Unsaved: true}}, Silent: []string{"b"}}})
 	want := admin.Revoked{Cut: 3, Hosts: &admin.Hosts{Applied: []admin.HostEffect{{Host: "a", Ended: 3, Unsaved: true}}, Silent: []string{"b"}}}
 	if diff := cmp.Diff(want, done); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestTheEndedSessionsOfEachNameAreKept(t *testing.T) {
+	var done admin.Revoked
+	for _, pod := range []string{"a", "b"} {
+		AddEffect(&done, admin.Revoked{Ended: &admin.EndedShells{Shells: []admin.ShellStatus{{Pod: pod}}}})
+	}
+	if diff := cmp.Diff([]admin.ShellStatus{{Pod: "a"}, {Pod: "b"}}, done.Ended.Shells); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kuberelay/kuberelay/auth/identify"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
+)
+
+const usersReissueLong = `Replace a user's credential after a laptop was stolen or a token has leaked. The
+command revokes all of the user's certificates and tokens permanently, on all
+hosts, and writes a kubeconfig with a new one. Grants stay, and so does a
+token's expires. A certificate is valid for a year.
+
+Run this command as root on the host where you ran "kuberelay init", while
+kuberelay runs there. A new certificate works on all hosts at once. A new token
+works on the others after "kuberelay hosts update".
+
+The command exits with 1 if it cannot find or read the record of the earlier
+certificates, which may then still work. To renew a certificate without revoking
+the earlier ones, use "kuberelay kubeconfig --client".`
+
+func newUsersReissue(s streams) *cobra.Command {
+	var o setup.ReissueOptions
+	var kubeconfig userKubeconfig
+	cmd := &cobra.Command{
+		Use:   "reissue NAME --write-kubeconfig=FILE [options]",
+		Short: "Revoke a user's certificates and tokens, and issue a new one",
+		Long:  usersReissueLong,
+		Example: `# Carol's laptop was stolen
+COMMAND carol --write-kubeconfig=carol.kubeconfig
+
+# The token of ci has leaked
+COMMAND ci --write-kubeconfig=ci.kubeconfig
+kuberelay hosts update`,
+		DisableFlagsInUseLine: true,
+		Args:                  exactly("NAME"),
+		ValidArgsFunction:     completeUser(&o.Config),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := kubeconfig.prepare(cmd); err != nil {
+				return &usageError{cmd, err}
+			}
+			o.Name = args[0]
+			return reissueUser(cmd.Context(), s, o, &kubeconfig)
+		},
+	}
+	cmd.Flags().StringVar(&o.Config, "config", defaultConfig, "Path to the configuration file.")
+	kubeconfig.addFlags(cmd, "Kind of the new credential, for a user who has both: certificate or token. Default: the kind that the user has.")
+	_ = cmd.MarkFlagFilename("config", "yaml", "yml")
+	return cmd
+}
+
+func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubeconfig *userKubeconfig) error {
+	ctx, stop := rollBackOnSignal(ctx)
+	defer stop()
+	earlier := userRevocation{reason: "replaced by kuberelay users reissue"}
+	defer earlier.close()
+	o.Auth = setup.Auth(kubeconfig.auth)
+	o.TokenSHA256 = kubeconfig.tokenSHA256
+	o.Replace = func(r *setup.ReissuedUser) error {
+		if err := earlier.find(ctx, r.Configuration, r.Config, r.Client, ""); err != nil {
+			return err
+		}
+		if err := kubeconfig.write(ctx, r.Configuration, r.Config, r.Client.Name, r.Auth); err != nil {
+			return err
+		}
+		if err := earlier.run(ctx); err != nil {
+			return err
+		}
+		earlier.report(s)
+		return nil
+	}
+	r, err := setup.ReissueUser(ctx, o)
+	if err != nil {
+		return errors.Join(err, kubeconfig.undo())
+	}
+	name := r.Client.Name
+	warnings := slices.Concat(kubeconfig.warnings, remainingLoginWarnings(r.Client),
+		revokedNameWarnings(ctx, r.Configuration, r.Config, name, earlier.names))
+	if r.Auth == setup.AuthToken {
+		steps := append(otherHostsOf(ctx, r.Configuration, r.Config).steps, kubeconfig.handOver(name))
+		writeOutcome(s, warnings, kubeconfig.describe()+nextSteps(steps))
+		return errors.Join(reloadIfRunning(ctx, s, r.Config), earlier.incomplete())
+	}
+	warnings = append(warnings, missingRecordWarnings(r.Configuration, r.Config, name)...)
+	writeOutcome(s, warnings, kubeconfig.describe()+nextSteps([]string{kubeconfig.handOver(name)}))
+	if !earlier.recorded && earlier.unreadable == nil {
+		return fmt.Errorf("no earlier certificate of %s is on record, so none was revoked. If there is one, it still works.\n%s", name, revokeUnrecorded)
+	}
+	return earlier.incomplete()
+}
+
+// remainingLoginWarnings names the ways in which a thief may still authenticate as a client.
+func remainingLoginWarnings(c *config.Client) (warnings []string) {
+	if slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.UnixUser != "" || m.UID != nil }) {
+		warnings = append(warnings, fmt.Sprintf("%s is also served as a Unix user, so a stolen SSH key still reaches the cluster: "+
+			"remove that key from the account on each host, and end its sessions", c.Name))
+	}
+	if slices.ContainsFunc(c.Match, func(m identify.Match) bool { return m.OIDC != nil }) {
+		warnings = append(warnings, fmt.Sprintf("%s is also served with an ID token, so a stolen login still reaches the cluster: "+
+			"see docs/revoke.md#revoke-a-stolen-certificate", c.Name))
+	}
+	return warnings
+}

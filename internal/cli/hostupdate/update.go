@@ -1,0 +1,216 @@
+package hostupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/kuberelay/kuberelay/admin"
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/daemon/configdiff"
+	"github.com/kuberelay/kuberelay/internal/text/message"
+)
+
+const (
+	// agreementTimeout is how long gossip may take to tell that a host has reloaded.
+	agreementTimeout = 15 * time.Second
+	pollInterval     = 100 * time.Millisecond
+)
+
+// NoOtherHost is the result of an update in an installation with one host.
+const NoOtherHost = "There is no other host to update."
+
+// Process is the kuberelay that runs on this host. [admin.Client] implements it.
+type Process interface {
+	Status(context.Context) (admin.Status, error)
+	Reload(ctx context.Context, force bool) ([]string, error)
+}
+
+// Update is one run of kuberelay hosts update.
+type Update struct {
+	// Own is this host's host file.
+	Own *config.Host
+	// Names are the hosts to update; none: all.
+	Names []string
+	// NewAuthority also installs this host's CA.
+	NewAuthority bool
+	// ConfigFlag is the flag that names the configuration file in a shell, after a space; "" for the default file.
+	ConfigFlag string
+
+	Process Process
+	// Bundle returns the bundle for a host, with warnings. peers are the hosts that are not removed. It fails
+	// unless the process with the given status has accepted the bundle's files.
+	Bundle func(_ context.Context, host string, peers []config.HostPeer, _ admin.Status) (_ []byte, warnings []string, _ error)
+	// Remote is like [SSH.Run].
+	Remote func(ctx context.Context, host, command string, input []byte) error
+	// Out gets a line for each host, and Err the progress and warnings.
+	Out, Err io.Writer
+
+	warned []string
+}
+
+// Run reloads this host, updates one host after the other, and waits until they agree. It goes on after a host's
+// failure. The error names each host that is not up to date.
+func (u *Update) Run(ctx context.Context) error {
+	status, err := u.Process.Status(ctx)
+	if err != nil {
+		return fmt.Errorf("no host was updated, because only a running kuberelay can check the configuration, and tell which hosts are removed: %w", err)
+	}
+	targets, err := choose(u.Own, status, u.Names)
+	if err != nil {
+		return err
+	}
+	if _, err := u.Process.Reload(ctx, false); err != nil {
+		return fmt.Errorf("no host was updated, because this host cannot reload its configuration: %w", err)
+	}
+	var problems []error
+	if len(u.Names) == 0 {
+		problems = u.reportUnlisted(status)
+	}
+	updated, failed, err := u.updateEach(ctx, targets)
+	if len(failed) > 0 {
+		problems = append(problems, fmt.Errorf("the update of %s has failed: correct the cause above, and run this command again",
+			message.List(failed)))
+	}
+	if err == nil {
+		err = u.awaitAgreement(ctx, updated)
+	}
+	if err = errors.Join(append(problems, err)...); err != nil {
+		return err
+	}
+	if len(targets) == 0 {
+		fmt.Fprintln(u.Out, NoOtherHost)
+	}
+	return nil
+}
+
+// reportUnlisted returns an error for each live host that gets no bundle.
+func (u *Update) reportUnlisted(s admin.Status) (problems []error) {
+	for _, p := range unlisted(u.Own, s) {
+		name := message.ShellWord(message.OneLine(p.Name))
+		fmt.Fprintf(u.Out, "%s: skipped\n", name)
+		problems = append(problems, fmt.Errorf("%s takes part in gossip, but is not in %s, so it gets no secrets.\n"+
+			"  If it is your host, list it: kuberelay hosts add --replace %[1]s --address=%[3]s%[4]s > /dev/null\n"+
+			"  Otherwise remove it, and rotate the gossip key: kuberelay hosts remove %[1]s%[4]s",
+			name, u.Own.Path, message.ShellWord(message.OneLine(addressOf(p))), u.ConfigFlag))
+	}
+	return problems
+}
+
+// remoteError is the failure of one host. Any other error is this host's, and would recur for the next one.
+type remoteError struct{ error }
+
+// updateEach returns the hosts that took their files, and the names of those that failed. After an error, it
+// leaves the remaining hosts out.
+func (u *Update) updateEach(ctx context.Context, targets []config.HostPeer) (updated []config.HostPeer, failed []string, _ error) {
+	for i, p := range targets {
+		switch err := u.updateHost(ctx, p); {
+		case err == nil:
+			fmt.Fprintf(u.Out, "%s: updated\n", p.Name)
+			updated = append(updated, p)
+		case ctx.Err() != nil:
+			return updated, failed, fmt.Errorf("interrupted, so %s may be out of date: run this command again", namesOf(targets[i:]))
+		case errors.As(err, new(remoteError)):
+			fmt.Fprintf(u.Out, "%s: failed: %v\n", p.Name, err)
+			failed = append(failed, p.Name)
+		default:
+			return updated, failed, fmt.Errorf("cannot update %s: %w", namesOf(targets[i:]), err)
+		}
+	}
+	return updated, failed, nil
+}
+
+func namesOf(hosts []config.HostPeer) string {
+	var names []string
+	for _, p := range hosts {
+		names = append(names, p.Name)
+	}
+	return message.List(names)
+}
+
+func (u *Update) updateHost(ctx context.Context, p config.HostPeer) error {
+	if u.NewAuthority { // renew takes a new CA and a configuration only one after the other
+		if err := u.send(ctx, p, "the CA", "--new-authority"); err != nil {
+			return err
+		}
+	}
+	return u.send(ctx, p, "the configuration", "--with-config")
+}
+
+// send pipes a new bundle to kuberelay renew on a host.
+func (u *Update) send(ctx context.Context, p config.HostPeer, what, flag string) error {
+	status, err := u.Process.Status(ctx) // the previous host may have taken minutes
+	if err != nil {
+		return err
+	}
+	if isRemoved(p, status) {
+		return remoteError{errors.New("it has just been removed from the installation")}
+	}
+	bundle, warnings, err := u.Bundle(ctx, p.Name, Targets(u.Own, status), status)
+	if err != nil {
+		return err
+	}
+	for _, warning := range warnings {
+		if !slices.Contains(u.warned, warning) {
+			u.warned = append(u.warned, warning)
+			fmt.Fprintln(u.Err, "warning: "+warning)
+		}
+	}
+	fmt.Fprintf(u.Err, "Sending %s to %s\n", what, p.Name)
+	if err := u.Remote(ctx, p.Name, "kuberelay renew "+flag+u.ConfigFlag+" -", bundle); err != nil {
+		return remoteError{err}
+	}
+	return nil
+}
+
+// awaitAgreement waits until the hosts that are in contact have this host's configuration.
+func (u *Update) awaitAgreement(ctx context.Context, hosts []config.HostPeer) error {
+	deadline := time.Now().Add(agreementTimeout)
+	for {
+		status, err := u.Process.Status(ctx)
+		if err != nil {
+			return fmt.Errorf("cannot tell whether the hosts agree: %w", err)
+		}
+		differences := differencesOf(hosts, status)
+		switch {
+		case differences == nil:
+			u.reportAgreement(hosts, status)
+			return nil
+		case !time.Now().Before(deadline):
+			return fmt.Errorf("%w\nRun kuberelay doctor on each host that differs", differences)
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New("interrupted before the hosts agreed: see kuberelay status")
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+func differencesOf(hosts []config.HostPeer, s admin.Status) error {
+	var all []error
+	for _, p := range hosts {
+		peer, _ := livePeer(p, s)
+		if text := configdiff.FromPeer(s, peer, time.Now()); text != "" {
+			all = append(all, errors.New(message.OneLine(text)))
+		}
+	}
+	return errors.Join(all...)
+}
+
+func (u *Update) reportAgreement(hosts []config.HostPeer, s admin.Status) {
+	var agreeing []config.HostPeer
+	for _, p := range hosts {
+		if _, live := livePeer(p, s); live {
+			agreeing = append(agreeing, p)
+		} else {
+			fmt.Fprintf(u.Err, "warning: %s has taken its files, but is not in contact with this host, so the two were not compared: see kuberelay status\n", p.Name)
+		}
+	}
+	if len(agreeing) > 0 {
+		fmt.Fprintf(u.Out, "This host agrees with %s.\n", namesOf(agreeing))
+	}
+}

@@ -1,0 +1,157 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/cred/authority"
+	"github.com/kuberelay/kuberelay/internal/cred/pemcert"
+)
+
+// collectBundle collects the files for the host h. text is the content of the configuration file, and cfg its parsed
+// form. others are the hosts besides h and this one.
+func collectBundle(
+	configPath string, text []byte, cfg *config.Configuration, a *authority.Authority, h *config.Host, others []config.HostPeer,
+) (*bundle, error) {
+	b := &bundle{
+		Name: h.Name, Address: h.Address, Peers: []bundlePeer{{cfg.Host.Name, cfg.Host.Address}},
+		ConfigDirectory: filepath.Dir(configPath), RunDirectory: directoryOf(cfg.Admin.ControlSocket),
+		LogDirectory: directoryOf(cfg.Audit.File), StateDirectory: directoryOf(cfg.StateFile),
+		Config:   bundleFile{Name: filepath.Base(configPath), Secret: private(configPath), Content: text},
+		HostFile: filepath.Base(cfg.HostFile),
+	}
+	for _, p := range others {
+		b.Peers = append(b.Peers, bundlePeer(p))
+	}
+	return b, errors.Join(b.addCertificates(cfg, a, h), b.addFiles(cfg, a))
+}
+
+func directoryOf(path string) string {
+	if !filepath.IsAbs(path) { // none, or standard output
+		return ""
+	}
+	return filepath.Dir(path)
+}
+
+// private reports whether a file is not world-readable.
+func private(path string) bool {
+	info, err := os.Stat(path)
+	return err != nil || info.Mode().Perm()&0o004 == 0
+}
+
+// name returns a file's name in the bundle, and false if the file is outside the configuration's directory.
+func (b *bundle) name(path string) (string, bool) {
+	name, err := filepath.Rel(b.ConfigDirectory, path)
+	return name, err == nil && filepath.IsLocal(name)
+}
+
+// has reports whether the bundle contains a file, or lists it for the operator to provide.
+func (b *bundle) has(path string) bool {
+	name, _ := b.name(path)
+	return slices.Contains(b.Needs, path) || slices.ContainsFunc(b.Files, func(f bundleFile) bool { return f.Name == name })
+}
+
+// addCertificates issues the new host's certificates. If this host's certificate is from an external CA,
+// its paths go into b.Needs, for the operator to provide.
+func (b *bundle) addCertificates(cfg *config.Configuration, a *authority.Authority, h *config.Host) error {
+	for _, c := range hostCertificates(cfg) {
+		if b.has(c.certFile) {
+			continue
+		}
+		certName, certInside := b.name(c.certFile)
+		keyName, keyInside := b.name(c.keyFile)
+		ours := certInside && keyInside && certName != keyName && !b.has(c.keyFile)
+		if ours {
+			chain, err := authority.ReadChain(c.certFile)
+			if err != nil {
+				return fmt.Errorf("%s: %w", c.certFile, err)
+			}
+			ours = a.Issued(chain[0])
+			if !ours && !c.relay {
+				ours = authority.SelfSigned(chain[0])
+			}
+		}
+		if !ours {
+			b.Needs = append(b.Needs, slices.Compact([]string{c.certFile, c.keyFile})...)
+			continue
+		}
+		pair, err := c.issue(a, h)
+		if err != nil {
+			return err
+		}
+		b.Files = append(b.Files, bundleFile{Name: certName, Content: pair.Certificate},
+			bundleFile{Name: keyName, Secret: true, Content: pair.Key})
+	}
+	return nil
+}
+
+// addFiles adds the files that are the same on all hosts.
+func (b *bundle) addFiles(cfg *config.Configuration, a *authority.Authority) error {
+	keyLine := bytes.Split(a.Pair().Key, []byte("\n"))[2] // the first line of base64 is mostly the same in all keys
+	paths := append(sharedFiles(cfg), filepath.Join(b.ConfigDirectory, authority.CertFile))
+	if record := filepath.Join(b.ConfigDirectory, portsFile); fileExists(record) {
+		paths = append(paths, record)
+	}
+	for _, path := range paths {
+		name, inside := b.name(path)
+		if path == "" || b.has(path) {
+			continue
+		}
+		if !inside {
+			b.Needs = append(b.Needs, path)
+			continue
+		}
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("cannot read a file that the configuration names: %w", err)
+		}
+		if len(bytes.TrimSpace(content)) == 0 && containsFile(verbatimFiles(cfg), path) {
+			return fmt.Errorf("%s is empty, and would replace the other host's copy: restore it first, for example from that host", path)
+		}
+		if name == authority.KeyFile || bytes.Contains(content, keyLine) {
+			return fmt.Errorf("the configuration names %s, which has the CA key, and that key is never put into a bundle: use another file", path)
+		}
+		if pemcert.HasKey(content) && isOnlyCAFile(cfg, path) {
+			if containsFile(clusterCAFiles(cfg), path) {
+				return fmt.Errorf("%s is a cluster's CA file, and also contains a private key, which the new host must not get: "+
+					"remove the key from that file, here and on all other hosts", path)
+			}
+			content = pemcert.Extract(content)
+		}
+		b.Files = append(b.Files, bundleFile{Name: name, Secret: private(path), Content: content})
+	}
+	return nil
+}
+
+var loopbackServer = regexp.MustCompile(`server"?: *"?https://(127\.[\d.]+|localhost|\[::1\])[:/\s"]`)
+
+// warnings returns what the operator has to do on the new host.
+func (b *bundle) warnings() (all []string) {
+	for _, path := range b.Needs {
+		if isFromSystemd(path) {
+			all = append(all, fmt.Sprintf("%s is not in the bundle: pass it to the new host's service with LoadCredential=", path))
+			continue
+		}
+		all = append(all, fmt.Sprintf("%s is not in the bundle: put the new host's own file at that path before you run kuberelay join", path))
+	}
+	return append(all, b.contentWarnings()...)
+}
+
+// contentWarnings returns what is wrong with the bundle's files.
+func (b *bundle) contentWarnings() (all []string) {
+	for _, f := range b.Files {
+		if embedsCAKey(f.Content) {
+			all = append(all, fmt.Sprintf("%s has a private key in certificate-authority-data, and the bundle contains it: remove the key on all hosts", f.Name))
+		}
+		if !isLoopback(b.Address) && loopbackServer.Match(f.Content) {
+			all = append(all, fmt.Sprintf("%s names an API server at a loopback address: unless each host has one there, change the address on all hosts", f.Name))
+		}
+	}
+	return all
+}

@@ -1,0 +1,63 @@
+//go:build slow
+
+package setup
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kuberelay/kuberelay/config"
+	"github.com/kuberelay/kuberelay/internal/testing/pki"
+)
+
+func TestAnUpdateAddsNoHostAndSendsOnlyTheLoadedFile(t *testing.T) {
+	h, r := firstHost(t)
+	bundleFor(t, r.Config, "bastion-2")
+	before, cfg := h.files(t), must(config.Load(r.Config))
+	text, _, err := UpdateBundle(t.Context(), r.Config, cfg.FileHash, "bastion-2", cfg.Host.Peers)
+	if b := must(readBundle(bytes.NewReader(must(text, err)))); b.Address != "127.0.0.2" || len(b.Peers) != 1 {
+		t.Errorf("the bundle is for %s, with the peers %v", b.Address, b.Peers)
+	}
+	if _, _, err := UpdateBundle(t.Context(), r.Config, cfg.FileHash, "bastion-3", cfg.Host.Peers); !mentions(err, "bastion-3 is no longer in") {
+		t.Error(err)
+	}
+	if _, _, err := UpdateBundle(t.Context(), r.Config, "0", "bastion-2", cfg.Host.Peers); !mentions(err, "not the file that the running") {
+		t.Error(err)
+	}
+	if diff := cmp.Diff(before, h.files(t)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestAnUpdateNamesTheFilesThatItDoesNotSend(t *testing.T) {
+	_, r := firstHost(t)
+	bundleFor(t, r.Config, "bastion-2")
+	key := filepath.Join(t.TempDir(), "gossip.key")
+	must(0, os.Rename(r.GossipKey, key))
+	edit(t, r.Config, r.GossipKey, key)
+	cfg := must(config.Load(r.Config))
+	_, warnings, err := UpdateBundle(t.Context(), r.Config, cfg.FileHash, "bastion-2", cfg.Host.Peers)
+	if err != nil || !mentions(warnings, key+" is not sent") {
+		t.Error(warnings, err)
+	}
+}
+
+func TestAnUpdateThatChangesNothingSucceeds(t *testing.T) {
+	_, r := firstHost(t)
+	second := must(join(t, bundleFor(t, r.Config, "bastion-2"), t.TempDir())).Config
+	company := pki.NewAuthority("company").Issue("bastion", pki.Server("bastion-2"))
+	for _, c := range hostCertificates(must(config.Load(second))) {
+		write(t, c.certFile, string(company.PEM))
+	}
+	renewed, err := Renew(t.Context(), RenewOptions{
+		Config: second, WithConfig: true, Bundle: bytes.NewReader(newBundle(t, r.Config, "bastion-2")),
+		ForClients: func(*config.Configuration) ([]byte, error) { return []byte("# for clients"), nil },
+	})
+	if err != nil || len(renewed.Changes) > 0 {
+		t.Error(renewed.Changes, err)
+	}
+}

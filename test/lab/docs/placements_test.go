@@ -18,12 +18,15 @@ var placements = []placement{
 	{certificatesPage, "Renew a stored credential", usersPage, "Remove a user"},
 	{usersPage, "Impersonate a user", usersPage, ""},
 	{usersPage, "Add a user with a certificate", service, "Update other hosts"},
+	{usersPage, "Add a program", service, "Update other hosts"},
 	{revokePage, "Revoke a stolen certificate", service, "Drain a host for maintenance"},
+	{revokePage, "Revoke a leaked token", service, "Drain a host for maintenance"},
+	{revokePage, "Offboard a user", service, "Drain a host for maintenance"},
 	{certificatesPage, "Renew certificates and the cluster token", service, "Remove a host"},
 	{certificatesPage, "Rotate a compromised CA", service, "Remove a host"},
 	{certificatesPage, "Rotate the gossip key", service, "Add hosts to a single-host installation"},
 	{revokePage, "Block a user or program", "docs/operate.md", "Logs"},
-	{revokePage, "Offboard a user", changesPage, "Reconnect a rebuilt or moved cluster"},
+	{revokePage, "Offboard a member of a group", changesPage, "Reconnect a rebuilt or moved cluster"},
 	{usersPage, "Add a group", changesPage, "Reconnect a rebuilt or moved cluster"},
 }
 

@@ -15,7 +15,7 @@ func TestABastionWithADirectory(t *testing.T) {
 	h.becomeAdministrator()
 	h.run(`kuberelay init --kubeconfig=admin.kubeconfig --service-account=kube-system/bastion --users='CORP.example\Ann' --policy=everything --cluster-role=cluster-admin > roles.yaml`)
 	h.run("kubectl --kubeconfig=admin.kubeconfig apply -f roles.yaml && systemctl enable --now kuberelay")
-	h.follow(nil, recipe(t, "install.md", "Socket activation")...)
+	h.follow(recipe(t, "install.md", "Socket activation")...)
 	h.awaitReady()
 
 	restartDuringApply(h)

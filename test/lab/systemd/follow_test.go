@@ -1,38 +1,12 @@
 package systemd
 
-import (
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strings"
-)
+import "strings"
 
-var (
-	sshLine = regexp.MustCompile(`^(?:(.*) \| )?ssh (\S+) (.*)$`)
-	scpLine = regexp.MustCompile(`^scp (\S+) (\S+):(\S+)$`)
-)
-
-// follow runs lines of the manual on the host, as root. The hosts have no SSH, so the test does
-// what ssh and scp would do. It returns all output.
-func (h *host) follow(hosts []*host, lines ...string) (output string) {
+// follow runs lines of the manual on the host, as root. It returns all output.
+func (h *host) follow(lines ...string) (output string) {
 	h.t.Helper()
-	named := func(name string) *host {
-		return hosts[slices.IndexFunc(hosts, func(other *host) bool { return strings.HasPrefix(name, other.name+".") })]
-	}
 	for _, line := range lines {
-		ssh, scp := sshLine.FindStringSubmatch(line), scpLine.FindStringSubmatch(line)
-		switch {
-		case scp != nil: // like cp, scp keeps the owner of a file that exists
-			must(h.t, command("cp", filepath.Join(h.files, scp[1]), filepath.Join(named(scp[2]).files, scp[3])))
-		case ssh != nil && ssh[1] != "":
-			h.run(ssh[1] + " > /piped")
-			h.copyTo(named(ssh[2]), "piped", "root:")
-			output += named(ssh[2]).run("cat /piped | "+ssh[3]) + "\n"
-		case ssh != nil:
-			output += named(ssh[2]).run(ssh[3]) + "\n"
-		default:
-			output += h.run(line) + "\n"
-		}
+		output += h.run(line) + "\n"
 	}
 	h.t.Logf("%s# %s\n%s", h.name, strings.Join(lines, "\n# "), output)
 	return output

@@ -38,8 +38,8 @@ func boot(t *testing.T, i int) *host {
 	unit := "[Unit]\nBefore=network-online.target\n[Service]\nType=oneshot\nExecStart=ip addr add " + h.address + "/24 dev host0\nExecStart=ip link set host0 up\n[Install]\nWantedBy=multi-user.target\n"
 	must(t, os.WriteFile(filepath.Join(h.files, "etc/systemd/system/address.service"), []byte(unit), 0o644))
 	must(t, os.Symlink("/etc/systemd/system/address.service", filepath.Join(h.files, "etc/systemd/system/multi-user.target.wants/address.service")))
-	// The manual's commands use sudo, and the tests are root.
-	must(t, os.WriteFile(filepath.Join(h.files, "usr/local/bin/sudo"), []byte("#!/bin/sh\nexec \"$@\"\n"), 0o755))
+	// sudo warns unless it can resolve the host's name.
+	must(t, os.WriteFile(filepath.Join(h.files, "etc/hosts"), []byte("127.0.0.1 localhost\n127.0.1.1 "+h.name+"\n"), 0o644))
 	t.Cleanup(h.pull)
 	h.powerOn()
 	return h

@@ -93,7 +93,7 @@ func newMachine(t *testing.T, i int) *host {
 func setUpThreeHosts(hosts []*host) {
 	first := hosts[0]
 	first.becomeAdministrator()
-	first.follow(hosts, recipe(first.t, "hosts.md", "Set up three hosts")...)
+	first.follow(recipe(first.t, "hosts.md", "Set up three hosts")...)
 	first.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
 	awaitService(hosts)
 }
@@ -164,24 +164,36 @@ func awaitService(hosts []*host) {
 // previousRelease is the last release that has no kuberelay join.
 const previousRelease = "v0.2.0"
 
-// downgrade has the host run previousRelease, with the configuration in that release's form. The
-// program is built from git's history, unless KUBERELAY_SYSTEMD_RELEASE names it.
+// installRelease stops the service, and replaces its program with that of a release, which is built from git's history.
+func (h *host) installRelease(version string) {
+	t := h.t
+	t.Helper()
+	dir := t.TempDir()
+	must(t, lab.ExtractRelease(t.Context(), version, dir))
+	build := exec.CommandContext(t.Context(), "go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-pgo=off", "-o", "kuberelay", "./cmd/kuberelay")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", version, err, out)
+	}
+	h.installProgram(filepath.Join(dir, "kuberelay"))
+}
+
+func (h *host) installProgram(program string) {
+	h.t.Helper()
+	h.run("systemctl stop kuberelay")
+	must(h.t, command("install", program, filepath.Join(h.files, "usr/bin/kuberelay")))
+}
+
+// downgrade has the host run previousRelease, with the configuration in that release's form.
+// KUBERELAY_SYSTEMD_RELEASE may name the program.
 func (h *host) downgrade(peer *host) {
 	t := h.t
 	t.Helper()
-	program := os.Getenv("KUBERELAY_SYSTEMD_RELEASE")
-	if program == "" {
-		dir := t.TempDir()
-		program = filepath.Join(dir, "kuberelay")
-		must(t, lab.ExtractRelease(t.Context(), previousRelease, dir))
-		build := exec.CommandContext(t.Context(), "go", "-C", dir, "build", "-trimpath", "-buildvcs=false", "-o", program, "./cmd/kuberelay")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("build %s: %v\n%s", previousRelease, err, out)
-		}
+	if program := os.Getenv("KUBERELAY_SYSTEMD_RELEASE"); program != "" {
+		h.installProgram(program)
+	} else {
+		h.installRelease(previousRelease)
 	}
-	h.run("systemctl stop kuberelay")
-	must(t, command("install", program, filepath.Join(h.files, "usr/bin/kuberelay")))
 	h.run(fmt.Sprintf(`sed -i -e '/^installation:/d; /^hostFile:/d; /^defaultLimits:/d; s/{host}/%[1]s/; s/{address}/%[2]s/' -e 's/^gossip:$/&\n  nodeName: %[1]s\n  peers: [%[3]s]/' %[4]s`,
 		h.dnsName(), h.address, peer.address, configFile))
 	if _, err := h.try("kuberelay help hosts"); err == nil {

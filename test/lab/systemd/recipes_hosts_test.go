@@ -29,7 +29,7 @@ func TestRecipesForSeveralHosts(t *testing.T) {
 
 func (in *installation) follow(lines ...string) string {
 	in.t.Helper()
-	return in.hosts[0].follow(in.hosts, lines...)
+	return in.hosts[0].follow(lines...)
 }
 
 // wantServingAs checks that a host serves its own users, and that under a name it serves alice's
@@ -58,7 +58,7 @@ func (in *installation) drain() {
 	h := in.hosts[1]
 	before := h.property("kuberelay", "MainPID")
 	awaitService(in.hosts)
-	h.follow(nil, recipe(in.t, "hosts.md", "Drain a host for maintenance")...)
+	h.follow(recipe(in.t, "hosts.md", "Drain a host for maintenance")...)
 	if h.property("kuberelay", "MainPID") == before {
 		in.t.Errorf("%s was not restarted", h.name)
 	}
@@ -79,9 +79,9 @@ func (in *installation) removeHost() {
 // restoreStateFile stops a host for as long as its state file is away.
 func (in *installation) restoreStateFile() {
 	h := in.hosts[0]
-	h.follow(nil, stopCommand(in.t), "mv /var/lib/kuberelay/state.json /")
+	h.follow(stopCommand(in.t), "mv /var/lib/kuberelay/state.json /")
 	h.wantOff()
-	h.follow(nil, "mv /state.json /var/lib/kuberelay/", startCommand(in.t))
+	h.follow("mv /state.json /var/lib/kuberelay/", startCommand(in.t))
 	in.wantServingAs(h, h.dnsName())
 	h.run("test ! -e /var/lib/kuberelay/state.json.lost")
 }
@@ -142,7 +142,7 @@ func (in *installation) renameHost() {
 func (in *installation) uninstall() {
 	h := in.hosts[1]
 	h.write("/etc/apt/apt.conf.d/yes", `APT::Get::Assume-Yes "true";`, 0o644, "root:")
-	h.follow(nil, recipe(in.t, "changes.md", "Uninstall")...)
+	h.follow(recipe(in.t, "changes.md", "Uninstall")...)
 	h.wantOff()
 	h.nothingRuns()
 	if left := h.run("find /etc /lib/systemd /var/lib /var/log -name 'kuberelay*'"); left != "" {

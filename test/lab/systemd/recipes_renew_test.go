@@ -33,7 +33,7 @@ func (h *host) useShortToken() (invalidate func()) {
 func (h *host) renewToken() {
 	h.t.Helper()
 	before := h.run("cat " + secretFile)
-	h.follow(nil, recipe(h.t, "install.md", "Pass secrets as systemd credentials")...)
+	h.follow(recipe(h.t, "install.md", "Pass secrets as systemd credentials")...)
 	if h.run("cat "+secretFile) == before {
 		h.t.Fatalf("%s has not changed", secretFile)
 	}
@@ -56,7 +56,7 @@ func renewCredentialWhileStopped(h *host, v variant) {
 	h.renewToken()
 	invalidateOldToken()
 	h.awaitOutput(localRequest, served)
-	h.follow(nil, stopCommand(h.t), startCommand(h.t))
+	h.follow(stopCommand(h.t), startCommand(h.t))
 	v.wantServing(h)
 }
 

@@ -15,15 +15,15 @@ func TestRecipesForOneHost(t *testing.T) {
 	inEachVariant(t, func(t *testing.T, v variant) {
 		h := newMachine(t, 0) // it has the address of the manual's drop-in
 		h.becomeAdministrator()
-		h.follow(nil, withThePackage(recipe(t, "serve.md", "Quick start"))...)
+		h.follow(withThePackage(recipe(t, "serve.md", "Quick start"))...)
 		h.writeKubeconfig("/admin.kubeconfig", cluster.Token("admin"))
 		v.apply(h)
 		v.wantServing(h)
 
-		h.follow(nil, inlineCommand(t, "install.md", "Restart the service", "systemctl reload")+" kuberelay")
-		h.follow(nil, stopCommand(t))
+		h.follow(inlineCommand(t, "install.md", "Restart the service", "systemctl reload") + " kuberelay")
+		h.follow(stopCommand(t))
 		h.wantOff()
-		h.follow(nil, startCommand(t))
+		h.follow(startCommand(t))
 		v.wantServing(h)
 
 		if v.credential {
@@ -39,7 +39,7 @@ func TestRecipesForOneHost(t *testing.T) {
 
 func convert(h *host, v variant) {
 	h.run("echo '" + h.address + " gateway.example.org' >> /etc/hosts")
-	h.follow(nil, recipe(h.t, "hosts.md", "Add hosts to a single-host installation")...)
+	h.follow(recipe(h.t, "hosts.md", "Add hosts to a single-host installation")...)
 	v.wantServing(h)
 	h.wantRemoteCertificate()
 	if !v.sockets {
@@ -47,7 +47,7 @@ func convert(h *host, v variant) {
 	}
 
 	h.edit(nthDropIn(h.t, "install.md", "Socket activation", 2))
-	h.follow(nil, stopCommand(h.t), startCommand(h.t))
+	h.follow(stopCommand(h.t), startCommand(h.t))
 	h.run("ss -Hltnp 'src " + h.address + ":8443' | grep systemd")
 	v.wantServing(h)
 	h.wantRemoteCertificate()
@@ -97,21 +97,21 @@ func TestRecipesForTheExampleConfiguration(t *testing.T) {
 			t.Errorf("the socket that is not enabled is %s", state)
 		}
 	}
-	h.follow(nil, recipe(t, "install.md", "Start the service")...)
+	h.follow(recipe(t, "install.md", "Start the service")...)
 	wantServing()
 
-	h.follow(nil, stopCommand(t))
+	h.follow(stopCommand(t))
 	h.wantOff()
-	h.follow(nil, startCommand(t))
+	h.follow(startCommand(t))
 	wantServing()
 
 	const gossip = "Set up gossip manually"
-	h.follow(nil, recipe(t, "gossip.md", gossip)...)
+	h.follow(recipe(t, "gossip.md", gossip)...)
 	_, settings, _ := strings.Cut(section(t, "gossip.md", gossip), "```yaml\n")
 	settings, _, _ = strings.Cut(settings, "```")
 	settings = strings.NewReplacer("10.1.0.0/", "192.0.2.0/", "10.1.0.", "192.0.2.1").Replace(settings)
 	h.write(configFile, h.run("cat "+configFile)+"\n"+settings, 0o644, "root:")
-	h.follow(nil, inlineCommand(t, "gossip.md", gossip, "systemctl"))
+	h.follow(inlineCommand(t, "gossip.md", gossip, "systemctl"))
 	h.awaitOutput("ss -Hltn 'sport = :7946'", h.address)
 	wantServing()
 
@@ -129,10 +129,10 @@ func TestRecipesForCredentialInjection(t *testing.T) {
 	for _, user := range []string{"alice", "bob"} {
 		h.giveKubeconfig(user)
 	}
-	h.follow(nil, recipe(t, "users.md", "Inject each user's own credential")...)
+	h.follow(recipe(t, "users.md", "Inject each user's own credential")...)
 	servers := strings.NewReplacer("10.0.0.12:6443", server(1), "10.0.0.13:6443", server(2))
 	for _, line := range withThePackage(nthRecipe(t, "users.md", "Inject each user's own credential", 2)) {
-		h.follow(nil, servers.Replace(line))
+		h.follow(servers.Replace(line))
 	}
 	for _, v := range []variant{{}, {sockets: true}} {
 		v.apply(h)
@@ -164,11 +164,11 @@ func TestRecipesForTheProxysTemplateUnit(t *testing.T) {
 		heading = "Run the proxy in the background"
 	)
 	enable := inlineCommand(t, "proxy.md", heading, "systemctl --user enable")
-	h.follow(nil, asAlice+strings.Replace(enable, "CONTEXT", "prod", 1))
+	h.follow(asAlice + strings.Replace(enable, "CONTEXT", "prod", 1))
 	h.awaitOutput(request, `"PodList"`)
 
 	before := h.run(pid)
-	h.follow(nil, "dpkg --install /var/tmp/1.deb", asAlice+inlineCommand(t, "proxy.md", heading, "systemctl --user try-restart"))
+	h.follow("dpkg --install /var/tmp/1.deb", asAlice+inlineCommand(t, "proxy.md", heading, "systemctl --user try-restart"))
 	if h.run(pid) == before {
 		t.Error("the proxy was not restarted")
 	}

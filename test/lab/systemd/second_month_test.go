@@ -23,9 +23,7 @@ func TestOperatingAService(t *testing.T) {
 	machines := setUpService(t)
 	hosts, first := machines[:3], machines[0]
 	first.run(`sed -i 's/^- name: "bob"$/&\n  limits: {requestsPerSecond: 1000, burst: 1000, maxInFlight: 500}/' ` + configFile)
-	for _, h := range hosts[1:] {
-		first.follow(hosts, "scp "+configFile+" "+h.dnsName()+":/etc/kuberelay/")
-	}
+	first.follow("kuberelay hosts update")
 	for _, h := range hosts {
 		h.awaitOutput("kuberelay reload", "client bob changed")
 	}
@@ -40,7 +38,8 @@ func TestOperatingAService(t *testing.T) {
 	l.underLoad("secrets are given to root, and the doctor's advice is followed", func() { secretsGivenAway(l, hosts) })
 	l.underLoad("a laptop is stolen", func() {
 		first.awaitAnswer(hosts, "stolen.kubeconfig", served)
-		first.follow(hosts, recipe(t, "revoke.md", "Revoke a stolen certificate")...)
+		first.follow(recipe(t, "revoke.md", "Revoke a stolen certificate")...)
+		first.run("mv alice-new.kubeconfig alice.kubeconfig")
 		first.awaitAnswer(hosts, "stolen.kubeconfig", "revoked")
 		first.awaitAnswer(hosts, "alice.kubeconfig", served)
 	})
@@ -52,7 +51,7 @@ func TestOperatingAService(t *testing.T) {
 			h := left[at]
 			left = slices.Delete(left, at, at+1)
 			before, watches := h.property("kuberelay", "MainPID"), l.upstream(h).Streams
-			if out := h.follow(hosts, recipe(t, "hosts.md", "Drain a host for maintenance")...); !strings.Contains(out, "drained") || h.property("kuberelay", "MainPID") == before {
+			if out := h.follow(recipe(t, "hosts.md", "Drain a host for maintenance")...); !strings.Contains(out, "drained") || h.property("kuberelay", "MainPID") == before {
 				t.Errorf("%s was not drained and restarted", h.name)
 			}
 			l.deliverEvent()
@@ -97,7 +96,7 @@ func (h *host) followAdvice() {
 	if slices.Sort(commands); len(commands) == 0 {
 		h.t.Fatalf("the doctor names no command:\n%s", out)
 	}
-	h.follow(nil, slices.Compact(commands)...)
+	h.follow(slices.Compact(commands)...)
 }
 
 func secretsGivenAway(l *laptop, hosts []*host) {
@@ -116,12 +115,15 @@ func secretsGivenAway(l *laptop, hosts []*host) {
 
 func missedKeyChange(l *laptop, hosts []*host) {
 	first, away, lines := hosts[0], hosts[2], recipe(l.t, "certificates.md", "Rotate the gossip key")
-	away.run("systemctl stop kuberelay")
-	first.follow(hosts, lines...)
+	away.run("systemctl stop kuberelay ssh")
+	first.follow(lines[0])
+	if out, err := first.try(lines[1]); err == nil || !strings.Contains(out, away.dnsName()+": failed") {
+		l.t.Errorf("the update does not fail for the host that is away: %v\n%s", err, out)
+	}
 	for _, h := range hosts[:2] {
 		h.awaitOutput("kuberelay hosts list | grep 'this one' | grep -c ,", "0") // it has dropped the old key
 	}
-	away.run("systemctl start kuberelay")
+	away.run("systemctl start kuberelay ssh")
 	for _, h := range hosts {
 		h.awaitOutput("kuberelay status", "it has another gossip key than this host")
 		h.awaitOutput("kuberelay doctor", "this host's key is in /etc/kuberelay/gossip.key")
@@ -131,9 +133,7 @@ func missedKeyChange(l *laptop, hosts []*host) {
 	}
 	first.awaitAnswer(hosts[2:], "alice.kubeconfig", served)
 
-	for _, line := range lines[len(lines)-2:] {
-		first.follow(hosts, strings.ReplaceAll(line, hosts[1].dnsName(), away.dnsName()))
-	}
+	first.follow(lines[1] + " " + away.dnsName())
 	first.awaitAnswer(hosts, "alice.kubeconfig", "revoked")
 	awaitHealth(hosts)
 	if out := first.run("kuberelay revoke --lift alice"); strings.Contains(out, "no response") {
@@ -166,7 +166,7 @@ func stolenAuthority(t *testing.T, hosts []*host) {
 	}
 	awaitRelays(true)
 
-	first.follow(hosts, recipe(t, "certificates.md", "Rotate a compromised CA")...)
+	first.follow(recipe(t, "certificates.md", "Rotate a compromised CA")...)
 	awaitRelays(false)
 	for _, kubeconfig := range []string{"stolen.kubeconfig", "old.kubeconfig", "bob.kubeconfig"} {
 		first.awaitAnswer(hosts, kubeconfig, "You must be logged in")

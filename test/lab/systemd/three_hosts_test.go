@@ -150,7 +150,7 @@ func (h *host) float(t *testing.T, all []*host) {
 	t.Helper()
 	lines := recipe(t, "one-name.md", "Use a virtual IP with keepalived")
 	last := len(lines) - 1
-	h.follow(nil, lines[:last]...)
+	h.follow(lines[:last]...)
 	example, err := os.ReadFile(filepath.Join(h.files, "etc/keepalived/keepalived.conf"))
 	must(t, err)
 	var others []string
@@ -171,7 +171,7 @@ func (h *host) float(t *testing.T, all []*host) {
 		config = strings.Replace(config, c[0], c[1], 1)
 	}
 	h.write("/etc/keepalived/keepalived.conf", config, 0o644, "root:")
-	h.follow(nil, lines[last])
+	h.follow(lines[last])
 }
 
 // misses returns an empty string if the host has the floating address.

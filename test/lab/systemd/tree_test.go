@@ -12,8 +12,14 @@ import (
 // Packages of a host in addition to Debian's minimal base.
 const (
 	suite    = "bookworm"
-	included = "systemd,systemd-sysv,dbus,iproute2,procps,curl,ca-certificates,keepalived,logrotate,rpm,slapd,ldap-utils,sssd-ldap,libnss-sss"
+	included = "systemd,systemd-sysv,dbus,iproute2,procps,curl,ca-certificates,keepalived,logrotate,rpm,slapd,ldap-utils,sssd-ldap,libnss-sss,openssh-server,sudo"
 )
+
+// trustEachOther lets root on each copy of a tree log in to the others, which have the same host keys.
+const trustEachOther = `mkdir -p -m 700 /root/.ssh
+ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
+echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/etc/ssh/ssh_known_hosts`
 
 // debian returns a file tree of Debian with systemd, which is created once and
 // kept in the user's cache directory.
@@ -43,6 +49,9 @@ func debian(ctx context.Context) (string, error) {
 	// Only one test has a directory, and it starts slapd itself.
 	if err := os.Symlink("/dev/null", filepath.Join(unfinished, "etc/systemd/system/slapd.service")); err != nil {
 		return "", err
+	}
+	if out, err := exec.CommandContext(ctx, "chroot", unfinished, "sh", "-ec", trustEachOther).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("set up SSH: %w\n%s", err, out)
 	}
 	// With MkdirTemp's mode, only root could access the tree.
 	if err := os.Chmod(unfinished, 0o755); err != nil {

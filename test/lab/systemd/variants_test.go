@@ -50,7 +50,7 @@ func (h *host) loadCredential() {
 
 func (h *host) activateSockets() {
 	h.t.Helper()
-	h.follow(nil, recipe(h.t, "install.md", "Socket activation")...)
+	h.follow(recipe(h.t, "install.md", "Socket activation")...)
 }
 
 // listenOnAllAddresses changes the TLS socket for a host that init --host has set up.

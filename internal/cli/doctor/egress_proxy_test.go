@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -22,5 +24,15 @@ func TestAnEgressProxysFailureIsNotBlamedOnTheServer(t *testing.T) {
 		if f.Verdict != Failed || !strings.Contains(f.Text, proxy.URL.Host) || !strings.Contains(f.Do, advice) {
 			t.Errorf("%+v, want a failure that points to %s", f, advice)
 		}
+	}
+}
+
+func TestAnEgressProxyThatRefusesTheDiscoveredServersIsAWarning(t *testing.T) {
+	s := fakeapi.New(t, fakeapi.Options{})
+	s.SetEndpoints("127.0.0.1:1", "127.0.0.1:2")
+	proxy := fakeapi.NewEgressProxy(t, "http")
+	found := examine(t, served(s, func(c *rest.Config) { c.Proxy = proxy.Except(s.Addr) }))
+	if f := first(t, found, "failover"); f.Verdict != Warning || !strings.Contains(f.Do, "add 127.0.0.1 to NO_PROXY") {
+		t.Errorf("%+v, want a warning about NO_PROXY", f)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/config"
 	"github.com/kuberelay/kuberelay/internal/cause"
+	"github.com/kuberelay/kuberelay/internal/daemon/cluster/discovery"
 	"github.com/kuberelay/kuberelay/internal/hosts"
 	"github.com/kuberelay/kuberelay/internal/kube/endpoints"
 )
@@ -39,18 +40,21 @@ func (d *doctor) gatherFailover(ctx context.Context, s *clusterState, examined [
 		s.failover.Addresses = append(s.failover.Addresses, endpoints.Address{
 			ID: target.id, Discovered: target.discovered, Cause: target.cause, Avoided: !target.ready,
 			Responded: slices.Contains(s.cached.Unlisted, target.id), // only a server that has worked is kept
+			Proxied:   !discovery.Direct(s.endpoint, target.url),
 		})
 	}
 	s.failover.Listed = slices.Concat(s.failover.Listed, s.cached.Unlisted)
 }
 
-// reportFailover warns of lost redundancy, but not of a cluster that never had any.
+// reportFailover warns of lost redundancy and of an egress proxy that prevents it, but not of a cluster that never had any.
 func (d *doctor) reportFailover(f *findings, s *clusterState) {
 	viaHosts := s.failover.Discovery == endpoints.Hosts
 	remedy := cause.LostUpstream.Remedy(cause.Reader{ViaHosts: viaHosts})
 	switch v := s.failover.Verdict(); {
 	case v.Line == "":
 		f.fail("failover", remedy, "no %s of the cluster is usable", hosts.UpstreamNoun(viaHosts))
+	case v.Warning != "":
+		f.warn("failover", v.Remedy, "%s", v.Warning)
 	case v.Lost:
 		f.warn("failover", remedy, "%s", v.Line)
 	default:

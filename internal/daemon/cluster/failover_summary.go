@@ -29,7 +29,11 @@ func (c *Cluster) logFailover() {
 	}
 	c.failover.due.Store(false)
 	if last := c.failover.logged.Swap(&line); last == nil || *last != line {
-		c.log.Info(line)
+		log := c.log.Info
+		if v.Warning != "" {
+			log = c.log.Warn
+		}
+		log(line)
 	}
 	if v.Available {
 		c.explainSticky()
@@ -84,7 +88,7 @@ func (c *Cluster) failoverFacts(adjust func(*member, *endpoints.Address)) (f end
 		}
 		a := endpoints.Address{
 			ID: id, Discovered: m.source == admin.SourceDiscovered, Cause: m.latestCause(),
-			Avoided: m.onStandby(), Responded: m.worked.Load() || m.responded.Load(),
+			Avoided: m.onStandby(), Responded: m.worked.Load() || m.responded.Load(), Proxied: m.proxy != nil,
 		}
 		adjust(m, &a)
 		f.Addresses = append(f.Addresses, a)

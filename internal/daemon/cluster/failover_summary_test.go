@@ -4,6 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"go.uber.org/zap"
+	"k8s.io/client-go/rest"
+
+	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/testing/fakeapi"
 )
 
@@ -35,5 +39,24 @@ func TestTheLogTheStatusAndA503SayWhetherThereIsFailover(t *testing.T) {
 				t.Errorf("want one line: %v", lines)
 			}
 		})
+	}
+}
+
+func TestTheLogWarnsOfAnEgressProxyThatRefusesTheDiscoveredServers(t *testing.T) {
+	t.Parallel()
+	for _, scheme := range []string{"http", "socks5"} {
+		s := fakeapi.New(t, fakeapi.Options{})
+		s.SetEndpoints("127.0.0.1:1", "127.0.0.1:2")
+		proxy := fakeapi.NewEgressProxy(t, scheme)
+		c := build(t, func() (*rest.Config, error) {
+			return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{CAData: s.CAPEM}, Proxy: proxy.Except(s.Addr)}, nil
+		}, discovers, frequentProbes)
+		c.Start(t.Context())
+		c.await("the warning", func() bool {
+			return c.logs.FilterLevelExact(zap.WarnLevel).FilterMessageSnippet("add 127.0.0.1 to NO_PROXY").Len() > 0
+		})
+		if u := c.upstream("127.0.0.1:1"); u.Cause != string(cause.Private) {
+			t.Errorf("%s: the cause is %s, which is a problem in the status", scheme, u.Cause)
+		}
 	}
 }

@@ -30,6 +30,7 @@ type Address struct {
 	Cause      cause.Cause // of its latest probe
 	Avoided    bool        // it gets no requests whatever its cause, as while its breaker is open
 	Responded  bool        // it has responded to some earlier probe
+	Proxied    bool        // it is reached through an egress proxy
 }
 
 func (a Address) works() bool     { return a.Cause.Serves() && !a.Avoided }
@@ -53,6 +54,8 @@ type Verdict struct {
 	Available bool
 	// Lost is true if a server has failed that the cluster should have. Failover may still be available.
 	Lost bool
+	// Warning and Remedy are the two parts of Line if only the egress proxy prevents failover. Otherwise they are empty.
+	Warning, Remedy string
 }
 
 // Verdict decides whether there is failover.
@@ -75,6 +78,10 @@ func (f Failover) Verdict() Verdict {
 	case named > 1:
 		v.Line = fmt.Sprintf("failover between %d addresses", working)
 		v.Available = true
+	case f.onlyProxyPrevents():
+		v.Warning = "no failover: the egress proxy does not connect to the other " + noun + "s, which NO_PROXY does not cover"
+		v.Remedy = f.proxyRemedy()
+		v.Line = v.Warning + ". To fix that, " + v.Remedy
 	case usable == 1 && total > 1:
 		v.Line = fmt.Sprintf("no failover: 1 of %d %ss is usable. The next failure is an outage", total, noun)
 	default:
@@ -139,7 +146,7 @@ func (f Failover) explain() (reason, remedy string) {
 	case f.count(func(a Address) bool { return !a.works() && !a.Discovered }) > 0:
 		return "the other addresses are failing", "The checks of kuberelay doctor show why"
 	case f.Discovery == Listed && len(f.Listed) == 1:
-		return "the cluster lists one API server", otherwise + "failover takes a second API server"
+		return "the cluster lists one API server", otherwise + "failover takes a second API server. If the cluster has more than it lists, " + nameServers
 	case failing > 0:
 		return "the other API servers are unreachable or failing", otherwise + "run kuberelay doctor to see why, or " + nameServers
 	case f.Discovery == Disabled:

@@ -58,6 +58,16 @@ func NewEgressProxy(t testing.TB, scheme string, names ...string) *EgressProxy {
 	return p
 }
 
+// Except returns a Proxy func for a rest.Config, as with NO_PROXY set to one host:port.
+func (p *EgressProxy) Except(address string) func(*http.Request) (*url.URL, error) {
+	return func(r *http.Request) (proxy *url.URL, _ error) {
+		if r.URL.Host != address {
+			proxy = p.URL
+		}
+		return proxy, nil
+	}
+}
+
 func (p *EgressProxy) serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
 	defer context.AfterFunc(ctx, func() { _ = client.Close() })()

@@ -161,7 +161,13 @@ func restoreHost(ctx context.Context, s streams, client *admin.Client, host stri
 	if _, err := fmt.Fprintf(s.out, text, message.OneLine(done.Name)); err != nil {
 		return err
 	}
-	return writeHosts(s, done.Hosts, describeApplied)
+	err = writeHosts(s, done.Hosts, describeApplied)
+	if status, _ := client.Status(ctx); !done.Unchanged && status.Config != nil && status.Config.HostFile != "" {
+		flag := configFlag(message.ShellWord(status.Config.File))
+		fmt.Fprintf(s.out, "It gets updates only once it is listed again. On the host that has the CA key, run:\n"+
+			"  kuberelay hosts add --replace %s%s > /dev/null\n  kuberelay hosts update%[2]s\n", message.ShellWord(message.OneLine(done.Name)), flag)
+	}
+	return err
 }
 
 // removable returns the completions for HOST: current hosts or, with undo, removed ones.

@@ -18,16 +18,16 @@ import (
 
 // team is two running hosts, and a directory for the users' kubeconfigs.
 type team struct {
-	teamHost // the first host
-	second   teamHost
-	stop     func() // stops the first host
-	files    string
+	teamHost   // the first host
+	second     teamHost
+	stop       func() // stops the first host
+	stopSecond func()
+	files      string
 }
 
 func newTeam(t *testing.T) team {
 	first, second := newUserHosts(t)
-	m := team{first, second, first.start(), t.TempDir()}
-	second.start()
+	m := team{first, second, first.start(), second.start(), t.TempDir()}
 	first.awaitStatus("alive .* same", true)
 	second.awaitStatus("alive .* same", true)
 
@@ -117,6 +117,9 @@ func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	m := newTeam(t)
 	m.expect(1, `(?s)a stolen SSH key still reaches.*no earlier certificate of alice is on record`, "users reissue alice"+m.writing("first"))
 	m.want("first", 200, 200)
+	m.replaceIn("config.yaml", `{unixUser: "dave"}`, `{tokenSHA256: "`+strings.Repeat("1", 64)+`"}`)
+	m.expect(0, "Reloaded", "reload")
+	m.expect(1, `no earlier certificate of dave is on record`, "users reissue dave --auth=token"+m.writing("dave"))
 	paused := m.issue("--client=alice")
 	m.expect(0, "is refused until", "revoke --for=1h "+paused)
 	stolen := m.issue("--client=alice")
@@ -129,7 +132,8 @@ func TestReissueSaysWhatMayStillWork(t *testing.T) {
 	if !strings.Contains(read(t, m.path("state.json")), "ticket-1234") {
 		t.Error("the reason of an earlier revocation is lost")
 	}
-	m.expect(1, `(?s)Removed alice.*1f.json is damaged`, "users remove alice --revoke")
+	m.stopSecond()
+	m.expect(1, `(?s)no response from .*\n  kuberelay revoke alice --config.*Removed alice.*1f.json is damaged`, "users remove alice --revoke")
 }
 
 func TestNothingIsRevokedOrSentFromAStoppedOrJoinedHost(t *testing.T) {
@@ -183,8 +187,8 @@ func TestAHostThatUndoesItsRemovalGetsNoBundle(t *testing.T) {
 	m.second.expect(0, "Before you rotate any secret, repeat this", remove)
 	m.update(0, "no other host", "")
 	wantNone(t, m.expect(0, "is removed", remove), "repeat this")
-	m.second.expect(0, "belongs to the installation again", remove+" --undo")
-	wantNone(t, m.update(1, "takes part in gossip, but is not in", ""), "Sending")
+	m.second.expect(0, "(?s)belongs to the installation again.*hosts add --replace", remove+" --undo")
+	wantNone(t, m.update(1, "is known from gossip, but is not in", ""), "Sending")
 	m.expect(0, "Wrote the bundle", "hosts add --replace "+m.second.address)
 	m.update(0, "updated", "")
 }

@@ -148,23 +148,20 @@ func addUser(cmd *cobra.Command, s streams, o setup.UserOptions, kubeconfig *use
 		return errors.Join(err, kubeconfig.undo())
 	}
 	others := otherHostsOf(ctx, r.Configuration, r.Config)
-	revoked := revokedNameWarnings(ctx, r.Configuration, r.Config, r.Client, nil)
+	revoked := revokedNameWarnings(ctx, r.Configuration, r.Config, r.Client)
 	writeOutcome(s, slices.Concat(r.Warnings, kubeconfig.warnings, revoked, others.warnings), addedUser(o, r, kubeconfig, others))
 	return reloadIfRunning(ctx, s, r.Config)
 }
 
 // revokedNameWarnings warns of each revocation that refuses a client of the configuration in file, such as that of a
-// removed client. It leaves out the intended ones.
-func revokedNameWarnings(ctx context.Context, cfg *config.Configuration, file, client string, intended []string) (warnings []string) {
+// removed client.
+func revokedNameWarnings(ctx context.Context, cfg *config.Configuration, file, client string) (warnings []string) {
 	status, _ := statusOf(ctx, cfg.Admin.ControlSocket) // only a running kuberelay can tell
 	names, err := doctor.RevocationsOfClient(ctx, cfg, status.Clients, client)
 	if err != nil {
 		return []string{fmt.Sprintf("cannot tell whether the user is revoked: %v: see kuberelay status", err)}
 	}
 	for _, name := range names {
-		if slices.Contains(intended, name) {
-			continue
-		}
 		warnings = append(warnings, fmt.Sprintf("the name %s is still revoked, which refuses some or all of the user's credentials: "+
 			"if that is no longer needed for anybody, run kuberelay revoke %[1]s --lift%s",
 			message.ShellWord(name), configFlag(message.ShellWord(file))))
@@ -212,7 +209,9 @@ func addedUser(o setup.UserOptions, r *setup.AddedUser, kubeconfig *userKubeconf
 	case o.Replace:
 		// The user has nothing to do.
 	case !r.Unix:
-		steps = append(steps, fmt.Sprintf("With the certificate or token that %s already has: kubectl --context=%s get pods", r.Name, r.Cluster))
+		steps = append(steps, fmt.Sprintf("With the kubeconfig that %s already has: kubectl --context=%s get pods\n"+
+			"     If that is older than the cluster, write a new one: kuberelay users reissue %s --write-kubeconfig=FILE%s",
+			r.Name, r.Cluster, message.ShellWord(r.Name), configFlag(message.ShellWord(r.Config))))
 	case r.ClientKubeconfig != "":
 		flags := fmt.Sprintf("--kubeconfig=%s --context=%s", r.ClientKubeconfig, r.Cluster)
 		if r.Namespace != "" {

@@ -148,5 +148,8 @@ func (k *userKubeconfig) describe() string {
 
 // handOver is the step that gives a user the file.
 func (k *userKubeconfig) handOver(user string) string {
+	if k.certificate == nil {
+		return fmt.Sprintf("Store %s as a secret of %s, and delete it here.", k.path, user)
+	}
 	return fmt.Sprintf("Give %s to %s over a secure connection, and delete it here.", k.path, user)
 }

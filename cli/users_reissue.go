@@ -63,8 +63,8 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 	defer earlier.close()
 	o.Auth = setup.Auth(kubeconfig.auth)
 	o.TokenSHA256 = kubeconfig.tokenSHA256
-	o.Replace = func(r *setup.ReissuedUser) error {
-		if err := earlier.find(ctx, r.Configuration, r.Config, r.Client, ""); err != nil {
+	o.IssueAndRevoke = func(r *setup.ReissuedUser) error {
+		if err := earlier.find(ctx, r.Configuration, r.Config, r.Client); err != nil {
 			return err
 		}
 		if err := kubeconfig.write(ctx, r.Configuration, r.Config, r.Client.Name, r.Auth); err != nil {
@@ -81,19 +81,21 @@ func reissueUser(ctx context.Context, s streams, o setup.ReissueOptions, kubecon
 		return errors.Join(err, kubeconfig.undo())
 	}
 	name := r.Client.Name
-	warnings := slices.Concat(kubeconfig.warnings, remainingLoginWarnings(r.Client),
-		revokedNameWarnings(ctx, r.Configuration, r.Config, name, earlier.names))
-	if r.Auth == setup.AuthToken {
-		steps := append(otherHostsOf(ctx, r.Configuration, r.Config).steps, kubeconfig.handOver(name))
-		writeOutcome(s, warnings, kubeconfig.describe()+nextSteps(steps))
-		return errors.Join(reloadIfRunning(ctx, s, r.Config), earlier.incomplete())
+	warnings := slices.Concat(kubeconfig.warnings, earlier.warnings, remainingLoginWarnings(r.Client),
+		revokedNameWarnings(ctx, r.Configuration, r.Config, name))
+	var steps []string
+	if r.Edited {
+		steps = otherHostsOf(ctx, r.Configuration, r.Config).steps
 	}
-	warnings = append(warnings, missingRecordWarnings(r.Configuration, r.Config, name)...)
-	writeOutcome(s, warnings, kubeconfig.describe()+nextSteps([]string{kubeconfig.handOver(name)}))
-	if !earlier.recorded && earlier.unreadable == nil {
-		return fmt.Errorf("no earlier certificate of %s is on record, so none was revoked. If there is one, it still works.\n%s", name, revokeUnrecorded)
+	writeOutcome(s, warnings, kubeconfig.describe()+nextSteps(append(steps, kubeconfig.handOver(name))))
+	problem := earlier.incomplete()
+	if problem == nil && earlier.noRecord {
+		problem = fmt.Errorf("no earlier certificate of %s is on record, so none was revoked. If there is one, it still works.\n%s", name, revokeUnrecorded)
 	}
-	return earlier.incomplete()
+	if !r.Edited {
+		return problem
+	}
+	return errors.Join(reloadIfRunning(ctx, s, r.Config), problem)
 }
 
 // remainingLoginWarnings names the ways in which a thief may still authenticate as a client.

@@ -77,7 +77,7 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 			return fmt.Errorf("%w\nTo lock the user out from here: kuberelay revoke %s%s",
 				err, message.ShellWord(client.Name), configFlag(message.ShellWord(r.Config)))
 		}
-		if err := leaver.find(ctx, before, r.Config, client, r.Grants[0].Name); err != nil {
+		if err := leaver.find(ctx, before, r.Config, client); err != nil {
 			return err
 		}
 		leaver.names = slices.Insert(leaver.names, 0, client.Name) // it refuses all credentials at once
@@ -91,8 +91,7 @@ func revokeAndRemoveUser(ctx context.Context, s streams, o setup.RemoveUserOptio
 	if err != nil {
 		return err
 	}
-	r.Warnings = append(r.Warnings, missingRecordWarnings(r.Configuration, r.Config, r.Grants[0].Name)...)
-	writeOutcome(s, r.Warnings, removedUser(ctx, r, otherHostsOf(ctx, r.Configuration, r.Config)))
+	writeOutcome(s, append(r.Warnings, leaver.warnings...), removedUser(ctx, r, otherHostsOf(ctx, r.Configuration, r.Config)))
 	return errors.Join(reloadIfRunning(ctx, s, r.Config), leaver.incomplete())
 }
 
@@ -138,7 +137,7 @@ func cleanUpGrant(r setup.RemovedUser, u setup.User) []string {
 	const indent, kubectl = "\n     ", "kubectl --kubeconfig=ADMIN "
 	in := "In the cluster " + u.Cluster + ", "
 	unbind := func(user string) string {
-		return fmt.Sprintf("%sdelete the user %q from its role bindings. To find them:", in, user) + indent + kubectl +
+		return fmt.Sprintf("%sdelete the user %q from its role bindings, which others may share. To find them:", in, user) + indent + kubectl +
 			"get clusterrolebindings,rolebindings -A -o wide | grep -Fw -- " + message.ShellWord(message.OneLine(user))
 	}
 	inUse := slices.ContainsFunc(rbac.Of(r.Configuration, u.Credential), func(n rbac.Needs) bool {

@@ -24,11 +24,13 @@ type userRevocation struct {
 	reason string
 
 	// The following are set by find.
-	process *admin.Client
-	reasons map[string]string // of the revocations that exist already
-	names   []string          // what to revoke
-	// recorded is true if any certificate of the user is on record, even an expired one.
-	recorded bool
+	process  *admin.Client
+	file     string            // the configuration's
+	reasons  map[string]string // of the revocations that exist already
+	names    []string          // what to revoke
+	warnings []string
+	// noRecord is true if the client accepts certificates, but none is on record, not even an expired one.
+	noRecord bool
 	// unreadable says why the record of certificates may be incomplete.
 	unreadable error
 
@@ -36,13 +38,14 @@ type userRevocation struct {
 }
 
 // find lists the credentials of a client of the configuration in file. It fails unless kuberelay is running.
-// Certificates with the common name user count too, unless they are another client's. Call close afterwards.
-func (r *userRevocation) find(ctx context.Context, cfg *config.Configuration, file string, client *config.Client, user string) (err error) {
+// Call close afterwards.
+func (r *userRevocation) find(ctx context.Context, cfg *config.Configuration, file string, client *config.Client) (err error) {
+	r.file = file
 	if r.process, err = controlClientOf(file); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if _, err := r.process.Status(ctx); err != nil {
-		return fmt.Errorf("nothing was changed, because only a running kuberelay can revoke: %w", err)
+		return fmt.Errorf("nothing was changed, because only a running kuberelay can revoke: %w\nStart it, and try again", err)
 	}
 	state, _ := decision.ReadState(cfg.StateFile) // it only has the earlier reasons
 	r.reasons = make(map[string]string)
@@ -51,27 +54,29 @@ func (r *userRevocation) find(ctx context.Context, cfg *config.Configuration, fi
 			r.reasons[earlier.Client] = earlier.Reason
 		}
 	}
-	var all []issued.Certificate
-	all, r.unreadable = recordedCertificates(ctx, cfg, file)
-	if !slices.ContainsFunc(client.Match, func(m identify.Match) bool { return issued.CommonName(m) != "" }) {
-		r.unreadable = nil // no certificate works for this client
-	}
-	for _, c := range all {
-		if c.Client != client.Name && (c.CommonName != user || c.State != issued.NoClient) {
-			continue
-		}
-		r.recorded = true
-		// Whatever else refuses a certificate now may end, or may not hold on another host.
-		if c.State != issued.Expired {
-			r.names = append(r.names, c.Name)
-		}
-	}
+	r.findCertificates(ctx, cfg, client)
 	for _, m := range client.Match {
 		if m.TokenSHA256 != "" {
 			r.names = append(r.names, revocable.OfToken(m.TokenSHA256).String())
 		}
 	}
 	return nil
+}
+
+func (r *userRevocation) findCertificates(ctx context.Context, cfg *config.Configuration, client *config.Client) {
+	all, unreadable := recordedCertificates(ctx, cfg, r.file)
+	all = slices.DeleteFunc(all, func(c issued.Certificate) bool { return c.Client != client.Name })
+	for _, c := range all {
+		// Whatever else refuses a certificate now may end, or may not hold on another host.
+		if c.State != issued.Expired {
+			r.names = append(r.names, c.Name)
+		}
+	}
+	if slices.ContainsFunc(client.Match, func(m identify.Match) bool { return issued.CommonName(m) != "" }) {
+		r.noRecord = len(all) == 0
+		r.unreadable = unreadable
+		r.warnings = missingRecordWarnings(cfg, r.file, client.Name)
+	}
 }
 
 func (r *userRevocation) close() {
@@ -120,8 +125,25 @@ func (r *userRevocation) report(s streams) {
 		ended = "; " + describeEndedRequests(r.done.Cut)
 	}
 	fmt.Fprintf(s.err, "Revoked %s%s.\n", message.OneLine(strings.Join(names, ", ")), ended)
-	_ = writeHosts(streams{out: s.err, err: s.err}, r.done.Hosts, describeHostEnded) // see writeOutcome
+	if hosts := r.done.Hosts; hosts != nil {
+		_ = writeHosts(streams{out: s.err, err: s.err}, &admin.Hosts{Applied: hosts.Applied}, describeHostEnded) // see writeOutcome
+		fmt.Fprint(s.err, r.describeUnconfirmed(hosts.Silent))
+	}
 	fmt.Fprint(s.err, describeEndedSessions(*r.done), describeNamesakes(*r.done), describeUnshared(*r.done))
+}
+
+// describeUnconfirmed gives the commands for the hosts that have not responded, where this command would be refused.
+func (r *userRevocation) describeUnconfirmed(hosts []string) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "warning: no response from %s. A host that is down or cut off applies this once it is back; if it still serves clients, run there:\n",
+		message.OneLine(strings.Join(hosts, ", ")))
+	for _, name := range r.names {
+		fmt.Fprintf(&b, "  kuberelay revoke %s%s\n", message.ShellWord(name), configFlag(message.ShellWord(r.file)))
+	}
+	return b.String()
 }
 
 // incomplete returns an error if the record of certificates may lack one of the user's.

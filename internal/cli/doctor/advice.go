@@ -10,6 +10,7 @@ import (
 
 	"github.com/kuberelay/kuberelay/internal/cause"
 	"github.com/kuberelay/kuberelay/internal/cli/kubecred"
+	"github.com/kuberelay/kuberelay/internal/cli/setup"
 	"github.com/kuberelay/kuberelay/internal/cred/authority"
 	"github.com/kuberelay/kuberelay/internal/cred/usercred"
 	"github.com/kuberelay/kuberelay/internal/daemon/diagnosis"
@@ -27,7 +28,7 @@ const (
 
 // commandWithConfig matches the commands in advice that take --config. A command followed by "there" is
 // meant for another host. It works on text because some advice comes from the running process: see peering.Explain.
-var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain)|kubeconfig|rbac|reload|renew|revoke|serve|status|users add)\b( there)?`)
+var commandWithConfig = regexp.MustCompile(`kuberelay (certificates|check|hosts (remove|undrain|update)|kubeconfig|rbac|reload|renew|revoke|serve|status|users add)\b( there)?`)
 
 // withConfigFlag adds --config to the commands in advice, unless the default file was examined.
 func (d *doctor) withConfigFlag(found []Finding) []Finding {
@@ -116,8 +117,7 @@ func (d *doctor) howToRenew(certFile string) string {
 	case len(chain) == 0 || !slices.ContainsFunc(authorities, issued):
 		return "renew it with the CA that issued it, and replace " + certFile + ": kuberelay reads it again by itself"
 	case noKey != nil && d.own != nil:
-		return "renew it: on the host that has " + authority.KeyFile +
-			", run kuberelay hosts update " + d.own.Name
+		return "renew it: on the host that has " + authority.KeyFile + ", " + setup.HowToUpdate(d.own)
 	}
 	return "renew it: run kuberelay renew"
 }

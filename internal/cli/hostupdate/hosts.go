@@ -109,10 +109,10 @@ func whyNoTarget(own *config.Host, s admin.Status, name string) string {
 		name, own.Path, message.List(others))
 }
 
-// unlisted returns the live hosts that the host file lacks.
+// unlisted returns the hosts that are not removed, and that the host file lacks.
 func unlisted(own *config.Host, s admin.Status) []admin.PeerStatus {
 	return slices.DeleteFunc(slices.Clone(s.Peers), func(known admin.PeerStatus) bool {
 		listed := slices.ContainsFunc(own.Peers, func(p config.HostPeer) bool { return isHost(known, p) })
-		return known.Self || known.State != admin.PeerAlive || listed
+		return known.Self || known.State == admin.PeerRemoved || listed
 	})
 }

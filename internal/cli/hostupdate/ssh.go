@@ -65,7 +65,7 @@ func (s SSH) Run(ctx context.Context, host, command string, input []byte) error 
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case exited && exit.ExitCode() == sshFailure:
-		return errors.New("ssh has failed; --ssh sets its user and options")
+		return errors.New("ssh cannot connect or log in")
 	}
 	return err
 }

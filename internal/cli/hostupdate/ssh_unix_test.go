@@ -25,7 +25,7 @@ func TestSSH(t *testing.T) {
 		"an echo of the secret is hidden": {`tee /dev/stderr`, false, "  [redacted]\n", ""},
 		"a hash is shown":                 {`echo ` + hash + ` >&2`, false, "  " + hash + "\n", ""},
 		"escape sequences stay text":      {`printf "a\033[2J\r\n\n  b" >&2`, false, "  a [2J\n    b\n", ""},
-		"ssh fails":                       {`exit 255`, false, "", "ssh has failed; --ssh sets its user and options"},
+		"ssh fails":                       {`exit 255`, false, "", "ssh cannot connect or log in"},
 		"the remote command fails":        {`echo no >&2; exit 1`, false, "  no\n", "exit status 1"},
 	} {
 		t.Run(name, func(t *testing.T) {

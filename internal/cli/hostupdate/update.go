@@ -57,7 +57,7 @@ type Update struct {
 func (u *Update) Run(ctx context.Context) error {
 	status, err := u.Process.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("no host was updated, because only a running kuberelay can check the configuration, and tell which hosts are removed: %w", err)
+		return fmt.Errorf("no host was updated, because only a running kuberelay can check the configuration, and tell which hosts are removed: %w\nStart it, and try again", err)
 	}
 	targets, err := choose(u.Own, status, u.Names)
 	if err != nil {
@@ -87,15 +87,20 @@ func (u *Update) Run(ctx context.Context) error {
 	return nil
 }
 
-// reportUnlisted returns an error for each live host that gets no bundle.
+// reportUnlisted names the hosts that get no bundle, and returns an error for each one that is alive.
 func (u *Update) reportUnlisted(s admin.Status) (problems []error) {
 	for _, p := range unlisted(u.Own, s) {
 		name := message.ShellWord(message.OneLine(p.Name))
 		fmt.Fprintf(u.Out, "%s: skipped\n", name)
-		problems = append(problems, fmt.Errorf("%s takes part in gossip, but is not in %s, so it gets no secrets.\n"+
+		problem := fmt.Errorf("%s is known from gossip, but is not in %s, so it gets no secrets.\n"+
 			"  If it is your host, list it: kuberelay hosts add --replace %[1]s --address=%[3]s%[4]s > /dev/null\n"+
 			"  Otherwise remove it, and rotate the gossip key: kuberelay hosts remove %[1]s%[4]s",
-			name, u.Own.Path, message.ShellWord(message.OneLine(addressOf(p))), u.ConfigFlag))
+			name, u.Own.Path, message.ShellWord(message.OneLine(addressOf(p))), u.ConfigFlag)
+		if p.State == admin.PeerAlive {
+			problems = append(problems, problem)
+		} else {
+			fmt.Fprintln(u.Err, "warning:", problem)
+		}
 	}
 	return problems
 }

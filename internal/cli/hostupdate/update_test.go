@@ -180,6 +180,12 @@ func TestUpdate(t *testing.T) {
 			},
 			sent{toB, toC}, `^'d;': skipped\n.*is not in host.yaml.*hosts add --replace 'd;' --address=10.0.0.4 `, time.Second,
 		},
+		"an absent host that was never added is only a warning": {
+			func(in *installation) {
+				in.status.Peers = append(in.status.Peers, admin.PeerStatus{Name: "d", State: admin.PeerDead})
+			},
+			sent{toB, toC}, "^d: skipped\nwarning: d is known from gossip.*<nil>", time.Second,
+		},
 		"a host with a nodeName is known by its URL": {
 			func(in *installation) {
 				in.status.Peers[2] = admin.PeerStatus{Name: "node-c", State: admin.PeerAlive, Services: map[string]string{"l": "https://c:8443"}}

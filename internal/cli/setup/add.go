@@ -67,7 +67,7 @@ func Add(ctx context.Context, o AddOptions) (r Added, err error) {
 		return r, err
 	}
 	r.Warnings = b.warnings()
-	if o.Replace && !o.isMember(cfg.Host, r.Host) {
+	if _, known := o.Known[r.Host.Node()]; o.Replace && !known && !o.isMember(cfg.Host, r.Host) {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("there was no host %s to replace, so it was added: if the name is mistyped, run kuberelay hosts remove %[1]s",
 			r.Host.Name))
 	}

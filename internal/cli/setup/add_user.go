@@ -300,8 +300,8 @@ func (a *addition) checkAccount() error {
 		return a.invalid(err)
 	}
 	for _, warning := range d.Absent() {
-		if strings.Contains(warning, strconv.Quote(a.Name)) { // Absent quotes each name
-			a.Warnings = append(a.Warnings, warning)
+		if a.Unix && strings.Contains(warning, strconv.Quote(a.Name)) { // Absent quotes each name
+			a.warn("%s. If %s works on another machine, remove the user, and add them again with --auth", warning, a.Name)
 		}
 	}
 	return nil

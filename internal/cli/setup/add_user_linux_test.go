@@ -16,6 +16,7 @@ func TestAddingAUserWarnsOnlyAboutThatUsersAccount(t *testing.T) {
 	a := addition{configEdit: &configEdit{old: cfg}}
 	a.Configuration = cfg
 	a.Name = "no-such-user"
+	a.Unix = true
 	if err := a.checkAccount(); err != nil {
 		t.Fatal(err)
 	}

@@ -70,5 +70,5 @@ func narrowerThanRole(policy, clusterRole string) []string {
 	}
 	return []string{fmt.Sprintf("the policy read-only refuses writes, exec and Secrets, even where the ClusterRole %s "+
 		"allows them. With --policy=everything, the cluster's RBAC alone decides; to change the policy now, "+
-		"see docs/policies.md", clusterRole)}
+		"edit the grant's policy in the configuration (docs/policies.md)", clusterRole)}
 }

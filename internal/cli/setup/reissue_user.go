@@ -20,9 +20,9 @@ type ReissueOptions struct {
 	Auth Auth
 	// TokenSHA256 is the hash of the new token. It is unused if the new credential is a certificate.
 	TokenSHA256 string
-	// Replace issues the new credential and revokes the earlier ones. It is called after all checks, while the
+	// IssueAndRevoke issues the new credential and revokes the earlier ones. It is called after all checks, while the
 	// configuration still has the earlier tokens. If it fails, no file is changed.
-	Replace func(*ReissuedUser) error
+	IssueAndRevoke func(*ReissuedUser) error
 }
 
 // ReissuedUser says whose credential was replaced.
@@ -33,9 +33,11 @@ type ReissuedUser struct {
 	// Client is the user's client as it was before.
 	Client *config.Client
 	Auth   Auth
+	// Edited is true if the configuration has changed, because the user had tokens.
+	Edited bool
 }
 
-// ReissueUser replaces the hashes of a user's tokens with a new one. For a new certificate, it only holds the lock.
+// ReissueUser deletes the hashes of a user's tokens, and adds that of a new token, if the user gets one.
 // After an error, the configuration is as it was.
 func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 	e, err := editConfig(ctx, o.Config)
@@ -46,7 +48,7 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 	if err := CheckFirstHost(e.path, e.old); err != nil {
 		return nil, err
 	}
-	client, err := e.existingUser(o.Name)
+	client, err := e.userToRevoke(o.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +57,9 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 		return nil, err
 	}
 	var files []replacement
-	if r.Auth == AuthToken {
-		if err := e.replaceTokens(client, o.TokenSHA256); err != nil {
+	r.Edited = slices.ContainsFunc(r.Client.Match, isToken)
+	if r.Edited {
+		if err := e.replaceTokens(client, r.Auth, o.TokenSHA256); err != nil {
 			return nil, err
 		}
 		files = make([]replacement, 1)
@@ -64,7 +67,7 @@ func ReissueUser(ctx context.Context, o ReissueOptions) (*ReissuedUser, error) {
 			return nil, err
 		}
 	}
-	if err := e.disk.replaceAfter(files, func() error { return o.Replace(r) }); err != nil {
+	if err := e.disk.replaceAfter(files, func() error { return o.IssueAndRevoke(r) }); err != nil {
 		return nil, errors.Join(err, e.disk.undo())
 	}
 	return r, nil
@@ -86,9 +89,14 @@ func chooseAuth(c *config.Client, wanted Auth) (Auth, error) {
 	return wanted, nil
 }
 
-// replaceTokens leaves a client one token, which expires when the last of its tokens did.
-func (e *configEdit) replaceTokens(client int, hash string) error {
+// replaceTokens leaves a client no token or, for [AuthToken], one that expires when the last of its tokens did.
+func (e *configEdit) replaceTokens(client int, auth Auth, hash string) error {
 	matches := e.old.Clients[client].Match
+	entry := e.root.field("clients").item(client)
+	if auth != AuthToken {
+		entry.removeItems("match", func(i int) bool { return isToken(matches[i]) })
+		return nil
+	}
 	last := slices.IndexFunc(matches, isToken)
 	for i, m := range matches {
 		if isToken(m) && outlasts(m, matches[last]) {
@@ -99,7 +107,6 @@ func (e *configEdit) replaceTokens(client int, hash string) error {
 		return fmt.Errorf("the token of %s %s, and a new one would keep that date: first change or delete its expires in %s",
 			e.old.Clients[client].Name, describeExpiry(expires), e.path)
 	}
-	entry := e.root.field("clients").item(client)
 	entry.field("match").item(last).field("tokenSHA256").setText(hash)
 	entry.removeItems("match", func(i int) bool { return i != last && isToken(matches[i]) })
 	return nil

@@ -118,11 +118,12 @@ func TestReissue(t *testing.T) {
 		"the latest expires stays":    {"{#1, expires: 2001-01-01T00:00:00Z}, {#2, expires: 2999-01-01T00:00:00Z}, {#3, expires: 2998-01-01T00:00:00Z}", "", "9 until 2999", ""},
 		"one token did not expire":    {"{#1, expires: 2998-01-01T00:00:00Z}, {#2}, {#3, expires: 2999-01-01T00:00:00Z}", "", "9", ""},
 		"a token for both kinds":      {"{#1}, " + certificate + ", {#2}", AuthToken, "9, certificate", ""},
-		"a certificate for both":      {"{#1}, " + certificate, AuthCertificate, "1, certificate", ""},
+		"a certificate for both":      {"{#1}, " + certificate, AuthCertificate, "certificate", ""},
 		"both kinds need a choice":    {"{#1}, " + certificate, "", "", "choose the new one with --auth"},
 		"no client gains a kind":      {certificate, AuthToken, "", "has a certificate, and no token"},
 		"an expired token":            {"{#1, expires: 2001-01-01T00:00:00Z}", "", "", "expired on 2001-01-01"},
 		"a Unix user without either":  {"{unixUser: job}", "", "", "nothing to reissue"},
+		"another client's Unix user":  {"{#1}]}\n- {name: other, match: [{unixUser: job}, {#2}", "", "", "Unix user of the client other, and also another client"},
 		"a client that is not a user": {"{uid: 4711}", "", "", "is not one user"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -131,7 +132,7 @@ func TestReissue(t *testing.T) {
 			before, replaced := h.files(t), false
 			_, err := ReissueUser(t.Context(), ReissueOptions{
 				Config: r.Config, Name: "job", Auth: c.auth, TokenSHA256: hashOf("9"),
-				Replace: func(*ReissuedUser) error {
+				IssueAndRevoke: func(*ReissuedUser) error {
 					replaced = true
 					if string(must(os.ReadFile(r.Config))) != before[r.Config] {
 						t.Error("a token is gone before it is revoked")
@@ -157,7 +158,7 @@ func TestAFailedRevocationChangesNoFile(t *testing.T) {
 	withClient(t, r.Config, "{#1}")
 	before, refused := h.files(t), errors.New("not running")
 	_, reissueErr := ReissueUser(t.Context(), ReissueOptions{
-		Config: r.Config, Name: "job", TokenSHA256: hashOf("9"), Replace: func(*ReissuedUser) error { return refused },
+		Config: r.Config, Name: "job", TokenSHA256: hashOf("9"), IssueAndRevoke: func(*ReissuedUser) error { return refused },
 	})
 	_, removeErr := RemoveUser(t.Context(), RemoveUserOptions{
 		Config: r.Config, Name: "job", Revoke: func(*RemovedUser, *config.Configuration, *config.Client) error { return refused },

@@ -46,7 +46,11 @@ func RemoveUser(ctx context.Context, o RemoveUserOptions) (r RemovedUser, err er
 		return r, err
 	}
 	defer e.unlock()
-	client, err := e.existingUser(o.Name)
+	find := e.existingUser
+	if o.Revoke != nil {
+		find = e.userToRevoke
+	}
+	client, err := find(o.Name)
 	if err != nil {
 		return r, err
 	}

@@ -194,8 +194,8 @@ func (r *renewal) fromCA() error {
 		return err
 	}
 	if _, err := os.Lstat(filepath.Join(r.dir, authority.CertFile)); err == nil && a == nil && r.cfg.Host != nil {
-		r.warn("%v, so the certificates need a bundle. On the host that has the key, run kuberelay hosts update %s",
-			authority.ErrNoKey, r.cfg.Host.Name)
+		r.warn("%v, so the certificates need a bundle. On the host that has the key, %s",
+			authority.ErrNoKey, HowToUpdate(r.cfg.Host))
 		r.needsBundle = true
 		return nil
 	}

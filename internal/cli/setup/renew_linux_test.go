@@ -194,7 +194,7 @@ func TestRenewalThatIsRefusedChangesNothing(t *testing.T) {
 	}
 	for want, o := range map[string]RenewOptions{
 		"cannot read the configuration":         {Config: filepath.Join(dir, "none.yaml")},
-		"hosts update bastion-2":                {Config: second.Config},
+		"hosts add --replace bastion-2":         {Config: second.Config},
 		"is not newer":                          {Config: second.Config, Bundle: bytes.NewReader(installed)},
 		`is for the host "bastion-3"`:           {Config: second.Config, Bundle: bytes.NewReader(third)},
 		"from another installation":             {Config: second.Config, Bundle: bytes.NewReader(bundleFor(t, other.Config, "bastion-2"))},

@@ -48,3 +48,11 @@ func UpdateBundle(ctx context.Context, configPath, loaded, name string, peers []
 	encoded, err := b.encode()
 	return encoded, append(warnings, b.contentWarnings()...), err
 }
+
+// HowToUpdate says what to do on the first host so that the given host gets a new bundle.
+func HowToUpdate(h *config.Host) string {
+	if len(h.Directories) > 0 { // kuberelay hosts update would not find its files
+		return "run kuberelay hosts add --replace " + h.Name + " > BUNDLE; here, run kuberelay renew BUNDLE"
+	}
+	return "run kuberelay hosts update " + h.Name
+}

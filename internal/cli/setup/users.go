@@ -128,6 +128,16 @@ func (e *configEdit) existingUser(name string) (int, error) {
 		"To lock out a member of a group, use kuberelay revoke", name)
 }
 
+// userToRevoke is like existingUser, but refuses a name that is one user's Unix account and another's client.
+func (e *configEdit) userToRevoke(name string) (int, error) {
+	i, err := e.existingUser(name)
+	if err == nil && e.old.Clients[i].Name != name && hasClient(e.old, name) {
+		err = fmt.Errorf("%s is the Unix user of the client %s, and also another client, so nothing was revoked: "+
+			"for the first, give %[2]s; for the second, rename it in %s, or use kuberelay revoke", name, e.old.Clients[i].Name, e.path)
+	}
+	return i, err
+}
+
 func hasClient(cfg *config.Configuration, name string) bool {
 	return slices.ContainsFunc(cfg.Clients, func(c config.Client) bool { return c.Name == name })
 }

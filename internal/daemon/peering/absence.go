@@ -45,8 +45,11 @@ func (f Files) explain(p admin.AbsentPeer) (reason, remedy string) {
 	orRemove := "; if it is gone for good, run kuberelay hosts remove " + message.ShellWord(cmp.Or(p.Name, p.Address))
 	switch gossip.Cause(p.Cause) {
 	case gossip.CauseKey:
-		return "it has another gossip key than this host",
-			"copy the newer of the two keys to the other host, and run kuberelay reload there; this host's key is in " + strings.Join(f.Keys, " and ")
+		remedy = "copy the newer of the two keys to the other host, and run kuberelay reload there"
+		if f.Host != "" { // that host has probably missed other changes too
+			remedy = "on the host that has the CA key, run kuberelay hosts update"
+		}
+		return "it has another gossip key than this host", remedy + "; this host's key is in " + strings.Join(f.Keys, " and ")
 	case gossip.CauseOwnAddress:
 		return "this host no longer has the address from which it gossips", f.correctAddress()
 	case gossip.CauseNetwork:
